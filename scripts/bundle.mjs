@@ -8,7 +8,10 @@ const root = join(fileURLToPath(import.meta.url), "..", "..");
 const packages = join(root, "packages");
 const outdir = join(packages, "cli", "bundle");
 
-/** The bundle is built here and then renamed. A partial bundle in `outdir` would look up to date. */
+/**
+ * The temporary folder in which the bundle is built before it is renamed to `outdir`. A partial bundle in `outdir`
+ * would look up to date.
+ */
 const stagingDir = `${outdir}.${process.pid}`;
 
 /** The console's sources. tsc compiles its code, and this script handles its styles and static files. */

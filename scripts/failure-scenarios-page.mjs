@@ -68,7 +68,8 @@ const scenarios = {
     steps: ["s\\d +fault +its disk has only", "IT +log +error", "IT +server +exits", "IT .* serving clients"],
   },
   "The quorum is lost": {
-    // A simulation phase causes this scenario. No injected fault is needed, so use the least disruptive kind.
+    // The simulator runs this scenario as a scripted phase of its own. No injected fault is needed, so use the least
+    // disruptive kind.
     fault: "wallJump",
     steps: [
       "- +phase +all servers except",
@@ -106,7 +107,8 @@ function findScenario(lines, steps) {
   let leader = "none";
   for (const [index, line] of lines.entries()) {
     if (matches(line, steps[0], { leader })) return matchFrom(lines.slice(index), steps, leader);
-    // An earlier fault could be the real cause of later events. Phases start only after all faults are healed.
+    // Skip this seed, because an earlier fault could be the real cause of later events. That does not apply to scripted
+    // phases, which start only after all faults are healed.
     if (DISRUPTIVE_FAULT.test(line) && !steps[0].includes("phase")) break;
     leader = / (s\d) .* serving clients role=leader/.exec(line)?.[1] ?? leader;
   }

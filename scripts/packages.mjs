@@ -23,7 +23,9 @@ if (process.argv.includes("--help")) {
 }
 const all = process.argv.includes("--all");
 const tarballs = join(root, ".cache", "tarballs");
-/** The test project is outside the checkout, so that it cannot resolve the repository's node_modules. */
+/**
+ * The folder of the test project. It is outside the checkout, so that it cannot resolve the repository's node_modules.
+ */
 const project = mkdtempSync(join(tmpdir(), "vivarium-packages-"));
 process.on("exit", () => rmSync(project, { recursive: true, force: true }));
 /**

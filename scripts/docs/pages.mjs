@@ -11,7 +11,7 @@ export function allPages() {
 }
 
 const FENCED = /^( *)(`{3,})(\w*)\n(.*?)^\1\2$/gms;
-/** Code is matched first, so that link-like text inside code is skipped. */
+/** Matches code or a relative link. Code is matched first, so that link-like text inside code is skipped. */
 const CODE_OR_LINK = new RegExp(`${FENCED.source}|\`[^\`\n]*\`|(?<=\\]\\()(?![a-z]+:)(?<link>[^)#\\s]+)`, "gms");
 
 export const titleOf = (text) => /^# (.*)/m.exec(text)?.[1];

@@ -1,6 +1,9 @@
 import type { Random } from "@vivarium/core/runtime";
 
-/** Configures the exponential backoff, with jitter, between rounds of connection attempts. */
+/**
+ * Configures the exponential backoff, with jitter, between rounds of connection attempts. A round is one attempt at
+ * each server.
+ */
 export interface BackoffOptions {
   /** Maximum delay before the second round, in milliseconds. Default: 100. */
   firstMs?: number;

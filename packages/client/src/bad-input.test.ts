@@ -38,7 +38,11 @@ const calls: [string, (zk: Untyped) => unknown, RegExp][] = [
     /orSet cannot be used/,
   ],
   ["data that is an object", (zk) => zk.setData("/a", {}), /data must be bytes/],
-  ["data that is an object, idempotent", (zk) => zk.setData("/a", {}, { idempotent: true }), /data must be bytes/],
+  [
+    "data that is an object in an idempotent setData",
+    (zk) => zk.setData("/a", {}, { idempotent: true }),
+    /data must be bytes/,
+  ],
   ["an invalid codec", (zk) => zk.setData("/a", "", { codec: {} as DataCodec<string> }), /cannot encode/],
   ["an unknown watch type", (zk) => zk.removeWatches("/a", "all"), /kind is all/],
   ["a missing auth scheme", (zk) => zk.addAuth(undefined, "x"), /the scheme must be a name/],

@@ -7,7 +7,7 @@ import { AbortError, NoNodeError, RequestTimeoutError } from "./index.ts";
 import { startHarness } from "./testing/harness.ts";
 import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
-test("helpers and addAuth respect a timeout and an abort signal", async () => {
+test("subtree helpers, addAuth, multi and getConfig reject on a timeout and on an aborted signal", async () => {
   const { zk, server, run } = await startHarness();
   server.responds = false;
   server.on("auth", () => undefined);
@@ -107,7 +107,7 @@ test("a call made right after a reconnect gets its full timeout, even after a lo
   assert.deepEqual(await read, sampleStat);
 });
 
-test("a helper's timeout covers all of its steps together", async () => {
+test("the timeout of ensurePath covers all of its requests together", async () => {
   const { zk, server, run, clock } = await startHarness();
   // Each step takes 80 ms, and no parent exists.
   server.on("create2", ({ xid }, connection) => void clock.setTimer(80, () => connection.reply(xid, -101)));

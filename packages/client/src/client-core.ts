@@ -61,7 +61,8 @@ export class ClientCore {
     this.driver.submit(request, Number.POSITIVE_INFINITY);
     request.promise.then(
       (result) => this.#servers.mergeConfig((result as GetDataResult).data?.toString("utf8") ?? ""),
-      // Servers before 3.5 have no such node, and others may deny access. The client then uses only the given list.
+      // Servers before 3.5 have no such node, and others may deny access. The client then uses only the user's server
+      // list.
       () => undefined,
     );
   }
@@ -81,7 +82,10 @@ export class ClientCore {
     return request.promise;
   }
 
-  /** Validates the options and attaches the signal. Returns false if that failed the request. */
+  /**
+   * Validates the options and attaches the abort signal. Returns false, with the request failed, if an option is
+   * invalid or the signal is already aborted.
+   */
   #applyOptions(options: CallOptions, request: Request): boolean {
     const problem = limitsProblem(options) ?? callOptionsProblem(request.operation.name, options);
     if (problem !== undefined) {

@@ -4,7 +4,8 @@ import { MemoryNetwork, VirtualClock } from "@vivarium/core/runtime";
 import { ZooKeeper } from "./index.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 
-// The gateway keeps up to 1,000 idle clients inside a server's process, outside its memory budget.
+// Idle clients must hold little memory: the HTTP gateway keeps up to 1,000 of them inside a server's process, and their
+// buffers are not charged to the server's memory budget.
 test("an idle client sends its pings from a small buffer", async () => {
   const clock = new VirtualClock();
   const network = new MemoryNetwork({ clock });

@@ -31,7 +31,10 @@ export class Driver implements MachineDriver, GuardedSession {
   readonly #newLogin: (host: string) => Login | undefined;
   readonly #renewal: CredentialRenewal;
   #connection: Connection | undefined;
-  /** Identifies the current connection attempt, so that callbacks from an earlier one are ignored. */
+  /**
+   * The number of the current connection attempt, so that callbacks from an earlier attempt can be recognized and
+   * ignored.
+   */
   #attempt = 0;
   #login: Login | undefined;
   #timer: Timer | undefined;
@@ -272,7 +275,7 @@ export class Driver implements MachineDriver, GuardedSession {
     if (connection.bufferedBytes > 0 || output.bytes.length > MAX_RETAINED_OUTPUT_BYTES) this.#replaceOutputBuffer();
     else output.reset();
     this.machine.sent(full && connection.bufferedBytes > 0, nowMs);
-    // The write may have made the failure detector's deadline earlier.
+    // Sending starts the failure detector's wait for a response, so the timer may now have to fire earlier.
     if (this.#usesFailureDetector) this.#arm();
     this.#flushSoon();
   };

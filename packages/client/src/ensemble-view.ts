@@ -22,7 +22,7 @@ export interface ServerView {
   readonly state: string;
   /** The software version, such as "3.9.5-…" or "3.9.5-vivarium-…". Null if the server did not report it. */
   readonly version: string | null;
-  /** Whether it serves clients and belongs to a quorum. */
+  /** Whether the server serves clients and belongs to a quorum. */
   readonly isServing: boolean;
   /** The client address as "host:port", or null if unknown. */
   readonly client: string | null;

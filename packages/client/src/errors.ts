@@ -32,8 +32,8 @@ export class RequestError extends ZooKeeperError {
   /** The operation that failed, such as "create" or "getData". */
   readonly op: string;
   /**
-   * True if the write may have been applied even though the call failed. Always false for reads. For an error response
-   * it is true only if an earlier attempt of a retried write got no response.
+   * True if the write may have been applied even though the call failed. Always false for reads. If the server
+   * responded with an error, this is true only when the write was retried and an earlier attempt got no response.
    */
   readonly mayHaveHappened: boolean;
   /** In a failed multi, the zero-based index of the operation that failed. Otherwise undefined. */
@@ -55,7 +55,10 @@ export class RequestError extends ZooKeeperError {
 
 const UNCERTAIN_SUFFIX = " (the change may still have been applied)";
 
-/** Marks the error of a retry as uncertain, because an earlier attempt got no response. */
+/**
+ * Sets `mayHaveHappened` on the error of a retried write, because an earlier attempt got no response and may have been
+ * applied.
+ */
 export function markMayHaveHappened(error: RequestError): RequestError {
   return error.mayHaveHappened
     ? error

@@ -47,7 +47,7 @@ export interface Handshake {
   readOnly: boolean;
 }
 
-/** Requests stay queued, without being encoded, while the unflushed output is at least this large. */
+/** The limit for unflushed output. While it is reached, requests stay queued and are not encoded. */
 const OUTPUT_LIMIT_BYTES = 1024 * 1024;
 const MAX_XID = 0x7fffffff;
 const HEADER_BYTES = 12;
@@ -117,7 +117,10 @@ export class Exchange {
     writer.setInt(offset + 8, OpCode.sasl);
   }
 
-  /** Starts using a connection. Sends credentials, watches, checks for missed events, and then queued requests. */
+  /**
+   * Starts using a connection. Sends, in this order: the credentials, the watches to restore, the {@link GapCheck}
+   * requests that detect missed events, and the queued requests.
+   */
   open(nowMs: number, resumed: boolean): void {
     this.credentials.writeAll(this.output);
     this.#restoreWatches(resumed);
@@ -285,7 +288,10 @@ export class Exchange {
     return this.#reader;
   }
 
-  /** Fails the oldest request without a retry. Only a response can be this large, and a retry would fetch it again. */
+  /**
+   * Fails the oldest request in flight because an incoming frame exceeds `maxReplyBytes`. Only a response can be that
+   * large. The request is not retried, because a retry would fetch the same response again.
+   */
   #failTooLarge(size: number): void {
     const request = this.queue.first();
     const limit = this.#options.maxReplyBytes;
@@ -365,7 +371,11 @@ export class Exchange {
     }
   }
 
-  /** A server rejects an unknown operation immediately, ahead of earlier requests, and then closes the connection. */
+  /**
+   * Fails the request with this xid with UNIMPLEMENTED, and returns false if it is not in flight. Such a response can
+   * arrive out of order: a server rejects an unknown operation immediately, ahead of earlier requests, and then closes
+   * the connection.
+   */
   #failUnknownOperation(xid: number): boolean {
     const request = this.queue.inFlightWith(xid);
     if (request === undefined) return false;

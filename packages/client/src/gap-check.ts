@@ -33,7 +33,8 @@ export class GapCheck extends Request {
     super.fail(source);
     const watcher = this.#watcher;
     const since = watcher.missedSince;
-    // After a connection loss, the next check takes over. After an error response such as NOAUTH, report a gap.
+    // After a connection loss, the next connection sends a new check. After an error response such as NOAUTH, the
+    // missed changes cannot be determined, so report a gap.
     if (since === undefined || this.replyBytes === 0) return;
     watcher.missedSince = undefined;
     watcher.missed(since, "reconnected");

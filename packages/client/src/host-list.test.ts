@@ -53,7 +53,7 @@ const changes: [before: string[], after: string[]][] = [
   [["a"], ["a", "b"]],
 ];
 for (const [before, after] of changes) {
-  test(`from ${before.join()} to ${after.join()}, clients end up evenly spread`, () => {
+  test(`when the server list changes from ${before.join()} to ${after.join()}, clients end up evenly spread`, () => {
     for (const [name, share] of clientShares(before, after)) {
       assert.ok(Math.abs(share - 1 / after.length) < 0.03, `${name} has ${share}`);
     }

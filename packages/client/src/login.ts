@@ -37,7 +37,7 @@ export interface KerberosLogin {
   server?: string;
 }
 
-/** Apache's server and clients hard-code both names. */
+/** The service and host names in DIGEST-MD5's digest URI. Apache's server and clients hard-code both. */
 const SERVICE = "zookeeper";
 const HOST = "zk-sasl-md5";
 

@@ -112,7 +112,10 @@ export function withoutChroot(path: string, chrootLength: number): string {
   return chrootLength === 0 ? path : path.slice(chrootLength) || "/";
 }
 
-/** The server matches a string prefix, so for the chroot /x it also returns paths under /xy. This filters them out. */
+/**
+ * Reads the response to getEphemerals and drops paths outside the chroot. The server matches a string prefix, so for
+ * the chroot /x it also returns paths under /xy.
+ */
 function readEphemerals(reader: Reader, { path, chrootLength }: Request): string[] {
   const paths = readNames(reader);
   if (chrootLength === 0) return paths;

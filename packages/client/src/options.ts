@@ -43,7 +43,8 @@ export interface ClientOptions {
   hostTimeoutMs?: number;
   /**
    * How long the client keeps a session while no server is reachable, in milliseconds since the last acknowledged
-   * packet. It then emits `expired` with `by: "client"`. Never less than the session timeout. Default: 4/3 of it.
+   * packet. It then emits `expired` with `by: "client"`. Never less than the session timeout. Default: 4/3 of the
+   * session timeout.
    *
    * With Infinity, only a server can expire the session. The session and its ephemeral nodes then survive an outage of
    * the entire ensemble, because restarted servers reset every session's timeout.
@@ -99,8 +100,8 @@ export interface ClientOptions {
    */
   tracer?: ClientTracer;
   /**
-   * After a process pause, emits `maybeExpired` before any timer, immediate or promise continuation in the process
-   * runs. This adds a clock check of 0.2 to 0.4 µs to every callback and `await` in the process.
+   * Whether to emit `maybeExpired` after a process pause before any timer, immediate or promise continuation in the
+   * process runs. This adds a clock check of 0.2 to 0.4 µs to every callback and `await` in the process.
    *
    * Default: false. The event is then emitted before the client handles a response or call, and when `state` is read.
    */

@@ -39,7 +39,10 @@ export async function setWatch(core: ClientCore, request: Request, options: AddW
   return watch;
 }
 
-/** Records whether the node exists right after addWatch, so that a later gap check can detect its deletion. */
+/**
+ * Records whether the node exists right after addWatch, so that the check for missed events after a reconnect
+ * (`GapCheck`) can detect the node's deletion.
+ */
 function recordInitialExistence(core: ClientCore, watch: PersistentWatch): void {
   const request = new Request(operations.exists, watch.fullPath, 0);
   core.submit(request, undefined).then(

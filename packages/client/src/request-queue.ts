@@ -15,7 +15,7 @@ export interface RequestQueueOptions {
  * always belongs to the oldest request in flight.
  *
  * At most `maxInFlight` requests are in flight, because the server stops reading once its globalOutstandingLimit is
- * exceeded. At most `maxQueued` requests wait.
+ * exceeded. At most `maxQueued` requests wait to be sent.
  */
 export class RequestQueue {
   readonly #options: RequestQueueOptions;

@@ -59,8 +59,8 @@ export class Request {
   /** Called when the request settles, for example to remove an abort listener. */
   onSettled: (() => void) | undefined = undefined;
   /**
-   * Receives the outcome, for tracing. A second promise reaction would also work, but V8 builds async stack traces only
-   * for promises with a single reaction.
+   * A callback that receives the outcome, for tracing. Tracing does not call `promise.then` instead, because V8 builds
+   * async stack traces only for promises with a single handler.
    */
   onOutcome: ((error: Error | undefined) => void) | undefined = undefined;
 
@@ -113,8 +113,9 @@ export class Request {
 /**
  * Rejects a promise with an error whose stack includes the caller, without capturing a stack for every request.
  *
- * V8 adds the awaiting functions to the stack of an error created inside a promise reaction that they wait on. So this
- * chains the caller's promise to one that rejects a microtask later, and creates the error there.
+ * When an error is created inside a `then` handler, V8 adds the async functions that await the handler's result to the
+ * error's stack. So this function makes the caller's promise follow a second promise, whose handler creates and throws
+ * the error a microtask later.
  */
 export function rejectInCallersStack(resolve: (value: unknown) => void, source: ErrorSource): void {
   const start = new Promise(captureResolve);

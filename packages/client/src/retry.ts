@@ -47,8 +47,8 @@ export async function untilConnected(zk: ZooKeeper): Promise<void> {
 /**
  * Whether `error` means that the session expired and the client has started a new one.
  *
- * A ClosedError does not count. A closing client keeps its state but rejects every call immediately, so a retry would
- * loop forever.
+ * Returns false for a ClosedError, although that is a subclass of SessionExpiredError. A closing client still reports
+ * its previous state but rejects every call immediately, so a retry would loop forever.
  */
 export function isSessionReplaced(zk: ZooKeeper, error: unknown): boolean {
   return error instanceof SessionExpiredError && !(error instanceof ClosedError) && !isClientTerminated(zk);

@@ -3,7 +3,10 @@ import { type DetectorChoice, LivenessMonitor } from "@vivarium/core/failure-det
 /** Bounds for the backoff while a session can be resumed. Apache's client also waits for up to a second. */
 const MAX_BACKOFF_MS = 1000;
 const MIN_BACKOFF_MS = 100;
-/** The time that a healthy server may need for the TCP, TLS and session handshakes. */
+/**
+ * The minimum timeout of a connection attempt: the time that a healthy server may need for the TCP, TLS and session
+ * handshakes.
+ */
 const MIN_ATTEMPT_TIMEOUT_MS = 1000;
 /** The delay before a suspected server is checked again. It lets the event loop read its sockets once. */
 const RECHECK_DELAY_MS = 5;
@@ -82,8 +85,8 @@ export class SessionClock {
 
   /**
    * Returns the maximum backoff between rounds of attempts. It is a fraction of the session's remaining time, so that
-   * the last attempt happens shortly before expiry. After that, the session survives only if all servers were down,
-   * because restarted servers reset every session's timeout.
+   * the last attempt happens shortly before expiry. Once that time is up, the session can have survived only if all
+   * servers were down, because restarted servers reset every session's timeout.
    */
   maxBackoffMs(nowMs: number): number {
     if (this.#timeoutMs === 0) return MAX_BACKOFF_MS;
@@ -126,7 +129,10 @@ export class SessionClock {
     return undefined;
   }
 
-  /** A timer that fires this late indicates a process pause and not an unresponsive server. */
+  /**
+   * The threshold for detecting a process pause. If a timer fires this late, this process was paused, so the missing
+   * responses are not blamed on the server.
+   */
   get stallMs(): number {
     return this.#timeoutMs / 6;
   }

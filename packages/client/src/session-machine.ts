@@ -53,9 +53,11 @@ export interface MachineDriver {
 type Phase = "idle" | "waiting" | "connecting" | "handshake" | "login" | "open" | "terminated";
 
 const NO_PASSWORD = new Uint8Array(16);
-/** A connection that lasted this long counts as stable and resets the backoff. */
+/** The time that a connection must last to count as stable. Losing a stable connection resets the backoff. */
 const STABLE_CONNECTION_MS = 1000;
-/** The interval between probes for a read-write server doubles from `first` up to `longest`. */
+/**
+ * Bounds for the interval between probes for a read-write server. The interval doubles from `first` up to `longest`.
+ */
 const PROBE_MS = { first: 100, longest: 60_000 } as const;
 const NEVER = Number.POSITIVE_INFINITY;
 const TIMEOUT_MESSAGES = {
@@ -259,7 +261,10 @@ export class SessionMachine implements ExchangeOwner {
     else this.#exchange.writeLogin(token);
   }
 
-  /** Called when the mechanism rejects the server's token: the server lacks the secret or the mechanism. */
+  /**
+   * Called when the SASL mechanism rejects the server's token, because the server does not know the password or does
+   * not support the mechanism.
+   */
   loginFailed(error: Error, nowMs: number): void {
     if (this.#phase === "login") this.#drop(new Error(`SASL: ${error.message}`, { cause: error }), nowMs);
   }
@@ -486,7 +491,10 @@ export class SessionMachine implements ExchangeOwner {
     return this.#phase === "open" || this.#phase === "handshake" || this.#phase === "login";
   }
 
-  /** Checks whether the session may have expired. Inputs call this before doing anything else. */
+  /**
+   * Checks whether the session may have expired. The methods that handle network events, timers and calls run this
+   * check first.
+   */
   #checkClock(nowMs: number): void {
     if (nowMs < this.#clock.safeUntilMs || !this.#hasSession) return;
     if (this.#state !== "maybeExpired") {

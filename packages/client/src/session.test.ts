@@ -33,7 +33,7 @@ test("an idle session pings after each third of its timeout", async () => {
   assert.equal(server.pings, 3);
 });
 
-test("requests make pings unnecessary", async () => {
+test("a session that sends requests regularly sends no pings", async () => {
   const { server, run, zk } = await startHarness();
   for (let i = 0; i < 6; i++) {
     await run(1000);
@@ -60,7 +60,7 @@ test("the client reconnects after two thirds of the timeout without a response a
   assert.equal(resumed?.type === "connected" && resumed.resumed, true);
 });
 
-test("the session becomes maybeExpired after one timeout and expired after four thirds", async () => {
+test("a disconnected session becomes maybeExpired after the session timeout, and expired after 4/3 of it", async () => {
   const { server, run, events, zk } = await startHarness();
   await run(2005); // The server responded to the ping at 2000 ms.
   server.handshake = "closes";

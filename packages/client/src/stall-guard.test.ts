@@ -31,7 +31,7 @@ test("stallGuard emits maybeExpired before continuations, immediates and timers 
     assert.ok(order.includes(callbackName), order.join());
 });
 
-test("without stallGuard, continuations run first", async () => {
+test("without stallGuard, promise continuations run before maybeExpired after a process pause", async () => {
   assert.equal((await callbackOrderAfterPause(false))[0], "continuation");
 });
 

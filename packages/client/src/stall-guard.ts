@@ -9,7 +9,8 @@ import { createHook } from "node:async_hooks";
 
 export interface GuardedSession {
   /**
-   * The monotonic time at which `checkExpiry` must be called, or Infinity. It only increases between calls to `guard`.
+   * The monotonic time at which `checkExpiry` must be called, or Infinity. The value must not decrease unless `guard`
+   * is called again.
    */
   expiryCheckAtMs(): number;
   checkExpiry(): void;

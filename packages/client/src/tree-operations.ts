@@ -15,7 +15,10 @@ export interface HelperTarget {
   nowMs(): number;
 }
 
-/** Returns a function that gives the options for each step: the helper's signal and its remaining timeout. */
+/**
+ * Returns a function that gives the options for each request of a multi-step operation: the caller's signal and the
+ * remaining part of the caller's timeout.
+ */
 function limitsOf(zk: HelperTarget, { signal, timeoutMs }: CallOptions): () => CallOptions {
   const signalOption = signal === undefined ? {} : { signal };
   if (timeoutMs === undefined) return () => signalOption;
@@ -96,7 +99,10 @@ async function setIfExists(
   }
 }
 
-/** The number of concurrent calls. Far below the default `maxQueuedRequests`. */
+/**
+ * The maximum number of concurrent calls while listing or deleting a subtree. It is far below the default
+ * `maxQueuedRequests`.
+ */
 const MAX_CONCURRENT_CALLS = 5000;
 
 async function inBatches<T, R>(items: readonly T[], call: (item: T) => Promise<R>): Promise<PromiseSettledResult<R>[]> {
@@ -140,15 +146,24 @@ async function childrenOf(zk: HelperTarget, path: string, limits: CallOptions): 
   }
 }
 
-/** Adds an atomic delete of several nodes. */
+/**
+ * The client operations that `deleteSubtree` needs: those of `TreeClient`, plus an atomic delete of several
+ * nodes.
+ */
 export interface DeletingTarget extends HelperTarget {
   deleteAtomically(paths: readonly string[], options: CallOptions): Promise<unknown>;
 }
 
-/** Limits for one multi, because the server processes nothing else while applying it. */
+/**
+ * The size limits for one multi of deletes. It is kept small because the server processes nothing else while applying
+ * it.
+ */
 const DELETE_BATCH_LIMITS = { maxItems: 500, maxBytes: 64 * 1024, bytesOf: (path: string) => Buffer.byteLength(path) };
 
-/** With this many siblings, assume that most are leaves and try to delete them before listing their children. */
+/**
+ * The number of siblings from which `deleteSubtree` assumes that most are leaves, and tries to delete them in batches
+ * before listing their children.
+ */
 const MIN_SIBLINGS_FOR_BATCH = 50;
 
 /** Deletes a node and its descendants, including any added concurrently. A missing node is not an error. */

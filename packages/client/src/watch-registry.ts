@@ -17,7 +17,10 @@ export interface PersistentWatcher extends Watcher {
   missedSince: number | undefined;
   /** Reports that unknown events after `sinceZxid` may have been missed. */
   missed(sinceZxid: number, reason: "reconnected" | "newSession"): void;
-  /** Reports the node's Stat after a gap, or null if the node does not exist. */
+  /**
+   * Delivers the events that the watch missed after `sinceZxid`, derived from the node's current Stat. `stat` is null
+   * if the node does not exist.
+   */
   reconcile(stat: Stat | null, sinceZxid: number): void;
 }
 
@@ -50,8 +53,8 @@ export class WatchRegistry {
   readonly #pending = new Set<PersistentWatcher>();
 
   /**
-   * `kind` is "data" for getData or exists on an existing node, "exist" for a missing node, and "child" for
-   * getChildren.
+   * Registers a one-shot watcher. `kind` is "data" for getData or exists on an existing node, "exist" for exists on a
+   * missing node, and "child" for getChildren.
    */
   addOneShot(kind: "data" | "exist" | "child", path: string, watcher: Watcher): void {
     const table = kind === "data" ? this.#data : kind === "exist" ? this.#exist : this.#child;
@@ -80,7 +83,10 @@ export class WatchRegistry {
     add(watcher.recursive ? this.#recursive : this.#persistent, watcher.fullPath, watcher);
   }
 
-  /** Returns true if this was the last watcher of its kind on the path, so that the server's watch can be removed. */
+  /**
+   * Removes a persistent watcher. Returns true if it was the last watcher of its kind on the path, so that the server's
+   * watch can be removed.
+   */
   removePersistent(watcher: PersistentWatcher): boolean {
     const table = watcher.recursive ? this.#recursive : this.#persistent;
     if (!remove(table, watcher.fullPath, watcher) || table.has(watcher.fullPath)) return false;

@@ -168,7 +168,7 @@ const gaps: { name: string; existed: boolean | undefined; stat: Stat | null; del
   { name: "missing, and its earlier state is unknown", existed: undefined, stat: null, delivered: ["gap /a"] },
 ];
 for (const { name, existed, stat, delivered } of gaps) {
-  test(`gap check: ${name}`, () => {
+  test(`after a reconnect, a persistent watch derives its missed events from the node's Stat: ${name}`, () => {
     const events: string[] = [];
     const watch = newWatch({ listener: (event) => events.push(formatEvent(event)) });
     if (existed !== undefined) watch.setInitialExistence(existed);

@@ -1,7 +1,7 @@
 /**
- * node:test reports the location where `test` was called and has no option to override it. A failing test would be
- * attributed to this package. So the call goes through a function compiled with the file name and line of the user's
- * test.
+ * Makes node:test attribute a test to the user's file instead of this package. node:test reports the location where
+ * `test` was called and has no option to override it. So the call goes through a function compiled with the file name
+ * and line of the user's test.
  */
 import { compileFunction } from "node:vm";
 

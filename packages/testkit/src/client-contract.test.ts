@@ -9,7 +9,7 @@ import { MemoryProxy } from "./testing/memory-proxy.ts";
 
 const { dataCases, sessionCases, exampleCases, runCase } = await loadContract();
 const settings = { extendedTypesEnabled: true };
-/** Some cases leave sessions to expire. */
+/** The leak check is off, because some cases leave sessions to expire. */
 const checkLeaks = false;
 
 const realTest = serverTest({ shared: true, settings, checkLeaks });

@@ -8,7 +8,10 @@ import {
 } from "@vivarium/core/runtime";
 import { FaultyConnection } from "./faulty-connection.ts";
 
-/** The source address of bypass clients, so that per-address limits count them separately from the test's clients. */
+/**
+ * The source address of the testkit's own clients, such as that of `seed`, which bypass all faults. It differs from the
+ * address of the test's clients, so that per-address limits count them separately.
+ */
 export const BYPASS_ADDRESS = "127.0.0.2";
 
 /**

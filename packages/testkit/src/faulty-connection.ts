@@ -3,7 +3,10 @@ import { OpCode } from "@vivarium/core/protocol";
 import { type Clock, type Connection, type StartTls, startTls } from "@vivarium/core/runtime";
 import { Gate } from "./gate.ts";
 
-/** Larger than any valid request length, and smaller than any four-letter word read as an integer. */
+/**
+ * The frame size limit for parsing requests. It is larger than any valid request length, and smaller than any
+ * four-letter word read as an integer.
+ */
 const MAX_FRAME_BYTES = 0x4000_0000;
 /** Above this many buffered bytes `write` returns false, like a socket under backpressure. */
 const HIGH_WATER_BYTES = 64 * 1024;
@@ -31,7 +34,10 @@ export class FaultyConnection implements Connection {
   readonly #requests = new FrameBuffer(MAX_FRAME_BYTES);
   /** The opcodes of pending requests, by xid. */
   readonly #types = new Map<number, number>();
-  /** "new" until the ConnectRequest and "establishing" until its response. "foreign" is any other protocol. */
+  /**
+   * The protocol state: "new" until the ConnectRequest, "establishing" until its response, and then "open". "foreign"
+   * means that the traffic is not the client protocol.
+   */
   #state: "new" | "establishing" | "open" | "foreign" = "new";
   /** True once a request or reply was dropped. The connection is closing and discards all further data. */
   #isDropping = false;
@@ -81,7 +87,7 @@ export class FaultyConnection implements Connection {
 
   // --- called by the network
 
-  /** While held, data in both directions is queued in order. */
+  /** Pauses or resumes the connection. While it is paused, data in both directions is queued in order. */
   hold(held: boolean): void {
     this.#isHeld = held;
     if (held) {
@@ -180,7 +186,7 @@ export class FaultyConnection implements Connection {
     const socketIsFree = this.#send(bytes);
     if (!this.#needsDrain || this.#waitingBytes > 0) return;
     this.#needsDrain = false;
-    // Otherwise the socket emits its own drain event.
+    // If the socket is still full, it emits its own drain event later.
     if (socketIsFree) this.onDrain();
   }
 

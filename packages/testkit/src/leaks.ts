@@ -13,7 +13,10 @@ export interface Leaks {
   sockets: string[];
 }
 
-/** @param managedSessions Ids of the sessions that the test server closes itself. */
+/**
+ * Lists the resources that are still held on a server.
+ * @param managedSessions Ids of the sessions that the test server closes itself.
+ */
 export function findLeaks({ tree, sessions, listener }: ServerInService, managedSessions: ReadonlySet<bigint>): Leaks {
   const connections = [...listener.connections()].filter(
     ({ sessionId, socket }) => !managedSessions.has(sessionId) && socket.remoteAddress !== BYPASS_ADDRESS,

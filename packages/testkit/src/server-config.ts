@@ -27,11 +27,12 @@ export interface TestServerOptions {
 
 export const HOST = "127.0.0.1";
 
-/** This tickTime allows session timeouts of 4 to 40 seconds, like ZooKeeper's sample zoo.cfg. */
+/** The default settings. This tickTime allows session timeouts of 4 to 40 seconds, like ZooKeeper's sample zoo.cfg. */
 const DEFAULTS = { tickTime: 2000, "4lw.commands.whitelist": "*" };
 
 /**
- * Builds the server configuration. @throws ConfigError for errors, and also for warnings, which are mistakes in a test.
+ * Builds the server configuration.
+ * @throws ConfigError for errors and also for warnings, because in a test a warning indicates a mistake.
  */
 export function serverConfig({ settings, users, dataDir }: TestServerOptions, port: number): ServerConfig {
   const overrides: Override[] = Object.entries({ ...DEFAULTS, ...settings }).map(([name, value]) => ({

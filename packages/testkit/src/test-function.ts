@@ -14,7 +14,10 @@ type Run = (fixtures: ServerFixtures) => void | Promise<void>;
 /** Runs one test function with its fixtures. */
 export type WithFixtures = (run: Run) => Promise<void>;
 
-/** @param afterAll The runner's hook that runs after all tests in the file. */
+/**
+ * Returns a function that runs a test with its fixtures.
+ * @param afterAll The runner's hook that runs after all tests in the file.
+ */
 export function fixturesFor(
   options: ServerTestOptions,
   afterAll: (callback: () => Promise<void>) => void,

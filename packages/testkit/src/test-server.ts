@@ -37,7 +37,7 @@ interface ServerRun {
   readonly failed: AbortSignal;
 }
 
-/** A fixed seed makes tests in virtual time deterministic. */
+/** The random seed in virtual time. It is fixed, so that tests are deterministic. */
 const VIRTUAL_SEED = 1;
 /** How long to wait for closed resources to be released before reporting them as leaks. */
 const LEAK_GRACE_MS = 1000;

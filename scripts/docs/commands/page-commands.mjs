@@ -5,7 +5,7 @@ import { blocksOf } from "../pages.mjs";
 const INDENTED =
   /^ {4,}((?:npx|npm|node|vivarium|curl|echo|kill|cp|docker|helm|systemctl|useradd|bin\/\S+) (?!\w+: ).*)$/gm;
 
-/** A command continues over indented lines and to the end of a here-document. */
+/** Matches one command in an `sh` block. A command continues over indented lines and to the end of a here-document. */
 const COMMAND = /^[^\s#].*<<'?(\w+)'?\n[\s\S]*?^\1$|^[^\s#].*(\n +.*)*/gm;
 const withoutComment = (command) => command.replace(/ +# .*$/, "");
 

@@ -1,4 +1,4 @@
-/** Contract: nodes, errors, transactions, access control. */
+/** Client contract tests for nodes, errors, transactions and access control. See contract.ts. */
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import {
@@ -202,7 +202,7 @@ export const dataCases: ContractCase[] = [
         const mode = CreateMode.PERSISTENT_SEQUENTIAL_WITH_TTL;
         assert.match((await zk.create("/t", null, { mode, ttlMs: 60_000 })).path, /^\/t\d{10}$/);
       } catch (error) {
-        // zookeeper.extendedTypesEnabled is off.
+        // The server rejects TTL nodes if zookeeper.extendedTypesEnabled is off.
         assert.ok(error instanceof UnimplementedError);
       }
     },

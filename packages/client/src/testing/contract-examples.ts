@@ -1,4 +1,4 @@
-/** Contract: the programs under examples/ work as described. */
+/** Client contract tests that check that the programs under examples/ work as described. See contract.ts. */
 import assert from "node:assert/strict";
 import type { ZooKeeper } from "../index.ts";
 import type { ContractCase } from "./contract.ts";

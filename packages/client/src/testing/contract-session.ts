@@ -1,4 +1,4 @@
-/** Contract: ordering, watches, connection loss and session expiry. */
+/** Client contract tests for ordering, watches, connection loss and session expiry. See contract.ts. */
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import {

@@ -21,7 +21,10 @@ export class FaultProxy {
     this.connectString = `127.0.0.1:${(server.address() as net.AddressInfo).port}`;
   }
 
-  /** @param server "host:port" */
+  /**
+   * Starts a proxy on a free local port.
+   * @param server The "host:port" to forward connections to.
+   */
   static async start(server: string): Promise<FaultProxy> {
     const [host, port] = server.split(":") as [string, string];
     const pairs = new Set<Pair>();

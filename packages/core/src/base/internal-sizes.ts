@@ -1,20 +1,28 @@
-/** Sizes of buffers and slices that affect speed only. The program must behave the same for any positive values. */
+/**
+ * The sizes of internal buffers and of the steps into which long tasks are split. They affect speed only: the program
+ * must behave the same for any positive values.
+ */
 export interface InternalSizes {
-  /** A pooled chunk of log entries. */
+  /** The size of a pooled chunk of log entries. */
   readonly entryChunkBytes: number;
-  /** A chunk of queued client requests. */
+  /** The size of a chunk of queued client requests. */
   readonly recordChunkBytes: number;
-  /** A chunk of requests that a learner forwards to the leader. */
+  /** The size of a chunk of requests that a learner forwards to the leader. */
   readonly forwardChunkBytes: number;
-  /** One read from a log or snapshot file. */
+  /** The size of one read from a log or snapshot file. */
   readonly fileChunkBytes: number;
-  /** The part of a snapshot that one turn of the event loop serializes. */
+  /** How much of a snapshot is serialized in one event-loop turn. */
   readonly snapshotSliceBytes: number;
-  /** One write to a snapshot file. Each write wakes a thread, however small it is. */
+  /** The size of one write to a snapshot file. Each write wakes a thread, however small it is. */
   readonly snapshotWriteBytes: number;
-  /** A learner is synchronized from the log on disk up to at least this size, even if a snapshot would be smaller. */
+  /**
+   * The minimum amount of on-disk log that the leader is willing to send to synchronize a learner, even if a snapshot
+   * would be smaller.
+   */
   readonly minLogWindowBytes: number;
-  /** The transactions that one turn of the event loop applies when a term ends. */
+  /**
+   * How many logged but unapplied transactions a server applies per event-loop turn when it stops leading or following.
+   */
   readonly tailSliceCount: number;
 }
 

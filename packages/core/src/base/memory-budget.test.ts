@@ -13,11 +13,15 @@ interface Holder {
 }
 
 const CASES: [title: string, holders: Holder[], shed: number[]][] = [
-  ["nothing at the limit", [{ bytes: 60 }, { bytes: 40 }], []],
-  ["the largest, not the last to charge", [{ bytes: 20 }, { bytes: 70 }, { bytes: 11 }], [1]],
+  ["nothing if usage is exactly at the limit", [{ bytes: 60 }, { bytes: 40 }], []],
+  ["the largest consumer, not the one that charged last", [{ bytes: 20 }, { bytes: 70 }, { bytes: 11 }], [1]],
   ["the oldest of equally large consumers", [{ bytes: 51 }, { bytes: 51 }], [0]],
   ["as many consumers as necessary", [{ bytes: 30 }, { bytes: 40 }, { bytes: 90, isFixed: true }], [1, 0]],
-  ["from the largest owner", [{ bytes: 45 }, { bytes: 20, owner: "a" }, { bytes: 40, owner: "a" }], [2]],
+  [
+    "a consumer of the owner that holds the most in total",
+    [{ bytes: 45 }, { bytes: 20, owner: "a" }, { bytes: 40, owner: "a" }],
+    [2],
+  ],
   [
     "an owner's stalled consumer before its progressing one",
     [
@@ -92,7 +96,7 @@ for (const [title, holders, expected] of CASES) {
   });
 }
 
-test("lowering the limit sheds, and an account that was shed ignores late calls", () => {
+test("lowering the limit sheds a consumer, and its account ignores later calls", () => {
   const budget = new MemoryBudget();
   const account = budget.open({ kind: "gateway", shed() {} });
   account.charge(50);
@@ -116,7 +120,7 @@ for (const [memoryLimit, bufferMemoryLimit, totalMib, expectedMib] of [
   [500 * MIB, 0, 1000, [500, Infinity, 275]],
   [0.9, 0.15, Infinity, [Infinity, Infinity, Infinity]],
 ] as const) {
-  test(`memoryLimit=${memoryLimit} and bufferMemoryLimit=${bufferMemoryLimit} divide ${totalMib} MiB`, () => {
+  test(`${totalMib} MiB are split into process, buffer and data limits with memoryLimit=${memoryLimit} and bufferMemoryLimit=${bufferMemoryLimit}`, () => {
     const { processBytes, bufferBytes, dataBytes } = splitMemory({ memoryLimit, bufferMemoryLimit }, totalMib * MIB);
     assert.deepEqual([processBytes / MIB, bufferBytes / MIB, dataBytes / MIB], expectedMib);
   });

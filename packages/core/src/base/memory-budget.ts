@@ -7,8 +7,8 @@ export const MEMORY_KINDS = ["clients", "admin", "gateway", "replication"] as co
 export type MemoryKind = (typeof MEMORY_KINDS)[number];
 
 /**
- * Consumers that can be shed keep this share of the limit, however much the others hold. Otherwise a burst of
- * replication would disconnect every client, although closing idle connections frees almost nothing.
+ * The share of the limit that sheddable consumers may always keep, however much the other consumers hold. Otherwise a
+ * burst of replication would disconnect every client, although closing idle connections frees almost nothing.
  */
 const MIN_SHEDDABLE_SHARE = 1 / 4;
 
@@ -28,7 +28,8 @@ export interface MemoryConsumer {
    */
   readonly owner?: string | undefined;
   /**
-   * A consumer that holds no more than this is shed only if the unprotected consumers hold almost nothing. Default 0.
+   * The size up to which the consumer is protected from shedding. A protected consumer is shed only if the unprotected
+   * consumers hold almost nothing. Default 0.
    */
   readonly protectedBytes?: number | undefined;
   /**
@@ -99,7 +100,10 @@ export class MemoryBudget {
     this.#limitBytes = limitBytes;
   }
 
-  /** May change while the process runs, when its container is resized. Lowering it sheds at once. */
+  /**
+   * The limit in bytes. It may change while the process runs, when its container is resized. Lowering it sheds
+   * consumers at once.
+   */
   get limitBytes(): number {
     return this.#limitBytes;
   }

@@ -6,15 +6,15 @@ const MIB = 1 << 20;
  */
 const MIN_BUFFER_BYTES = 32 * MIB;
 /**
- * The fraction reserved for memory that cannot be charged: uncollected garbage and allocator fragmentation. Under `npm
- * run abuse` these take about 200 MiB regardless of the size of the tree, so the fraction only matters for small
- * limits.
+ * The fraction of memory reserved as slack, for memory that cannot be charged to the budget: uncollected garbage and
+ * allocator fragmentation. Under `npm run abuse` these take about 200 MiB regardless of the size of the tree, so the
+ * fraction only matters for small limits.
  */
 const SLACK_SHARE = 0.45;
 const MAX_SLACK_BYTES = 256 * MIB;
 /**
- * Reservations never reduce the data limit below this. The runtime needs about half of it, so the tree would otherwise
- * have no space.
+ * The minimum data limit, however much is reserved for buffers and slack. The runtime needs about half of it, so with
+ * less the tree would have no space.
  */
 const MIN_DATA_BYTES = 128 * MIB;
 
@@ -29,8 +29,9 @@ export interface MemorySplit {
 }
 
 /**
- * The limit of the memory budget for a process of this size. Uncharged memory, such as the allocator's fragmentation,
- * grows with the buffers in use. Once it fills half of the slack, the budget shrinks by the excess, to half at most.
+ * Returns the limit of the memory budget for a process whose resident size is `residentBytes`. Uncharged memory, such
+ * as the allocator's fragmentation, grows with the buffers in use. Once it fills half of the slack (the memory reserved
+ * for it), the limit is reduced by the excess, but never below half of `bufferBytes`.
  */
 export function bufferLimitAt({ processBytes, bufferBytes, dataBytes }: MemorySplit, residentBytes: number): number {
   if (!Number.isFinite(processBytes + bufferBytes)) return bufferBytes;

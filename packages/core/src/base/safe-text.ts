@@ -37,7 +37,7 @@ export function redactUrl(url: string): string {
   const scheme = /^(?:[^:@?#]*:\/\/)?/.exec(url)?.[0] ?? "";
   const rest = url.slice(scheme.length);
   const [at, query] = [rest.lastIndexOf("@"), rest.search(/[?#]/)];
-  // The @ may be part of the query, or the ? part of the password.
+  // A ? or # before the @ is ambiguous: the @ may be part of the query, or the ? part of the password. Hide everything.
   if (query !== -1 && query < at) return scheme + REDACTED;
   const user = at === -1 ? "" : `${REDACTED}@`;
   return scheme + user + (query === -1 ? rest.slice(at + 1) : rest.slice(at + 1, query + 1) + REDACTED);
@@ -45,6 +45,6 @@ export function redactUrl(url: string): string {
 
 /** Applies {@link redactUrl} to every URL in a message. A URL ends at white space. */
 export function redactUrlsIn(text: string): string {
-  // A link to a section of the documentation has a fragment, and nothing to hide.
+  // Leave URLs without @ or ? unchanged, so that a link to a section of the documentation keeps its fragment.
   return text.replace(/:\/\/\S+/g, (url) => (/[@?]/.test(url) ? redactUrl(url) : url));
 }

@@ -26,7 +26,10 @@ export interface DetectorTuning {
   readonly marginMs: number;
   /** The number of recent heartbeats used for the estimate. Default 200. */
   readonly window: number;
-  /** For `phi`: with normally distributed jitter, one heartbeat in 10^threshold causes a false suspicion. Default 8. */
+  /**
+   * For `phi`: the value of φ at which the peer is suspected. With normally distributed jitter, one heartbeat in
+   * 10^threshold causes a false suspicion. Default 8.
+   */
   readonly threshold: number;
   /**
    * For `histogram`: the peer is suspected when its silence reaches this quantile of the recent gaps between

@@ -38,7 +38,10 @@ export class HistogramDetector implements FailureDetector {
     return this.#lastMs + (this.#sorted[this.#rank - 1] ?? NEVER) + this.#tuning.marginMs;
   }
 
-  /** The peer is suspected when its silence is at least as long as this many samples. */
+  /**
+   * The position of the configured quantile among the sorted samples. The peer is suspected when its silence is at
+   * least as long as this many samples.
+   */
   get #rank(): number {
     return Math.max(1, Math.ceil(this.#tuning.quantile * this.#sorted.length));
   }

@@ -7,7 +7,10 @@ const WARM_UP = 10;
  * heartbeat.
  */
 const MIN_INTERVAL_FRACTION = 0.9;
-/** A response cannot arrive instantly, even if a detector without a margin predicts that. */
+/**
+ * The minimum time allowed for a response. A response cannot arrive instantly, even if a detector without a margin
+ * predicts that.
+ */
 const MIN_SLACK_MS = 1;
 
 /**

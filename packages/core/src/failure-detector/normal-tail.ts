@@ -3,7 +3,10 @@
  * probability would underflow.
  */
 
-/** Below this many standard deviations the power series converges quickly. Above it, the continued fraction does. */
+/**
+ * The number of standard deviations at which `phiOf` switches method. The power series converges quickly below it, and
+ * the continued fraction above it.
+ */
 const SERIES_LIMIT = 3;
 const TERMS = 40;
 

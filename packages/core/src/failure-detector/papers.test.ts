@@ -65,7 +65,7 @@ test("phi makes fewer mistakes with a larger window", () => {
   );
 });
 
-test("Bertier's detects sooner than Chen's with a safe margin, makes more mistakes, and is sensitive to packet loss", () => {
+test("Bertier's detector notices a crash sooner than Chen's with a safe margin, makes more mistakes, and is sensitive to packet loss", () => {
   const [bertier, chen] = [onLan({ kind: "bertier" }), onLan({ kind: "chen", marginMs: 30 })];
   // Four mean deviations of a normal error, slightly widened by tracking it with a gain of 0.1.
   assertNear(bertier.detectionMs - 130, 4 * 5 * Math.sqrt(2 / Math.PI) * Math.sqrt(2 / 1.9), 0.02);

@@ -18,7 +18,7 @@ export class SlidingWindow {
     return this.#samples.length;
   }
 
-  /** 0 if there are no samples. */
+  /** The mean of the samples, or 0 if there are none. */
   get mean(): number {
     return this.#mean;
   }

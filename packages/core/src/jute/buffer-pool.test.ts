@@ -15,7 +15,7 @@ test("a released buffer is reused for a request of the same or a slightly smalle
   assert.notEqual(pool.acquire(99_000), memory, "a buffer in use must not be returned again");
 });
 
-test("rounding wastes at most an eighth", () => {
+test("rounding a request up to a size class wastes at most an eighth", () => {
   const pool = new BufferPool(0);
   for (let bytes = 1; bytes < 40_000_000; bytes = Math.ceil(bytes * 1.01)) {
     const { length } = pool.acquire(bytes);
@@ -23,7 +23,7 @@ test("rounding wastes at most an eighth", () => {
   }
 });
 
-test("a buffer is not pooled if it is too small, has an odd size or would exceed the limit", () => {
+test("a buffer is not pooled if it is too small, does not match a size class or would exceed the limit", () => {
   const pool = new BufferPool(50_000);
   for (const size of [MIN_POOLED_BYTES - 1, MIN_POOLED_BYTES + 1, 65_536]) pool.release(new Uint8Array(size));
   assert.equal(pool.bytes, 0);

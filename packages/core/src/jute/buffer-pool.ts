@@ -1,6 +1,6 @@
 import { markFreed } from "../base/index.ts";
 
-/** Smaller buffers are not worth pooling. */
+/** The smallest buffer size that is pooled. Smaller buffers are cheap to allocate. */
 export const MIN_POOLED_BYTES = 4096;
 
 /**

@@ -7,7 +7,10 @@ export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Arra
   return copy;
 }
 
-/** Up to this many bytes, a loop is faster than `set`, which needs a subarray. */
+/**
+ * The largest length that is copied with a loop. Up to this length, a loop is faster than `set`, which needs a
+ * subarray.
+ */
 const LOOP_BYTES = 48;
 
 /** Copies `length` bytes from offset `start` of `from` to offset `at` of `target`. */

@@ -31,7 +31,9 @@ export class FrameBuffer {
   #filled = 0;
   /** True while `bytes` is a private copy, to which later chunks are appended. */
   #isCopy = false;
-  /** The part of the last chunk after the frame that it completed. Empty unless `bytes` is a copy. */
+  /**
+   * The remainder of the last chunk, after the bytes that completed a fragmented frame. Empty unless `bytes` is a copy.
+   */
   #rest: Uint8Array = EMPTY;
 
   /**

@@ -81,7 +81,9 @@ export function utf8Read(bytes: Uint8Array, start: number, end: number): string 
   return ascii(bytes, start, end);
 }
 
-/** `ascii` reuses one array of code units for each length up to this limit. */
+/**
+ * The longest string that `ascii` decodes itself. It reuses one array of code units for each length up to this limit.
+ */
 const UNITS_LIMIT = 256;
 const units: number[][] = Array.from({ length: UNITS_LIMIT + 1 }, (_, length) => new Array<number>(length).fill(0));
 

@@ -2,11 +2,16 @@
 import { bool, type Codec, type Infer, int, number, ProtocolError, record, ustring } from "../jute/index.ts";
 import type { Zxid } from "./zxid.ts";
 
-/** Where a history began: at a bootstrap of empty servers, or at `vivarium recover` or `vivarium restore`. */
+/**
+ * Where a cluster's transaction history began: at a bootstrap of empty servers, or at `vivarium recover` or `vivarium
+ * restore`.
+ */
 export interface HistoryOrigin {
   /** The last transaction taken over from the previous history; 0 for a bootstrap. */
   readonly baseZxid: Zxid;
-  /** The first epoch of this history. Transactions after `baseZxid` and before this epoch belong to another one. */
+  /**
+   * The first epoch of this history. Transactions after `baseZxid` and before this epoch belong to a different history.
+   */
   readonly epoch: number;
 }
 
@@ -18,7 +23,7 @@ export interface ClusterId {
    * confirmed IDs are ever compared.
    */
   readonly isConfirmed: boolean;
-  /** Null for an ID that an existing cluster acquired online. */
+  /** Where the history began. Null if the cluster already had data when it was assigned the ID. */
   readonly origin: HistoryOrigin | null;
 }
 
@@ -58,9 +63,12 @@ export type TxnMark = Infer<typeof TxnMark>;
  */
 export interface CommonPoint {
   readonly zxid: Zxid;
-  /** As in {@link TxnMark}; null if only a snapshot has the transaction. */
+  /**
+   * The transaction's checksum, as in {@link TxnMark}. Null if the transaction is only in a snapshot and no longer in
+   * the log.
+   */
   readonly checksum: number | null;
-  /** Whether the leader is certain that its history has nothing between this zxid and the learner's last. */
+  /** Whether the leader is certain that it has no transaction between this zxid and the learner's last zxid. */
   readonly isLast: boolean;
 }
 
@@ -78,10 +86,12 @@ export const CommonPoint: Codec<CommonPoint> = record({ zxid: number, checksum: 
 export const Refusal = record({
   /** A phrase whose subject is the learner, such as "has cluster ID …". */
   reason: ustring,
-  /** Whether the leader is certain, so that the learner records the refusal and stops voting. */
+  /** Whether the refusal is permanent. If so, the learner records it and stops voting. */
   isFinal: bool,
 });
 export type Refusal = Infer<typeof Refusal>;
 
-/** Sent to the next leader by a learner that has recorded a refusal. */
+/**
+ * A permanent refusal that a learner recorded earlier. The learner reports it to the next leader that it connects to.
+ */
 export const EarlierRefusal = record({ reason: ustring, lastChecksum: nullableInt });

@@ -5,7 +5,7 @@ import type { Zxid } from "./zxid.ts";
 
 /** The steps of a digest comparison. A receiver ignores kinds that it does not know. */
 export const DigestMessageKind = {
-  /** To the leader: the sender has an active alarm and requests a comparison. */
+  /** To the leader: the sender has an active digest mismatch alarm and requests a comparison. */
   request: 1,
   /** From the leader: recompute the digest at the packet's zxid. */
   start: 2,

@@ -6,9 +6,14 @@ const TTL_MARK = 0xffn << 56n;
 export type NodeKind = "normal" | "ephemeral" | "container" | "ttl";
 
 export interface OwnerRules {
-  /** `zookeeper.extendedTypesEnabled`: without it a TTL mark is read as a session id. */
+  /**
+   * The setting `zookeeper.extendedTypesEnabled`. If it is off, an owner with the TTL marker is read as a session id.
+   */
   extendedTypes: boolean;
-  /** `zookeeper.emulate353TTLNodes`: with extended types, every negative owner but the container's is a TTL. */
+  /**
+   * The setting `zookeeper.emulate353TTLNodes`. If it and extended types are on, every negative owner except the
+   * container marker denotes a TTL node.
+   */
   emulate353Ttl: boolean;
 }
 

@@ -27,7 +27,7 @@ export interface MemberAddress {
 export interface Member {
   readonly id: number;
   readonly role: Role;
-  /** At least one. */
+  /** The member's quorum and election addresses. There is at least one. */
   readonly addresses: readonly MemberAddress[];
   readonly client: HostAndPort | undefined;
 }
@@ -37,7 +37,7 @@ export interface Member {
  */
 export interface VersionedMembership {
   readonly version: number;
-  /** Sorted by server ID. */
+  /** The members, sorted by server ID. */
   readonly members: readonly Member[];
   /** Server IDs by group ID. Empty with majority quorums. */
   readonly groups: ReadonlyMap<number, readonly number[]>;

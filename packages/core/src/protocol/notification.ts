@@ -25,11 +25,13 @@ export interface Notification {
   electionEpoch: number;
   /** The proposed leader's current epoch. */
   peerEpoch: number;
-  /** Currently 2. It is 0 from servers that compare votes by leader only. */
+  /**
+   * The version of the notification format, currently 2. It is 0 from old servers, which compare votes by leader only.
+   */
   version: number;
   /** The sender's committed membership as text, or null. */
   config: string | null;
-  /** Follows the config; only between Vivarium servers. */
+  /** Vivarium's extension, which is encoded after `config`. Apache ZooKeeper neither sends nor reads it. */
   extension?: QuorumExtension;
 }
 

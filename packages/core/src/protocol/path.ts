@@ -9,7 +9,7 @@
 export const PROC_PATH = "/zookeeper";
 export const QUOTA_PATH = "/zookeeper/quota";
 export const CONFIG_PATH = "/zookeeper/config";
-/** A Vivarium extension. This node exists only if an operator has created it. */
+/** The node that holds the access control roles, a Vivarium extension. It exists only if an operator has created it. */
 export const ROLES_PATH = "/zookeeper/roles";
 
 export function isSpecialPath(path: string): boolean {

@@ -13,7 +13,7 @@ export interface QuorumAuthPacket {
   token: Uint8Array | null;
 }
 
-/** No other packet between servers starts with these bytes. */
+/** The magic number that starts an authentication packet. No other packet between servers starts with these bytes. */
 const MAGIC = [0x5f24_3501, 0x3501_edcc] as const;
 const MAGIC_BYTES = 8;
 const HEADER_BYTES = MAGIC_BYTES + 8;

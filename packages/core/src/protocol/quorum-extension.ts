@@ -12,11 +12,14 @@ import { ClusterId, CommonPoint, EarlierRefusal, Refusal } from "./cluster-id.ts
 
 /** Bits of {@link QuorumExtension.capabilities}. Never reuse a bit. */
 export const Capability = {
-  /** Stores the cluster ID and compares histories when it joins. */
+  /** The server stores the cluster ID, and compares its transaction history with the leader's when it joins. */
   clusterIdentity: 1 << 0,
-  /** Understands DIGEST packets. */
+  /** The server understands DIGEST packets. */
   digestComparison: 1 << 1,
-  /** As an observer, logs and acknowledges proposals when its leader sends any, so that it can be promoted. */
+  /**
+   * As an observer, the server logs and acknowledges proposals if its leader sends any, so that it can be promoted to a
+   * voter.
+   */
   observerPromotion: 1 << 3,
 } as const;
 
@@ -28,13 +31,13 @@ const FIELDS = {
    * epoch.
    */
   history: { tag: 2, codec: record({ currentEpoch: int, lastZxid: number }) },
-  /** From a learner. */
+  /** From a learner: a permanent refusal that it received from an earlier leader. */
   refused: { tag: 3, codec: EarlierRefusal },
-  /** From a leader. */
+  /** From a leader: the transaction at which the learner must compare its log with the leader's. */
   commonPoint: { tag: 4, codec: CommonPoint },
-  /** From a leader: a quorum already follows it. */
+  /** From a leader: whether a quorum already follows it. */
   isEstablished: { tag: 5, codec: bool },
-  /** From a leader, with epoch 0. */
+  /** From a leader: why it refuses the learner. The LEADERINFO packet that carries this field has epoch 0. */
   refusal: { tag: 6, codec: Refusal },
   /** From a leader: the generated secret from which session passwords are derived. */
   sessionSecret: { tag: 9, codec: ustring },
@@ -49,7 +52,7 @@ export type QuorumExtension = { readonly capabilities: number } & {
 /** Every capability of this version. */
 export const OWN_CAPABILITIES = Object.values(Capability).reduce((all: number, bit) => all | bit, 0);
 
-/** "VIVA" */
+/** The ASCII bytes "VIVA", which mark the start of the extension. */
 const MAGIC = 0x5649_5641;
 const HEADER_BYTES = 8;
 

@@ -87,8 +87,8 @@ export function quorumPacketName(type: number): string {
 
 const identities: Codec<readonly Id[]> = vector(Id);
 /**
- * Preserves the difference between a null and an empty vector, whose encodings differ. Every packet except REQUEST has
- * a null vector.
+ * The codec for a packet's list of identities. It preserves the difference between a null and an empty vector, whose
+ * encodings differ. Every packet except REQUEST has a null vector.
  */
 const nullableIdentities: Codec<readonly Id[] | null> = {
   write(writer, value) {
@@ -106,7 +106,7 @@ export const QuorumPacket = handWritten(
   {
     type: int,
     zxid: number,
-    /** Read as a zero-copy view of the received bytes. Copy it before keeping it. */
+    /** The packet's payload. It is read as a zero-copy view of the received bytes, so copy it before keeping it. */
     data: bufferView,
     /** The client's identities. Only REQUEST has them. */
     authinfo: nullableIdentities,

@@ -29,7 +29,7 @@ export const ConnectRequest = record({
   lastZxidSeen: number,
   /** The requested session timeout, in milliseconds. */
   timeOut: int,
-  /** 0 for a new session. */
+  /** The ID of the session to resume, or 0 for a new session. */
   sessionId: long,
   passwd: buffer,
 });

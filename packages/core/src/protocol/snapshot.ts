@@ -14,8 +14,8 @@ export interface ZxidDigest {
 }
 
 /**
- * A fuzzy view of the state, read in slices while transactions continue to be applied. The data may be newer than the
- * snapshot's zxid; replaying the log from that zxid makes it consistent.
+ * A fuzzy view of the state: it is read in several steps while transactions continue to be applied. The data may be
+ * newer than the snapshot's zxid; replaying the log from that zxid makes it consistent.
  */
 export interface SnapshotSource {
   /** The last zxid applied before reading began. The snapshot file is named after it. */

@@ -34,7 +34,10 @@ export const TxnHeader = handWritten(
     /** The client's xid; 0 if the server generated the transaction. */
     cxid: int,
     zxid: number,
-    /** Milliseconds since 1970 by the leader's clock. `apply` uses no other time. */
+    /**
+     * The transaction's time, in milliseconds since 1970 by the leader's clock. Servers use this time, never their own
+     * clock, when they apply the transaction.
+     */
     time: number,
     type: int,
   },
@@ -59,7 +62,7 @@ export const TxnHeader = handWritten(
 export type TxnHeader = Infer<typeof TxnHeader>;
 export const TXN_HEADER_BYTES = 32;
 
-/** The zxid follows the session ID and the cxid. */
+/** The offset of the zxid in an encoded header, where it follows the session ID and the cxid. */
 const ZXID_OFFSET = 12;
 
 /** The zxid in the header of an encoded transaction, or -1 if it is too short to have a header. Allocates nothing. */
@@ -163,7 +166,7 @@ const SetACLBody = record({ path: ustring, acl: vector(ACL), version: int });
 const CheckVersionBody = record({ path: ustring, version: int });
 const ErrorBody = record({ err: int });
 
-/** Exported for the test that compares these codecs with their schemas. */
+/** The records with hand-written codecs, exported for the test that compares those codecs with their schemas. */
 export const handWrittenRecords = { TxnHeader, TxnDigest, CreateBody, SetDataBody };
 
 export type CreateSessionTxn = { type: typeof OpCode.createSession } & Infer<typeof CreateSessionBody>;
@@ -197,7 +200,7 @@ export type TxnBody =
 export interface Txn {
   header: TxnHeader;
   body: TxnBody;
-  /** Null when the writer computed none. */
+  /** The tree's digest after this transaction, or null if the server that wrote it computed none. */
   digest: TxnDigest | null;
 }
 
@@ -292,9 +295,9 @@ function readMultiTxn(reader: Reader): MultiTxn {
 }
 
 /**
- * Servers before 3.6, and those with closeSessionTxn.enabled=false, write no body but may write a digest, which starts
- * with the digest version, 2. As a body, those 12 bytes would be two empty paths, which is impossible, so they are read
- * as a digest.
+ * Reads the body of a closeSession transaction. Servers before 3.6, and those with closeSessionTxn.enabled=false, write
+ * no body but may write a digest, which starts with the digest version, 2. As a body, those 12 bytes would be two empty
+ * paths, which is impossible, so they are read as a digest.
  */
 function readCloseSession(reader: Reader): CloseSessionTxn {
   const type = OpCode.closeSession;
@@ -308,7 +311,7 @@ function readSetData(reader: Reader): SetDataTxn {
   return { type: OpCode.setData, path, data, version };
 }
 
-/** Logs from 3.3 and earlier have no parentCVersion and no digest. */
+/** Reads the body of a create transaction. Logs from ZooKeeper 3.3 and earlier have no parentCVersion and no digest. */
 function readCreate(reader: Reader): CreateTxn {
   const path = reader.ustring();
   const data = reader.bufferView();

@@ -1,4 +1,8 @@
-/** @see Watcher.Event.EventType. The last three are local to a client and never on the wire. */
+/**
+ * The types of watch event. The last three are local to a client and never on the wire.
+ *
+ * @see Watcher.Event.EventType
+ */
 export const EventType = {
   None: -1,
   NodeCreated: 1,
@@ -11,7 +15,11 @@ export const EventType = {
 } as const;
 export type EventType = (typeof EventType)[keyof typeof EventType];
 
-/** @see Watcher.Event.KeeperState */
+/**
+ * The connection states that a watch event can carry.
+ *
+ * @see Watcher.Event.KeeperState
+ */
 export const KeeperState = {
   Disconnected: 0,
   SyncConnected: 3,

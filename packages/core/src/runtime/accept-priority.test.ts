@@ -28,7 +28,7 @@ function drain(backlog: number) {
   return { nowMs, workMs };
 }
 
-test("connections in a backlog do not each wait for a long turn", () => {
+test("deferred work is held back while a backlog of connections is accepted", () => {
   assert.ok(drain(400).workMs <= 5 * WORK_MS);
 });
 

@@ -1,4 +1,4 @@
-/** Deferred work never waits longer than this for a burst of connections. */
+/** The longest time for which deferred work is held back while a burst of connections is accepted. */
 const MAX_HOLD_MS = 50;
 
 /** The parts of the event loop that {@link AcceptPriority} needs. */
@@ -9,11 +9,13 @@ export interface EventLoop {
 }
 
 /**
- * Lets a busy process empty its listen backlogs. Node.js accepts one connection per listener and turn of the event loop.
- * If deferred work makes each turn take 50 ms, a health check behind 400 other connections would wait for 20 seconds.
+ * Gives accepting connections priority over deferred work, so that a busy process can empty its listen backlogs.
+ * Node.js accepts one connection per listener in each event-loop turn. If deferred work makes each turn take 50 ms, a
+ * health check behind 400 other connections would wait for 20 seconds.
  *
- * While every turn accepts a connection, deferred work is therefore held back, which keeps the turns short. A hold lasts
- * at most as long as the time since the previous one, so a flood of connections gets no more than half of the time.
+ * As long as every turn accepts a connection, deferred work is therefore held back, which keeps the turns short. Each
+ * such hold lasts at most as long as the time since the previous hold ended, so a flood of connections gets no more
+ * than half of the time.
  */
 export class AcceptPriority {
   readonly #loop: EventLoop;
@@ -38,7 +40,7 @@ export class AcceptPriority {
     if (this.#heldCallbacks !== null) return;
     const heldCallbacks: (() => void)[] = [];
     this.#heldCallbacks = heldCallbacks;
-    // The hold is timed from the end of this turn, which still runs the work that was deferred before.
+    // Time the hold from the end of this turn, because this turn still runs the work that was deferred earlier.
     this.#loop.nextTurn(() => {
       const nowMs = this.#loop.monotonicMs();
       this.#holdUntil(nowMs + Math.min(nowMs - this.#releasedMs, MAX_HOLD_MS), heldCallbacks);
@@ -58,7 +60,9 @@ export class AcceptPriority {
   }
 }
 
-/** A single instance, because all listeners and servers in the process share the event loop. */
+/**
+ * The process-wide instance. There is only one, because all listeners and servers in the process share the event loop.
+ */
 export const acceptPriority = new AcceptPriority({
   monotonicMs: () => performance.now(),
   nextTurn: (callback) => setImmediate(callback),

@@ -1,12 +1,18 @@
 /** The weight of the latest gap in the moving average of gaps between inputs. */
 const GAP_WEIGHT = 1 / 8;
-/** An idle turn that takes longer than this was preempted by another process, or ran other work. */
+/**
+ * The threshold for detecting preemption. An event-loop turn without input that takes longer than this was preempted by
+ * another process, or ran other work.
+ */
 const INTERRUPTED_MS = 0.5;
 /** How long polling pauses after a preemption. */
 const YIELD_MS = 1000;
-/** An interruption this long indicates CPU throttling, as when a container has used up its quota. */
+/**
+ * The threshold for detecting CPU throttling, as when a container has used up its quota: an interruption at least this
+ * long.
+ */
 const THROTTLED_MS = 10;
-/** Each further throttling doubles the pause, up to this limit. */
+/** The longest pause in polling. Each further throttling doubles the pause, up to this limit. */
 const MAX_YIELD_MS = 60_000;
 
 export interface BusyPollOptions {

@@ -43,9 +43,9 @@ export interface DiskLock {
 
 /** The permissions of a new file. Without either field it gets `FileMode.file`. */
 export interface CreateOptions {
-  /** Takes the mode, owner and group of this file, if it exists. */
+  /** The path of a file whose mode, owner and group the new file copies, if that file exists. */
   readonly like?: string;
-  /** Only the owner has access, whatever the mode of `like` is. */
+  /** If true, only the owner has access, whatever the mode of `like` is. */
   readonly isSecret?: boolean;
 }
 

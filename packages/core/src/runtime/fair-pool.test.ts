@@ -2,12 +2,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FairPool } from "./fair-pool.ts";
 
-// An entry is its address, followed by "?" if it is idle. `evicted` is an index.
+// Each entry is written as its client address, followed by "?" if it is idle. `evicted` is the index of the entry that
+// must be evicted.
 for (const { title, entries, newAddress, evicted } of [
   { title: "the largest client's newest entry is evicted", entries: ["a", "b", "b", "c"], newAddress: "d", evicted: 2 },
-  { title: "a client does not displace itself", entries: ["a", "b", "b"], newAddress: "b", evicted: undefined },
   {
-    title: "nothing is evicted when shares differ by one",
+    title: "nothing is evicted for the client that already has the most entries",
+    entries: ["a", "b", "b"],
+    newAddress: "b",
+    evicted: undefined,
+  },
+  {
+    title: "nothing is evicted if the largest client has only one more entry than the new one's client",
     entries: ["a", "b", "b"],
     newAddress: "a",
     evicted: undefined,

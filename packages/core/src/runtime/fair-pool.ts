@@ -1,8 +1,8 @@
 import { clientKeyOf } from "./http-client-key.ts";
 
 /**
- * A connection that has sent no request after this long is idle. A real client needs less, even over a long-distance
- * link.
+ * The time after which a connection that has sent no request counts as idle. A real client sends its first request
+ * sooner, even over a long-distance link.
  */
 export const IDLE_CONNECTION_MS = 1000;
 

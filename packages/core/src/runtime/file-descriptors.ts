@@ -18,7 +18,10 @@ export function maxOpenFiles(): number {
   }
 }
 
-/** With a limit below this, proportionally fewer descriptors are reserved. At most half are ever reserved. */
+/**
+ * The open-file limit below which proportionally fewer descriptors are reserved. At most half of the limit is ever
+ * reserved.
+ */
 const LOW_LIMIT = 256;
 
 /**

@@ -15,10 +15,10 @@ import type { CreateOptions } from "./disk.ts";
 export const FileMode = {
   file: 0o640,
   directory: 0o750,
-  /** For keys, passwords and one user's private files. */
+  /** The mode for keys, passwords and one user's private files. */
   secretFile: 0o600,
   secretDirectory: 0o700,
-  /** For the process ID file, which holds nothing private and is read by the scripts of other users. */
+  /** The mode for the process ID file, which holds nothing private and is read by the scripts of other users. */
   publicFile: 0o644,
 } as const;
 
@@ -45,7 +45,7 @@ export async function createExclusively(path: string, { like, isSecret }: Create
   const groupMode = hasGroup
     ? templateStat.mode & GROUP_BITS
     : templateStat.mode & ((templateStat.mode & OTHER_BITS) << 3);
-  // A file system without modes refuses this. The file then keeps the narrowest mode.
+  // Ignore errors: fchmod fails on a file system without permission bits. The file then keeps its owner-only mode.
   if (!isSecret) await new Promise((resolve) => fs.fchmod(fd, (templateStat.mode & 0o707) | groupMode, resolve));
   return fd;
 }

@@ -11,7 +11,9 @@ export interface HandshakeLimits {
   readonly maxHandshakesPerAddress: number;
   /** The timeout of a handshake, for both accepted and outgoing connections. */
   readonly handshakeTimeoutMs: number;
-  /** A handshake younger than this is not evicted for being slow. A legitimate client finishes within this time. */
+  /**
+   * The minimum age at which a handshake may be evicted for being slow. A legitimate client finishes within this time.
+   */
   readonly fairHandshakeMs: number;
   /** The names of the settings behind the first two limits, for the log message when clients are refused. */
   readonly settingNames?: { readonly all: string; readonly perAddress: string };
@@ -21,7 +23,7 @@ export const DEFAULT_HANDSHAKE_LIMITS: HandshakeLimits = {
   maxHandshakes: 1000,
   maxHandshakesPerAddress: 0,
   handshakeTimeoutMs: 10_000,
-  // Enough even over a long-distance link.
+  // One second is enough for a handshake even over a long-distance link.
   fairHandshakeMs: 1000,
 };
 
@@ -171,7 +173,11 @@ export class HandshakeStage implements Handshake {
     return null;
   }
 
-  /** @param problem null if the client simply disconnected, as TCP health checks do */
+  /**
+   * Counts a failed handshake and logs the reason.
+   *
+   * @param problem null if the client simply disconnected, as TCP health checks do; nothing is logged then
+   */
   #recordFailure({ remoteAddress: client }: Pick<Connection, "remoteAddress">, problem: string | null): void {
     const { log, metrics } = this.#options;
     if (metrics !== undefined) metrics.handshakesFailed++;

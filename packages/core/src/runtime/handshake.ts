@@ -15,7 +15,11 @@ import type { Connection } from "./network.ts";
  */
 export interface Handshake {
   accept(connection: Connection, onReady: () => void): void;
-  /** @param host the name or address that was connected to, which the peer's identity may have to match */
+  /**
+   * Runs the handshake on an outgoing connection.
+   *
+   * @param host the name or address that was connected to, which the peer's identity may have to match
+   */
   dial(connection: Connection, host: string, onReady: () => void): void;
 }
 
@@ -28,9 +32,9 @@ export const plainHandshake: Handshake = {
 /** The handshake for each kind of port that a server has. */
 export interface Handshakes {
   readonly clients: Handshake;
-  /** On secureClientPort. */
+  /** The handshake on secureClientPort. */
   readonly secureClients: Handshake;
-  /** On the quorum and election ports, for both accepted and outgoing connections. */
+  /** The handshake on the quorum and election ports, for both accepted and outgoing connections. */
   readonly peers: Handshake;
   /** Releases the handshakes' resources when the server stops. */
   close(): void;

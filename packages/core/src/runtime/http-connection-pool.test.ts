@@ -3,7 +3,10 @@ import { test } from "node:test";
 import { clientKeyOf } from "./http-client-key.ts";
 import { ConnectionPool } from "./http-connection-pool.ts";
 
-/** A connection is named by its client's letter and a number; "!" makes it busy. The last one is the new connection. */
+/**
+ * Each case lists connections in the order of arrival. A connection is named by its client's letter and a number, and
+ * "!" marks it as busy. `closed` is the connection that must be closed when the last one arrives.
+ */
 const cases: readonly [title: string, alwaysAdmits: boolean, connections: string, closed: string | undefined][] = [
   ["below the limits nothing is closed", false, "a1 a2 b1", undefined],
   ["at its limit a client loses its oldest idle connection", false, "a1! a2 a3 a4! a5", "a2"],

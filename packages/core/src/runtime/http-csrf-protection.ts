@@ -1,7 +1,7 @@
 /** Defences against cross-site browser requests: CSRF, DNS rebinding and embedding. */
 import type { IncomingHttpHeaders } from "node:http";
 
-/** Sent with every response: other sites may not embed it as a script, an image or a frame. */
+/** Headers sent with every response, so that other sites cannot embed it as a script, an image or a frame. */
 export const DEFENSIVE_HEADERS: ReadonlyMap<string, string> = new Map([
   ["cross-origin-resource-policy", "same-origin"],
   ["x-content-type-options", "nosniff"],
@@ -19,11 +19,14 @@ export interface BrowserPolicy {
 
 export interface HttpRefusal {
   readonly status: number;
-  /** One or more sentences. */
+  /** The explanation for the client, as one or more sentences. */
   readonly detail: string;
 }
 
-/** No attacker can make an IP address or `localhost` resolve elsewhere. */
+/**
+ * Matches IP addresses and `localhost`. These are safe from DNS rebinding, because an attacker cannot make them resolve
+ * elsewhere.
+ */
 const FIXED_HOST = /^(?:[\d.]+|\[[\da-f:.]+\]|(?:.*\.)?localhost)$/;
 /** Names that public DNS does not delegate: a single label, and the suffixes of Kubernetes and private networks. */
 const PRIVATE_HOST = /^[^.]+$|\.(?:svc|local|internal|home\.arpa)$/;
@@ -54,11 +57,14 @@ export function refuseUnknownHost(headers: IncomingHttpHeaders, policy: BrowserP
   return { status: 421, detail: `${headers.host} is not a known name of this server. ${advice}` };
 }
 
-/** CSRF: only this site and the allowed origins may send a state-changing request. */
+/**
+ * Prevents CSRF: refuses a state-changing request from a page of any site other than this one and the allowed origins.
+ */
 export function refuseCrossSite(headers: IncomingHttpHeaders, policy: BrowserPolicy): HttpRefusal | undefined {
   const { origin, referer, host, "sec-fetch-site": site } = headers;
   if (policy.allowedOrigins.has(origin ?? "") || isSameOrigin(headers)) return undefined;
-  // "none": the user typed the address. Over plain HTTP, only Referer reveals that another page sent a GET.
+  // Sec-Fetch-Site is "none" if the user typed the address. Over plain HTTP, only Referer reveals that another page
+  // sent a GET.
   const isFromPage = origin !== undefined || (site === undefined ? isCrossOrigin(referer, host) : site !== "none");
   return isFromPage
     ? { status: 403, detail: `Pages of ${origin ?? "other sites"} may not change anything here.` }
@@ -66,7 +72,7 @@ export function refuseCrossSite(headers: IncomingHttpHeaders, policy: BrowserPol
 }
 
 /**
- * CSRF through a state-changing GET. Over plain HTTP to another machine, a browser sends neither `Origin` nor
+ * Prevents CSRF through a state-changing GET. Over plain HTTP to another machine, a browser sends neither `Origin` nor
  * `Sec-Fetch-Site` with a GET, and a page can suppress `Referer`. A browser request with none of these headers is
  * therefore refused.
  */
@@ -77,8 +83,9 @@ export function refuseUnknownOrigin(headers: IncomingHttpHeaders): HttpRefusal |
 }
 
 /**
- * Whether the request may have been sent over HTTPS. A page that has rebound its name can set `X-Forwarded-Proto`
- * itself. It cannot set `Sec-Fetch-Site`, which browsers send to such a name only over HTTPS.
+ * Whether the request may have been sent over HTTPS. `X-Forwarded-Proto` is not enough to decide, because a page that
+ * uses DNS rebinding can set it. Such a page cannot set `Sec-Fetch-Site`, which browsers send to the attacker's domain
+ * only over HTTPS.
  */
 export function mayBeHttps(headers: IncomingHttpHeaders): boolean {
   return "sec-fetch-site" in headers || !isFromBrowser(headers);
@@ -101,9 +108,9 @@ function isCrossOrigin(url: string | undefined, host: string | undefined): boole
 }
 
 /**
- * A page can suppress `Origin` and `Referer`, and in some browsers replace `User-Agent`, but it cannot remove
- * `Accept-Language`. Node's `fetch` sends that header too, with `Sec-Fetch-Mode` but without `Sec-Fetch-Site`: a
- * combination that no page can produce.
+ * Whether the request seems to come from a browser. A page can suppress `Origin` and `Referer`, and in some browsers
+ * replace `User-Agent`, but it cannot remove `Accept-Language`. Node's `fetch` sends that header too, with
+ * `Sec-Fetch-Mode` but without `Sec-Fetch-Site`: a combination that no page can produce.
  */
 function isFromBrowser(headers: IncomingHttpHeaders): boolean {
   if (hasOriginHeaders(headers)) return true;

@@ -52,7 +52,7 @@ export interface HttpListenOptions
 
 export interface HttpListener {
   readonly port: number;
-  /** Also closes the connections, with any requests in flight. */
+  /** Stops listening and closes all connections, including those with requests in flight. */
   close(): Promise<void>;
 }
 
@@ -180,7 +180,7 @@ function serializePipelined(listener: RequestListener): RequestListener {
     waiting.set(socket, waitingCount + 1);
     response.once("socket", () => {
       waiting.set(socket, (waiting.get(socket) ?? 1) - 1);
-      // Node has not finished handing the socket over.
+      // Wait for a microtask, because Node.js has not yet finished assigning the socket to this response.
       queueMicrotask(() => listener(request, response));
     });
   };
@@ -200,7 +200,10 @@ class Connections {
   readonly #onError: (error: Error) => void;
   readonly #lastDescriptor: number;
   readonly #pool: ConnectionPool<PooledConnection>;
-  /** A TLS socket has no public reference to its TCP socket, but it has the same endpoints. */
+  /**
+   * The connections by their addresses and port, used to find the connection of a TLS socket. A TLS socket has no
+   * public reference to its TCP socket, but it has the same endpoints.
+   */
   readonly #byEndpoints = new Map<string, PooledConnection>();
   readonly #bySocket = new WeakMap<Socket, PooledConnection>();
 
@@ -218,7 +221,7 @@ class Connections {
     const key = clientKeyOf(address);
     if (usesSpareDescriptor(socket, this.#lastDescriptor)) {
       this.#onError(refuseForLackOfDescriptors(socket));
-      // Frees a descriptor for the client's next attempt.
+      // Evict a connection to free a descriptor for the client's next attempt.
       this.#pool.evictFor(key)?.socket.destroy();
       return;
     }
@@ -241,7 +244,7 @@ class Connections {
     const connection = this.#connectionOf(request.socket);
     if (connection === undefined) return;
     const mark = (state: "idle" | "busy") => {
-      // The events of a pipelined request can follow the start of the next one.
+      // Ignore late events of an earlier pipelined request, which can arrive after the next request has started.
       if (connection.response !== response) return;
       this.#pool.mark(connection, state);
       if (state === "idle") connection.response = undefined;

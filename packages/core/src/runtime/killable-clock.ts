@@ -9,7 +9,10 @@ export class KillableClock implements Clock {
   isKilled = false;
   /** How far each call of `monotonicMs` advances this clock, to simulate the time that computation takes. */
   advancePerReadMs = 0;
-  /** Simulates a bug: the call of `monotonicMs` that counts this down to 0 throws an InvariantError. */
+  /**
+   * A countdown for simulating a bug. Each call of `monotonicMs` decrements it, and the call that reaches 0 throws an
+   * InvariantError.
+   */
   readsUntilFault = Number.POSITIVE_INFINITY;
   #aheadMs = 0;
   readonly #clock: Clock;

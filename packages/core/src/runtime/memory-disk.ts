@@ -231,7 +231,11 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  /** @throws ENOSPC if `extra` more bytes do not fit. */
+  /**
+   * Checks the disk's capacity before a write.
+   *
+   * @throws ENOSPC if `extra` more bytes do not fit.
+   */
   ensureSpace(extra: number, path: string): void {
     if (this.capacityBytes === Number.POSITIVE_INFINITY) return;
     if (this.usedBytes + extra > this.capacityBytes) throw failure("ENOSPC", "write", path);

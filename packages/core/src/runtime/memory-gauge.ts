@@ -11,7 +11,7 @@ export interface MemoryGauge {
   residentBytes(): number;
   /** Returns the remaining address space in bytes, which is infinite unless limited with `ulimit -v`. */
   addressSpaceLeftBytes(): number;
-  /** Undefined where garbage collection cannot be forced. */
+  /** Forces garbage collections. Undefined where that is not possible. */
   readonly collector?: GarbageCollector;
 }
 

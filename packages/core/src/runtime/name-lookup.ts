@@ -60,8 +60,8 @@ export class NameLookup {
   }
 
   /**
-   * Like {@link addresses}, for a name of this machine. It uses the last result even if the name no longer exists,
-   * because listening on the address verifies it.
+   * Like {@link addresses}, for a name of this machine. It uses the last result even if the name no longer exists. That
+   * is safe, because listening fails if the address no longer belongs to this machine.
    */
   async ownAddresses(host: string): Promise<LookupAddress[]> {
     const lastResult = this.#lastResults.get(host);

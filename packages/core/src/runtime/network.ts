@@ -2,13 +2,13 @@ import type { Socket } from "node:net";
 
 /** The result of a TLS handshake. */
 export interface Security {
-  /** For example "TLSv1.3". */
+  /** The TLS version, for example "TLSv1.3". */
   readonly protocol: string;
   /** The peer's certificate, or null if it presented none. */
   readonly certificate: PeerCertificate | null;
   /**
-   * Present on an accepted quorum or election connection whose certificate still has to be matched with the server that
-   * it claims to be.
+   * Checks that the peer's certificate belongs to the server that the peer claims to be. Present only on an accepted
+   * quorum or election connection for which this check is still outstanding.
    *
    * @param hosts the configured hosts of that server; empty for an unlisted server, which is verified by its address
    * @returns the reason to refuse the connection, or null
@@ -49,7 +49,7 @@ export interface Connection {
   readonly localPort: number;
   /** The number of written bytes that the operating system has not yet accepted. */
   readonly bufferedBytes: number;
-  /** Set by the connection's handshake, if it had one. */
+  /** The TLS version and peer certificate. Set by the connection's TLS handshake, if it had one. */
   security?: Security;
   /** True if the peer is in this process and enforces its own limits. */
   readonly isInProcess?: boolean;
@@ -110,8 +110,8 @@ export interface ListenOptions {
    */
   zeroCopyReads?: boolean;
   /**
-   * How long the event loop busy-polls after input before it sleeps, while input keeps arriving that quickly. Ignored
-   * without zero-copy reads or on a single CPU. Default 0.
+   * How long the event loop busy-polls after input before it sleeps. It polls only while the average gap between inputs
+   * is at most this long. Ignored without zero-copy reads or on a single CPU. Default 0.
    */
   busyPollMs?: number;
   /**

@@ -20,7 +20,10 @@ export class NodeClock implements Clock {
   }
 }
 
-/** Node.js fires a timer with a longer delay immediately, so longer delays are split into several timers. */
+/**
+ * The longest delay that `setTimeout` supports. Node.js fires a timer with a longer delay immediately, so longer delays
+ * are split into several timers.
+ */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 class NodeTimer implements Timer {

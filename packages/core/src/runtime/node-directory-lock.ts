@@ -20,7 +20,10 @@ import { flockDirectory } from "./node-flock.ts";
 
 export const LOCK_FILE = "vivarium.lock";
 
-/** O_EXLOCK of macOS's fcntl.h with O_NONBLOCK, and UV_FS_O_EXLOCK of libuv for Windows. */
+/**
+ * The `open` flags that take an exclusive lock, by platform: O_EXLOCK with O_NONBLOCK on macOS and FreeBSD, and libuv's
+ * UV_FS_O_EXLOCK on Windows.
+ */
 const EXCLUSIVE: Partial<Record<NodeJS.Platform, number>> = {
   darwin: 0x20 | 0x4,
   freebsd: 0x20 | 0x4,

@@ -99,8 +99,8 @@ interface PendingWrite {
 }
 
 /**
- * Uses raw file descriptors, because the log calls write and datasync thousands of times per second and FileHandle is
- * slower.
+ * An open file of a NodeDisk. It uses raw file descriptors, because the transaction log calls write and datasync
+ * thousands of times per second and FileHandle is slower.
  */
 class NodeFile implements DiskFile {
   readonly path: string;

@@ -19,7 +19,7 @@ import { reopenWithOnread } from "./node-internals.ts";
 
 const IPV4_IN_IPV6 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i;
 const noop = (): void => {};
-/** Shared by the entire process, like the operating system's limited capacity for lookups. */
+/** The process-wide DNS resolver. There is only one, because all lookups compete for the same thread pool. */
 const nameLookup = new NameLookup();
 /** The `lookup` option of `net.connect`, which requests either all addresses, to try in turn, or only the first. */
 const lookup: net.LookupFunction = (host, { all = false }, callback) => {
@@ -34,7 +34,8 @@ const lookup: net.LookupFunction = (host, { all = false }, callback) => {
 };
 
 /**
- * Node.js before 22.12 silently ignores `reusePort`, and the second listener would fail with a confusing EADDRINUSE.
+ * Throws if `reusePort` is not supported. Node.js before 22.12 silently ignores the option, and the second listener
+ * would fail with a confusing EADDRINUSE.
  */
 function requireReusePort(): void {
   const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
@@ -172,7 +173,10 @@ export async function listeningAddress(host: string | undefined): Promise<string
 const READ_BUFFER_BYTES = 256 << 10;
 let sharedReadBuffer: Uint8Array | null = null;
 
-/** On Windows, reads of several connections are in flight at once, so they cannot share a buffer. */
+/**
+ * Whether connections can share one read buffer. On Windows they cannot, because reads of several connections are in
+ * flight at once.
+ */
 const CAN_SHARE_READ_BUFFER = process.platform !== "win32";
 
 function newBusyPoll(forMs: number): BusyPoll | null {
@@ -315,15 +319,18 @@ class NodeConnection implements Connection {
     this.localPort = socket.localPort ?? 0;
   }
 
-  /** TLS reports completed writes late and without an event. Count buffered bytes only if a drain event will follow. */
+  /**
+   * The number of written bytes that are still buffered. A TLS socket lowers `writableLength` asynchronously, and emits
+   * "drain" only if `write` returned false. So for TLS this is 0 unless a "drain" event will follow.
+   */
   get bufferedBytes(): number {
     const socket = this.#socket;
     return socket === null || (this.#isSecure && !socket.writableNeedDrain) ? 0 : socket.writableLength;
   }
 
   /**
-   * TLS encrypts immediately if its queue is empty. Otherwise it reads the bytes later, when the caller may have reused
-   * them, so they are copied.
+   * Writes to the socket. A TLS socket encrypts the bytes immediately if its queue is empty. Otherwise it reads them
+   * later, when the caller may have reused the buffer, so they are copied first.
    */
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "./clock.ts";
 
-/** A time in 2024, so that tests see realistic timestamps. */
+/** The initial wall-clock time: a date in 2024, so that tests see realistic timestamps. */
 const DEFAULT_START_MS = 1_720_000_000_000;
 
 class VirtualTimer implements Timer {

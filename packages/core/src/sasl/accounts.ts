@@ -4,7 +4,10 @@ import { createVerifier, readVerifier, type ScramVerifier, saltOf } from "./scra
 const SALT_BYTES = 16;
 
 export interface Account {
-  /** A random dummy value if the plain password is unknown, so that DIGEST-MD5 always fails. */
+  /**
+   * The plain password. If only a SCRAM verifier is stored, this is a random dummy value, so that DIGEST-MD5 always
+   * fails.
+   */
   readonly password: string;
   readonly scram: ScramVerifier;
 }

@@ -13,7 +13,7 @@ import type { Accounts } from "./accounts.ts";
 import { readDirectives, writeDirectives } from "./directives.ts";
 import { type SaslClient, SaslError, type SaslServer } from "./exchange.ts";
 
-/** For errors that suggest that the other side does not offer DIGEST-MD5. It has no final full stop. */
+/** Advice to append to errors that suggest that the peer does not offer DIGEST-MD5. It has no final full stop. */
 export const FIPS_MODE_ADVICE =
   "Apache ZooKeeper 3.9.6 refuses DIGEST-MD5 in FIPS mode, which is its default: start it with -Dzookeeper.fips-mode=false, or use Kerberos";
 

@@ -3,7 +3,10 @@ import { SaslError } from "./exchange.ts";
 
 /** The longest token that the RFC allows. */
 const MAX_BYTES = 4096;
-/** The lookahead consumes all spaces after `=`. Backtracking over them would take quadratic time. */
+/**
+ * Matches one `name=value` directive. The lookahead forces the match to consume all spaces after `=`, because
+ * backtracking over them would take quadratic time.
+ */
 const DIRECTIVE =
   /[ \t\r\n]*([A-Za-z0-9-]+)[ \t]*=[ \t]*(?![ \t])(?:"((?:[^"\\]|\\[\s\S])*)"|([^",\s]*))[ \t\r\n]*(?:,|$)/y;
 

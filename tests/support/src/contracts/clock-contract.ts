@@ -1,8 +1,8 @@
-/** Contract tests for Clock implementations. `create` returns a new clock and a function that advances it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "@vivarium/core/runtime";
 
+/** Contract tests for Clock implementations. `create` returns a new clock and a function that advances it. */
 export function clockContract(
   name: string,
   create: () => { clock: Clock; advance: (ms: number) => Promise<void> },

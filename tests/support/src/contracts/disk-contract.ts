@@ -1,9 +1,9 @@
-/** A Disk to test. `directory` exists and is empty. `settle` advances the disk's clock until the promise settles. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Disk } from "@vivarium/core/runtime";
 
+/** A Disk to test. `directory` exists and is empty. `settle` advances the disk's clock until the promise settles. */
 export interface DiskUnderTest {
   disk: Disk;
   directory: string;

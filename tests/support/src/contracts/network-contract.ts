@@ -1,8 +1,8 @@
-/** A Network to test. `settle` advances the network's clock until the promise settles. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Connection, Network } from "@vivarium/core/runtime";
 
+/** A Network to test. `settle` advances the network's clock until the promise settles. */
 export interface NetworkUnderTest {
   network: Network;
   host: string;

@@ -1,8 +1,8 @@
-/** Contract tests for Random implementations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Random } from "@vivarium/core/runtime";
 
+/** Contract tests for Random implementations. */
 export function randomContract(name: string, create: () => Random): void {
   test(`${name}: int covers the full range below its limit`, () => {
     const random = create();

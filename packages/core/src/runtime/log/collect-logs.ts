@@ -2,7 +2,7 @@ import { createLogger, type Logger, type LogLevel, type LogRecord } from "./logg
 
 export interface CollectedLogs {
   readonly logger: Logger;
-  /** In the order they were logged. */
+  /** The records, in the order they were logged. */
   readonly records: readonly LogRecord[];
 }
 

@@ -6,9 +6,9 @@ export interface LogThrottleOptions {
   readonly now: () => number;
   /** The number of lines written per message and interval. Default 10. */
   readonly burst?: number;
-  /** Default 10 000. */
+  /** The length of an interval in milliseconds. Default 10 000. */
   readonly intervalMs?: number;
-  /** The number of distinct messages tracked. All further messages share one allowance. Default 100. */
+  /** The number of distinct messages tracked. All further messages share one rate limit. Default 100. */
   readonly maxKinds?: number;
 }
 
@@ -45,7 +45,7 @@ export class LogThrottle {
     this.#maxKinds = options.maxKinds ?? 100;
   }
 
-  /** Logs a warning, unless this message has used up its allowance. */
+  /** Logs a warning, unless this message has already been written `burst` times in the current interval. */
   warn(message: string, fields: LogFields = {}): void {
     this.#write("warn", message, fields);
   }

@@ -39,7 +39,7 @@ export interface LogRecord {
 export interface LoggerOptions {
   /** Lines more verbose than this level are dropped. Default `info`. */
   readonly level?: LogLevel;
-  /** Milliseconds since 1970. */
+  /** Returns the current time in milliseconds since 1970. */
   readonly now: () => number;
   /**
    * Receives every record that is not dropped. It is called synchronously, so no record is lost when the process exits.

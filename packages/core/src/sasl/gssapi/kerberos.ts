@@ -6,11 +6,11 @@ type Handle = unknown;
 
 export interface KerberosLogin {
   /**
-   * For example "zookeeper/host@REALM". By default a server accepts any key in its keytab, and a client uses the
-   * principal of its ticket cache.
+   * The Kerberos principal, for example "zookeeper/host@REALM". By default a server accepts any key in its keytab, and
+   * a client uses the principal of its ticket cache.
    */
   readonly principal: string | undefined;
-  /** By default a server uses /etc/krb5.keytab, and a client uses the tickets from kinit. */
+  /** The path of the keytab. By default a server uses /etc/krb5.keytab, and a client uses the tickets from kinit. */
   readonly keyTab: string | undefined;
   /** A client's ticket cache, if it is not kinit's default. */
   readonly ticketCache: string | undefined;

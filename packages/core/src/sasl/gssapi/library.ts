@@ -52,7 +52,7 @@ export async function loadLibrary() {
   const [bytes, oid, handle] = [pointer(Bytes), pointer(Oid), "void *"];
   const [number, newHandle, newBytes] = [out(pointer("uint32_t")), out(pointer("void *")), out(pointer(Bytes))];
   const inOutHandle = inout(pointer("void *"));
-  /** Each function returns the major status and writes the minor status to its first argument. */
+  /** Binds a GSS-API function. Each one returns the major status and writes the minor status to its first argument. */
   const call = (name: string, ...types: koffi.TypeObject[] | unknown[]) =>
     library.func(name, "uint32_t", [number, ...types] as koffi.TypeObject[]);
   return {

@@ -28,7 +28,10 @@ export interface GssStep {
   readonly isEstablished: boolean;
 }
 
-/** The first byte is the bit mask of security layers (1 means none). The other three are the maximum message size. */
+/**
+ * The message that offers or selects no security layer. The first byte is the bit mask of security layers (1 means
+ * none). The other three are the maximum message size.
+ */
 const NO_LAYER = Uint8Array.of(1, 0, 0, 0);
 
 export class GssapiServer implements SaslServer {
@@ -76,7 +79,8 @@ export class GssapiServer implements SaslServer {
   }
 
   /**
-   * The client may append an authorization ID to its choice. That is ignored: only the authenticated principal counts.
+   * Checks the client's choice of security layer and completes the exchange. An authorization ID that the client
+   * appends to its choice is ignored: the user is always the authenticated principal.
    */
   #finish(token: Uint8Array): null {
     const choice = this.#context.unwrap(token);
