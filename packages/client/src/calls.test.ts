@@ -7,7 +7,7 @@ import { AbortError, NoNodeError, RequestTimeoutError } from "./index.ts";
 import { startHarness } from "./testing/harness.ts";
 import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
-test("subtree helpers, addAuth, multi and getConfig reject on a timeout and on an aborted signal", async () => {
+test("helpers and addAuth respect a timeout and an abort signal", async () => {
   const { zk, server, run } = await startHarness();
   server.responds = false;
   server.on("auth", () => undefined);

@@ -60,7 +60,7 @@ test("the client reconnects after two thirds of the timeout without a response a
   assert.equal(resumed?.type === "connected" && resumed.resumed, true);
 });
 
-test("a disconnected session becomes maybeExpired after the session timeout, and expired after 4/3 of it", async () => {
+test("the session becomes maybeExpired after one timeout and expired after four thirds", async () => {
   const { server, run, events, zk } = await startHarness();
   await run(2005); // The server responded to the ping at 2000 ms.
   server.handshake = "closes";
