@@ -48,7 +48,7 @@ const checksHeap = Number(process.versions.node.split(".")[0]) === HEAP_MEASURED
 const worse = [];
 const better = [];
 for (const workload of names) {
-  const result = compare({ workload, measureWith: results.get(workload), budget: budgets.get(workload), checksHeap });
+  const result = compare({ workload, measured: results.get(workload), budget: budgets.get(workload), checksHeap });
   worse.push(...result.worse);
   better.push(...result.better);
 }

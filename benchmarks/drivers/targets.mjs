@@ -163,7 +163,7 @@ export const vivarium = ({ stallReader, name = "Vivarium", role = "candidate", c
   });
 
 /** The server on which client-side code is compared. fsync is off so that disk latency does not affect the results. */
-export const common = {
+export const sharedServer = {
   remove,
   async start(dataDir = makeDirectory()) {
     return withStalls(await startVivarium({ config: { ...config, forceSync: "no" }, wait: false, dataDir }));

@@ -26,7 +26,7 @@ before(async () => {
 async function regressedMetrics(regression: RegressionName): Promise<string[]> {
   const { worse } = compare({
     workload: WORKLOAD,
-    measureWith: await measureWith(regression),
+    measured: await measureWith(regression),
     budget: baseline.metrics,
   });
   return worse.map(({ metric }) => metric);

@@ -23,8 +23,8 @@ const allocators = [
 
 /** Compares a measurement in which only one metric differs from the budget. */
 function compareWith(metric: MetricName, value: number, { checksHeap = true, allowed = budget } = {}) {
-  const measureWith = { metrics: { ...allowed, [metric]: value }, allocators };
-  const { worse, better } = compare({ workload: "setData", measureWith, budget: allowed, checksHeap });
+  const measured = { metrics: { ...allowed, [metric]: value }, allocators };
+  const { worse, better } = compare({ workload: "setData", measured, budget: allowed, checksHeap });
   const names = (findings: readonly { metric: string }[]) => findings.map((finding) => finding.metric);
   return { worse: names(worse), better: names(better) };
 }
@@ -60,8 +60,8 @@ test("with a tiny heap budget, one extra small object is a regression but a smal
 });
 
 test("a finding names the workload, metric, measured value, budget and top allocators", () => {
-  const measureWith = { metrics: { ...budget, heap: 1100, copied: 512 }, allocators };
-  const { worse, better } = compare({ workload: "setData", measureWith, budget });
+  const measured = { metrics: { ...budget, heap: 1100, copied: 512 }, allocators };
+  const { worse, better } = compare({ workload: "setData", measured, budget });
   assert.deepEqual(
     worse.map(({ text }) => text),
     [

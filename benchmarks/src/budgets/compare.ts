@@ -19,7 +19,7 @@ export interface BudgetResult {
 
 export interface CompareOptions {
   readonly workload: string;
-  readonly measureWith: Measured;
+  readonly measured: Measured;
   readonly budget: MetricValues;
   /** Set to false if the heap budget was measured with another V8 version. Default: true. */
   readonly checksHeap?: boolean;
@@ -29,18 +29,18 @@ export interface CompareOptions {
  * Compares a measurement with its budget. Returns the metrics that are over budget, and those that improved enough to
  * lower the budget.
  */
-export function compare({ workload, measureWith, budget, checksHeap = true }: CompareOptions): BudgetResult {
+export function compare({ workload, measured, budget, checksHeap = true }: CompareOptions): BudgetResult {
   const worse: Finding[] = [];
   const better: Finding[] = [];
   for (const { name, about, per, tolerance, slack = 0 } of metrics) {
     if (name === "heap" && !checksHeap) continue;
-    const actual = measureWith.metrics[name];
+    const actual = measured.metrics[name];
     const allowed = budget[name];
     const summary = `${workload}: ${name} ${actual}, budget ${allowed} (${about} per ${per === 1 ? "request" : `${per} requests`})`;
     const finding = { workload, metric: name, measured: actual, budget: allowed };
     if (actual - allowed > Math.max(allowed * tolerance, slack)) {
       const allocatorLines =
-        name === "heap" ? measureWith.allocators.map(({ where, bytes }) => `\n    ${bytes} ${where}`) : [];
+        name === "heap" ? measured.allocators.map(({ where, bytes }) => `\n    ${bytes} ${where}`) : [];
       worse.push({ ...finding, text: [summary, ...allocatorLines].join("") });
     } else if (allowed - actual > Math.max(allowed * IMPROVEMENT_THRESHOLD, slack)) {
       better.push({ ...finding, text: `${summary}: lower the budget to ${actual}` });

@@ -34,7 +34,7 @@ async function orderOf(...suites: Suite[]) {
   const failures: string[] = [];
   await runSuites({
     targets,
-    common: target("candidate"),
+    sharedServer: target("candidate"),
     suites,
     scale,
     collector,

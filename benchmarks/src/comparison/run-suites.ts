@@ -6,7 +6,7 @@ import type { Target } from "./target.ts";
 
 export interface Plan {
   readonly targets: readonly Target[];
-  readonly common: RunContext["common"];
+  readonly sharedServer: RunContext["sharedServer"];
   readonly suites: readonly Suite[];
   readonly scale: Scale;
   /** Path of the zkload executable. */
@@ -41,7 +41,7 @@ export async function runSuites(plan: Plan): Promise<void> {
 }
 
 async function runStep(
-  { common, scale, zkload, collector, onProgress, onResult }: Plan,
+  { sharedServer, scale, zkload, collector, onProgress, onResult }: Plan,
   { suite, target, round }: { suite: Suite; target: Target; round: number },
   progress: Progress,
 ): Promise<void> {
@@ -49,7 +49,7 @@ async function runStep(
   await suite.run({
     suite: suite.name,
     target,
-    common,
+    sharedServer,
     scale,
     zkload,
     setStatus: (text) => onProgress(progress.line(text)),

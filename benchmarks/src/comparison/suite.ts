@@ -32,7 +32,7 @@ export interface RunContext {
   readonly suite: string;
   readonly target: Target;
   /** The server on which client-side code is compared. It is the same for all targets. */
-  readonly common: Pick<Target, "start" | "remove">;
+  readonly sharedServer: Pick<Target, "start" | "remove">;
   readonly scale: Scale;
   /** Path of the zkload executable. */
   readonly zkload: string;

@@ -121,7 +121,7 @@ test("one address runs at most half of the concurrent subtree operations, and wa
   const startAll = async (limit: number, clients: readonly string[]) => {
     const walks = new WalkLimiter(limit);
     for (const client of clients) {
-      void walks.run({ client, whenOver: () => {} }, () => {
+      void walks.run({ client, onFinished: () => {} }, () => {
         started.push(client);
         return new Promise<void>((resolve) => finishers.push(resolve));
       });

@@ -36,7 +36,7 @@ export interface RouteContext<Query, Body> {
    * and locks.
    */
   readonly session: HeldSession | undefined;
-  readonly exchange: Pick<Exchange, "whenOver" | "client" | "abort" | "hold">;
+  readonly exchange: Pick<Exchange, "onFinished" | "client" | "abort" | "reserveMemory">;
   readonly walks: WalkLimiter;
   /** Limits reads of the server's transaction logs to one request at a time. */
   readonly logReads: WalkLimiter;

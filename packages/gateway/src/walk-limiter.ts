@@ -8,7 +8,7 @@ interface Waiter {
 /** The HTTP request on whose behalf a subtree is traversed. */
 interface Request {
   readonly client: string;
-  whenOver(callback: () => void): void;
+  onFinished(callback: () => void): void;
 }
 
 /**
@@ -34,7 +34,7 @@ export class WalkLimiter {
     await new Promise<void>((start, reject) => {
       const waiter = { client, start };
       this.#waiting.add(waiter);
-      request.whenOver(() => {
+      request.onFinished(() => {
         if (this.#waiting.delete(waiter)) reject(new Problem(503, "The request ended before it could start."));
       });
       this.#startWaiters();

@@ -10,7 +10,7 @@ test("paging through a large directory includes nodes created between pages, at 
   const transaction = zk.multi().create("/big", null);
   for (let nth = 1000; nth < 6000; nth++) transaction.create(`/big/${nth}`, null);
   await transaction.commit();
-  const page = (...after: string[]) => namesBelow(zk, "/big", { after, recursive: true, limit: 2, hold: () => {} });
+  const page = (...after: string[]) => namesBelow(zk, "/big", { after, recursive: true, limit: 2, reserveMemory: () => {} });
   assert.deepEqual(await page(), { names: ["1000", "1001"], isAll: false });
   await zk.create("/big/1001/a");
   assert.deepEqual(await page("1001"), { names: ["1001/a", "1002"], isAll: false });
@@ -24,9 +24,9 @@ test("a recursive walk charges the full name of each node, and stops at the memo
   const zk = await server.connect();
   await zk.create(`/${"x".repeat(1000)}`.repeat(20), null, { makeParents: true });
   let heldBytes = 0;
-  const hold = (bytes: number) => {
+  const reserveMemory = (bytes: number) => {
     heldBytes += bytes;
     if (heldBytes > 100_000) throw new Error("no space");
   };
-  await assert.rejects(namesBelow(zk, "/", { after: [], recursive: true, limit: 100, hold }), /no space/);
+  await assert.rejects(namesBelow(zk, "/", { after: [], recursive: true, limit: 100, reserveMemory }), /no space/);
 });

@@ -11,7 +11,7 @@ export interface WalkOptions {
   readonly recursive: boolean;
   readonly limit: number;
   /** Charges memory to the request. Throws to abort the walk. */
-  readonly hold: (bytes: number) => void;
+  readonly reserveMemory: (bytes: number) => void;
 }
 
 /** The number of znodes whose children are requested concurrently. */
@@ -47,7 +47,7 @@ export async function namesBelow(
   top: string,
   walk: WalkOptions,
 ): Promise<{ names: string[]; isAll: boolean }> {
-  const { recursive, limit, hold } = walk;
+  const { recursive, limit, reserveMemory } = walk;
   const names: string[] = [];
   const visit = async (
     prefix: string,
@@ -56,7 +56,7 @@ export async function namesBelow(
   ) => {
     const path = prefix === "" ? top : childOf(top, prefix.slice(0, -1));
     const descends = recursive && !(await areLeaves(zk, path, children.length));
-    if (descends) hold(bytesOfNames(children));
+    if (descends) reserveMemory(bytesOfNames(children));
     const first = children.findIndex((name) => name >= from);
     for (let at = first; at !== -1 && at < children.length && names.length <= limit; at += BATCH_SIZE) {
       const batch = children.slice(at, at + BATCH_SIZE);
@@ -65,7 +65,7 @@ export async function namesBelow(
         if (name !== from) {
           // Charge each name too. It repeats the full prefix, so in a deep tree the page is far larger than the child
           // lists.
-          if (recursive) hold(NAME_OVERHEAD_BYTES + prefix.length + name.length);
+          if (recursive) reserveMemory(NAME_OVERHEAD_BYTES + prefix.length + name.length);
           if (names.push(prefix + name) > limit) return;
         }
         const below = lists[nth];

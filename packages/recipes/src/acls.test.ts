@@ -112,7 +112,7 @@ const recipeScenarios: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknow
       WAIT,
     ),
   changes: async (zk) => {
-    for await (const { type } of recipes.changes(zk, PATH, { since: 0 })) if (type === "waitForCatchUp") break;
+    for await (const { type } of recipes.changes(zk, PATH, { since: 0 })) if (type === "caughtUp") break;
   },
 };
 

@@ -5,7 +5,7 @@ const TIMEOUT_MS = 10_000;
 /**
  * A client connection that records frames in arrival order without decoding their bodies. A message is one of `{kind:
  * "connect", payload}`, `{kind: "event", payload}`, `{kind: "reply", xid, name, payload}`, `{kind: "stray", payload}`
- * (an unexpected reply), `{kind: "closed"}` and `{kind: "silence"}` (a timeout).
+ * (an unexpected reply), `{kind: "closed"}` and `{kind: "timeout"}` (a timeout).
  */
 export class Connection {
   #socket;
@@ -47,7 +47,7 @@ export class Connection {
   }
 
   /** Waits briefly in case the server is about to close the connection. */
-  closes(timeoutMs = 300) {
+  waitForClose(timeoutMs = 300) {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, timeoutMs);
       this.#wake = () => {
@@ -98,7 +98,7 @@ export class Connection {
         resolve();
       };
       timer = setTimeout(() => {
-        this.#messages.push({ kind: "silence" });
+        this.#messages.push({ kind: "timeout" });
         this.#pending = [];
         this.#wake = () => {};
         resolve();

@@ -129,7 +129,7 @@ export class Executor {
 
   /** Detects whether the server closed the connection after its last response. */
   async #probe(slot, { closes = false }) {
-    if (closes) await slot.connection.closes();
+    if (closes) await slot.connection.waitForClose();
     if (slot.connection.closed) return;
     const { xid, payload } = encodeCall({ name: "ping" }, { xid: 0, lastZxid: 0n });
     slot.connection.send([payload], [{ xid, name: "ping" }]);

@@ -14,8 +14,8 @@ export const logs: Suite = {
   about: `vivarium log dump compared with Apache's TxnLogToolkit: ${TRANSACTIONS} creates of 100 B`,
   roles: ["candidate", "baseline"],
   rounds: halfTheRounds,
-  async run({ target, common, record, setStatus }) {
-    const server = await common.start();
+  async run({ target, sharedServer, record, setStatus }) {
+    const server = await sharedServer.start();
     try {
       setStatus("writing a log");
       await untilServing(server.port);
@@ -31,7 +31,7 @@ export const logs: Suite = {
       record(seconds("log.dump", "listing a transaction log", (performance.now() - startMs) / 1000));
     } finally {
       await server.stop();
-      common.remove(server.dataDir);
+      sharedServer.remove(server.dataDir);
     }
   },
 };

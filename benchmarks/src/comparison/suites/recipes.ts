@@ -37,8 +37,8 @@ export const recipes: Suite = {
   about: "recipes compared with Curator on the same server: locks, queue, counter, cache load time and memory",
   roles: ["candidate", "baseline"],
   rounds: halfTheRounds,
-  async run({ target, common, scale, record, setStatus }) {
-    const server = await common.start();
+  async run({ target, sharedServer, scale, record, setStatus }) {
+    const server = await sharedServer.start();
     const withCuratorPrefix = (title: string) => `compared with Curator: ${title}`;
     const run = (task: RecipeTask): Promise<Readonly<Record<string, number>>> => {
       setStatus(task);
@@ -68,7 +68,7 @@ export const recipes: Suite = {
       for (const result of results) record(result);
     } finally {
       await server.stop();
-      common.remove(server.dataDir);
+      sharedServer.remove(server.dataDir);
     }
   },
 };

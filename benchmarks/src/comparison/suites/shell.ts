@@ -49,13 +49,13 @@ function countZnodes(server: RunningServer): Promise<number> {
 
 const onSharedServer =
   (work: (context: RunContext, server: RunningServer) => Promise<void>) => async (context: RunContext) => {
-    const server = await context.common.start();
+    const server = await context.sharedServer.start();
     try {
       await untilServing(server.port);
       await work(context, server);
     } finally {
       await server.stop();
-      context.common.remove(server.dataDir);
+      context.sharedServer.remove(server.dataDir);
     }
   };
 

@@ -47,7 +47,7 @@ export class Exchange {
    * Calls `callback` when the response has been sent or the client has disconnected, immediately if that has already
    * happened.
    */
-  whenOver(callback: () => void): void {
+  onFinished(callback: () => void): void {
     if (this.#outgoing.destroyed) callback();
     else this.#outgoing.setMaxListeners(0).on("close", callback);
   }
@@ -61,8 +61,8 @@ export class Exchange {
    * Charges memory to the request until it ends.
    * @throws Problem 503
    */
-  hold(bytes: number): void {
-    if (!this.#hold(bytes)) throw buffersFull();
+  reserveMemory(bytes: number): void {
+    if (!this.#tryReserveMemory(bytes)) throw buffersFull();
   }
 
   /**
@@ -91,14 +91,14 @@ export class Exchange {
         if (endBytes > maxBodyBytes) return refuse(tooLarge(maxBodyBytes));
         if (endBytes > body.length) {
           const capacity = Math.max(endBytes, Math.min(2 * body.length, declaredBytes));
-          if (!this.#hold(capacity - body.length)) return refuse(buffersFull());
+          if (!this.#tryReserveMemory(capacity - body.length)) return refuse(buffersFull());
           body = Buffer.concat([body], capacity);
         }
         sizeBytes += chunk.copy(body, sizeBytes);
       };
       incoming.on("data", onData).once("end", () => resolve(body.subarray(0, sizeBytes)));
       if (declaredBytes > maxBodyBytes) refuse(tooLarge(maxBodyBytes));
-      this.whenOver(() => incoming.readableEnded || refuse(new Problem(400, "The request body is incomplete.")));
+      this.onFinished(() => incoming.readableEnded || refuse(new Problem(400, "The request body is incomplete.")));
     });
   }
 
@@ -116,7 +116,7 @@ export class Exchange {
     if (sizeBytes > SMALL_BYTES) {
       // If the buffer pool is full, only a GET gets a 503. For a write, a 503 would wrongly imply that it was not
       // applied, so the connection is closed, which leaves the outcome unknown.
-      if (!this.#hold(sizeBytes))
+      if (!this.#tryReserveMemory(sizeBytes))
         return method === "GET" ? this.send(buffersFull().toReply(), extraHeaders) : this.abort();
       outgoing.setTimeout(STALLED_MS);
     }
@@ -136,10 +136,10 @@ export class Exchange {
    * Charges bytes until the exchange ends.
    * @returns false if the pool is full
    */
-  #hold(bytes: number): boolean {
+  #tryReserveMemory(bytes: number): boolean {
     if (this.#lease === undefined) {
       this.#lease = this.#limits.buffers.lease(this.client, () => this.abort());
-      this.whenOver(this.#lease.close);
+      this.onFinished(this.#lease.close);
     }
     return this.#lease.grow(bytes);
   }

@@ -57,24 +57,24 @@ const list = route({
   async run({ zk, path, query, walks, exchange }) {
     const { limit, after, recursive, include } = query;
     const zxid = zk.session.lastZxid ?? 0;
-    const hold = (bytes: number) => exchange.hold(bytes);
+    const reserveMemory = (bytes: number) => exchange.reserveMemory(bytes);
     const walk = {
-      hold,
+      reserveMemory,
       after: after === "" ? [] : after.split("/"),
       recursive,
       limit: include === "names" ? limit : Math.min(limit, MAX_READS),
     };
     const list = () => readWithConsistency({ zk, path }, query.consistency, () => namesBelow(zk, path, walk));
-    const { names, isAll } = await (recursive ? walks.run(exchange, list) : list());
+    const { names, isLastPage } = await (recursive ? walks.run(exchange, list) : list());
     if (include === "names") {
       return pageOf(path, zxid, {
         children: names.map((name) => ({ name })),
-        next: isAll ? undefined : names.at(-1),
+        next: isLastPage ? undefined : names.at(-1),
       });
     }
-    hold(bytesOfNames(names));
-    const { children, read } = await readChildren(zk, path, names, { include, hold });
-    return pageOf(path, zxid, { children, next: isAll && read === names.length ? undefined : names[read - 1] });
+    reserveMemory(bytesOfNames(names));
+    const { children, read } = await readChildren(zk, path, names, { include, reserveMemory });
+    return pageOf(path, zxid, { children, next: isLastPage && read === names.length ? undefined : names[read - 1] });
   },
 });
 
@@ -94,7 +94,7 @@ function pageOf(
 interface ReadOptions {
   readonly include: Included;
   /** Charges memory to the request. Throws to abort it. */
-  readonly hold: (bytes: number) => void;
+  readonly reserveMemory: (bytes: number) => void;
 }
 
 /** Estimated memory of a child with its Stat, and of one ACL entry. */
@@ -106,10 +106,10 @@ function bytesOfChild({ text = "", base64 = "", acl = [] }: z.infer<typeof Child
 }
 
 /** Reads znodes until the page is full. `read` is the number of names consumed. */
-async function readChildren(zk: ZooKeeper, path: string, names: readonly string[], { include, hold }: ReadOptions) {
+async function readChildren(zk: ZooKeeper, path: string, names: readonly string[], { include, reserveMemory }: ReadOptions) {
   const describe = async (name: string) => {
     const child = await readChild(zk, path, name, include);
-    if (child !== undefined) hold(bytesOfChild(child));
+    if (child !== undefined) reserveMemory(bytesOfChild(child));
     return child;
   };
   const children: object[] = [];

@@ -63,7 +63,7 @@ async function readerOf(
   { path, recursive, since }: { path: string; recursive: boolean; since: EventId | undefined },
 ): Promise<Reader> {
   const { feed, leave } = await feeds.join(path, recursive, exchange);
-  exchange.whenOver(leave);
+  exchange.onFinished(leave);
   const reader = new Reader(feed, path, since);
   if (since !== undefined && reader.hasMissed && !recursive && (await isUnchanged(zk, path, since))) reader.clearGap();
   return reader;
@@ -94,7 +94,7 @@ function waitForEvent({ zk, exchange }: StreamContext, reader: Reader, waitMs: n
     const check = () => (reader.hasNext || reader.feed.isClosed) && resolve();
     const timer = zk.environment.clock.setTimer(waitMs, resolve);
     const stopListening = reader.feed.listen(check);
-    exchange.whenOver(() => {
+    exchange.onFinished(() => {
       timer.cancel();
       stopListening();
       resolve();

@@ -50,7 +50,7 @@ const read = route({
   run: ({ zk, path, query, walks, exchange }) =>
     walks.run(exchange, async () => {
       if (!query.recursive) return jsonReply({ ...reportJson(await inspectLocks(zk, [path])), isComplete: true });
-      const { paths, isComplete } = await locksBelow(zk, path, (bytes) => exchange.hold(bytes));
+      const { paths, isComplete } = await locksBelow(zk, path, (bytes) => exchange.reserveMemory(bytes));
       return jsonReply({ ...reportJson(await inspectAll(zk, new Set(paths))), isComplete });
     }),
 });
@@ -80,7 +80,7 @@ const acquire = route({
     if (held?.isHeld === true) return jsonReply({ path: held.path, token: held.token });
     const mutex = new Mutex(zk, path, { holder: query.holder ?? `${caller.address} via HTTP` });
     const disconnected = new AbortController();
-    exchange.whenOver(() => disconnected.abort());
+    exchange.onFinished(() => disconnected.abort());
     const handle = await tryAcquire(mutex, query.wait * 1000, disconnected.signal);
     if (handle === null) {
       const [first] = await mutex.contenders();
@@ -147,7 +147,7 @@ async function inspectAll(zk: ZooKeeper, paths: Set<string>): Promise<LockReport
 async function locksBelow(
   zk: ZooKeeper,
   top: string,
-  hold: (bytes: number) => void,
+  reserveMemory: (bytes: number) => void,
 ): Promise<{ paths: string[]; isComplete: boolean }> {
   const searchResult = { paths: [] as string[], isComplete: true };
   const queue = [top];
@@ -160,7 +160,7 @@ async function locksBelow(
       searchResult.isComplete = false;
       return;
     }
-    hold(bytesOfNames(names) + names.length * path.length);
+    reserveMemory(bytesOfNames(names) + names.length * path.length);
     for (const name of names) queue.push(childOf(path, name));
   };
   for (let at = 0; at < queue.length; ) {

@@ -31,7 +31,7 @@ export class RecipeError extends Error {
 
 /**
  * The reason why a lock, lease or leadership is no longer held.
- * - `suspended`: the connection was lost and `stopAt` is `"suspicion"`.
+ * - `suspended`: the connection was lost and `stopAt` is `"suspended"`.
  * - `session`: the session has ended, or may have expired according to the local clock.
  * - `deleted`: the node was deleted.
  * - `released`: the holder released it.

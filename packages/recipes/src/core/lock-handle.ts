@@ -9,10 +9,10 @@ import type { OwnNode, WaitQueue } from "./wait-queue.ts";
 /** Options that control when a {@link LockHandle} counts as lost. */
 export interface LockHandleOptions {
   /**
-   * When to treat the handle as lost during a disconnection. `"suspicion"`: immediately. `"loss"` (the default): when
+   * When to treat the handle as lost during a disconnection. `"suspended"`: immediately. `"loss"` (the default): when
    * only a tenth of the session timeout remains according to the local clock.
    */
-  stopAt?: "suspicion" | "loss" | undefined;
+  stopAt?: "suspended" | "loss" | undefined;
 }
 
 /**
@@ -75,7 +75,7 @@ class HeldNode {
   #onSession(event: SessionEvent): void {
     switch (event.type) {
       case "suspended":
-        if (this.options.stopAt === "suspicion") this.lose("suspended");
+        if (this.options.stopAt === "suspended") this.lose("suspended");
         else this.#loseIn(event.remainingMs - MARGIN * this.queue.zk.sessionTimeoutMs);
         break;
       case "connected":

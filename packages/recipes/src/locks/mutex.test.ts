@@ -144,17 +144,17 @@ recipeTest(
 
 recipeTest("a disconnected holder loses the lock before its session can expire", async ({ server, zk, advance }) => {
   const lock = await new Mutex(zk, PATH).acquire();
-  const suspicionLock = await new Mutex(zk, "/locks/careful", { stopAt: "suspicion" }).acquire();
+  const cautiousLock = await new Mutex(zk, "/locks/careful", { stopAt: "suspended" }).acquire();
   await zk.sync();
   server.pause();
   await advance(8000);
-  assert.deepEqual([lock.isHeld, suspicionLock.isHeld], [true, false]);
-  assert.equal((suspicionLock.signal.reason as NotHeldError).reason, "suspended");
+  assert.deepEqual([lock.isHeld, cautiousLock.isHeld], [true, false]);
+  assert.equal((cautiousLock.signal.reason as NotHeldError).reason, "suspended");
   await advance(1500);
   assert.equal((lock.signal.reason as NotHeldError).reason, "session");
-  assert.deepEqual(server.leaks().ephemerals, [suspicionLock.path, lock.path].sort());
+  assert.deepEqual(server.leaks().ephemerals, [cautiousLock.path, lock.path].sort());
   server.resume();
-  await server.advanceUntil(Promise.all([lock.release(), suspicionLock.release()]));
+  await server.advanceUntil(Promise.all([lock.release(), cautiousLock.release()]));
 });
 
 recipeTest("a guarded write fails after the lock is lost", async ({ server, zk, connect }) => {

@@ -103,7 +103,7 @@ function refuseNonAdministrator(
   if (isSuperuser(ids)) return undefined;
   const { auth, tree } = server;
   // These commands bypass roles, so only a caller that roles do not restrict may run them.
-  if (tree.roles !== null && !auth.isUnlimited(ids)) return errorResponse(403, "Not authorized");
+  if (tree.roles !== null && !auth.isExemptFromRoles(ids)) return errorResponse(403, "Not authorized");
   const acl = tree.acls.get(tree.nodes.aclId(tree.nodes.findPath("/")));
   const isAdministrator = (grants: (permission: number) => boolean) => ALL_PERMISSIONS.every(grants);
   if (!isAdministrator((permission) => auth.checkACL(acl, permission, ids)))

@@ -222,7 +222,7 @@ export class Nemesis {
     disk.crashPoint = {
       operationsLeft,
       after,
-      crash: () => this.#powerOff(server, "the power fails at its disk operation"),
+      crash: () => this.#powerOff(server, "power failure at the scheduled crash point"),
     };
   }
 

@@ -25,7 +25,7 @@ async function follow({ zk, rng, sleep, recordResult, fail }: RecipeTestContext)
   const view = new Set<string>();
   for await (const change of changesOf(zk, PATH, { since: 0, signal: controller.signal })) {
     const name = change.path?.slice(PATH.length + 1) ?? "";
-    if (change.type === "waitForCatchUp") recordResult(`${VIEW}${change.zxid} ${[...view].sort().join(" ")}`);
+    if (change.type === "caughtUp") recordResult(`${VIEW}${change.zxid} ${[...view].sort().join(" ")}`);
     else if (change.type === "gap") fail("the change feed reported a gap although it started from zxid 0");
     else if (name === "") continue;
     else if (view.has(name) === (change.type === "created")) fail(`${change.type} ${change.path} was reported twice`);

@@ -5,7 +5,7 @@ import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
 
 const optionsOf = ({ name, rng }: RecipeTestContext) => ({
   holder: name,
-  stopAt: rng.pick(["loss", "suspicion"] as const),
+  stopAt: rng.pick(["loss", "suspended"] as const),
 });
 
 const MUTEX = "/play/mutex-written";

@@ -4,8 +4,8 @@ import { type ChangeEvent, changes } from "../index.ts";
 import { cacheTest } from "../testing/cache-test.ts";
 
 const text = (change: ChangeEvent): string =>
-  change.type === "waitForCatchUp"
-    ? "waitForCatchUp"
+  change.type === "caughtUp"
+    ? "caughtUp"
     : `${change.type} ${change.path}${"observed" in change && !change.observed ? " ?" : ""}`;
 
 /** Collects the events of `source` in the background until the iteration ends. */
@@ -30,7 +30,7 @@ cacheTest(
     await zk.setData("/c/kept", "1");
     await zk.create("/c/live");
     await advance();
-    assert.deepEqual(received.splice(0).map(text), ["waitForCatchUp", "dataChanged /c/kept", "created /c/live"]);
+    assert.deepEqual(received.splice(0).map(text), ["caughtUp", "dataChanged /c/kept", "created /c/live"]);
     server.disconnect(listener);
     await zk.setData("/c/set", "1");
     await zk.delete("/c/gone");
@@ -43,7 +43,7 @@ cacheTest(
       "dataChanged /c/set ?",
       "created /c/again ?",
       "created /c/new ?",
-      "waitForCatchUp",
+      "caughtUp",
     ]);
     await zk.delete("/c/new");
     await advance();
@@ -62,18 +62,18 @@ cacheTest("iteration resumes after session renewal and from a saved zxid", async
   await zk.create("/c");
   await zk.create("/c/a");
   await advance();
-  assert.deepEqual(received.splice(0).map(text), ["waitForCatchUp", "created /c", "created /c/a"]);
+  assert.deepEqual(received.splice(0).map(text), ["caughtUp", "created /c", "created /c/a"]);
   await server.expireSession(first);
   await zk.delete("/c/a");
   await advance(5000);
-  assert.deepEqual(received.map(text), ["deleted /c/a ?", "waitForCatchUp"]);
+  assert.deepEqual(received.map(text), ["deleted /c/a ?", "caughtUp"]);
   const since = received.at(-1)?.zxid ?? 0;
   await first.close();
   await ended;
   await zk.create("/c/b");
   const second = collect(changes(zk, "/c", { since }));
   await advance();
-  assert.deepEqual(second.received.map(text), ["gap /c", "created /c/b ?", "waitForCatchUp"]);
+  assert.deepEqual(second.received.map(text), ["gap /c", "created /c/b ?", "caughtUp"]);
   await server.expireSession(zk);
   await assert.rejects(server.advanceUntil(second.ended), SessionExpiredError);
 });

@@ -8,7 +8,7 @@ export interface CaughtUp {
   /** Always undefined. Declared so that `path` can be read on any {@link ChangeEvent}. */
   readonly path?: undefined;
   /** Identifies the event as a checkpoint. */
-  readonly type: "waitForCatchUp";
+  readonly type: "caughtUp";
   /** Pass this as {@link ChangesOptions.since} to resume from here. */
   readonly zxid: number;
 }
@@ -73,7 +73,7 @@ export async function* changes(
         if (event === null) {
           // All events that arrived during the scan have been reported.
           isBehind = false;
-          yield { type: "waitForCatchUp", zxid };
+          yield { type: "caughtUp", zxid };
           continue;
         }
         if (event.done === true) return;

@@ -54,7 +54,7 @@ async function history(server: ServerInService, { query, caller }: CommandContex
 /** Checks each entry against the ACL at the time of the entry, and against the current roles. */
 function readerOf({ auth, tree: { roles } }: ServerInService, path: string, ids: readonly Id[]): HistoryReader {
   return {
-    isUnlimited: auth.isUnlimited(ids),
+    isExemptFromRoles: auth.isExemptFromRoles(ids),
     hasPermission: (acl, perms) =>
       auth.checkACL(acl, perms, ids) && (roles === null || auth.checkRoles(roles, path, perms, ids)),
   };
