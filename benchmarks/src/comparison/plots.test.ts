@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { drawPlot, linesOf, plots } from "./plots.ts";
+import { drawPlot, seriesOf, plots } from "./plots.ts";
 import { results } from "./testing/results.ts";
 
 test("only the last round is plotted", () => {
   assert.deepEqual(
-    linesOf(results, "memory").map(({ role, points }) => [role, points[0]?.[1]]),
+    seriesOf(results, "memory").map(({ role, points }) => [role, points[0]?.[1]]),
     [
       ["candidate", 51],
       ["baseline", 200],

@@ -64,7 +64,7 @@ const colours: Readonly<Record<Role, string>> = { candidate: "#1b6ca8", baseline
 const strokes = ["solid", "dashed", "dotted"] as const;
 
 /** Returns the series of one plot. If a series was measured in several rounds, the last round is used. */
-export function linesOf({ lines }: Pick<Results, "lines">, plot: string): TargetSeries[] {
+export function seriesOf({ lines }: Pick<Results, "lines">, plot: string): TargetSeries[] {
   const last = new Map(lines.filter((line) => line.plot === plot).map((line) => [`${line.role} ${line.name}`, line]));
   return [...last.values()];
 }
@@ -85,7 +85,7 @@ function axis({ name, scale, label, step }: Axis, gap: number) {
 
 /** Returns a complete SVG document, or undefined if the results have no data for the plot. */
 export function drawPlot(plot: Plot, results: Pick<Results, "lines" | "names">): string | undefined {
-  const lines = linesOf(results, plot.name);
+  const lines = seriesOf(results, plot.name);
   if (lines.length === 0) return undefined;
   const place = plot.place ?? ((x) => x);
   const kinds = [...new Set(lines.map(({ name }) => name))];

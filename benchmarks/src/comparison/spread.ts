@@ -1,11 +1,11 @@
 /** The median, minimum and maximum of a list of values. */
-export interface Spread {
+export interface SummaryStats {
   readonly median: number;
   readonly min: number;
   readonly max: number;
 }
 
-export function spread(values: readonly number[]): Spread {
+export function summarize(values: readonly number[]): SummaryStats {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = sorted.length / 2;
   const upper = sorted[Math.floor(middle)];

@@ -1,7 +1,7 @@
 import type { Unit } from "../../../packages/cli/dist/load-generator/index.js";
 import { type Goal, goalsOf } from "./goals.ts";
 import type { Results } from "./results.ts";
-import { type Spread, spread } from "./spread.ts";
+import { type SummaryStats, summarize } from "./spread.ts";
 import type { Role } from "./target.ts";
 import { STALL, TURN } from "./with-server.ts";
 
@@ -9,14 +9,14 @@ import { STALL, TURN } from "./with-server.ts";
 export interface Row {
   readonly title: string;
   readonly unit: Unit;
-  readonly candidate: Spread;
+  readonly candidate: SummaryStats;
   /**
    * The reference value with which the candidate is compared. `name` is set only if the value does not come from the
    * baseline server.
    */
-  readonly peer?: { readonly name?: string; readonly spread: Spread };
+  readonly peer?: { readonly name?: string; readonly spread: SummaryStats };
   /** The candidate's median divided by the reference's median, and the range of that ratio over the rounds. */
-  readonly ratio?: Spread;
+  readonly ratio?: SummaryStats;
   readonly goal?: string;
   readonly isReached?: boolean;
 }
@@ -34,18 +34,18 @@ function byRound({ measurements }: Results, role: Role, key: string): Map<number
     rounds.set(one.round, [...(rounds.get(one.round) ?? []), one.value]);
   }
   const isWorst = key.startsWith(STALL) || key.startsWith(TURN);
-  const one = (values: readonly number[]) => (isWorst ? Math.max(...values) : spread(values).median);
+  const one = (values: readonly number[]) => (isWorst ? Math.max(...values) : summarize(values).median);
   return new Map([...rounds].map(([round, values]) => [round, one(values)]));
 }
 
 /** Returns the ratio of the medians, with the range of the per-round ratios. */
-function ratioOf(candidate: Map<number, number>, baseline: Map<number, number>, per = 1): Spread {
-  const median = spread([...candidate.values()]).median / spread([...baseline.values()]).median / per;
+function ratioOf(candidate: Map<number, number>, baseline: Map<number, number>, per = 1): SummaryStats {
+  const median = summarize([...candidate.values()]).median / summarize([...baseline.values()]).median / per;
   const roundRatios = [...candidate].flatMap(([round, value]) => {
     const other = baseline.get(round);
     return other === undefined ? [] : [value / other / per];
   });
-  const { min, max } = spread([...roundRatios, median]);
+  const { min, max } = summarize([...roundRatios, median]);
   return { median, min, max };
 }
 
@@ -66,7 +66,7 @@ function goalRow(results: Results, goal: Goal): Row[] {
   const row = {
     title: info.title,
     unit: info.unit,
-    candidate: spread([...candidateValues.values()]),
+    candidate: summarize([...candidateValues.values()]),
     goal: goalText(goal),
   };
   if (relativeTo === "none") return [{ ...row, isReached: meetsGoal(goal, row.candidate.median) }];
@@ -76,7 +76,7 @@ function goalRow(results: Results, goal: Goal): Row[] {
   const ratio = ratioOf(candidateValues, peerValues, "per" in relativeTo ? relativeTo.per : 1);
   const name =
     "role" in relativeTo ? (relativeTo.role === "bare" ? BARE : undefined) : results.metrics[relativeTo.key]?.title;
-  const peer = { spread: spread([...peerValues.values()]), ...(name === undefined ? {} : { name }) };
+  const peer = { spread: summarize([...peerValues.values()]), ...(name === undefined ? {} : { name }) };
   const checkedSpread = goal.appliesTo === "median" ? row.candidate : ratio;
   return [{ ...row, peer, ratio, isReached: meetsGoal(goal, checkedSpread.median) }];
 }
@@ -86,7 +86,7 @@ function worstRow({ metrics, measurements }: Results, goal: Goal): Row[] {
   const values = measurements.filter(({ role, key }) => role === "candidate" && key.startsWith(goal.key));
   const info = Object.entries(metrics).find(([key]) => key.startsWith(goal.key))?.[1];
   if (info === undefined || values.length === 0) return [];
-  const candidate = spread(values.map(({ value }) => value));
+  const candidate = summarize(values.map(({ value }) => value));
   const title = goal.key === STALL ? "longest event-loop stall in any run" : info.title;
   return [{ title, unit: info.unit, candidate, goal: goalText(goal), isReached: meetsGoal(goal, candidate.max) }];
 }
@@ -103,11 +103,11 @@ export function otherRows(results: Results, { except = goalsOf(results.scale).ma
     .flatMap(([key, { title, unit }]) => {
       const candidateValues = byRound(results, "candidate", key);
       if (candidateValues.size === 0) return [];
-      const row = { title, unit, candidate: spread([...candidateValues.values()]) };
+      const row = { title, unit, candidate: summarize([...candidateValues.values()]) };
       const role = byRound(results, "baseline", key).size > 0 ? "baseline" : "bare";
       const peerValues = byRound(results, role, key);
       if (peerValues.size === 0) return [row];
-      const peer = { spread: spread([...peerValues.values()]), ...(role === "bare" ? { name: BARE } : {}) };
+      const peer = { spread: summarize([...peerValues.values()]), ...(role === "bare" ? { name: BARE } : {}) };
       return [{ ...row, peer, ratio: ratioOf(candidateValues, peerValues) }];
     });
 }

@@ -1,4 +1,4 @@
-import type { Spread } from "./spread.ts";
+import type { SummaryStats } from "./spread.ts";
 import type { Row } from "./summary.ts";
 
 const amount = (value: number) => {
@@ -6,7 +6,7 @@ const amount = (value: number) => {
   return value < 9.995 ? value.toFixed(2) : Math.round(value).toLocaleString("en-US");
 };
 
-function cell({ median, min, max }: Spread, suffix = ""): string {
+function cell({ median, min, max }: SummaryStats, suffix = ""): string {
   const [middle, from, to] = [amount(median), amount(min), amount(max)];
   return from === to ? `${middle}${suffix}` : `${middle}${suffix} (${from}–${to})`;
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { cpuSeconds } from "./server-view.ts";
-import { spread } from "./spread.ts";
+import { summarize } from "./spread.ts";
 
 const run = promisify(execFile);
 const SAMPLE_MS = 100;
@@ -100,7 +100,7 @@ function watchCpu(pid: number | undefined): { stop(): void; utilization(): numbe
     // Ignore the first and last quarter, in which zkload creates znodes and sorts latencies.
     utilization() {
       const middle = samples.slice(Math.floor(samples.length / 4), Math.ceil((samples.length * 3) / 4));
-      return middle.length === 0 ? 0 : spread(middle).median;
+      return middle.length === 0 ? 0 : summarize(middle).median;
     },
   };
 }

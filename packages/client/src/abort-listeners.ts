@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
 import type { Request } from "./request.ts";
 
-interface Calls {
+interface SignalSubscription {
   readonly requests: Set<Request>;
   readonly onAbort: () => void;
 }
@@ -11,7 +11,7 @@ interface Calls {
  * existing ones, so one listener per request would take quadratic time.
  */
 export class AbortListeners {
-  readonly #calls = new Map<AbortSignal, Calls>();
+  readonly #calls = new Map<AbortSignal, SignalSubscription>();
   readonly #cancel: (requests: Iterable<Request>, signal: AbortSignal) => void;
 
   constructor(cancel: (requests: Iterable<Request>, signal: AbortSignal) => void) {
@@ -30,7 +30,7 @@ export class AbortListeners {
     };
   }
 
-  #listenTo(signal: AbortSignal): Calls {
+  #listenTo(signal: AbortSignal): SignalSubscription {
     const requests = new Set<Request>();
     // Cancel them together, because removing them from the queue one by one would also be quadratic.
     const onAbort = (): void => this.#cancel(requests, signal);

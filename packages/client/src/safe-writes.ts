@@ -31,7 +31,7 @@ export interface CallLimits {
 }
 
 /** The client operations that safe writes need. */
-export interface WriteTarget<Options extends CallLimits> {
+export interface SafeWriteClient<Options extends CallLimits> {
   create(path: string, data: Data, options: Options): Promise<CreateResult>;
   setData(path: string, data: Data, options: CallLimits & { version?: number }): Promise<Stat>;
   delete(path: string, options: CallLimits & { version?: number }): Promise<void>;
@@ -70,7 +70,7 @@ async function retryUntilDeadline<T>(
 }
 
 export async function protectedCreate<Options extends CallLimits>(
-  zk: WriteTarget<Options>,
+  zk: SafeWriteClient<Options>,
   path: string,
   data: Data,
   options: Options,
@@ -104,7 +104,7 @@ export async function protectedCreate<Options extends CallLimits>(
 
 /** Finds the child whose name starts with `marker`, after syncing with the leader. */
 async function findMarked<Options extends CallLimits>(
-  zk: WriteTarget<Options>,
+  zk: SafeWriteClient<Options>,
   parent: string,
   marker: string,
   limits: CallLimits,
@@ -119,7 +119,7 @@ async function findMarked<Options extends CallLimits>(
 }
 
 async function deleteMarked<Options extends CallLimits>(
-  zk: WriteTarget<Options>,
+  zk: SafeWriteClient<Options>,
   parent: string,
   marker: string,
   limits: CallLimits,
@@ -129,7 +129,7 @@ async function deleteMarked<Options extends CallLimits>(
 }
 
 export function idempotentCreate<Options extends CallLimits>(
-  zk: WriteTarget<Options>,
+  zk: SafeWriteClient<Options>,
   path: string,
   data: Data,
   options: Options,
@@ -148,7 +148,7 @@ export function idempotentCreate<Options extends CallLimits>(
 }
 
 export function idempotentSetData<Options extends CallLimits>(
-  zk: WriteTarget<Options>,
+  zk: SafeWriteClient<Options>,
   path: string,
   data: Data,
   options: CallLimits & { version?: number },
@@ -167,7 +167,7 @@ export function idempotentSetData<Options extends CallLimits>(
 }
 
 export function idempotentDelete<Options extends CallLimits>(
-  zk: WriteTarget<Options>,
+  zk: SafeWriteClient<Options>,
   path: string,
   options: CallLimits & { version?: number },
 ): Promise<void> {
@@ -181,7 +181,7 @@ export function idempotentDelete<Options extends CallLimits>(
 }
 
 export async function guaranteedDelete<Options extends CallLimits>(
-  zk: WriteTarget<Options>,
+  zk: SafeWriteClient<Options>,
   path: string,
   options: CallLimits & { version?: number },
 ): Promise<void> {
@@ -201,7 +201,7 @@ const NO_DEADLINE = { timeoutMs: Number.POSITIVE_INFINITY };
 
 /** Retries `attempt` until a response arrives. This is not a busy loop, because calls wait for a connection. */
 async function retryInBackground<Options extends CallLimits>(
-  zk: WriteTarget<Options>,
+  zk: SafeWriteClient<Options>,
   attempt: (limits: CallLimits) => Promise<void>,
 ): Promise<void> {
   for (;;) {
@@ -216,7 +216,7 @@ async function retryInBackground<Options extends CallLimits>(
 }
 
 /** Whether the error leaves the outcome of the write unknown. */
-function isUncertain<Options extends CallLimits>(zk: WriteTarget<Options>, error: unknown): boolean {
+function isUncertain<Options extends CallLimits>(zk: SafeWriteClient<Options>, error: unknown): boolean {
   if (!(error instanceof RequestError) || zk.isTerminated()) return false;
   const isLost = error instanceof ConnectionLossError || error instanceof RequestTimeoutError;
   return isLost || error instanceof SessionExpiredError || error.mayHaveHappened;

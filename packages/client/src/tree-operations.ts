@@ -7,7 +7,7 @@ import type { CreateResult, GetChildrenResult } from "./operations.ts";
 import type { Data } from "./request.ts";
 
 /** The client operations needed by the helpers that create parents and list or delete subtrees. */
-export interface HelperTarget {
+export interface TreeClient {
   create(path: string, data: Data, options: CallOptions & { mode?: CreateMode; acl?: ACL[] }): Promise<CreateResult>;
   setData(path: string, data: Data, options: CallOptions & { idempotent?: boolean }): Promise<Stat>;
   delete(path: string, options: CallOptions): Promise<void>;
@@ -19,7 +19,7 @@ export interface HelperTarget {
  * Returns a function that gives the options for each request of a multi-step operation: the caller's signal and the
  * remaining part of the caller's timeout.
  */
-function limitsOf(zk: HelperTarget, { signal, timeoutMs }: CallOptions): () => CallOptions {
+function limitsOf(zk: TreeClient, { signal, timeoutMs }: CallOptions): () => CallOptions {
   const signalOption = signal === undefined ? {} : { signal };
   if (timeoutMs === undefined) return () => signalOption;
   const untilMs = zk.nowMs() + timeoutMs;
@@ -36,7 +36,7 @@ export interface EnsurePathOptions extends CallOptions {
 }
 
 /** Creates `path` and any missing ancestors. Existing nodes are unchanged. */
-export function ensurePath(zk: HelperTarget, path: string, options: EnsurePathOptions = {}): Promise<void> {
+export function ensurePath(zk: TreeClient, path: string, options: EnsurePathOptions = {}): Promise<void> {
   const limits = limitsOf(zk, options);
   const { timeoutMs: _, ...rest } = options;
   if (path === "/") return Promise.resolve();
@@ -63,7 +63,7 @@ export interface CreateFallbackOptions extends CallOptions {
 
 /** Implements `makeParents` and `orSet`. It loops because other clients may create and delete the same nodes. */
 export async function createWithFallbacks(
-  zk: HelperTarget,
+  zk: TreeClient,
   node: { path: string; data: Data },
   fallbacks: CreateFallbackOptions,
   create: (limits: CallOptions) => Promise<CreateResult>,
@@ -86,7 +86,7 @@ export async function createWithFallbacks(
 }
 
 async function setIfExists(
-  zk: HelperTarget,
+  zk: TreeClient,
   path: string,
   data: Data,
   options: CallOptions & { idempotent: boolean },
@@ -114,7 +114,7 @@ async function inBatches<T, R>(items: readonly T[], call: (item: T) => Promise<R
 }
 
 /** Returns `path` and all its descendants in breadth-first order. */
-export async function listSubtree(zk: HelperTarget, path: string, options: CallOptions = {}): Promise<string[]> {
+export async function listSubtree(zk: TreeClient, path: string, options: CallOptions = {}): Promise<string[]> {
   const limits = limitsOf(zk, options);
   const paths = [path];
   for (let level = [path]; level.length > 0; ) {
@@ -125,7 +125,7 @@ export async function listSubtree(zk: HelperTarget, path: string, options: CallO
 }
 
 async function childrenOfAll(
-  zk: HelperTarget,
+  zk: TreeClient,
   parents: readonly string[],
   limits: () => CallOptions,
 ): Promise<string[]> {
@@ -136,7 +136,7 @@ async function childrenOfAll(
   });
 }
 
-async function childrenOf(zk: HelperTarget, path: string, limits: CallOptions): Promise<string[]> {
+async function childrenOf(zk: TreeClient, path: string, limits: CallOptions): Promise<string[]> {
   try {
     const { children } = await zk.getChildren(path, limits);
     return children.map((name) => childPath(path, name));
@@ -150,7 +150,7 @@ async function childrenOf(zk: HelperTarget, path: string, limits: CallOptions): 
  * The client operations that `deleteSubtree` needs: those of `TreeClient`, plus an atomic delete of several
  * nodes.
  */
-export interface DeletingTarget extends HelperTarget {
+export interface TreeDeleteClient extends TreeClient {
   deleteAtomically(paths: readonly string[], options: CallOptions): Promise<unknown>;
 }
 
@@ -167,11 +167,11 @@ const DELETE_BATCH_LIMITS = { maxItems: 500, maxBytes: 64 * 1024, bytesOf: (path
 const MIN_SIBLINGS_FOR_BATCH = 50;
 
 /** Deletes a node and its descendants, including any added concurrently. A missing node is not an error. */
-export function deleteSubtree(zk: DeletingTarget, path: string, options: CallOptions = {}): Promise<void> {
+export function deleteSubtree(zk: TreeDeleteClient, path: string, options: CallOptions = {}): Promise<void> {
   return deleteSubtrees(zk, [path], limitsOf(zk, options));
 }
 
-async function deleteSubtrees(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<void> {
+async function deleteSubtrees(zk: TreeDeleteClient, paths: readonly string[], limits: () => CallOptions): Promise<void> {
   for (let start = 0; start < paths.length; start += MAX_CONCURRENT_CALLS) {
     const batchPaths = paths.slice(start, start + MAX_CONCURRENT_CALLS);
     let remainingPaths =
@@ -187,7 +187,7 @@ async function deleteSubtrees(zk: DeletingTarget, paths: readonly string[], limi
  * Deletes the paths in batches. Returns the paths of batches that failed because a node was missing or had children.
  */
 async function deleteLeaves(
-  zk: DeletingTarget,
+  zk: TreeDeleteClient,
   paths: readonly string[],
   limits: () => CallOptions,
 ): Promise<string[]> {
@@ -197,7 +197,7 @@ async function deleteLeaves(
 }
 
 /** Deletes the paths, one by one where a batch fails. Returns the paths that still have children. */
-async function deleteEach(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<string[]> {
+async function deleteEach(zk: TreeDeleteClient, paths: readonly string[], limits: () => CallOptions): Promise<string[]> {
   const remaining = paths.length === 1 ? paths : await deleteLeaves(zk, paths, limits);
   const outcomes = await inBatches(remaining, (path) => zk.delete(path, limits()));
   return remaining.filter((_, index) => {
@@ -209,7 +209,7 @@ async function deleteEach(zk: DeletingTarget, paths: readonly string[], limits: 
 }
 
 /** Deletes all paths atomically. Returns false if the server rejects the multi. */
-async function deleteBatch(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<boolean> {
+async function deleteBatch(zk: TreeDeleteClient, paths: readonly string[], limits: () => CallOptions): Promise<boolean> {
   try {
     await zk.deleteAtomically(paths, limits());
     return true;

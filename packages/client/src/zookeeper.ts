@@ -61,7 +61,7 @@ import {
   idempotentDelete,
   idempotentSetData,
   protectedCreate,
-  type WriteTarget,
+  type SafeWriteClient,
 } from "./safe-writes.ts";
 import type { SessionEvent, SessionInfo, SessionState } from "./session-event.ts";
 import { sessionEvents } from "./session-stream.ts";
@@ -179,7 +179,7 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /** Returns the basic operations that safe writes and tree helpers build on. */
-  #basicOperations(): WriteTarget<CreateOptions> {
+  #basicOperations(): SafeWriteClient<CreateOptions> {
     return {
       create: (path, data, options) => this.create(path, data, options),
       setData: (path, data, options) => this.setData(path, data, options),

@@ -13,7 +13,7 @@ import type { Caller } from "./http/callers.ts";
 import type { Exchange } from "./http/exchange.ts";
 import type { Reply } from "./reply.ts";
 import type { Servers } from "./servers.ts";
-import type { HeldSession, Sessions } from "./sessions.ts";
+import type { GatewaySession, Sessions } from "./sessions.ts";
 import type { SignIns } from "./sign-ins.ts";
 import type { WalkLimiter } from "./walk-limiter.ts";
 
@@ -35,7 +35,7 @@ export interface RouteContext<Query, Body> {
    * The session named by `Zookeeper-Session`, if any. `zk` is then that session's client, and can own ephemeral nodes
    * and locks.
    */
-  readonly session: HeldSession | undefined;
+  readonly session: GatewaySession | undefined;
   readonly exchange: Pick<Exchange, "onFinished" | "client" | "abort" | "reserveMemory">;
   readonly walks: WalkLimiter;
   /** Limits reads of the server's transaction logs to one request at a time. */

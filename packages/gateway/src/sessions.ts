@@ -10,7 +10,7 @@ import type { Account } from "./accounts.ts";
 import { FairPool } from "./fair-pool.ts";
 import { Problem } from "./problem.ts";
 
-export interface HeldSession {
+export interface GatewaySession {
   readonly id: string;
   readonly account: Account;
   readonly timeoutMs: number;
@@ -18,7 +18,7 @@ export interface HeldSession {
   readonly locks: Map<string, LockHandle>;
 }
 
-interface SessionEntry extends HeldSession {
+interface SessionEntry extends GatewaySession {
   readonly openedMs: number;
   timer: Timer;
   /** Whether a request has run in the session. Until then, the session owns no ephemeral node and no lock. */
@@ -60,7 +60,7 @@ export class Sessions {
    * Opens a session for `client`, and waits until ZooKeeper has granted it.
    * @throws Problem 503 if a session limit is reached; ConnectionLossError
    */
-  async open(client: string, connect: () => Account, timeoutMs: number): Promise<HeldSession> {
+  async open(client: string, connect: () => Account, timeoutMs: number): Promise<GatewaySession> {
     this.#makeSpaceFor(client);
     const account = connect();
     const id = randomUUID();
@@ -105,7 +105,7 @@ export class Sessions {
   }
 
   /** Finds a session in order to run a request in it. */
-  use(id: string): HeldSession | undefined {
+  use(id: string): GatewaySession | undefined {
     const session = this.find(id) as SessionEntry | undefined;
     if (session !== undefined) session.isUsed = true;
     return session;
@@ -116,7 +116,7 @@ export class Sessions {
   }
 
   /** Looks up a session by ID. Returns undefined if it is unknown, expired or closed. */
-  find(id: string): HeldSession | undefined {
+  find(id: string): GatewaySession | undefined {
     const session = this.#sessionsById.get(id);
     if (session === undefined) return undefined;
     const { state } = session.account.zk;

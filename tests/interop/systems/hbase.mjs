@@ -28,7 +28,7 @@ export const hbase = {
 };
 
 function siteXml({ dir, zookeeper }) {
-  const ofRole = (role) => ({
+  const settingsForRole = (role) => ({
     // HBase replaces the placeholder with the system property `own.port`, which is set separately for each process.
     [`hbase.${role}.port`]: `\${own.port}`,
     [`hbase.${role}.info.port`]: -1,
@@ -36,8 +36,8 @@ function siteXml({ dir, zookeeper }) {
     [`hbase.${role}.ipc.address`]: "127.0.0.1",
   });
   const settings = {
-    ...ofRole("master"),
-    ...ofRole("regionserver"),
+    ...settingsForRole("master"),
+    ...settingsForRole("regionserver"),
     "own.port": 0,
     "hbase.cluster.distributed": true,
     "hbase.rootdir": `file://${dir}/root`,

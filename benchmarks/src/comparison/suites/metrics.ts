@@ -8,7 +8,7 @@ import {
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
 import { adminSettings, hostsOf, network } from "../server-view.ts";
-import { spread } from "../spread.ts";
+import { summarize } from "../spread.ts";
 import { allRounds, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
 import { withServer } from "../with-server.ts";
@@ -57,15 +57,15 @@ async function compare(context: RunContext, servers: Record<"on" | "off", Runnin
       if (pair > 0) rates[name].push(load.ops_s);
     }
   }
-  context.record(opsPerSecond("metrics.off", "2:1 without metrics", spread(rates.off).median));
-  context.record(opsPerSecond("metrics.on", "2:1 with metrics, scraped during each load", spread(rates.on).median));
+  context.record(opsPerSecond("metrics.off", "2:1 without metrics", summarize(rates.off).median));
+  context.record(opsPerSecond("metrics.on", "2:1 with metrics, scraped during each load", summarize(rates.on).median));
   await withSessions(network, hostsOf(servers.on), { count: 1 }, async ([session]) => {
     if (session !== undefined) await createMany(session, NAMESPACES, (at) => `/space-${at}`, { data: fillerData(1) });
   });
   const times = [];
   while (times.length < SCRAPES) times.push(await wait(BETWEEN_SCRAPES_MS).then(() => scrapeMs(url)));
   context.record(
-    milliseconds("metrics.scrape", `a scrape with ${NAMESPACES} namespaces, median`, spread(times).median),
+    milliseconds("metrics.scrape", `a scrape with ${NAMESPACES} namespaces, median`, summarize(times).median),
   );
 }
 

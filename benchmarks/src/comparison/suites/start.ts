@@ -1,6 +1,6 @@
 import { seconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import { untilServing } from "../server-view.ts";
-import { spread } from "../spread.ts";
+import { summarize } from "../spread.ts";
 import { allRounds, type Suite } from "../suite.ts";
 
 const REPETITIONS = 3;
@@ -25,6 +25,6 @@ export const start: Suite = {
         target.remove(server.dataDir);
       }
     }
-    record(seconds("start", "start of an empty server to its first create", spread(durations).median));
+    record(seconds("start", "start of an empty server to its first create", summarize(durations).median));
   },
 };

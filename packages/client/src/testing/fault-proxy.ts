@@ -1,6 +1,6 @@
 import net from "node:net";
 
-interface Pair {
+interface ProxiedConnection {
   client: net.Socket;
   upstream: net.Socket;
 }
@@ -9,13 +9,13 @@ interface Pair {
 export class FaultProxy {
   readonly connectString: string;
   readonly #server: net.Server;
-  readonly #pairs: Set<Pair>;
+  readonly #pairs: Set<ProxiedConnection>;
   /** If false, new connections are closed immediately. */
   accepts = true;
   /** If true, data from the server is discarded. */
   mutesServer = false;
 
-  private constructor(server: net.Server, pairs: Set<Pair>) {
+  private constructor(server: net.Server, pairs: Set<ProxiedConnection>) {
     this.#server = server;
     this.#pairs = pairs;
     this.connectString = `127.0.0.1:${(server.address() as net.AddressInfo).port}`;
@@ -27,7 +27,7 @@ export class FaultProxy {
    */
   static async start(server: string): Promise<FaultProxy> {
     const [host, port] = server.split(":") as [string, string];
-    const pairs = new Set<Pair>();
+    const pairs = new Set<ProxiedConnection>();
     let proxy: FaultProxy | undefined;
     const listener = net.createServer({ noDelay: true }, (client) => {
       client.on("error", () => undefined);
@@ -36,7 +36,7 @@ export class FaultProxy {
         return;
       }
       const upstream = net.connect({ host, port: Number(port), noDelay: true });
-      const pair: Pair = { client, upstream };
+      const pair: ProxiedConnection = { client, upstream };
       pairs.add(pair);
       upstream.on("error", () => client.destroy());
       client.on("data", (chunk) => upstream.write(chunk));

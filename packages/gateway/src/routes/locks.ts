@@ -8,7 +8,7 @@ import { childOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { flag, integerParameter, route } from "../route.ts";
-import type { HeldSession } from "../sessions.ts";
+import type { GatewaySession } from "../sessions.ts";
 import { parentOf } from "../visible-paths.ts";
 import { areLeaves, BATCH_SIZE, bytesOfNames, visibleChildren } from "../walk.ts";
 
@@ -121,7 +121,7 @@ const release = route({
   },
 });
 
-function requireSession(session: HeldSession | undefined): HeldSession {
+function requireSession(session: GatewaySession | undefined): GatewaySession {
   if (session !== undefined) return session;
   throw new Problem(
     400,

@@ -4,7 +4,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import { readSnapshot, readTxnLog, type SnapshotFile, StorageError } from "../storage/index.ts";
 import type { Origin } from "./origin.ts";
 
-const LANDMARKS = 16;
+const OLDEST_NODE_COUNT = 16;
 const TWO_POW_32 = 0x1_0000_0000;
 /** The offset of mtime in a persisted Stat, after czxid, mzxid and ctime. */
 const MTIME_AT = 24;
@@ -77,14 +77,14 @@ export async function firstCreated(
           if ("ephemeral" in part && !part.ephemeral)
             nodes.push({ path: part.path, czxid: header.zxid, ctime: header.time });
         }
-        return nodes.length < LANDMARKS;
+        return nodes.length < OLDEST_NODE_COUNT;
       },
     });
   } catch (error) {
     // Ignore storage errors, because a server may be writing to the log. The log is validated later, when it is copied.
     if (!(error instanceof StorageError)) throw error;
   }
-  return nodes.slice(0, LANDMARKS);
+  return nodes.slice(0, OLDEST_NODE_COUNT);
 }
 
 class OldestNodes {
@@ -103,7 +103,7 @@ class OldestNodes {
     const path = Buffer.from(node.path).toString();
     if (ephemeralOwner !== 0n || !isEligible(path)) return;
     this.nodes.push({ path, czxid, ctime });
-    if (this.nodes.length <= LANDMARKS) return;
+    if (this.nodes.length <= OLDEST_NODE_COUNT) return;
     this.nodes.sort((a, b) => a.czxid - b.czxid).pop();
     this.#youngest = this.nodes.at(-1)?.czxid ?? this.#youngest;
   }

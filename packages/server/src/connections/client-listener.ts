@@ -297,7 +297,7 @@ export class ClientListener implements ConnectionHost {
   accept(socket: Connection, isSecure: boolean): void {
     const { limits, clock, log } = this.#host;
     const address = socket.remoteAddress;
-    const origin = originOf(socket, isSecure);
+    const origin = connectionLimitKeyOf(socket, isSecure);
     const addressConnectionCount = this.#perAddress.get(origin) ?? 0;
     if (limits.maxClientCnxns > 0 && addressConnectionCount >= limits.maxClientCnxns) {
       this.stats.connectionsRejected++;
@@ -449,7 +449,7 @@ export class ClientListener implements ConnectionHost {
     connection.receiveBuffer.frames.clear();
     this.#expiry.remove(connection);
     this.#pool.delete(connection);
-    const origin = originOf(connection.socket, connection.isSecure);
+    const origin = connectionLimitKeyOf(connection.socket, connection.isSecure);
     const remainingConnections = (this.#perAddress.get(origin) ?? 1) - 1;
     if (remainingConnections === 0) this.#perAddress.delete(origin);
     else this.#perAddress.set(origin, remainingConnections);
@@ -483,7 +483,7 @@ function isLoopback(address: string): boolean {
 /**
  * The key under which a connection counts towards maxClientCnxns. As in Apache ZooKeeper, each port counts separately.
  */
-function originOf({ remoteAddress: address, remotePort, isInProcess }: Connection, isSecure: boolean): string {
+function connectionLimitKeyOf({ remoteAddress: address, remotePort, isInProcess }: Connection, isSecure: boolean): string {
   // The in-process gateway must not use up the connection limit of other programs on the same machine.
   if (isInProcess === true) return `in-process ${remotePort}`;
   return isSecure ? `TLS ${address}` : address;

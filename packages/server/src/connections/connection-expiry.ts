@@ -11,7 +11,7 @@ const SWEEP_MS = 1000;
 /** Failure detector deadlines are rounded up to a multiple of this. */
 const SUSPICION_STEP_MS = 100;
 /** The number of connections closed between checks of the time budget. */
-const SWEEP_SLICE = 16;
+const SWEEP_BATCH_SIZE = 16;
 
 export interface IdleLimits {
   /** A connection without a session is closed after this time. */
@@ -126,9 +126,9 @@ export class ConnectionExpiry {
     const { budget, clock } = this.#host;
     budget.beginSlice(clock.monotonicMs());
     for (;;) {
-      const due = queue.takeDue(byMs, SWEEP_SLICE);
+      const due = queue.takeDue(byMs, SWEEP_BATCH_SIZE);
       for (const entry of due) close(entry);
-      if (due.length < SWEEP_SLICE) return false;
+      if (due.length < SWEEP_BATCH_SIZE) return false;
       if (budget.isExhausted()) return true;
     }
   }

@@ -5,7 +5,7 @@ import type { TurnBudget } from "./turn-budget.ts";
 /** The number of connections flushed between checks of the time budget. */
 const FLUSH_BATCH_SIZE = 16;
 /** The longest that replies wait to be batched with those of other sockets read in the same turn. */
-const GATHER_MS = 2;
+const MAX_BATCH_DELAY_MS = 2;
 
 /**
  * The connections that have output to send. All replies produced in one event-loop turn are flushed at its end, with
@@ -45,7 +45,7 @@ export class OutputQueue {
     // An active client should not wait behind the backlog of thousands of other connections.
     if (this.#isBehind) sendBuffer.flush();
     if (!this.#isDue) this.#gatheredMs = nowMs;
-    if (nowMs - this.#gatheredMs > GATHER_MS) this.flush();
+    if (nowMs - this.#gatheredMs > MAX_BATCH_DELAY_MS) this.flush();
     else if (this.#waiting.length > 0) this.#flushSoon();
     else if (!this.#isDue) this.#turn.endTurn();
   }

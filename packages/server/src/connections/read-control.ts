@@ -3,7 +3,7 @@ import type { Connection } from "@vivarium/core/runtime";
 /** The reasons for pausing a socket, as bit flags. */
 export const PauseReason = { handshake: 1, limits: 2, turn: 4, auth: 8, rate: 16, weight: 32, shed: 64 } as const;
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
-const HOLDS_BACK = PauseReason.limits | PauseReason.auth | PauseReason.rate | PauseReason.weight | PauseReason.shed;
+const BLOCKS_BUFFERED_REQUESTS = PauseReason.limits | PauseReason.auth | PauseReason.rate | PauseReason.weight | PauseReason.shed;
 
 /**
  * Applies backpressure to a client's socket. The socket is paused while at least one reason is set. Each reason is set
@@ -41,7 +41,7 @@ export class ReadControl {
    * Whether the processing of requests that were already received is paused too, and not only reading from the socket.
    */
   get isHeldBack(): boolean {
-    return (this.#reasons & HOLDS_BACK) !== 0;
+    return (this.#reasons & BLOCKS_BUFFERED_REQUESTS) !== 0;
   }
 
   get waitsForCapacity(): boolean {

@@ -5,7 +5,7 @@ const BUDGET_MS = 4;
 /** Milliseconds per turn for each kind of deferred work. */
 const SLICE_MS = 3;
 /** After this many milliseconds of work, a callback is scheduled to detect the end of the turn. */
-const NOTICEABLE_MS = 1;
+const TURN_TRACKING_THRESHOLD_MS = 1;
 
 /**
  * Limits the time that one event-loop turn spends on client work. Work beyond the budget is deferred, so that timers
@@ -55,7 +55,7 @@ export class TurnBudget {
     if (this.#isEndAwaited) return;
     const nowMs = this.#clock.monotonicMs();
     this.#usedMs += nowMs - this.#startMs;
-    if (this.#usedMs < NOTICEABLE_MS) return;
+    if (this.#usedMs < TURN_TRACKING_THRESHOLD_MS) return;
     this.#isEndAwaited = true;
     this.#endMs = nowMs + BUDGET_MS - this.#usedMs;
     this.#clock.defer(this.#turnEnded);

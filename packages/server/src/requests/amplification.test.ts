@@ -195,7 +195,7 @@ for (const [name, read] of Object.entries({ getData: getData("/n"), multiRead: m
 
 test("large writes wait in FIFO order, even behind those of a disconnected client; small writes do not wait", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 100_000 });
-  const [gone, impatient, greedy, modest, light] = [
+  const [inFlightThenClosed, queuedThenClosed, greedy, modest, light] = [
     await bed.client(),
     await bed.client(),
     await bed.client(),
@@ -206,13 +206,13 @@ test("large writes wait in FIFO order, even behind those of a disconnected clien
   const heavy = (name: string) => create(`/${name}`, { data: "x".repeat(100_000) });
   await light.call(addWatch("/", 1));
   bed.disk.syncDelayMs = 10;
-  gone.send(heavy("gone"));
-  impatient.send(heavy("impatient"));
+  inFlightThenClosed.send(heavy("gone"));
+  queuedThenClosed.send(heavy("impatient"));
   for (const name of ["a", "b"]) greedy.send(heavy(name));
   modest.send(heavy("modest"));
   light.send(create("/light"));
   await bed.settle();
-  for (const { session } of [gone, impatient]) bed.server.connectionOf(session.sessionId)?.abandon();
+  for (const { session } of [inFlightThenClosed, queuedThenClosed]) bed.server.connectionOf(session.sessionId)?.abandon();
   await bed.settle();
   assert.deepEqual([greedy, modest, light].map(pending), [0, 0, 1]);
   await bed.clock.run(200);

@@ -5,12 +5,12 @@ import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "../tree/index.ts";
 
 /** The maximum weight (estimated cost) of one connection's queued requests. It equals a few milliseconds of work. */
-const FULL_WEIGHT = 8 << 20;
+const MAX_QUEUED_WEIGHT = 8 << 20;
 /**
  * The weight at which the connection is closed. It is reached only if nodes grew much larger while reads of them were
  * queued.
  */
-const OVERRUN_WEIGHT = 32 * FULL_WEIGHT;
+const OVERRUN_WEIGHT = 32 * MAX_QUEUED_WEIGHT;
 /**
  * The first reads of a connection are admitted without a cost estimate, as long as their replies cannot exceed this
  * total size. Estimating the cost of a getData takes nearly as long as answering it.
@@ -39,7 +39,7 @@ export class Backlog {
 
   admitsWrite({ receiveBuffer }: ClientConnection, { size }: PendingRequest): boolean {
     receiveBuffer.load.recordWrite(size);
-    return receiveBuffer.syncs === 0 || receiveBuffer.load.add(size * PARSED_BYTE_WEIGHT, FULL_WEIGHT);
+    return receiveBuffer.syncs === 0 || receiveBuffer.load.add(size * PARSED_BYTE_WEIGHT, MAX_QUEUED_WEIGHT);
   }
 
   admitsRead(caller: ClientConnection, { type, size }: PendingRequest, reader: Reader): boolean {
@@ -47,7 +47,7 @@ export class Backlog {
     if (isSimpleRead(type) && size < SHORT_REQUEST_BYTES && receiveBuffer.pending.length < this.#maxUnweighedReads)
       return true;
     const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: receiveBuffer.load.largestWriteBytes });
-    return receiveBuffer.load.add(weight, FULL_WEIGHT);
+    return receiveBuffer.load.add(weight, MAX_QUEUED_WEIGHT);
   }
 
   /** Whether a queued read has become far more expensive than estimated. Checked just before it is answered. */

@@ -10,7 +10,7 @@ import type { Sessions } from "./sessions.ts";
 
 /** The maximum number of sessions expired per turn, and the number between checks of the time budget. */
 const EXPIRE_LIMIT = 192;
-const EXPIRE_SLICE = 16;
+const EXPIRE_BATCH_SIZE = 16;
 
 export interface SessionCloserHost {
   readonly config: ServerConfig;
@@ -58,10 +58,10 @@ export class SessionCloser {
     let expired = 0;
     let hasMore = true;
     while (hasMore && expired < EXPIRE_LIMIT && !(expired > 0 && listener.budget.isExhausted())) {
-      const due = sessions.expire(nowMs, EXPIRE_SLICE);
+      const due = sessions.expire(nowMs, EXPIRE_BATCH_SIZE);
       for (const session of due) this.#expire(session);
       expired += due.length;
-      hasMore = due.length === EXPIRE_SLICE;
+      hasMore = due.length === EXPIRE_BATCH_SIZE;
     }
     listener.flush();
     return hasMore;

@@ -16,7 +16,7 @@ const RETRY_MS = 5;
 /** The longest allowed period without a successful write. */
 const GAP_DEADLINE_MS = 60_000;
 
-export interface FinishingServer {
+export interface ServerToVerify {
   readonly id: number;
   /** The current client port. */
   readonly port: number;
@@ -125,7 +125,7 @@ export class EnsembleLoad {
    * @returns The number of znodes in the tree.
    * @throws InvariantViolation
    */
-  async finish(servers: readonly FinishingServer[]): Promise<number> {
+  async finish(servers: readonly ServerToVerify[]): Promise<number> {
     const trees = await Promise.all(servers.map(({ port }) => this.#treeAt(port)));
     const [expected = new Map<string, ObservedNode>()] = trees;
     for (const writer of this.#writers) {

@@ -1,5 +1,5 @@
 import { ErrorCode, type Stat } from "@vivarium/core/protocol";
-import type { Action, Change, Operation, Stamp } from "./operation.ts";
+import type { Action, Change, Operation, ZxidRef } from "./operation.ts";
 
 export interface ModelNode {
   data: Uint8Array;
@@ -10,9 +10,9 @@ export interface ModelNode {
   creates: number;
   readonly children: Set<string>;
   readonly owner: bigint;
-  readonly created: Stamp;
-  modified: Stamp;
-  childrenChanged: Stamp;
+  readonly created: ZxidRef;
+  modified: ZxidRef;
+  childrenChanged: ZxidRef;
 }
 
 /** The expected result of one change. */
@@ -41,7 +41,7 @@ export class Model {
   #nodes = new Map<string, ModelNode>();
 
   /** @param root The root of the writer's subtree, which already exists. */
-  constructor(root: string, stamp: Stamp) {
+  constructor(root: string, stamp: ZxidRef) {
     this.root = root;
     this.#nodes.set(root, newNode(new Uint8Array(0), 0n, stamp));
   }
@@ -66,7 +66,7 @@ export class Model {
     return { err: outcome.err, outcomes: [outcome] };
   }
 
-  #multi(action: Action & { kind: "multi" }, sessionId: bigint, stamp: Stamp): ExpectedReply {
+  #multi(action: Action & { kind: "multi" }, sessionId: bigint, stamp: ZxidRef): ExpectedReply {
     const before = this.#copyNodes();
     const outcomes: Outcome[] = [];
     for (const change of action.changes) {
@@ -86,7 +86,7 @@ export class Model {
     return { err: ErrorCode.OK, outcomes };
   }
 
-  #change(change: Change, sessionId: bigint, stamp: Stamp): Outcome {
+  #change(change: Change, sessionId: bigint, stamp: ZxidRef): Outcome {
     if (change.kind === "create") return this.#create(change, sessionId, stamp);
     const node = this.#nodes.get(change.path);
     if (node === undefined) return { err: ErrorCode.NONODE };
@@ -104,7 +104,7 @@ export class Model {
     return OK;
   }
 
-  #create(change: Change & { kind: "create" }, sessionId: bigint, stamp: Stamp): Outcome {
+  #create(change: Change & { kind: "create" }, sessionId: bigint, stamp: ZxidRef): Outcome {
     const parent = this.#nodes.get(parentOf(change.path));
     if (parent === undefined) return { err: ErrorCode.NONODE };
     const path = change.sequential ? change.path + String(parent.creates).padStart(10, "0") : change.path;
@@ -118,7 +118,7 @@ export class Model {
     return successOutcome(path, node);
   }
 
-  #remove(path: string, stamp: Stamp): void {
+  #remove(path: string, stamp: ZxidRef): void {
     this.#nodes.delete(path);
     const parent = this.#nodes.get(parentOf(path));
     if (parent === undefined) return;
@@ -133,7 +133,7 @@ export class Model {
   }
 }
 
-function newNode(data: Uint8Array, owner: bigint, stamp: Stamp): ModelNode {
+function newNode(data: Uint8Array, owner: bigint, stamp: ZxidRef): ModelNode {
   return {
     data,
     version: 0,
@@ -152,7 +152,7 @@ function successOutcome(path: string, node: ModelNode): Outcome {
 }
 
 /** The zxids inferred from observed Stats. They are valid only if the rest of the observation matches too. */
-export type InferredZxids = Map<Stamp, number>;
+export type InferredZxids = Map<ZxidRef, number>;
 
 /**
  * Compares a Stat with the model's node, and adds previously unknown zxids to `inferred`.

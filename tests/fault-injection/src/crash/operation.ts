@@ -19,13 +19,13 @@ export type Change =
 export type Action = Change | { kind: "multi"; changes: Change[] } | { kind: "closeSession" };
 
 /** An operation's zxid. It becomes known from the reply, or from a Stat observed after a crash. */
-export interface Stamp {
+export interface ZxidRef {
   zxid: number | undefined;
 }
 
 export interface Operation {
   readonly action: Action;
-  readonly stamp: Stamp;
+  readonly stamp: ZxidRef;
   /** The session that sends the operation and owns any ephemeral znodes that it creates. */
   readonly sessionId: bigint;
 }

@@ -5,9 +5,9 @@ import { extended, flipBits, join, type MalformedInputKind, pick, truncated } fr
 const BOUNDARY_LENGTHS = [0, 1, 0x3fff, 0x4001, 0x7fff, 0xffff];
 /** Handshake types that are invalid as a first message: server messages, later messages and unknown types. */
 const UNEXPECTED_MESSAGES = [0, 2, 4, 8, 11, 13, 14, 15, 16, 20, 24, 99, 254];
-const MANY = 200;
+const REPEATED_RECORDS = 200;
 /** The content type of an alert record. */
-const WARNING = 21;
+const ALERT_CONTENT_TYPE = 21;
 
 const bytes = (...values: number[]) => new Uint8Array(values);
 
@@ -45,10 +45,10 @@ export const malformedHellos: readonly MalformedInputKind[] = [
     (r) => tlsRecord(handshakeMessage(pick(r, UNEXPECTED_MESSAGES), r.bytes(r.int(100)))),
   ],
   ["an unexpected record", (r) => join(clientHello(r), tlsRecord(r.bytes(r.int(100)), 20 + r.int(6)))],
-  ["many empty records", () => join(...Array.from({ length: MANY }, () => tlsRecord(bytes())))],
+  ["many empty records", () => join(...Array.from({ length: REPEATED_RECORDS }, () => tlsRecord(bytes())))],
   [
     "many warnings",
-    (r) => join(clientHello(r), ...Array.from({ length: MANY }, () => tlsRecord(bytes(1, 90), WARNING))),
+    (r) => join(clientHello(r), ...Array.from({ length: REPEATED_RECORDS }, () => tlsRecord(bytes(1, 90), ALERT_CONTENT_TYPE))),
   ],
   ["a message of 16 MB", (r) => tlsRecord(join(bytes(1, 255, 255, 255), r.bytes(16_000)))],
   ["SSL 2", (r) => join(bytes(0x80, 46, 1, 3, 1, 0, 21, 0, 0, 0, 16), r.bytes(37))],

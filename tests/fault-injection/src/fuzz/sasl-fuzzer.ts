@@ -10,7 +10,7 @@ import { extended, flipBits, pick, truncated } from "./mutations.ts";
 export const USER = { user: "bob", password: "secret" } as const;
 
 const NOTHING: Uint8Array = new Uint8Array(0);
-const LONGEST = 900_000;
+const OVERSIZED_TOKEN_BYTES = 900_000;
 
 /** A mutation of a SASL token or of the password. */
 interface Mutation {
@@ -42,7 +42,7 @@ const mutations: readonly Mutation[] = [
 /** A mutation that sends a very large token. It is used rarely, so that it does not dominate the load. */
 const oversizedToken: Mutation = {
   name: "a token of 900 kB",
-  mutate: (random) => new Uint8Array(LONGEST).fill(random.int(256)),
+  mutate: (random) => new Uint8Array(OVERSIZED_TOKEN_BYTES).fill(random.int(256)),
 };
 
 /**

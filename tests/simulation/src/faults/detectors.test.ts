@@ -13,7 +13,7 @@ import { TestCluster } from "../scenarios/test-cluster.ts";
  * Starts a cluster and runs it for 2 s, so that the failure detectors collect samples. Servers ping each other every
  * 100 ms, and syncLimit is one second.
  */
-async function warmCluster(setting: string): Promise<TestCluster> {
+async function openWarmedUpCluster(setting: string): Promise<TestCluster> {
   const cluster = await TestCluster.open({
     rules: {},
     config: () => ["tickTime=200", "maxSessionTimeout=12000", setting],
@@ -69,7 +69,7 @@ for (const [setting, within] of [
   ["learners=phi marginMs=5000", [890, 1110]],
 ] as const) {
   test(`${setting}: a partitioned peer is detected after ${within.join(" to ")} ms`, async () => {
-    const cluster = await warmCluster(`failureDetector.${setting}`);
+    const cluster = await openWarmedUpCluster(`failureDetector.${setting}`);
     const [follower, , leader] = cluster.firstThree;
     cluster.partition(follower, leader);
     await happensWithin(
@@ -86,7 +86,7 @@ for (const { marginMs, hasRequest, within } of [
   { marginMs: 60_000, hasRequest: true, within: [5990, 6010] },
 ] as const) {
   test(`a client with a margin of ${marginMs} ms that ${hasRequest ? "has a request in flight" : "is idle"} disconnects after ${within[0]} ms`, async () => {
-    const cluster = await warmCluster("");
+    const cluster = await openWarmedUpCluster("");
     const { zk } = await partitionedClient(cluster, { failureDetector: { kind: "phi", marginMs, warmUp: 1 } });
     if (hasRequest) zk.exists("/").catch(() => undefined);
     await happensWithin(cluster, within, () => zk.state === "suspended");
@@ -94,7 +94,7 @@ for (const { marginMs, hasRequest, within } of [
 }
 
 test("the client's detector stays armed after the first of two pending replies arrives", async () => {
-  const cluster = await warmCluster("");
+  const cluster = await openWarmedUpCluster("");
   const { zk, heal } = await partitionedClient(cluster, { failureDetector: { kind: "phi", marginMs: 300, warmUp: 1 } });
   const [follower, , leader] = cluster.firstThree;
   heal();
@@ -106,7 +106,7 @@ test("the client's detector stays armed after the first of two pending replies a
 });
 
 test("a suspected client loses its connection early, but keeps its session until the timeout", async () => {
-  const cluster = await warmCluster("failureDetector.connections=phi marginMs=300 warmUp=1");
+  const cluster = await openWarmedUpCluster("failureDetector.connections=phi marginMs=300 warmUp=1");
   const { isClosed, isExpired } = await partitionedClient(cluster);
   const partitionedAtMs = cluster.sim.loop.nowMs;
   await happensWithin(cluster, [3290, 4500], isClosed);
@@ -125,7 +125,7 @@ for (const { what, marginMs, pauseMs, within } of [
   { what: "at most maxSessionTimeout", marginMs: 60_000, pauseMs: 0, within: [12_000, 12_400] },
 ] as const) {
   test(`the session of a partitioned client lasts ${what}`, async () => {
-    const cluster = await warmCluster(`failureDetector.sessions=histogram marginMs=${marginMs} warmUp=1`);
+    const cluster = await openWarmedUpCluster(`failureDetector.sessions=histogram marginMs=${marginMs} warmUp=1`);
     await happensWithin(cluster, within, (await partitionedClient(cluster, {}, pauseMs)).isExpired);
   });
 }

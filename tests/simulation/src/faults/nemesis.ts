@@ -25,7 +25,7 @@ const MAX_OPERATIONS_BEFORE_CRASH = 60;
  * Upper bounds for the first xid of a client that duplicates a session. They are chosen so that its xids collide with
  * those of the original client, whether that client is new or long-running.
  */
-const XIDS = [1, 20, 400];
+const FIRST_XID_BOUNDS = [1, 20, 400];
 const SNAPSHOT_FILE = /snapshot\./;
 /**
  * The time within which a server must exit after an internal error. A serving server exits at once, but a starting
@@ -56,7 +56,7 @@ export class Nemesis {
   readonly #clients: readonly WorkloadClient[];
   readonly #rng: Rng;
   /** The random stream for all faults other than environment faults. */
-  readonly #programRng: Rng;
+  readonly #applicationFaultRng: Rng;
   /** Functions that revert the active faults. */
   readonly #undo = new Set<() => void>();
   readonly #operator: Operator;
@@ -73,7 +73,7 @@ export class Nemesis {
     this.#servers = servers;
     this.#clients = clients;
     this.#rng = sim.rng("crash");
-    this.#programRng = sim.rng("inner");
+    this.#applicationFaultRng = sim.rng("inner");
     this.#operator = new Operator(sim, servers);
     this.#storageFaults = new StorageFaults(sim, servers, swarm.servers);
     this.#backups = backups;
@@ -117,7 +117,7 @@ export class Nemesis {
   }
 
   #schedule(kind: FaultKind, meanMs: number): void {
-    const rng = ENVIRONMENT_KINDS.has(kind) ? this.#rng : this.#programRng;
+    const rng = ENVIRONMENT_KINDS.has(kind) ? this.#rng : this.#applicationFaultRng;
     this.#sim.loop.after(rng.waitMs(meanMs), null, () => {
       if (!this.#active) return;
       if (this.#inject(kind)) this.counts[kind] = (this.counts[kind] ?? 0) + 1;
@@ -178,18 +178,18 @@ export class Nemesis {
       case "memberChange":
         return this.#changeMembers();
       case "slowFile":
-        return this.#slowFile(this.#programRng.pick(this.#servers), this.#programRng.pick(SLOW_FILES));
+        return this.#slowFile(this.#applicationFaultRng.pick(this.#servers), this.#applicationFaultRng.pick(SLOW_FILES));
       case "purge":
-        return this.#programRng.pick(this.#servers).purge();
+        return this.#applicationFaultRng.pick(this.#servers).purge();
       case "damagedFile":
         void this.#damageFile();
         return false;
       case "backup":
         return this.#backups?.startRandomBackup() === true;
       case "internalError":
-        return this.#injectError(this.#programRng.pick(this.#servers));
+        return this.#injectError(this.#applicationFaultRng.pick(this.#servers));
       case "duplicateSession":
-        return this.#duplicateSession(this.#programRng.pick(this.#clients), this.#programRng.pick(this.#servers));
+        return this.#duplicateSession(this.#applicationFaultRng.pick(this.#clients), this.#applicationFaultRng.pick(this.#servers));
     }
   }
 
@@ -269,13 +269,13 @@ export class Nemesis {
    * others commit without that server.
    */
   #changeMembers(): boolean {
-    const isUnderLoad = this.#programRng.chance(0.5);
+    const isUnderLoad = this.#applicationFaultRng.chance(0.5);
     this.#operator.change(() => {
       if (!this.#active || !isUnderLoad) return;
-      this.#slowFile(this.#programRng.pick(this.#servers), MEMBERSHIP_FILES);
+      this.#slowFile(this.#applicationFaultRng.pick(this.#servers), MEMBERSHIP_FILES);
       for (let burst = 1; burst <= BURSTS; burst++) {
         this.#sim.loop.after(burst * (this.#swarm.latencyMs.toMs + this.#swarm.syncMs.toMs), null, () => {
-          if (this.#active) this.#programRng.pick(this.#clients).burst?.();
+          if (this.#active) this.#applicationFaultRng.pick(this.#clients).burst?.();
         });
       }
     });
@@ -293,7 +293,7 @@ export class Nemesis {
     this.counts.damagedFile = (this.counts.damagedFile ?? 0) + 1;
     // Most damage is detected only at the next start, so the server is often killed now. It is always killed if its
     // newest log was damaged: once that log has grown, the operator can no longer restore the original file.
-    if (!server.isDown && (isNewestLog || this.#programRng.chance(0.5))) this.#kill(server);
+    if (!server.isDown && (isNewestLog || this.#applicationFaultRng.chance(0.5))) this.#kill(server);
   }
 
   #slowFile({ name, machine }: ServerNode, files: RegExp): boolean {
@@ -400,7 +400,7 @@ export class Nemesis {
 
   #injectError(server: ServerNode): boolean {
     if (server.isDown) return false;
-    const clockReads = 1 + this.#programRng.int(this.#programRng.pick([10, 100, 1000]));
+    const clockReads = 1 + this.#applicationFaultRng.int(this.#applicationFaultRng.pick([10, 100, 1000]));
     this.#traceFault(server.name, `will throw an injected error on clock read number ${clockReads}`);
     server.injectError(clockReads, EXITS_WITHIN_MS);
     return true;
@@ -412,11 +412,11 @@ export class Nemesis {
    */
   #duplicateSession({ name, sessionId }: WorkloadClient, server: ServerNode): boolean {
     if (sessionId === 0n || !server.isUp) return false;
-    const firstXid = 1 + this.#programRng.int(this.#programRng.pick(XIDS));
-    const next = this.#programRng.pick(this.#servers);
+    const firstXid = 1 + this.#applicationFaultRng.int(this.#applicationFaultRng.pick(FIRST_XID_BOUNDS));
+    const next = this.#applicationFaultRng.pick(this.#servers);
     const { latencyMs, syncMs } = this.#swarm;
     this.#connectDuplicate({ name, sessionId, firstXid }, server);
-    this.#sim.loop.after(this.#programRng.ms(0, 2 * latencyMs.toMs + syncMs.toMs), null, () => {
+    this.#sim.loop.after(this.#applicationFaultRng.ms(0, 2 * latencyMs.toMs + syncMs.toMs), null, () => {
       if (this.#active && next.isUp) this.#connectDuplicate({ name, sessionId, firstXid }, next);
     });
     return true;
@@ -426,7 +426,7 @@ export class Nemesis {
     const { duplicates } = this;
     const duplicate = new DuplicateSession({
       sim: this.#sim,
-      rng: this.#programRng,
+      rng: this.#applicationFaultRng,
       number: duplicates.length + 1,
       host: server.machine.address,
       sessionId: client.sessionId,
@@ -435,7 +435,7 @@ export class Nemesis {
     });
     duplicates.push(duplicate);
     this.#traceFault(client.name, `${duplicate.name} duplicates its session on ${server.name}`);
-    this.#revertAfter(this.#programRng.ms(10, 2000 * this.#swarm.pace), () => duplicate.end());
+    this.#revertAfter(this.#applicationFaultRng.ms(10, 2000 * this.#swarm.pace), () => duplicate.end());
   }
 
   #killClient(): boolean {
