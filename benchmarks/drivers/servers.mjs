@@ -22,7 +22,7 @@ import {
 } from "../dist/comparison/index.js";
 import { console_ } from "./console.mjs";
 import { http } from "./http.mjs";
-import { apache, bare, checkoutOf, sharedServer, removeCheckout, vivarium } from "./targets.mjs";
+import { apache, bare, checkoutOf, removeCheckout, sharedServer, vivarium } from "./targets.mjs";
 
 /** All suites. The last two need third-party programs, which the interop helpers install. */
 export const suites = [...builtInSuites, http, console_];

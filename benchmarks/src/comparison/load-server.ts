@@ -5,7 +5,7 @@ import {
   type Traffic,
   withSessions,
 } from "../../../packages/cli/dist/load-generator/index.js";
-import { hostsOf, network } from "./server-view.ts";
+import { hostsOf, network } from "./server-probes.ts";
 import type { RunContext } from "./suite.ts";
 import { type Load, type LoadResult, runLoad } from "./zkload.ts";
 

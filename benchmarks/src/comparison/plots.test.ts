@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { drawPlot, seriesOf, plots } from "./plots.ts";
+import { drawPlot, plots, seriesOf } from "./plots.ts";
 import { results } from "./testing/results.ts";
 
 test("only the last round is plotted", () => {

@@ -1,7 +1,7 @@
 /** Runs a program in a pseudo-terminal, using `script` from util-linux, and times its output. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { peakMegabytes } from "./server-view.ts";
+import { peakMegabytes } from "./server-probes.ts";
 import type { Program } from "./target.ts";
 
 const POLL_MS = 50;

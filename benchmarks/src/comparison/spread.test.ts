@@ -8,7 +8,8 @@ const cases = [
   { values: [4, 1, 2, 10], median: 3, min: 1, max: 10 },
 ];
 for (const { values, ...expected } of cases) {
-  test(`the median, minimum and maximum of [${values}] are computed`, () => assert.deepEqual(summarize(values), expected));
+  test(`the median, minimum and maximum of [${values}] are computed`, () =>
+    assert.deepEqual(summarize(values), expected));
 }
 
 test("an empty list is rejected", () => assert.throws(() => summarize([]), RangeError));

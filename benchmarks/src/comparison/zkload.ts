@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { cpuSeconds } from "./server-view.ts";
+import { cpuSeconds } from "./server-probes.ts";
 import { summarize } from "./spread.ts";
 
 const run = promisify(execFile);

@@ -124,11 +124,7 @@ export async function listSubtree(zk: TreeClient, path: string, options: CallOpt
   return paths;
 }
 
-async function childrenOfAll(
-  zk: TreeClient,
-  parents: readonly string[],
-  limits: () => CallOptions,
-): Promise<string[]> {
+async function childrenOfAll(zk: TreeClient, parents: readonly string[], limits: () => CallOptions): Promise<string[]> {
   const results = await inBatches(parents, (parent) => childrenOf(zk, parent, limits()));
   return results.flatMap((result) => {
     if (result.status === "rejected") throw result.reason;
@@ -171,7 +167,11 @@ export function deleteSubtree(zk: TreeDeleteClient, path: string, options: CallO
   return deleteSubtrees(zk, [path], limitsOf(zk, options));
 }
 
-async function deleteSubtrees(zk: TreeDeleteClient, paths: readonly string[], limits: () => CallOptions): Promise<void> {
+async function deleteSubtrees(
+  zk: TreeDeleteClient,
+  paths: readonly string[],
+  limits: () => CallOptions,
+): Promise<void> {
   for (let start = 0; start < paths.length; start += MAX_CONCURRENT_CALLS) {
     const batchPaths = paths.slice(start, start + MAX_CONCURRENT_CALLS);
     let remainingPaths =
@@ -197,7 +197,11 @@ async function deleteLeaves(
 }
 
 /** Deletes the paths, one by one where a batch fails. Returns the paths that still have children. */
-async function deleteEach(zk: TreeDeleteClient, paths: readonly string[], limits: () => CallOptions): Promise<string[]> {
+async function deleteEach(
+  zk: TreeDeleteClient,
+  paths: readonly string[],
+  limits: () => CallOptions,
+): Promise<string[]> {
   const remaining = paths.length === 1 ? paths : await deleteLeaves(zk, paths, limits);
   const outcomes = await inBatches(remaining, (path) => zk.delete(path, limits()));
   return remaining.filter((_, index) => {
@@ -209,7 +213,11 @@ async function deleteEach(zk: TreeDeleteClient, paths: readonly string[], limits
 }
 
 /** Deletes all paths atomically. Returns false if the server rejects the multi. */
-async function deleteBatch(zk: TreeDeleteClient, paths: readonly string[], limits: () => CallOptions): Promise<boolean> {
+async function deleteBatch(
+  zk: TreeDeleteClient,
+  paths: readonly string[],
+  limits: () => CallOptions,
+): Promise<boolean> {
   try {
     await zk.deleteAtomically(paths, limits());
     return true;

@@ -10,7 +10,8 @@ test("paging through a large directory includes nodes created between pages, at 
   const transaction = zk.multi().create("/big", null);
   for (let nth = 1000; nth < 6000; nth++) transaction.create(`/big/${nth}`, null);
   await transaction.commit();
-  const page = (...after: string[]) => namesBelow(zk, "/big", { after, recursive: true, limit: 2, reserveMemory: () => {} });
+  const page = (...after: string[]) =>
+    namesBelow(zk, "/big", { after, recursive: true, limit: 2, reserveMemory: () => {} });
   assert.deepEqual(await page(), { names: ["1000", "1001"], isAll: false });
   await zk.create("/big/1001/a");
   assert.deepEqual(await page("1001"), { names: ["1001/a", "1002"], isAll: false });

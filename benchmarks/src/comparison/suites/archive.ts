@@ -9,7 +9,7 @@ import {
   seconds,
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import { driveServer } from "../load-server.ts";
-import { adminSettings, hostsOf, network, settle, untilServing } from "../server-view.ts";
+import { adminSettings, hostsOf, network, settle, untilServing } from "../server-probes.ts";
 import { oneRound, type Suite } from "../suite.ts";
 import { recordStall } from "../with-server.ts";
 import { filledPath } from "./memory.ts";

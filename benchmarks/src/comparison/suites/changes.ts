@@ -14,7 +14,7 @@ import {
   milliseconds,
   ServerError,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import { HOST, modeOf, network } from "../server-view.ts";
+import { HOST, modeOf, network } from "../server-probes.ts";
 import { oneRound, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
 

@@ -9,7 +9,7 @@ import {
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import { driveServer } from "../load-server.ts";
-import { hostsOf, network } from "../server-view.ts";
+import { hostsOf, network } from "../server-probes.ts";
 import { oneRound, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
 import { withServer } from "../with-server.ts";

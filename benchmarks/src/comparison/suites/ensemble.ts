@@ -1,6 +1,6 @@
 import { megabytes, microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
-import { residentMegabytes, settle } from "../server-view.ts";
+import { residentMegabytes, settle } from "../server-probes.ts";
 import { allRounds, type Suite } from "../suite.ts";
 import { recordStall } from "../with-server.ts";
 

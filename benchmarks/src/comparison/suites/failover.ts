@@ -1,7 +1,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { createEmptyNode, LoadSession, milliseconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
-import { hostsOf, network, untilServing } from "../server-view.ts";
+import { hostsOf, network, untilServing } from "../server-probes.ts";
 import { halfTheRounds, type RunContext, type Suite } from "../suite.ts";
 import type { Settings } from "../target.ts";
 

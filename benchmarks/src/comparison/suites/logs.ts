@@ -1,7 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { createMany, fillerData, seconds, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
-import { hostsOf, network, untilServing } from "../server-view.ts";
+import { hostsOf, network, untilServing } from "../server-probes.ts";
 import { halfTheRounds, type Suite } from "../suite.ts";
 import { filledPath } from "./memory.ts";
 

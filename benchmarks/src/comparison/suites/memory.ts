@@ -8,7 +8,7 @@ import {
   seconds,
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import { driveServer, loadServers } from "../load-server.ts";
-import { hostsOf, network, peakMegabytes, residentMegabytes, settle, untilServing } from "../server-view.ts";
+import { hostsOf, network, peakMegabytes, residentMegabytes, settle, untilServing } from "../server-probes.ts";
 import { halfTheRounds, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
 import { recordStall } from "../with-server.ts";

@@ -7,7 +7,7 @@ import {
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
-import { adminSettings, hostsOf, network } from "../server-view.ts";
+import { adminSettings, hostsOf, network } from "../server-probes.ts";
 import { summarize } from "../spread.ts";
 import { allRounds, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";

@@ -1,5 +1,5 @@
 import { createMany, fillerData, kilobytes, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
-import { hostsOf, network, writtenBytes } from "../server-view.ts";
+import { hostsOf, network, writtenBytes } from "../server-probes.ts";
 import { oneRound, type Suite } from "../suite.ts";
 
 const OBSERVERS = 6;

@@ -1,5 +1,5 @@
 import { openSessions, opsPerSecond, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
-import { hostsOf, network } from "../server-view.ts";
+import { hostsOf, network } from "../server-probes.ts";
 import { halfTheRounds, type Suite } from "../suite.ts";
 
 /** Number of warm-up sessions. */

@@ -7,7 +7,7 @@ import {
   seconds,
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import { hostsOf, network, untilServing } from "../server-view.ts";
+import { hostsOf, network, untilServing } from "../server-probes.ts";
 import { halfTheRounds, type Suite } from "../suite.ts";
 import type { RecipeTask } from "../target.ts";
 import { filledPath } from "./memory.ts";

@@ -12,7 +12,7 @@ import {
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import { cleanEnvironment, runInTerminal } from "../run-in-terminal.ts";
-import { HOST, hostsOf, network, untilServing } from "../server-view.ts";
+import { HOST, hostsOf, network, untilServing } from "../server-probes.ts";
 import { halfTheRounds, oneRound, type RunContext, type Suite } from "../suite.ts";
 import type { Program, RunningServer } from "../target.ts";
 import { filledPath } from "./memory.ts";

@@ -1,5 +1,5 @@
 import { seconds } from "../../../../packages/cli/dist/load-generator/index.js";
-import { untilServing } from "../server-view.ts";
+import { untilServing } from "../server-probes.ts";
 import { summarize } from "../spread.ts";
 import { allRounds, type Suite } from "../suite.ts";
 

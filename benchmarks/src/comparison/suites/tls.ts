@@ -12,7 +12,7 @@ import {
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
-import { HOST, hostsOf, network, residentMegabytes, settle } from "../server-view.ts";
+import { HOST, hostsOf, network, residentMegabytes, settle } from "../server-probes.ts";
 import { allRounds, halfTheRounds, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
 import { withServer } from "../with-server.ts";

@@ -1,5 +1,5 @@
 import { runWorkloads, type Workload, workloads } from "../../../../packages/cli/dist/load-generator/index.js";
-import { hostsOf, network, viewOf } from "../server-view.ts";
+import { hostsOf, network, viewOf } from "../server-probes.ts";
 import { halfTheRounds, oneRound, type Suite } from "../suite.ts";
 import { withServer } from "../with-server.ts";
 

@@ -106,7 +106,12 @@ function bytesOfChild({ text = "", base64 = "", acl = [] }: z.infer<typeof Child
 }
 
 /** Reads znodes until the page is full. `read` is the number of names consumed. */
-async function readChildren(zk: ZooKeeper, path: string, names: readonly string[], { include, reserveMemory }: ReadOptions) {
+async function readChildren(
+  zk: ZooKeeper,
+  path: string,
+  names: readonly string[],
+  { include, reserveMemory }: ReadOptions,
+) {
   const describe = async (name: string) => {
     const child = await readChild(zk, path, name, include);
     if (child !== undefined) reserveMemory(bytesOfChild(child));

@@ -483,7 +483,10 @@ function isLoopback(address: string): boolean {
 /**
  * The key under which a connection counts towards maxClientCnxns. As in Apache ZooKeeper, each port counts separately.
  */
-function connectionLimitKeyOf({ remoteAddress: address, remotePort, isInProcess }: Connection, isSecure: boolean): string {
+function connectionLimitKeyOf(
+  { remoteAddress: address, remotePort, isInProcess }: Connection,
+  isSecure: boolean,
+): string {
   // The in-process gateway must not use up the connection limit of other programs on the same machine.
   if (isInProcess === true) return `in-process ${remotePort}`;
   return isSecure ? `TLS ${address}` : address;

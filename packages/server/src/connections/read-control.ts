@@ -3,7 +3,8 @@ import type { Connection } from "@vivarium/core/runtime";
 /** The reasons for pausing a socket, as bit flags. */
 export const PauseReason = { handshake: 1, limits: 2, turn: 4, auth: 8, rate: 16, weight: 32, shed: 64 } as const;
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
-const BLOCKS_BUFFERED_REQUESTS = PauseReason.limits | PauseReason.auth | PauseReason.rate | PauseReason.weight | PauseReason.shed;
+const BLOCKS_BUFFERED_REQUESTS =
+  PauseReason.limits | PauseReason.auth | PauseReason.rate | PauseReason.weight | PauseReason.shed;
 
 /**
  * Applies backpressure to a client's socket. The socket is paused while at least one reason is set. Each reason is set

@@ -212,7 +212,8 @@ test("large writes wait in FIFO order, even behind those of a disconnected clien
   modest.send(heavy("modest"));
   light.send(create("/light"));
   await bed.settle();
-  for (const { session } of [inFlightThenClosed, queuedThenClosed]) bed.server.connectionOf(session.sessionId)?.abandon();
+  for (const { session } of [inFlightThenClosed, queuedThenClosed])
+    bed.server.connectionOf(session.sessionId)?.abandon();
   await bed.settle();
   assert.deepEqual([greedy, modest, light].map(pending), [0, 0, 1]);
   await bed.clock.run(200);

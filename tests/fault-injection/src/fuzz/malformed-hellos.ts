@@ -48,7 +48,11 @@ export const malformedHellos: readonly MalformedInputKind[] = [
   ["many empty records", () => join(...Array.from({ length: REPEATED_RECORDS }, () => tlsRecord(bytes())))],
   [
     "many warnings",
-    (r) => join(clientHello(r), ...Array.from({ length: REPEATED_RECORDS }, () => tlsRecord(bytes(1, 90), ALERT_CONTENT_TYPE))),
+    (r) =>
+      join(
+        clientHello(r),
+        ...Array.from({ length: REPEATED_RECORDS }, () => tlsRecord(bytes(1, 90), ALERT_CONTENT_TYPE)),
+      ),
   ],
   ["a message of 16 MB", (r) => tlsRecord(join(bytes(1, 255, 255, 255), r.bytes(16_000)))],
   ["SSL 2", (r) => join(bytes(0x80, 46, 1, 3, 1, 0, 21, 0, 0, 0, 16), r.bytes(37))],

@@ -178,7 +178,10 @@ export class Nemesis {
       case "memberChange":
         return this.#changeMembers();
       case "slowFile":
-        return this.#slowFile(this.#applicationFaultRng.pick(this.#servers), this.#applicationFaultRng.pick(SLOW_FILES));
+        return this.#slowFile(
+          this.#applicationFaultRng.pick(this.#servers),
+          this.#applicationFaultRng.pick(SLOW_FILES),
+        );
       case "purge":
         return this.#applicationFaultRng.pick(this.#servers).purge();
       case "damagedFile":
@@ -189,7 +192,10 @@ export class Nemesis {
       case "internalError":
         return this.#injectError(this.#applicationFaultRng.pick(this.#servers));
       case "duplicateSession":
-        return this.#duplicateSession(this.#applicationFaultRng.pick(this.#clients), this.#applicationFaultRng.pick(this.#servers));
+        return this.#duplicateSession(
+          this.#applicationFaultRng.pick(this.#clients),
+          this.#applicationFaultRng.pick(this.#servers),
+        );
     }
   }
 
