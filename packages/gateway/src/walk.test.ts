@@ -12,11 +12,11 @@ test("paging through a large directory includes nodes created between pages, at 
   await transaction.commit();
   const page = (...after: string[]) =>
     namesBelow(zk, "/big", { after, recursive: true, limit: 2, reserveMemory: () => {} });
-  assert.deepEqual(await page(), { names: ["1000", "1001"], isAll: false });
+  assert.deepEqual(await page(), { names: ["1000", "1001"], isLastPage: false });
   await zk.create("/big/1001/a");
-  assert.deepEqual(await page("1001"), { names: ["1001/a", "1002"], isAll: false });
+  assert.deepEqual(await page("1001"), { names: ["1001/a", "1002"], isLastPage: false });
   await zk.create("/big/last");
-  assert.deepEqual(await page("5998"), { names: ["5999", "last"], isAll: true });
+  assert.deepEqual(await page("5998"), { names: ["5999", "last"], isLastPage: true });
 });
 
 test("a recursive walk charges the full name of each node, and stops at the memory limit", async (t) => {

@@ -46,7 +46,7 @@ export async function namesBelow(
   zk: ZooKeeper,
   top: string,
   walk: WalkOptions,
-): Promise<{ names: string[]; isAll: boolean }> {
+): Promise<{ names: string[]; isLastPage: boolean }> {
   const { recursive, limit, reserveMemory } = walk;
   const names: string[] = [];
   const visit = async (
@@ -74,7 +74,7 @@ export async function namesBelow(
     }
   };
   await visit("", await sortedChildren(zk, top), walk.after);
-  return { names: names.slice(0, limit), isAll: names.length <= limit };
+  return { names: names.slice(0, limit), isLastPage: names.length <= limit };
 }
 
 /**

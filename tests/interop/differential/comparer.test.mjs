@@ -93,7 +93,7 @@ const injected = {
   "a different event path": { events: [event(8n, 3, "/b"), event(9n, 4, "/")] },
   "a different event zxid": { events: [event(-1n, 3, "/a"), event(9n, 4, "/")] },
   "a connection left open": { end: [] },
-  silence: { end: [{ kind: "timeout" }] },
+  timeout: { end: [{ kind: "timeout" }] },
   "a different session timeout": { connect: { timeOut: 59_999 } },
   "a password of another session": { connect: { passwd: passwordOf(1n) } },
 };

@@ -308,7 +308,7 @@ export class WriteValidator {
     if (type === OpCode.check) return ErrorCode.OK;
     const errorCode = this.#rules.checkSession(request, false);
     if (errorCode !== ErrorCode.OK) return errorCode;
-    if (!this.#auth.isUnlimited(request.authInfo)) return ErrorCode.NOAUTH;
+    if (!this.#auth.isExemptFromRoles(request.authInfo)) return ErrorCode.NOAUTH;
     if (type === OpCode.delete || type === OpCode.setACL) return ErrorCode.OK;
     // The roles node must be a plain persistent node, so that it is never deleted automatically.
     if (type !== OpCode.setData && flags !== 0) return ErrorCode.BADARGUMENTS;

@@ -14,8 +14,8 @@ import { type HistoryReader, readableChange } from "./readable-change.ts";
 const TREE = { extendedTypes: false, emulate353Ttl: false, digest: false };
 const OPEN = [...OPEN_ACL_UNSAFE];
 const CLOSED: ACL[] = [{ perms: Perms.ALL, id: { scheme: "digest", id: "anna:hash" } }];
-const anonymous: HistoryReader = { isUnlimited: false, hasPermission: (acl) => acl[0]?.id.scheme === "world" };
-const superuser: HistoryReader = { isUnlimited: true, hasPermission: () => true };
+const anonymous: HistoryReader = { isExemptFromRoles: false, hasPermission: (acl) => acl[0]?.id.scheme === "world" };
+const superuser: HistoryReader = { isExemptFromRoles: true, hasPermission: () => true };
 
 const path = "/a";
 const data = new Uint8Array(1);

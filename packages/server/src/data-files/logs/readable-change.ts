@@ -5,7 +5,7 @@ import type { NodeChange } from "./node-history.ts";
 /** The permissions of a caller that reads a node's history. */
 export interface HistoryReader {
   /** True if ACLs do not apply to the caller: it is the superuser, or `skipACL` is set. */
-  readonly isUnlimited: boolean;
+  readonly isExemptFromRoles: boolean;
   /** Whether the caller has one of the permissions `perms` under this ACL. */
   hasPermission(acl: readonly ACL[], perms: number): boolean;
 }
@@ -17,7 +17,7 @@ export interface HistoryReader {
  * @returns the part of the entry that the reader may see; undefined if access is denied or the ACL is unknown
  */
 export function readableChange(change: NodeChange, reader: HistoryReader): NodeChange | undefined {
-  if (reader.isUnlimited) return change;
+  if (reader.isExemptFromRoles) return change;
   const { aclAtTheTime, acl } = change;
   if (aclAtTheTime === undefined || !reader.hasPermission(aclAtTheTime, Perms.READ)) return undefined;
   return acl === undefined || reader.hasPermission(aclAtTheTime, Perms.ADMIN)

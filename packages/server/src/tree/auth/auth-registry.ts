@@ -74,11 +74,11 @@ export class AuthRegistry {
     for (const rule of roles.rulesFor(path)) {
       if ((rule.perms & perms) !== 0 && this.#grants.of(rule.acl, authInfo) !== 0) return true;
     }
-    return this.isUnlimited(authInfo);
+    return this.isExemptFromRoles(authInfo);
   }
 
   /** Whether these IDs bypass all permission checks. */
-  isUnlimited(authInfo: readonly Id[]): boolean {
+  isExemptFromRoles(authInfo: readonly Id[]): boolean {
     return this.#skipAcl || isSuper(authInfo);
   }
 

@@ -40,7 +40,7 @@ test("only the exact superDigest makes a superuser", () => {
     [`${correctDigest}x`, "secret", false],
   ] as const) {
     const ids = new DigestProvider({ hash, superDigest }).authenticate(Buffer.from(`super:${password}`));
-    assert.equal(registry.isUnlimited(ids), isSuper, `${superDigest} ${password}`);
+    assert.equal(registry.isExemptFromRoles(ids), isSuper, `${superDigest} ${password}`);
   }
 });
 
