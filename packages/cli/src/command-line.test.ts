@@ -72,7 +72,7 @@ test("invalid options exit with code 2 and a one-line message", () => {
     [["-Dzookeeper.ssl.keyStore.password=secret"], /unknown option '-D'\n$/],
     [["--port"], /option '--port <port>' argument missing\n$/],
     [["--port", "--help"], /Expected a value, not another option\.\n$/],
-    [["--config-check=yes"], /unknown option '--config-check=yes'/],
+    [["--config-check=yes"], /option '--config-check' takes no value/],
   ];
   for (const [args, message] of cases) {
     const { result, terminal } = parse("server", ...args);

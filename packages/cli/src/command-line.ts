@@ -110,6 +110,18 @@ export const commandPath = (command: Command): string[] => [
   command.name(),
 ];
 
+/** Turns commander's error text into one line. It drops the value of an unknown option, which may be a password. */
+function usageMessage(command: Command, text: string): string {
+  const flag = /^error: unknown option '(--[^=']+)=/.exec(text)?.[1];
+  if (flag !== undefined && command.options.some(({ long }) => long === flag)) {
+    return `option '${flag}' takes no value\n`;
+  }
+  return text
+    .replace(/^error: /, "")
+    .replace(/^(unknown option '(?:--[^=']*|-[^-])).*'/s, "$1'")
+    .replace("\n(Did you mean", " (Did you mean");
+}
+
 export interface ParsedCommand {
   readonly line: CommandLine;
   loadHandler(): Promise<Handler>;
@@ -128,14 +140,7 @@ export function parseCommandLine(
       writeErr: (text) => terminal.printError(text),
       getOutHelpWidth: () => HELP_WIDTH,
       getErrHelpWidth: () => HELP_WIDTH,
-      outputError(text, write) {
-        const message = text
-          .replace(/^error: /, "")
-          // The value of an unknown option may be a password.
-          .replace(/^(unknown option '(?:--[^=']*|-[^-])).*'/s, "$1'")
-          .replace("\n(Did you mean", " (Did you mean");
-        write(`${commandPath(command).join(" ")}: ${message}`);
-      },
+      outputError: (text, write) => write(`${commandPath(command).join(" ")}: ${usageMessage(command, text)}`),
     });
     for (const option of command.options) {
       if (option.required && option.parseArg === undefined) option.argParser(rejectOptionAsValue);

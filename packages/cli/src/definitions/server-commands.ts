@@ -158,7 +158,7 @@ function defineGatewayCommand(root: LazyCommand): void {
     .addOptions(
       repeatableOption(
         "--ensemble <name[=url]>",
-        "Name of this ensemble in the console, or name and gateway URL of another ensemble",
+        "NAME labels this ensemble in the console; NAME=URL adds another ensemble's gateway",
       ),
       repeatableOption("--allow-origin <url>", "Allow cross-origin (CORS) requests from this origin"),
       new Option(

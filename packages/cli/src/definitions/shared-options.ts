@@ -50,7 +50,7 @@ export const newHistoryOptions = () => [
 export const sequenceOption = () =>
   integerOption(
     "--max-sequence-steps <n>",
-    "Apache ZooKeeper only: a sequence counter is restored by creating and deleting temporary znodes. Create at most this many",
+    "Maximum number of temporary znodes to create when restoring a sequence counter (Apache ZooKeeper only)",
     0,
     2 ** 31,
   );

@@ -10,7 +10,7 @@ import { copySubtree, MAX_PREVIEW_NAMES, type SubtreeSummary, summarizeSubtree }
 const KINDS = {
   persistent: "kept until it is deleted",
   container: "deleted after its last child is deleted",
-  ttl: "deleted when it is unmodified and has no children",
+  ttl: "deleted if it has no children and is not modified within the TTL",
 } as const;
 
 export function CreateDialog({ parent }: { readonly parent: string }) {

@@ -22,7 +22,7 @@ export class KillableClock implements Clock {
   }
 
   monotonicMs(): number {
-    if (--this.readsUntilFault === 0) unreachable("a planted fault");
+    if (--this.readsUntilFault === 0) unreachable("an injected fault");
     this.#aheadMs += this.advancePerReadMs;
     return this.#clock.monotonicMs() + this.#aheadMs;
   }

@@ -33,8 +33,8 @@ export class WatchLimit {
   }
 
   /**
-   * Charges and limits watches after a read. The watches of closed connections are removed before any other connection
-   * is closed.
+   * After a read, counts the connection's watches against the memory budget and enforces `watchMemoryLimit`. The
+   * watches of closed connections are removed before any other connection is closed.
    */
   enforce(connection: ClientConnection): void {
     // The connection may have been closed in the middle of its setWatches request.
@@ -42,8 +42,8 @@ export class WatchLimit {
     const { watches, limitBytes, listener } = this.#options;
     if (!watches.isEmpty || connection.memory.hasWatches) {
       connection.memory.updateWatches();
-      // The watches of closed connections are no longer charged, so they must be removed at least as fast as new ones
-      // are added.
+      // The watches of closed connections use memory but no longer count against the budget, so they must be removed
+      // at least as fast as new ones are added.
       while (watches.heapBytes > listener.memoryBudget.limitBytes / 2 && this.#removals.step());
     }
     while (watches.heapBytes > limitBytes) {

@@ -63,7 +63,7 @@ after(async () => {
 });
 
 const paths = [
-  { heading: "A write that its server decides", client: () => leaderClient, request: setData("/node", "a") },
+  { heading: "A write sent to the leader", client: () => leaderClient, request: setData("/node", "a") },
   { heading: "A read", client: () => leaderClient, request: getData("/node") },
   { heading: "A write that is forwarded", client: () => followerClient, request: setData("/node", "b") },
 ];

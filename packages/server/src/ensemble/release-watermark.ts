@@ -1,7 +1,7 @@
 import type { Zxid } from "@vivarium/core/protocol";
 import type { PeerContext } from "./peer-context.ts";
 
-/** The release watermark at which the memory of no log entry may be reused. See {@link releaseWatermark}. */
+/** The value that means that no log entry's memory may be reused yet. See {@link releaseWatermark}. */
 export const NOTHING_RELEASED: Zxid = -1;
 
 /**
@@ -14,10 +14,10 @@ export const NOTHING_RELEASED: Zxid = -1;
  *         ─► any queues ─► committed log     keeps it for learners, and drops it later
  *
  * The watermark is the progress of the slowest destination. An entry that waits in a queue has not reached that queue's
- * destination, so it is above the watermark however long it waits. A queue therefore does not have to register here.
- * A new destination does.
+ * destination, so it is above the watermark however long it waits. A new queue needs no change here. If you add a
+ * destination, add its position to the minimum below.
  *
- * Valid only while the term serves. Before that, a TRUNC or SNAP can still move all three positions back.
+ * Valid only once the member is synced. Before that, a TRUNC or SNAP can still move all three positions back.
  */
 export function releaseWatermark({ database, committedLog }: Pick<PeerContext, "database" | "committedLog">): Zxid {
   const logged = database.storage.lastAppended;

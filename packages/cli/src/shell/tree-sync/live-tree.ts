@@ -1,13 +1,13 @@
-/**
- * One node of a subtree that is compared, copied or exported. Entries are keyed by their path relative to the subtree's
- * root, whose path is "". Ephemeral nodes are excluded because they belong to a session.
- */
 import { type ACL, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
 import { PROC_PATH } from "@vivarium/core/protocol";
 import { isInside, mapPipelined, readNodes, type TaskContext } from "../commands/walk.ts";
 import { aclEntry } from "../results/json.ts";
 import { mayBeSequential, nextSequenceOf } from "./sequences.ts";
 
+/**
+ * One node of a subtree that is compared, copied or exported. Entries are keyed by their path relative to the subtree's
+ * root, whose path is "". Ephemeral nodes are excluded because they belong to a session.
+ */
 export interface Entry {
   readonly data: Uint8Array | null;
   /** Undefined means the open ACL, world:anyone:cdrwa. */
