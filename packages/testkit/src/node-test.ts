@@ -18,7 +18,7 @@ export interface TestOptions {
   skip?: boolean | string;
   /** Milliseconds after which the test fails. */
   timeout?: number;
-  /** Marks the test as TODO. A string gives the reason. */
+  /** Marks the test as unfinished, so that a failure is tolerated. A string gives the reason. */
   todo?: boolean | string;
 }
 

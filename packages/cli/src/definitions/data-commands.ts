@@ -112,7 +112,7 @@ function defineRestoreCommand(root: LazyCommand): void {
       ...inGroup(
         "Options for restoring a subtree:",
         new Option("--subtree <path>", "Znode to restore, with its descendants"),
-        new Option(SERVER_FLAGS, "Ensemble to restore into: host:port,host:port (required)"),
+        new Option("--into, --server <hosts>", "Ensemble to restore into: host:port,host:port (required)"),
         new Option("--prune", "Also delete znodes in the subtree that are not in the backup"),
         new Option("--yes", "Apply the changes; without this option, only show them"),
         sequenceOption(),

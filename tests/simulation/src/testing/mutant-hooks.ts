@@ -9,7 +9,7 @@ import type { Edit } from "../scenarios/scenario.ts";
 /** Folders of the request-processing module, which import each other. */
 const SERVICE = ["service", "connections", "sessions", "requests", "four-letter-words", "metrics"];
 const SERVICE_AND_ABOVE = [...SERVICE, "ensemble", "simulation"];
-const RECIPES = ["recipes", "simulation"];
+const RECIPES = ["caches", "recipes", "simulation"];
 
 /**
  * For each module that a mutant may edit, the modules that must be loaded again: the edited module and all modules that
