@@ -20,33 +20,22 @@ interface GarbageCollector {
   allocatedBytes(): number;
   /** Runs a full garbage collection, which blocks the process. */
   collect(): void;
-  /** Collects only the young generation, which takes a small fraction of the time. */
-  collectYoung(): void;
 }
 
-type CollectGarbage = (options?: { type: "minor" }) => void;
-let exposedGc: CollectGarbage | undefined;
-
-function v8Gc(): CollectGarbage {
-  if (exposedGc === undefined) {
-    // The flag adds `gc` only to contexts that are created after it is set.
-    process.getBuiltinModule("node:v8").setFlagsFromString("--expose-gc");
-    exposedGc = process.getBuiltinModule("node:vm").runInNewContext("gc") as CollectGarbage;
-  }
-  return exposedGc;
-}
+let collectGarbage: (() => void) | undefined;
 
 const v8Collector: GarbageCollector = {
   allocatedBytes() {
     const statistics = process.getBuiltinModule("node:v8").getHeapStatistics();
     return statistics.used_heap_size + statistics.external_memory;
   },
-  collect: () => v8Gc()(),
-  collectYoung() {
-    const gc = v8Gc();
-    gc({ type: "minor" });
-    // V8 frees dead buffers in the background. The second collection waits for that, so `allocatedBytes` reflects it.
-    gc({ type: "minor" });
+  collect() {
+    if (collectGarbage === undefined) {
+      // The flag adds `gc` only to contexts that are created after it is set.
+      process.getBuiltinModule("node:v8").setFlagsFromString("--expose-gc");
+      collectGarbage = process.getBuiltinModule("node:vm").runInNewContext("gc") as () => void;
+    }
+    collectGarbage();
   },
 };
 

@@ -4,13 +4,12 @@ import { MemoryBudget } from "@vivarium/core/base";
 import { unlimitedMemory, VirtualClock } from "@vivarium/core/runtime";
 import { MemoryMonitor } from "./memory-monitor.ts";
 
-for (const [when, residentBytes, garbageBytes, oldGarbageBytes, expected] of [
-  ["far below the limit", 100e6, 50e6, 50e6, 0],
-  ["near the limit with little garbage", 400e6, 5e6, 5e6, 0],
-  ["near the limit with much short-lived garbage", 400e6, 50e6, 5e6, 0],
-  ["near the limit with much old garbage", 400e6, 50e6, 40e6, 1],
+for (const [when, residentBytes, garbageBytes, expected] of [
+  ["far below the limit", 100e6, 50e6, 0],
+  ["near the limit with little garbage", 400e6, 5e6, 0],
+  ["near the limit with much garbage", 400e6, 50e6, 1],
 ] as const) {
-  test(`full garbage collections forced ${when}: ${expected}`, async () => {
+  test(`garbage collections forced ${when}: ${expected}`, async () => {
     const clock = new VirtualClock();
     let allocatedBytes: number = garbageBytes;
     let collections = 0;
@@ -18,10 +17,7 @@ for (const [when, residentBytes, garbageBytes, oldGarbageBytes, expected] of [
       collections++;
       allocatedBytes = 0;
     };
-    const collectYoung = () => {
-      allocatedBytes = oldGarbageBytes;
-    };
-    const collector = { allocatedBytes: () => allocatedBytes, collect, collectYoung };
+    const collector = { allocatedBytes: () => allocatedBytes, collect };
     const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => residentBytes, collector };
     const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
     const monitor = new MemoryMonitor({ config, budget: new MemoryBudget(), gauge, clock, log: { warn() {} } });
@@ -38,7 +34,7 @@ test("garbage is collected within an event-loop turn that allocates and frees ma
   const collect = () => {
     allocatedBytes = 0;
   };
-  const collector = { allocatedBytes: () => allocatedBytes, collect, collectYoung: collect };
+  const collector = { allocatedBytes: () => allocatedBytes, collect };
   const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => 400e6, collector };
   const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
   const budget = new MemoryBudget();

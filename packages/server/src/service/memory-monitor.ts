@@ -103,12 +103,8 @@ export class MemoryMonitor {
     if (gauge.collector === undefined) return;
     const allocatedBytes = gauge.collector.allocatedBytes();
     this.#liveBytes = Math.min(this.#liveBytes, allocatedBytes);
-    if (allocatedBytes - this.#liveBytes < garbageBytes) return;
-    // Most garbage is short-lived. A full collection is needed only if this frees less than a quarter of it.
-    gauge.collector.collectYoung();
-    const remainingBytes = gauge.collector.allocatedBytes() - this.#liveBytes;
     const startMs = clock.monotonicMs();
-    if (remainingBytes < 0.75 * garbageBytes || startMs < this.#cooldownUntilMs) return;
+    if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < this.#cooldownUntilMs) return;
     gauge.collector.collect();
     const endMs = clock.monotonicMs();
     this.#cooldownUntilMs = endMs + COOLDOWN_FACTOR * (endMs - startMs);
