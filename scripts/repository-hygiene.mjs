@@ -73,7 +73,7 @@ const rules = [
     message: "an absolute path on a developer's machine",
     files: text,
     find: lines(/(^|[\s"'`(=])\/(work|root|home|Users)\//),
-    badExample: ["README.md", "see /work/main"],
+    badExample: ["README.md", "see /home/alice/vivarium"],
   },
   {
     message: "a registry or mirror URL: it belongs in the local npm or git configuration",
