@@ -55,8 +55,10 @@ const files = typeScriptProjects
   .concat(join("scripts", "docs", "pages.test.mjs"), join("scripts", "docs", "tutorial.test.mjs"))
   .filter(isSelected)
   .sort();
-if (files.length === 0) {
-  console.error(`No test file matches ${filters.join(" ")}.`);
+// Every filter must match, so that a moved test cannot silently drop out of CI.
+const unmatched = filters.filter((filter) => !files.some((path) => path.includes(filter.replaceAll("/", sep))));
+if (files.length === 0 || unmatched.length > 0) {
+  console.error(`No test file matches ${unmatched.join(" ")}.`);
   process.exit(1);
 }
 
