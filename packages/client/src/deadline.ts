@@ -1,61 +1,101 @@
 import { ErrorCode } from "@vivarium/core/protocol";
-import type { Clock, Timer } from "@vivarium/core/runtime";
-import { AbortError, RequestTimeoutError } from "./errors.ts";
+import type { Timer } from "@vivarium/core/runtime";
+import type { CallOptions } from "./call-options.ts";
+import { AbortError, ConnectionLossError, RequestTimeoutError } from "./errors.ts";
+import { checkOptions, type OptionNames } from "./known-options.ts";
+import { isClientTerminated, isSessionReplaced, NO_TIMEOUT } from "./retry.ts";
 import type { ZooKeeper } from "./zookeeper.ts";
 
 /** Limits how long an operation waits. */
 export interface WaitOptions {
-  /** Cancels the wait when aborted. The operation cleans up after itself. */
+  /** Rejects the operation with an `AbortError` when aborted. Any clean-up continues in the background. */
   signal?: AbortSignal | undefined;
-  /** Maximum time to wait, in milliseconds. Default: no limit. */
+  /**
+   * Rejects the operation with a `RequestTimeoutError` after this many milliseconds (0 or more). Any clean-up continues
+   * in the background. Default: no limit.
+   */
   timeoutMs?: number | undefined;
 }
 
+export const WAIT_OPTIONS: OptionNames<WaitOptions> = { signal: true, timeoutMs: true };
+
 /** Describes the awaited operation in error messages. */
 export interface DeadlineContext {
-  /** The operation name, such as "acquire". */
+  /** The method name, such as "acquire". */
   op: string;
   path: string;
+  /** All options that the method accepts. Default: `WAIT_OPTIONS`. */
+  optionNames?: Readonly<Record<string, true>>;
+}
+
+/**
+ * Validates the options of a method that waits.
+ * @throws TypeError for an unknown option, or an invalid `signal` or `timeoutMs`
+ */
+export function checkWaitOptions(options: WaitOptions, { op, optionNames = WAIT_OPTIONS }: DeadlineContext): void {
+  checkOptions(op, options, optionNames);
+  const { signal, timeoutMs } = options;
+  if (timeoutMs !== undefined && !(typeof timeoutMs === "number" && timeoutMs >= 0)) {
+    const actual = typeof timeoutMs === "string" ? `the string "${timeoutMs}"` : String(timeoutMs);
+    throw new TypeError(`${op}: timeoutMs is ${actual}; expected 0 or more milliseconds, as in { timeoutMs: 5000 }`);
+  }
+  if (signal !== undefined && typeof signal?.addEventListener !== "function") {
+    throw new TypeError(`${op}: signal must be an AbortSignal, as in { signal: controller.signal }`);
+  }
 }
 
 /** Combines an abort signal and a timeout on the client's clock. Call `stop` when done, or use `withDeadline`. */
 export class Deadline {
-  readonly #clock: Clock;
-  /** Rejects on abort or timeout. Undefined if there is neither a signal nor a timeout. */
-  readonly #expired: Promise<never> | undefined;
+  readonly #zk: ZooKeeper;
+  /** Rejects each pending `wait`. Undefined if there is neither a signal nor a timeout. */
+  readonly #waiters: Set<(error: Error) => void> | undefined;
+  #controller: AbortController | undefined;
   #error: Error | undefined;
   #stop: () => void = () => undefined;
 
-  constructor(zk: ZooKeeper, { signal, timeoutMs }: WaitOptions, { op, path }: DeadlineContext) {
-    this.#clock = zk.environment.clock;
-    const hasDeadline = timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY;
-    if (signal === undefined && !hasDeadline) return;
-    this.#expired = new Promise((_, reject) => {
-      const end = (error: Error): void => {
-        this.stop();
-        this.#error = error;
-        reject(error);
-      };
-      const onAbort = (): void => {
-        const detail = "aborted by the caller's signal";
-        end(new AbortError(ErrorCode.OPERATIONTIMEOUT, { op, path, detail, cause: signal?.reason }));
-      };
-      if (signal?.aborted === true) {
-        onAbort();
-        return;
-      }
-      const onTimeout = (): void => {
-        const detail = `still waiting after ${timeoutMs} ms`;
-        end(new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op, path, detail }));
-      };
-      const timer = hasDeadline ? this.#clock.setTimer(Math.max(0, timeoutMs), onTimeout) : undefined;
-      signal?.addEventListener("abort", onAbort, { once: true });
-      this.#stop = () => {
-        timer?.cancel();
-        signal?.removeEventListener("abort", onAbort);
-      };
-    });
-    this.#expired.catch(() => undefined);
+  /** @throws TypeError if the options are invalid */
+  constructor(zk: ZooKeeper, options: WaitOptions, context: DeadlineContext) {
+    checkWaitOptions(options, context);
+    const { signal, timeoutMs } = options;
+    const { op, path } = context;
+    this.#zk = zk;
+    const hasTimeout = timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY;
+    if (signal === undefined && !hasTimeout) return;
+    this.#waiters = new Set();
+    const onAbort = (): void => {
+      const detail = "aborted by the caller's signal";
+      this.#expire(new AbortError(ErrorCode.OPERATIONTIMEOUT, { op, path, detail, cause: signal?.reason }));
+    };
+    if (signal?.aborted === true) {
+      onAbort();
+      return;
+    }
+    const onTimeout = (): void => {
+      const detail = `still waiting after ${timeoutMs} ms`;
+      this.#expire(new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op, path, detail }));
+    };
+    const timer = hasTimeout ? zk.environment.clock.setTimer(timeoutMs, onTimeout) : undefined;
+    signal?.addEventListener("abort", onAbort, { once: true });
+    this.#stop = () => {
+      timer?.cancel();
+      signal?.removeEventListener("abort", onAbort);
+    };
+  }
+
+  #expire(error: Error): void {
+    this.stop();
+    this.#error = error;
+    for (const reject of this.#waiters ?? []) reject(error);
+    this.#waiters?.clear();
+    this.#controller?.abort(error);
+  }
+
+  /** Aborted, with the deadline's error, on abort or timeout. Undefined if the deadline can never expire. */
+  get signal(): AbortSignal | undefined {
+    if (this.#waiters === undefined) return undefined;
+    this.#controller ??= new AbortController();
+    if (this.#error !== undefined) this.#controller.abort(this.#error);
+    return this.#controller.signal;
   }
 
   /** Throws an AbortError or RequestTimeoutError if the signal was aborted or the timeout has elapsed. */
@@ -63,9 +103,47 @@ export class Deadline {
     if (this.#error !== undefined) throw this.#error;
   }
 
-  /** Races `promise` against the deadline. The underlying operation is not cancelled. */
+  /**
+   * Waits for `promise` until the deadline. The underlying operation is not cancelled. Unlike `Promise.race` against a
+   * long-lived promise, this retains nothing once `promise` has settled.
+   */
   wait<T>(promise: Promise<T>): Promise<T> {
-    return this.#expired === undefined ? promise : Promise.race([this.#expired, promise]);
+    const waiters = this.#waiters;
+    if (waiters === undefined) return promise;
+    return new Promise((resolve, reject) => {
+      if (this.#error === undefined) waiters.add(reject);
+      else reject(this.#error);
+      void promise.then(resolve, reject).then(() => waiters.delete(reject));
+    });
+  }
+
+  /**
+   * Runs idempotent requests, retrying after a connection loss or a session renewal. `call` must pass `limits` to each
+   * request, so that a request that is still queued at the deadline is never sent.
+   */
+  async retry<T>(call: (limits: CallOptions) => Promise<T>): Promise<T> {
+    const { signal } = this;
+    for (;;) {
+      this.check();
+      try {
+        return await this.wait(call(signal === undefined ? NO_TIMEOUT : { signal, ...NO_TIMEOUT }));
+      } catch (error) {
+        if (!(error instanceof ConnectionLossError || isSessionReplaced(this.#zk, error))) throw error;
+      }
+    }
+  }
+
+  /**
+   * Waits until the client is connected or has terminated, without sending a request. Call it before work that cannot
+   * be cancelled, so that calls that time out during an outage do not accumulate.
+   */
+  async untilConnected(): Promise<void> {
+    const zk = this.#zk;
+    const canSend = (): boolean => zk.state === "connected" || zk.state === "readOnly" || isClientTerminated(zk);
+    this.check();
+    if (canSend()) return;
+    const [event, unsubscribe] = sessionEventWhere(zk, canSend);
+    await this.wait(event).finally(unsubscribe);
   }
 
   /** Sleeps on the client's clock. Rejects early on abort or timeout. */
@@ -73,7 +151,7 @@ export class Deadline {
     if (ms <= 0) return;
     let timer: Timer | undefined;
     const slept = new Promise<void>((resolve) => {
-      timer = this.#clock.setTimer(ms, resolve);
+      timer = this.#zk.environment.clock.setTimer(ms, resolve);
     });
     await this.wait(slept).finally(() => timer?.cancel());
   }
@@ -84,7 +162,22 @@ export class Deadline {
   }
 }
 
-/** Runs `work` with a deadline, and stops the deadline afterwards. */
+/** Returns a promise for the first session event after which `condition` holds, and a function that stops listening. */
+export function sessionEventWhere(zk: ZooKeeper, condition: () => boolean): [Promise<void>, () => void] {
+  let unsubscribe = (): void => undefined;
+  const event = new Promise<void>((resolve) => {
+    unsubscribe = zk.onSessionEvent(() => {
+      if (condition()) resolve();
+    });
+  });
+  return [event, unsubscribe];
+}
+
+/**
+ * Runs `work` with a deadline, and stops the deadline afterwards. `work` must pass everything it awaits through the
+ * deadline.
+ * @throws TypeError if the options are invalid
+ */
 export async function withDeadline<T>(
   zk: ZooKeeper,
   options: WaitOptions,

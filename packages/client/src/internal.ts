@@ -1,6 +1,14 @@
 /** Helpers shared with the other Vivarium packages. They are not public API and may change in any release. */
 export { errorMessage } from "@vivarium/core/base";
-export { Deadline, type DeadlineContext, withDeadline } from "./deadline.ts";
+export {
+  checkWaitOptions,
+  Deadline,
+  type DeadlineContext,
+  sessionEventWhere,
+  WAIT_OPTIONS,
+  withDeadline,
+} from "./deadline.ts";
+export { checkOptions, type OptionNames } from "./known-options.ts";
 export {
   isClientTerminated,
   isSessionReplaced,

@@ -1,4 +1,5 @@
 /** Rejects unknown options, so that a misspelled name or one from another client library is not silently ignored. */
+import { inspect } from "node:util";
 import { nearestName } from "@vivarium/core/base";
 import type {
   AddWatchOptions,
@@ -71,7 +72,7 @@ const SUGGESTIONS: Readonly<Record<string, string>> = {
 export function unknownOptionProblem(
   options: object,
   validNames: Readonly<Record<string, true>>,
-  timeout: string,
+  timeout: string | undefined,
 ): string | undefined {
   for (const name in options) {
     if (validNames[name] === true || (options as Record<string, unknown>)[name] === undefined) continue;
@@ -84,4 +85,19 @@ export function unknownOptionProblem(
 /** Returns a message if a call has an unknown option. */
 export function callOptionsProblem(op: string, options: object): string | undefined {
   return unknownOptionProblem(options, OPTIONS_BY_OPERATION[op] ?? CALL, "timeoutMs");
+}
+
+/**
+ * Validates the options object of a recipe's constructor or method.
+ * @param name The class or method, for the message.
+ * @throws TypeError if `options` is not an object of options, or has an unknown one
+ */
+export function checkOptions(name: string, options: unknown, validNames: Readonly<Record<string, true>>): void {
+  if (typeof options !== "object" || options === null || Array.isArray(options) || options instanceof AbortSignal) {
+    const actual = options instanceof AbortSignal ? "an AbortSignal" : inspect(options, { depth: 0 });
+    const example = `{ ${Object.keys(validNames).join(", ")} }`;
+    throw new TypeError(`${name}: the options are ${actual}; expected an object with any of ${example}`);
+  }
+  const problem = unknownOptionProblem(options, validNames, "timeoutMs" in validNames ? "timeoutMs" : undefined);
+  if (problem !== undefined) throw new TypeError(`${name}: ${problem}`);
 }

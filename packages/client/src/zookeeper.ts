@@ -52,7 +52,7 @@ import {
   operations,
   type ReconfigDetail,
 } from "./operations.ts";
-import { type ClientOptions, resolveSettings } from "./options.ts";
+import { type ClientLogger, type ClientOptions, resolveSettings } from "./options.ts";
 import { setWatch } from "./persistent-watches.ts";
 import { type Data, type Operation, Request } from "./request.ts";
 import {
@@ -517,8 +517,8 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#core.machine.exchange.counters;
   }
 
-  /** The client's clock and source of randomness. Recipes use these, so that tests can control both. */
-  get environment(): { readonly clock: Clock; readonly random: Random } {
+  /** The client's clock, source of randomness and logger. Recipes use these, so that tests can control them. */
+  get environment(): { readonly clock: Clock; readonly random: Random; readonly logger: ClientLogger | undefined } {
     return this.#core.settings;
   }
 

@@ -10,8 +10,17 @@ export { type BarrierMembership, DoubleBarrier, type DoubleBarrierOptions } from
 export * from "./caches/index.ts";
 export { Configuration, type ConfigurationOptions, type Rollout } from "./configuration/configuration.ts";
 export { type FeatureFlag, FeatureFlags } from "./configuration/feature-flags.ts";
+export type { BackgroundOptions } from "./core/background-errors.ts";
 export type { Contender } from "./core/contender.ts";
-export { EvictedError, ForeignNodeError, type LossReason, NotHeldError, RecipeError } from "./core/errors.ts";
+export {
+  EvictedError,
+  ForeignNodeError,
+  type LossReason,
+  MissingChrootError,
+  NotHeldError,
+  RecipeClosedError,
+  RecipeError,
+} from "./core/errors.ts";
 export type { LockHandle, LockHandleOptions } from "./core/lock-handle.ts";
 export type { LockOptions } from "./core/lock-internals.ts";
 export { LOCK_CHANNEL, type LockTrace } from "./core/lock-trace.ts";

@@ -41,10 +41,14 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal | undefined)
 }
 
 /**
- * Whether a task's error only means that it was stopped: a lost lock, the abort reason, or an error caused by that
- * reason.
+ * Whether a task's error only means that it was stopped: the loss of its own lock at `heldPath`, the abort reason, or an
+ * error caused by that reason. The loss of any other lock is a failure of the task.
  */
-export function isCancellation(error: unknown, { aborted, reason }: AbortSignal): boolean {
-  if (error instanceof NotHeldError) return true;
+export function isCancellation(
+  error: unknown,
+  { aborted, reason }: AbortSignal,
+  heldPath: string | undefined,
+): boolean {
+  if (error instanceof NotHeldError && error.path === heldPath) return true;
   return aborted && (error === reason || (error instanceof Error && error.cause === reason));
 }

@@ -55,8 +55,11 @@ export async function acquireInQueue<Kind extends string>(
   const traced = { queue, kind: request.kind, sinceMs: queue.zk.environment.clock.monotonicMs() };
   try {
     const operation = { op: "acquire", path: queue.path };
-    const handle = await withDeadline(queue.zk, request, operation, (deadline) =>
-      joinAndWait(queue, request, deadline),
+    const handle = await withDeadline(
+      queue.zk,
+      { signal: request.signal, timeoutMs: request.timeoutMs },
+      operation,
+      (deadline) => joinAndWait(queue, request, deadline),
     );
     traceLock(handle === null ? "gaveUp" : "acquired", { ...traced, node: handle?.path });
     return handle;

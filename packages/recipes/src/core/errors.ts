@@ -109,3 +109,40 @@ export class ForeignNodeError extends RecipeError {
     super(path, `${path} is a sequential node that does not match the "${format}" format: ${remedy}`);
   }
 }
+
+/**
+ * The client's chroot does not exist. Recipes do not create it, because a misspelled chroot would silently separate
+ * this client from the others.
+ *
+ * @example
+ * try {
+ *   await new Mutex(zk, "/locks/report").run(() => console.log("acquired"));
+ * } catch (error) {
+ *   if (!(error instanceof MissingChrootError)) throw error;
+ *   await zk.ensurePath("/");
+ * }
+ */
+export class MissingChrootError extends RecipeError {
+  /** Creates the error for `chroot`, which becomes its `path`. */
+  constructor(chroot: string) {
+    super(
+      chroot,
+      `the chroot ${chroot} does not exist; check the connect string, or create it with zk.ensurePath("/")`,
+    );
+  }
+}
+
+/**
+ * A recipe was used after its `close`, or was closed while a call was waiting.
+ *
+ * @example
+ * const latch = new LeaderLatch(zk, "/leader/report");
+ * await latch.close();
+ * await latch.waitForLeadership().catch((error) => console.log(error instanceof RecipeClosedError));
+ */
+export class RecipeClosedError extends RecipeError {
+  /** Creates the error for the recipe of class `recipe` at `path`. */
+  constructor(recipe: string, path: string) {
+    super(path, `the ${recipe} at ${path} is closed; create a new one`);
+  }
+}

@@ -9,9 +9,9 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { isSessionReplaced, NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss } from "@vivarium/client/internal";
-import { createContainer, MAX_PARENT_CREATIONS } from "./container.ts";
 import { ForeignNodeError } from "./errors.ts";
 import { type Member, NodeNames } from "./node-names.ts";
+import { createParent, MAX_PARENT_CREATIONS } from "./parents.ts";
 
 /** This client's node in a wait queue. */
 export interface OwnNode<Kind extends string = string> extends Member<Kind> {
@@ -84,7 +84,7 @@ export class WaitQueue<Kind extends string = string> {
       }
       const error = created.reason;
       if (error instanceof NoNodeError && parentCreations < MAX_PARENT_CREATIONS) {
-        await createContainer(this.zk, this.path, this.#parentData);
+        await createParent(this.zk, this.path, { isContainer: true, data: this.#parentData });
         parentCreations++;
       } else if (error instanceof ConnectionLossError) {
         const result = await this.#find(marker);

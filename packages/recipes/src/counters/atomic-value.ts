@@ -9,8 +9,8 @@ import {
 } from "@vivarium/client";
 import { NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
 import { bytesOf, encodeFor } from "../core/codec.ts";
-import { withParent } from "../core/container.ts";
 import { journalOf } from "../core/journal.ts";
+import { withParent } from "../core/parents.ts";
 import { watchResults } from "../core/until.ts";
 import { WriteBatcher } from "../core/write-batcher.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
@@ -108,7 +108,7 @@ export class AtomicValue<T> {
       else if (data !== undefined && !isSame(data, node?.data)) tx.set(this.path, data);
       return outcomes;
     };
-    return withParent(this.#zk, parent, () => transact(this.#zk, write));
+    return withParent(this.#zk, parent, {}, () => transact(this.#zk, write));
   }
 
   /** Returns the last written state if it is recent. It is consumed, so that a conflict leads to a fresh read. */

@@ -1,6 +1,6 @@
 import type { Data, WaitOptions, ZooKeeper } from "@vivarium/client";
 import { NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
-import { withParent } from "../core/container.ts";
+import { withParent } from "../core/parents.ts";
 import type { PersistentNode } from "../groups/persistent-node.ts";
 
 /** The node operations that a registration needs. */
@@ -28,7 +28,7 @@ export class StaticNode implements RegistrationNode {
     const [zk, path] = [this.#zk, this.#path];
     const write = () => retryOnConnectionLoss(() => zk.create(path, data, { orSet: true, ...NO_TIMEOUT }));
     await withDeadline(zk, options, { op: "register", path }, (deadline) =>
-      deadline.wait(withParent(zk, path.slice(0, path.lastIndexOf("/")), write)),
+      deadline.wait(withParent(zk, path.slice(0, path.lastIndexOf("/")), {}, write)),
     );
   }
 

@@ -17,8 +17,8 @@ import {
   retryIgnoring,
   retryOnConnectionLoss,
 } from "@vivarium/client/internal";
-import { createContainer } from "../core/container.ts";
 import { isDeleteDenied } from "../core/errors.ts";
+import { createParent, parentOf } from "../core/parents.ts";
 import { WatchingReader } from "../core/until.ts";
 
 /** Options for {@link PersistentNode}. */
@@ -243,7 +243,7 @@ export class PersistentNode implements AsyncDisposable {
       this.#createdAtMs = clock.monotonicMs();
       this.#writtenRevision = revision;
     } catch (error) {
-      if (error instanceof NoNodeError) await createContainer(zk, this.path.slice(0, this.path.lastIndexOf("/")));
+      if (error instanceof NoNodeError) await createParent(zk, parentOf(this.path), { isContainer: true });
       else if (!(error instanceof NodeExistsError)) throw error;
     }
   }

@@ -125,7 +125,7 @@ export class SetPartitioner {
       await work(item, lock, signal);
       await untilAborted(signal);
     } catch (error) {
-      if (!isCancellation(error, signal)) throw error;
+      if (!isCancellation(error, signal, lock.path)) throw error;
     } finally {
       this.#held.delete(item);
       stop.abort();

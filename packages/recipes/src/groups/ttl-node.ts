@@ -1,7 +1,7 @@
 import { CreateMode, type Data, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
 import { isSessionReplaced, NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss } from "@vivarium/client/internal";
-import { createContainer } from "../core/container.ts";
 import { RecipeError } from "../core/errors.ts";
+import { createParent } from "../core/parents.ts";
 
 /** Options for {@link TtlNode}. */
 export interface TtlNodeOptions {
@@ -99,7 +99,7 @@ export class TtlNode implements AsyncDisposable {
     while (!this.#isClosed) {
       try {
         if ((await retryIgnoringNoNode(() => zk.setData(child, null, NO_TIMEOUT))) !== null) return;
-        await createContainer(zk, this.path, this.#data);
+        await createParent(zk, this.path, { isContainer: true, data: this.#data });
         await this.#createChild(child);
       } catch (error) {
         if (!isSessionReplaced(zk, error)) throw error;

@@ -73,7 +73,7 @@ export class LeaderSelector extends Election {
     try {
       await work(leadership, stop.signal);
     } catch (error) {
-      if (!isCancellation(error, stop.signal)) throw error;
+      if (!isCancellation(error, stop.signal, leadership.path)) throw error;
     } finally {
       stopChecking();
       // Remove the listeners from signals that outlive this term.

@@ -1,12 +1,12 @@
 import { type ACL, CreateMode, type Data, type DataCodec, NodeExistsError, type ZooKeeper } from "@vivarium/client";
 import { isSessionReplaced, NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
 import { encodeFor } from "../core/codec.ts";
-import { withParent } from "../core/container.ts";
 import { DEFAULT_HOLDER } from "../core/contender.ts";
 import { ForeignNodeError } from "../core/errors.ts";
 import { journalOf } from "../core/journal.ts";
 import { LockHandle, type LockHandleOptions } from "../core/lock-handle.ts";
 import { NodeNames } from "../core/node-names.ts";
+import { withParent } from "../core/parents.ts";
 import { WaitQueue } from "../core/wait-queue.ts";
 import { unwrap, wrap } from "./entry-body.ts";
 import { type Entry, type EntryNames, parseEntry, type QueueFormat } from "./entry-names.ts";
@@ -83,7 +83,7 @@ export class EntryStore<T> {
   /** Adds the entries atomically, in order, and exactly once. */
   async put(entries: readonly NewEntry[]): Promise<void> {
     const options = { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...this.#acl };
-    await withParent(this.zk, this.path, () =>
+    await withParent(this.zk, this.path, {}, () =>
       journalOf(this.zk).commit((tx) => {
         for (const { body, ...entry } of entries) tx.create(this.#pathPrefix(entry), body, options);
         return tx;
@@ -141,7 +141,7 @@ export class EntryStore<T> {
     const data = `${this.#options.holder ?? DEFAULT_HOLDER} ${marker}`;
     const options = { mode: CreateMode.EPHEMERAL, idempotent: true, ...this.#acl, ...NO_TIMEOUT };
     try {
-      const { stat } = await withParent(this.zk, this.locksPath, () => zk.create(path, data, options));
+      const { stat } = await withParent(this.zk, this.locksPath, {}, () => zk.create(path, data, options));
       const ownNode = { path, name, kind: "entry", sequence: 0, token: stat.czxid, sessionId: stat.ephemeralOwner };
       const handle = LockHandle.take(this.#locks, ownNode, this.#options);
       if (handle === null) await this.#locks.leave(path);

@@ -7,7 +7,7 @@ import { JOURNAL_PATH } from "../core/journal.ts";
 export interface TestContext {
   readonly server: TestServer;
   readonly zk: ZooKeeper;
-  /** Connects another client with a separate session. */
+  /** Connects another client with a separate session, which is not renewed unless `renewSession` is set. */
   connect(options?: ClientOptions): Promise<ZooKeeper>;
   /** Runs all pending work and advances virtual time by `ms`. */
   advance(ms?: number): Promise<void>;
@@ -35,7 +35,7 @@ export function recipeTest(
   test(name, async () => {
     const server = await TestServer.start({ time: "virtual", ...options });
     const connect = (overrides?: ClientOptions): Promise<ZooKeeper> =>
-      server.connect({ sessionTimeoutMs: 10_000, ...overrides });
+      server.connect({ sessionTimeoutMs: 10_000, renewSession: false, ...overrides });
     const advance = (ms = 0): Promise<void> => server.advance(ms);
     const assertPending = async (promise: Promise<unknown>): Promise<void> => {
       const outcome = promise.then(

@@ -1,0 +1,52 @@
+import process from "node:process";
+import { ClosedError, type ZooKeeper } from "@vivarium/client";
+import { errorMessage } from "@vivarium/client/internal";
+
+/** Options for recipes that work in the background. */
+export interface BackgroundOptions {
+  /**
+   * Receives each error that has no caller to reject: a listener that threw, a failed clean-up, or the error that ended
+   * the recipe. Default: a warning on the client's `logger`, or a Node.js process warning if the client has none.
+   */
+  onError?: ((error: unknown) => void) | undefined;
+}
+
+/** Describes where an error occurred, and the handler that receives it. */
+export interface ErrorSource extends BackgroundOptions {
+  readonly zk: ZooKeeper;
+  /** The recipe's class, such as "LeaderLatch". */
+  readonly recipe: string;
+  readonly path: string;
+}
+
+/**
+ * Reports an error that has no caller to reject. Closing the client is deliberate, so its `ClosedError` is not reported.
+ * @param what What failed, such as "a listener threw".
+ */
+export function reportError(source: ErrorSource, what: string, error: unknown): void {
+  if (error instanceof ClosedError) return;
+  const { onError } = source;
+  if (onError === undefined) warn(source, what, error);
+  else callGuarded(onError, error, (thrown) => warn(source, "onError threw", thrown));
+}
+
+/** Calls a user's listener. If it throws or rejects, the error is reported and the recipe continues. */
+export function callListener<T>(source: ErrorSource, listener: (value: T) => unknown, value: T): void {
+  callGuarded(listener, value, (error) => reportError(source, "a listener threw", error));
+}
+
+function callGuarded<T>(callback: (value: T) => unknown, value: T, onFailure: (error: unknown) => void): void {
+  try {
+    const result = callback(value);
+    if (result instanceof Promise) result.catch(onFailure);
+  } catch (error) {
+    onFailure(error);
+  }
+}
+
+function warn({ zk, recipe, path }: ErrorSource, what: string, error: unknown): void {
+  const message = `${recipe} at ${path}: ${what}: ${errorMessage(error)}`;
+  const { logger } = zk.environment;
+  if (logger === undefined) process.emitWarning(message, { type: "VivariumWarning" });
+  else logger.warn(message, { recipe, path, error });
+}
