@@ -44,7 +44,7 @@ const steps = {
     let remaining = 0;
     let resolveDone;
     const work = () => --remaining === 0 && resolveDone();
-    void consumer.process(work, { concurrency });
+    void consumer.run(work, { concurrency });
     const step = async () => {
       remaining = batch;
       const done = new Promise((resolve) => {

@@ -30,7 +30,7 @@ const vivariumRecipes = {
   queue: ({ zk, path, options, recipes }) => queue(new recipes.Queue(zk, path, options)),
   ids: ({ zk, path, options, recipes }) => queue(new recipes.Queue(zk, path, options), { id: "id-17" }),
   priority: ({ zk, path, options, recipes }) => queue(new recipes.PriorityQueue(zk, path, options), { priority: 7 }),
-  delay: ({ zk, path, options, recipes }) => queue(new recipes.DelayQueue(zk, path, options), { delay: 200 }),
+  delay: ({ zk, path, options, recipes }) => queue(new recipes.DelayQueue(zk, path, options), { delayMs: 200 }),
   long: ({ zk, path, options, recipes }) => counter(new recipes.AtomicLong(zk, path, options)),
   count: ({ zk, path, recipes }) => counter(new recipes.SharedCount(zk, path)),
 };

@@ -5,8 +5,8 @@ import { until, type WatchingReader } from "../core/until.ts";
 import { WriteBatcher } from "../core/write-batcher.ts";
 import { type Entry, type EntryNames, inOrder } from "./entry-names.ts";
 import { EntryStore, type NewEntry, type StoreOptions } from "./entry-store.ts";
-import { type ProcessOptions, processItems } from "./process-items.ts";
 import type { QueueItem } from "./queue-item.ts";
+import { type QueueRunOptions, runWorker } from "./worker.ts";
 
 /** Options common to all queues. */
 export interface QueueOptions<T> extends StoreOptions<T> {
@@ -197,7 +197,7 @@ export abstract class BaseQueue<T> {
    * @throws The error of `work`, unless `onError` is set.
    * @throws The same errors as `take`.
    */
-  process(work: (value: T, item: QueueItem<T>) => unknown, options: ProcessOptions<T> = {}): Promise<void> {
-    return processItems(this.store.zk, (waiting) => this.take(waiting), work, options);
+  run(work: (value: T, item: QueueItem<T>) => unknown, options: QueueRunOptions<T> = {}): Promise<void> {
+    return runWorker(this.store.zk, (waiting) => this.take(waiting), work, options);
   }
 }

@@ -6,8 +6,10 @@ import { DELAY, type Entry } from "./entry-names.ts";
 
 /** Options for {@link DelayQueue.put}. */
 export interface DelayedPutOptions extends WaitOptions {
-  /** When the item becomes available: a delay in milliseconds, or a date. */
-  delay: number | Date;
+  /** The delay in milliseconds after which the item becomes available. */
+  delayMs?: number | undefined;
+  /** The time at which the item becomes available. */
+  at?: Date | undefined;
 }
 
 /**
@@ -17,8 +19,8 @@ export interface DelayedPutOptions extends WaitOptions {
  *
  * @example
  * const reminders = new DelayQueue(zk, "/queues/reminders", { codec: text });
- * await reminders.put("renew the certificate", { delay: 60_000 });
- * await reminders.process((value) => console.log(value));
+ * await reminders.put("renew the certificate", { delayMs: 60_000 });
+ * await reminders.run((value) => console.log(value));
  */
 export class DelayQueue<T> extends BaseQueue<T> {
   readonly #clock: ServerClock;
@@ -34,10 +36,10 @@ export class DelayQueue<T> extends BaseQueue<T> {
    * @throws TypeError if `delay` is invalid
    * @throws The same errors as {@link Queue.put}.
    */
-  async put(value: T, { delay, ...options }: DelayedPutOptions): Promise<void> {
-    const dueMs = delay instanceof Date ? delay.getTime() : (await this.#clock.nowMs()) + delay;
+  async put(value: T, { delayMs = Number.NaN, at, ...options }: DelayedPutOptions): Promise<void> {
+    const dueMs = at instanceof Date ? at.getTime() : (await this.#clock.nowMs()) + delayMs;
     if (!(dueMs >= 0 && dueMs <= Number.MAX_SAFE_INTEGER)) {
-      throw new TypeError(`delay is ${delay}; it must be milliseconds from now, or a Date`);
+      throw new TypeError("put: expected either delayMs or at, as in { delayMs: 5000 }");
     }
     await this.add(value, { rank: Math.round(dueMs) }, options);
   }

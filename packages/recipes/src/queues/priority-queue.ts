@@ -11,7 +11,7 @@ import { PRIORITY } from "./entry-names.ts";
  * @example
  * const jobs = new PriorityQueue(zk, "/queues/jobs", { codec: text });
  * await jobs.put("urgent", { priority: 1 });
- * await jobs.process((value) => console.log(value));
+ * await jobs.run((value) => console.log(value));
  */
 export class PriorityQueue<T> extends BaseQueue<T> {
   readonly #lowest: number;

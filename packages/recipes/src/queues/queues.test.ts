@@ -163,8 +163,8 @@ recipeTest(
   "a delayed item becomes available when it is due on the server's clock",
   async ({ server, zk, assertPending, advance }) => {
     const queue = new DelayQueue(zk, PATH, { codec });
-    await queue.put("late", { delay: 5000 });
-    await queue.put("soon", { delay: 1000 });
+    await queue.put("late", { delayMs: 5000 });
+    await queue.put("soon", { delayMs: 1000 });
     const first = queue.take();
     await advance(900);
     await assertPending(first);
@@ -188,7 +188,7 @@ recipeTest("a client's clock skew does not affect the delay", async ({ server, z
     defer: (callback) => clock.defer(callback),
   };
   const skewedClient = await connect({ clock: skewedClock });
-  await new DelayQueue(skewedClient, PATH, { codec }).put("a", { delay: 1000 });
+  await new DelayQueue(skewedClient, PATH, { codec }).put("a", { delayMs: 1000 });
   const startMs = clock.monotonicMs();
   assert.deepEqual(await server.advanceUntil(drain(new DelayQueue(zk, PATH, { codec }), 1)), ["a"]);
   const waitedMs = clock.monotonicMs() - startMs;
@@ -275,7 +275,7 @@ recipeTest("a failed item is retried later and does not block the others", async
     if (done.length === 3) controller.abort();
   };
   const onError = (_: unknown, item: QueueItem<string> | null): void => void errors.push(item?.value ?? "");
-  await server.advanceUntil(queue.process(work, { signal: controller.signal, onError }));
+  await server.advanceUntil(queue.run(work, { signal: controller.signal, onError }));
   assert.deepEqual(
     [done, errors],
     [
@@ -284,7 +284,7 @@ recipeTest("a failed item is retried later and does not block the others", async
     ],
   );
   await queue.put("x");
-  const failing = queue.process(() => Promise.reject(new Error("no")), { concurrency: 3 });
+  const failing = queue.run(() => Promise.reject(new Error("no")), { concurrency: 3 });
   await assert.rejects(server.advanceUntil(failing), /^Error: no$/);
   assert.deepEqual([await queue.size(), remainingEphemerals(server)], [1, []]);
 });

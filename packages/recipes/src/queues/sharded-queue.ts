@@ -3,9 +3,9 @@ import { NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss, withDeadline } 
 import { SingleFlight } from "../core/single-flight.ts";
 import { until, type WatchingReader } from "../core/until.ts";
 import type { QueueOptions } from "./base-queue.ts";
-import { type ProcessOptions, processItems } from "./process-items.ts";
 import { Queue } from "./queue.ts";
 import type { QueueItem } from "./queue-item.ts";
+import { type QueueRunOptions, runWorker } from "./worker.ts";
 
 /** Options for {@link ShardedQueue}. */
 export interface ShardedQueueOptions<T> extends Omit<QueueOptions<T>, "format" | "lockPath" | "maxItems"> {
@@ -30,7 +30,7 @@ const SHARD = /^shard-(\d{10})$/;
  * @example
  * const events = new ShardedQueue(zk, "/queues/events", { codec: text });
  * await events.put("signed up");
- * await events.process((value) => console.log(value), { concurrency: 4 });
+ * await events.run((value) => console.log(value), { concurrency: 4 });
  */
 export class ShardedQueue<T> {
   /** The path of the queue. */
@@ -156,9 +156,9 @@ export class ShardedQueue<T> {
     }
   }
 
-  /** Takes items and runs `work` on each; see {@link Queue.process}. */
-  process(work: (value: T, item: QueueItem<T>) => unknown, options: ProcessOptions<T> = {}): Promise<void> {
-    return processItems(this.#zk, (waiting) => this.take(waiting), work, options);
+  /** Takes items and runs `work` on each; see {@link Queue.run}. */
+  run(work: (value: T, item: QueueItem<T>) => unknown, options: QueueRunOptions<T> = {}): Promise<void> {
+    return runWorker(this.#zk, (waiting) => this.take(waiting), work, options);
   }
 }
 

@@ -4,15 +4,15 @@ import { linkedAbortController, pause } from "../core/abort.ts";
 import { NotHeldError } from "../core/errors.ts";
 import type { QueueItem } from "./queue-item.ts";
 
-/** Options for the `process` method of a queue. */
-export interface ProcessOptions<T> {
+/** Options for the `run` method of a queue. */
+export interface QueueRunOptions<T> {
   /** Stops processing. Items in progress finish first. */
   signal?: AbortSignal | undefined;
   /** The number of items to process concurrently. Default 1. */
   concurrency?: number | undefined;
   /**
    * Receives each error, after which processing continues. `item` is null if it could not be decoded. By default,
-   * `process` rejects.
+   * `run` rejects.
    */
   onError?: ((error: unknown, item: QueueItem<T> | null) => void) | undefined;
   /** How long a worker pauses after an error, in milliseconds. Default 1000. */
@@ -20,11 +20,11 @@ export interface ProcessOptions<T> {
 }
 
 /** Runs the consumer loop with `concurrency` workers. A failed item is requeued, so that it cannot block the others. */
-export async function processItems<T>(
+export async function runWorker<T>(
   zk: ZooKeeper,
   take: (options: WaitOptions) => Promise<QueueItem<T>>,
   work: (value: T, item: QueueItem<T>) => unknown,
-  { signal, concurrency = 1, onError, pauseMs = 1000 }: ProcessOptions<T>,
+  { signal, concurrency = 1, onError, pauseMs = 1000 }: QueueRunOptions<T>,
 ): Promise<void> {
   const stop = linkedAbortController([signal]);
   const workOn = async (): Promise<void> => {
