@@ -100,7 +100,7 @@ async function startCache(path) {
   const before = await liveBytes();
   const cpu = process.cpuUsage();
   const startMs = performance.now();
-  const cache = await new TreeCache(zk, path).ready();
+  const cache = await new TreeCache(zk, path).start();
   const tookMs = performance.now() - startMs;
   const { user, system } = process.cpuUsage(cpu);
   const megabytes = ((await liveBytes()) - before) / 1e6;

@@ -7,7 +7,7 @@ const [name, port] = process.argv.slice(2);
 const zk = await connect("127.0.0.1:2181/shortener", { sessionTimeoutMs: 6000, renewSession: true });
 
 const settings = new Configuration(zk, "/settings", { codec: json(), initial: { keep: 100 } });
-await settings.ready();
+await settings.start();
 
 await serve(zk, Number(port));
 await new Group(zk, "/copies").join(name, `127.0.0.1:${port}`);

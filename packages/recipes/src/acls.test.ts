@@ -79,18 +79,18 @@ const recipeScenarios: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknow
     await Promise.all([commit.propose(["a"], null, WAIT), commit.proposal(WAIT).then(() => commit.vote("a", WAIT))]);
     await commit.forget();
   },
-  TreeCache: (zk) => useAndClose(new recipes.TreeCache(zk, PATH), (cache) => cache.ready(WAIT)),
+  TreeCache: (zk) => useAndClose(new recipes.TreeCache(zk, PATH), (cache) => cache.start(WAIT)),
   ServiceDiscovery: async (zk) =>
     useAndClose(await new recipes.ServiceDiscovery(zk, PATH).register({ name: "api" }, WAIT), async () => undefined),
   Configuration: (zk) =>
     useAndClose(new recipes.Configuration(zk, PATH, { codec: json(), initial: 0 }), async (config) => {
-      await config.ready(WAIT);
+      await config.start(WAIT);
       await config.set(1, WAIT);
       await config.rollOut(2, { percent: 1, ...WAIT });
     }),
   FeatureFlags: (zk) =>
     useAndClose(new recipes.FeatureFlags(zk, PATH, { a: true }), async (flags) => {
-      await flags.ready(WAIT);
+      await flags.start(WAIT);
       await flags.set("a", false, WAIT);
     }),
   Group: async (zk) => useAndClose(await new recipes.Group(zk, PATH).join("a", "", WAIT), async () => undefined),

@@ -106,7 +106,7 @@ async function assertMutuallyVisible(recipe, { format, partner, zk }) {
     : discovery.register({ name: "api", id: "ours", port: 1, payload }));
   await partner.take(recipe, path);
   const cache = isMember ? group : discovery.service("api");
-  await cache.ready({ timeoutMs: 10_000 });
+  await cache.start({ timeoutMs: 10_000 });
   for (let left = 100; left > 0 && cache.names.length < 2; left--) await sleep(100);
   // Identify services by their payload, which checks that it is decoded too.
   const seenByVivarium = isMember ? [...cache.members.keys()] : cache.instances.map(({ payload: { zone } }) => zone);

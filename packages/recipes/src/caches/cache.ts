@@ -1,7 +1,10 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { Deadline } from "@vivarium/client/internal";
+import { checkFunction, checkRecipeArguments } from "../core/arguments.ts";
+import { callListener, type ErrorSource } from "../core/background-errors.ts";
+import { Lifecycle } from "../core/lifecycle.ts";
+import { type CacheOptions, checkCacheOptions } from "./cache-options.ts";
 import type { NodeChange } from "./changes/differences.ts";
-import { type CacheOptions, Mirror } from "./mirror.ts";
+import { Mirror, type MirrorOptions } from "./mirror.ts";
 import { CacheSelection } from "./selection.ts";
 
 /**
@@ -18,66 +21,60 @@ export type CacheListener = (changes: readonly NodeChange[]) => void;
  *
  * @example
  * const cache: Cache<Buffer | null> = new TreeCache(zk, "/config");
- * await cache.ready();
+ * await cache.start();
  * cache.onChange((changes) => console.log(cache.zxid, changes));
  * await cache.close();
  */
 export abstract class Cache<T> implements AsyncDisposable {
   /** The path of the cache's root node. */
   readonly path: string;
-  readonly #zk: ZooKeeper;
+  /**
+   * Settles when the cache stops updating. Resolves after `close`. Rejects with the error that ended the cache, such as
+   * a `SessionExpiredError` if the session is not renewed. That error is also passed to `onError`.
+   */
+  readonly ended: Promise<void>;
   /** The in-memory copy behind the views. */
-  protected readonly mirror: Mirror<T>;
+  protected mirror: Mirror<T>;
+  readonly #source: ErrorSource;
+  readonly #lifecycle: Lifecycle;
   readonly #listeners = new Set<CacheListener>();
   readonly #viewListeners = new Set<() => void>();
-  /** The number of views published so far. @internal */
-  views = 0;
-  #running: Promise<void> | undefined;
+  /** The number of views published so far. */
+  #views = 0;
 
-  /** Creates a cache of the node at `path` and of `depth` levels below it. */
+  /**
+   * Creates a cache of the node at `path` and of `depth` levels below it.
+   * @throws TypeError if an argument is invalid
+   */
   protected constructor(zk: ZooKeeper, path: string, depth: number, options: CacheOptions<T>) {
-    this.#zk = zk;
+    const recipe = new.target.name;
+    checkRecipeArguments(recipe, zk, path);
+    checkCacheOptions(recipe, options);
+    const source: ErrorSource = { zk, recipe, path, onError: options.onError };
+    const mirrorOptions: MirrorOptions<T> = { ...options, depth };
     this.path = path;
-    this.mirror = new Mirror(zk, path, { ...options, depth, onView: (changes) => this.#publish(changes) });
-  }
-
-  /** Starts loading the cache in the background. Does nothing if it has already started. */
-  start(): void {
-    if (this.#running !== undefined) return;
-    this.#running = this.mirror.run().finally(() => this.#notifyViewListeners());
-    // Avoid an unhandled rejection. Callers that ignore `ended` still see the failure through `isCurrent`.
-    this.#running.catch(() => undefined);
-  }
-
-  /**
-   * Settles when the cache stops updating. Resolves after `close`, and rejects if the session ends and is not renewed.
-   */
-  get ended(): Promise<void> {
-    return this.#running ?? Promise.resolve();
-  }
-
-  /**
-   * Starts the cache and waits for the first view.
-   * @throws AbortError, RequestTimeoutError, or the error that `ended` rejects with
-   */
-  async ready(options: WaitOptions = {}): Promise<this> {
-    this.start();
-    if (this.views > 0) return this;
-    const deadline = new Deadline(this.#zk, options, { op: "ready", path: this.path });
-    let stop = (): void => undefined;
-    const firstView = new Promise<void>((resolve, reject) => {
-      stop = this.onView(() => {
-        if (this.views > 0) resolve();
+    this.#source = source;
+    this.mirror = new Mirror(source, mirrorOptions);
+    this.#lifecycle = new Lifecycle(source, (stop, started) => {
+      // A cancelled start may still have reads in flight, so each attempt gets a mirror of its own.
+      this.mirror = new Mirror(source, mirrorOptions);
+      return this.mirror.run(stop, (changes) => {
+        this.#views++;
+        // This also wakes the loops of `values`.
+        started();
+        this.#notifyListeners(changes);
       });
-      this.ended.then(() => reject(new Error(`the cache of ${this.path} is closed`)), reject);
     });
-    try {
-      await deadline.wait(firstView);
-      return this;
-    } finally {
-      stop();
-      deadline.stop();
-    }
+    this.ended = this.#lifecycle.ended;
+  }
+
+  /**
+   * Starts the cache and resolves when it is loaded. During an outage it waits for a connection. It can be called again
+   * at any time. If every pending call times out or is aborted, the cache stops loading until the next call.
+   * @throws AbortError, RequestTimeoutError, MissingChrootError, RecipeClosedError, or the error that ended the cache
+   */
+  start(options: WaitOptions = {}): Promise<this> {
+    return this.#lifecycle.start(options, this);
   }
 
   /** The zxid of the current view, or 0 before the first view. */
@@ -105,30 +102,40 @@ export abstract class Cache<T> implements AsyncDisposable {
     return this.mirror.problems;
   }
 
-  /** Registers a change listener and returns a function that removes it. */
+  /**
+   * Registers a change listener and returns a function that removes it. If the listener throws or rejects, the error is
+   * passed to `onError` and the cache continues.
+   * @throws TypeError if `listener` is not a function
+   */
   onChange(listener: CacheListener): () => void {
+    checkFunction("onChange: the listener", listener);
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
-  }
-
-  /** Registers a callback for every view, including the first, and for the end of the cache. @internal */
-  onView(listener: () => void): () => void {
-    this.#viewListeners.add(listener);
-    return () => this.#viewListeners.delete(listener);
   }
 
   /**
    * Derives an observable value from the cache, for example `select((cache) => cache.get("/a")?.data)`. See
    * {@link CacheSelection}.
+   * @throws TypeError if `choose` is not a function
    */
   select<S>(choose: (cache: this) => S): CacheSelection<S> {
-    return new CacheSelection(this, () => choose(this));
+    checkFunction("select: the selector", choose);
+    const onView = (listener: () => void): (() => void) => {
+      this.#viewListeners.add(listener);
+      return () => this.#viewListeners.delete(listener);
+    };
+    const { zk, path } = this.#source;
+    const source = { zk, path, lifecycle: this.#lifecycle, views: () => this.#views, onView };
+    return new CacheSelection(source, () => choose(this));
   }
 
-  /** Stops updating the cache. The last view remains readable. */
-  async close(): Promise<void> {
-    this.mirror.stop();
-    await this.#running?.catch(() => undefined);
+  /**
+   * Stops updating the cache and removes its watch. The last view remains readable. It does not wait for an outage to
+   * end.
+   * @throws AbortError, RequestTimeoutError; the cache is closed nevertheless
+   */
+  close(options: WaitOptions = {}): Promise<void> {
+    return this.#lifecycle.close(options);
   }
 
   /** Calls `close`, for use with `await using`. */
@@ -136,26 +143,8 @@ export abstract class Cache<T> implements AsyncDisposable {
     return this.close();
   }
 
-  #publish(changes: readonly NodeChange[]): void {
-    this.views++;
-    if (changes.length > 0) for (const listener of [...this.#listeners]) callListener(() => listener(changes));
-    this.#notifyViewListeners();
-  }
-
-  #notifyViewListeners(): void {
-    for (const listener of [...this.#viewListeners]) callListener(listener);
-  }
-}
-
-/**
- * Calls a listener. An exception is rethrown as an uncaught one, as in the client, so that it cannot stop the cache.
- */
-function callListener(call: () => void): void {
-  try {
-    call();
-  } catch (error) {
-    queueMicrotask(() => {
-      throw error;
-    });
+  #notifyListeners(changes: readonly NodeChange[]): void {
+    if (changes.length > 0) for (const listener of [...this.#listeners]) callListener(this.#source, listener, changes);
+    for (const listener of [...this.#viewListeners]) callListener(this.#source, listener, undefined);
   }
 }

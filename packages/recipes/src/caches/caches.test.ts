@@ -13,7 +13,7 @@ cacheTest("a tree cache loads all nodes and tracks their changes", async ({ serv
   assert.equal(cache.staleMs, Number.POSITIVE_INFINITY);
   const changes: NodeChange[] = [];
   cache.onChange((batch) => changes.push(...batch));
-  await cache.ready();
+  await cache.start();
   assert.deepEqual([cache.size, cache.children("/app"), cache.get("/app/b/c")?.data], [4, ["a", "b"], "3"]);
   assert.deepEqual([...cache.nodes()].map(({ path }) => path).sort(), ["/app", "/app/a", "/app/b", "/app/b/c"]);
   const { stat } = await zk.create("/app/b/d", "4");
@@ -34,7 +34,7 @@ cacheTest("each node is read once, and only nodes with children are listed", asy
   await server.seed({ app: { a: leaves, b: leaves } });
   const cacheClient = await connect();
   const before = cacheClient.counters.requests;
-  const cache = await new TreeCache(cacheClient, "/app").ready();
+  const cache = await new TreeCache(cacheClient, "/app").start();
   const requests = cacheClient.counters.requests - before;
   const [watch, last] = [1, 1];
   assert.deepEqual([cache.size, requests], [203, watch + 203 + 3 + last]);
@@ -44,7 +44,7 @@ cacheTest("each node is read once, and only nodes with children are listed", asy
 cacheTest("a transaction becomes visible atomically", async ({ zk, connect, advance }) => {
   await zk.multi().create("/t").create("/t/a", "1").create("/t/b", "1").commit();
   const cache = new TreeCache(await connect(), "/t", { codec: text });
-  await cache.ready();
+  await cache.start();
   const observedValues: string[] = [];
   cache.onChange(() =>
     observedValues.push(`${cache.get("/t/a")?.data} ${cache.get("/t/b")?.data} ${cache.children("/t")}`),
@@ -63,7 +63,7 @@ cacheTest(
     await server.seed({ app: { again: "old", gone: "", kept: "", set: "1" } });
     const cacheClient = await connect();
     const cache = new TreeCache(cacheClient, "/app", { codec: text });
-    await cache.ready();
+    await cache.start();
     const changes: NodeChange[] = [];
     cache.onChange((batch) => changes.push(...batch));
     server.disconnect(cacheClient);
@@ -86,7 +86,7 @@ cacheTest(
 
 cacheTest("staleMs bounds the age of the view", async ({ server, zk, connect, advance }) => {
   const cache = new NodeCache(await connect(), "/n", { codec: text });
-  await cache.ready();
+  await cache.start();
   await advance(60_000);
   assert.equal(cache.isCurrent, true);
   assert.ok(cache.staleMs < 10_000 / 2, `${cache.staleMs} ms with a connection`);
@@ -106,7 +106,7 @@ cacheTest(
   async ({ server, zk, connect, advance }) => {
     const renewing = await connect({ renewSession: true });
     const cache = new NodeCache(renewing, "/n", { codec: text });
-    await cache.ready();
+    await cache.start();
     assert.equal(cache.value, undefined);
     await server.expireSession(renewing);
     await zk.create("/n", "1");
@@ -116,12 +116,12 @@ cacheTest(
     await advance();
     assert.equal(cache.value, "2");
     const last = new NodeCache(await connect(), "/n", { codec: text });
-    await last.ready();
+    await last.start();
     await cache.close();
     await renewing.close();
     const other = await connect();
     const expiringCache = new NodeCache(other, "/n", { codec: text });
-    await expiringCache.ready();
+    await expiringCache.start();
     const loop = (async () => {
       for await (const value of expiringCache) assert.equal(value, "2");
     })();
@@ -145,7 +145,7 @@ cacheTest(
     assert.equal(selection.getSnapshot(), undefined);
     let calls = 0;
     const stop = selection.subscribe(() => calls++);
-    await cache.ready();
+    await cache.start();
     const first = selection.getSnapshot();
     const firstNodes = nodes.getSnapshot();
     assert.deepEqual([first, calls], [{ port: 1 }, 1]);
@@ -179,14 +179,14 @@ cacheTest(
     await zk.create("/p/bad", "{");
     await zk.create("/p/secret", "1", { acl: [acl("digest", "other:user", "r")] });
     const cache = new ChildrenCache(await connect(), "/p", { codec: json<number>() });
-    await cache.ready();
+    await cache.start();
     assert.deepEqual(cache.names, ["bad", "good", "secret"]);
     assert.deepEqual([...cache.entries], [["good", 1]]);
     assert.deepEqual([...cache.problems.keys()].sort(), ["/p/bad", "/p/secret"]);
     assert.ok(cache.problems.get("/p/bad") instanceof CodecError);
     assert.ok(cache.problems.get("/p/secret") instanceof NoAuthError);
     const secret = new NodeCache(await connect(), "/p/secret");
-    await secret.ready();
+    await secret.start();
     assert.deepEqual([secret.value, [...secret.problems.keys()]], [undefined, ["/p/secret"]]);
     await secret.close();
     await zk.setData("/p/bad", "2");

@@ -1,6 +1,6 @@
 import { childPath, type ZooKeeper } from "@vivarium/client";
 import { Cache } from "./cache.ts";
-import type { CacheOptions } from "./mirror.ts";
+import type { CacheOptions } from "./cache-options.ts";
 import type { CachedNode } from "./node-table.ts";
 
 /**
@@ -8,11 +8,11 @@ import type { CachedNode } from "./node-table.ts";
  * `PathChildrenCache`.
  *
  * @example
- * const workers = await new ChildrenCache(zk, "/workers", { codec: text }).ready();
+ * const workers = await new ChildrenCache(zk, "/workers", { codec: text }).start();
  * console.log(workers.names, workers.get("w1")?.data);
  */
 export class ChildrenCache<T = Buffer | null> extends Cache<T> {
-  /** Sends no request; call `ready` to load the cache. The node at `path` need not exist. */
+  /** Sends no request; call `start` to load the cache. The node at `path` need not exist. */
   constructor(zk: ZooKeeper, path: string, options: CacheOptions<T> = {}) {
     super(zk, path, 1, options);
   }

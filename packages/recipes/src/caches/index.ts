@@ -1,10 +1,10 @@
 /** In-memory caches of nodes and subtrees, and a stream of the changes below a path. */
 export { Cache, type CacheListener } from "./cache.ts";
+export type { CacheOptions } from "./cache-options.ts";
 export type { ChangeGap } from "./changes/change-tracker.ts";
 export { type CaughtUp, type ChangeEvent, type ChangesOptions, changes } from "./changes/changes.ts";
 export type { NodeChange } from "./changes/differences.ts";
 export { ChildrenCache } from "./children-cache.ts";
-export type { CacheOptions } from "./mirror.ts";
 export { NodeCache } from "./node-cache.ts";
 export type { CachedNode } from "./node-table.ts";
 export type { CacheSelection } from "./selection.ts";

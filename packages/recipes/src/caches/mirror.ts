@@ -1,30 +1,24 @@
-import { type DataCodec, type LostEvent, NoAuthError, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import { isSessionReplaced, NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { type LostEvent, NoAuthError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
+import { Deadline, isSessionReplaced, NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { type ErrorSource, reportError } from "../core/background-errors.ts";
+import { awaitCleanUpBriefly } from "../core/clean-up.ts";
+import { checkChroot } from "../core/parents.ts";
+import type { CacheOptions } from "./cache-options.ts";
 import type { NodeChange } from "./changes/differences.ts";
 import { differences } from "./changes/differences.ts";
 import { ByteColumn, type Column, ValueColumn } from "./columns.ts";
 import { NodeReader } from "./node-reader.ts";
 import { NodeTable } from "./node-table.ts";
+import { addPersistentWatch, throwWatchLost } from "./persistent-watch.ts";
 import { type ReadResult, type Step, Timeline } from "./timeline.ts";
-
-/** Options common to all caches. */
-export interface CacheOptions<T> {
-  /** Decodes node data: the client's `text`, `json()` or `schema(…)`, or a custom codec. Default: raw bytes. */
-  codec?: DataCodec<T> | undefined;
-  /**
-   * If true, a node keeps its last valid value when the codec rejects new data. Default false: its data is undefined.
-   */
-  keepLast?: boolean | undefined;
-  /** The maximum number of concurrent reads. Default 500, half of the client's default limit on requests in flight. */
-  maxReads?: number | undefined;
-}
 
 export interface MirrorOptions<T> extends CacheOptions<T> {
   /** The number of levels to cache below the path. 0 caches only the node itself. */
   readonly depth: number;
-  /** Called for each new view. `changes` is empty for the first one. */
-  readonly onView: (changes: readonly NodeChange[]) => void;
 }
+
+/** Called for each new view. `changes` is empty for the first one. */
+type ViewListener = (changes: readonly NodeChange[]) => void;
 
 interface SubtreeCopy<T> {
   readonly nodes: NodeTable<T>;
@@ -51,6 +45,7 @@ const MAX_READS = 500;
 export class Mirror<T> {
   /** The zxid of the published copy, or 0 until the initial load has completed. */
   zxid = 0;
+  readonly #source: ErrorSource;
   readonly #zk: ZooKeeper;
   readonly #path: string;
   readonly #options: MirrorOptions<T>;
@@ -62,17 +57,17 @@ export class Mirror<T> {
   #hasGap = false;
   /** The session has ended and will not be renewed. */
   #isLost = false;
-  #isStopped = false;
-  /** Removes the watch, or cancels its registration if that is still in flight. */
-  readonly #stop = new AbortController();
+  #stop: AbortSignal | undefined;
+  #onView: ViewListener = () => undefined;
   /** The monotonic time since which the view may be stale, or null while it is current. */
   #staleSinceMs: number | null = null;
   #isAwake = false;
   #wake: () => void = () => undefined;
 
-  constructor(zk: ZooKeeper, path: string, options: MirrorOptions<T>) {
+  constructor(source: ErrorSource, options: MirrorOptions<T>) {
     const { codec, maxReads = MAX_READS } = options;
-    if (!(maxReads >= 1)) throw new RangeError(`maxReads is ${maxReads}; it must be 1 or more`);
+    const { zk, path } = source;
+    this.#source = source;
     this.#zk = zk;
     this.#path = path;
     this.#options = options;
@@ -113,56 +108,49 @@ export class Mirror<T> {
   }
 
   /**
-   * Keeps the copy updated until `stop` is called or the client is closed.
-   * @throws The session's error if it ends, or the error of a failed read.
+   * Keeps the copy updated until `stop` is aborted. Call it only once.
+   * @throws MissingChrootError, the session's error if it ends, or the error of a failed read
    */
-  async run(): Promise<void> {
-    const stopListening = this.#zk.onSessionEvent(({ type }) => {
+  async run(stop: AbortSignal, onView: ViewListener): Promise<void> {
+    const zk = this.#zk;
+    const path = this.#path;
+    this.#stop = stop;
+    this.#onView = onView;
+    const deadline = new Deadline(zk, { signal: stop }, { op: "start", path });
+    const stopListening = zk.onSessionEvent(({ type }) => {
       if (type === "suspended") this.#markStale();
     });
+    const listener = (event: WatchEvent | LostEvent): void => this.#onWatchEvent(event);
+    let watch: Watch | undefined;
     try {
-      await this.#follow();
+      watch = await addPersistentWatch(zk, deadline, path, { recursive: this.#options.depth > 0, listener });
+      await deadline.wait(this.#follow());
     } catch (error) {
-      if (!this.#isStopped && this.#zk.state !== "closed") throw error;
+      if (!stop.aborted) throw error;
     } finally {
+      deadline.stop();
       stopListening();
+      this.#markStale();
+      if (watch !== undefined) await awaitCleanUpBriefly(this.#source, watch.close());
     }
   }
 
   async #follow(): Promise<void> {
-    const zk = this.#zk;
-    const listener = (event: WatchEvent | LostEvent): void => this.#onWatchEvent(event);
-    const recursive = this.#options.depth > 0;
-    const { signal } = this.#stop;
-    const watch = await retryOnConnectionLoss(() =>
-      zk.addWatch(this.#path, { recursive, listener, signal, ...NO_TIMEOUT }),
-    );
-    try {
-      while (!this.#isEnded) {
-        try {
-          if (this.zxid === 0 || this.#hasGap) await this.#reload();
-          await this.#catchUp();
-          await this.#waitForEvent();
-        } catch (error) {
-          if (!isSessionReplaced(zk, error)) throw error;
-          this.#hasGap = true;
-        }
+    while (!this.#isEnded) {
+      try {
+        if (this.zxid === 0 || this.#hasGap) await this.#reload();
+        await this.#catchUp();
+        await this.#waitForEvent();
+      } catch (error) {
+        if (!isSessionReplaced(this.#zk, error)) throw error;
+        this.#hasGap = true;
       }
-      // A request on the ended session throws the error that explains why it ended.
-      if (this.#isLost) await zk.exists(this.#path);
-    } finally {
-      await watch.close();
     }
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#stop.abort();
-    this.#wakeUp();
+    if (this.#isLost) await throwWatchLost(this.#zk, this.#path);
   }
 
   get #isEnded(): boolean {
-    return this.#isStopped || this.#isLost;
+    return this.#stop?.aborted === true || this.#isLost;
   }
 
   #onWatchEvent(event: WatchEvent | LostEvent): void {
@@ -223,6 +211,7 @@ export class Mirror<T> {
     const paths = [this.#path];
     const isComplete = await this.#reader.readAll(paths, onNodeRead, () => this.#shouldAbandonReads);
     if (!isComplete) return;
+    if (this.zxid === 0 && copy.nodes.size === 0) await checkChroot(this.#zk);
     copy.nodes.shrinkToFit();
     this.#timeline.begin(copy.nodes);
     this.#next = copy;
@@ -281,7 +270,16 @@ export class Mirror<T> {
     let changes = apply(this.#published, steps, this.#options.keepLast);
     if (next !== null) changes = isFirst ? [] : differences(before.nodes, next.nodes);
     this.zxid = Math.max(next?.since ?? this.zxid, confirmedZxid, steps.at(-1)?.zxid ?? 0);
-    if (next !== null || changes.length > 0) this.#options.onView(changes);
+    if (next === null && changes.length === 0) return;
+    this.#reportProblem(isFirst ? [...this.problems.keys()] : changes.map(({ path }) => path));
+    this.#onView(changes);
+  }
+
+  /** Reports the first unreadable node among `paths`. One report per view keeps a large subtree from flooding the log. */
+  #reportProblem(paths: readonly string[]): void {
+    const { problems } = this;
+    const path = paths.find((candidate) => problems.has(candidate));
+    if (path !== undefined) reportError(this.#source, `cannot read ${path}`, problems.get(path));
   }
 }
 

@@ -1,5 +1,5 @@
 import type { ZooKeeper } from "@vivarium/client";
-import type { CacheOptions } from "./mirror.ts";
+import type { CacheOptions } from "./cache-options.ts";
 import type { CachedNode } from "./node-table.ts";
 import { ValueCache } from "./value-cache.ts";
 
@@ -9,11 +9,11 @@ import { ValueCache } from "./value-cache.ts";
  *
  * @example
  * const limits = new NodeCache(zk, "/config/limits", { codec: json<{ connections: number }>() });
- * await limits.ready();
+ * await limits.start();
  * console.log(limits.value?.connections);
  */
 export class NodeCache<T = Buffer | null> extends ValueCache<T, T | undefined> {
-  /** Sends no request; call `ready` to load the cache. The node need not exist. */
+  /** Sends no request; call `start` to load the cache. The node need not exist. */
   constructor(zk: ZooKeeper, path: string, options: CacheOptions<T> = {}) {
     super(zk, path, 0, options);
   }

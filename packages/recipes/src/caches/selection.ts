@@ -1,9 +1,17 @@
+import { ClosedError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { Deadline } from "@vivarium/client/internal";
+import { checkFunction } from "../core/arguments.ts";
+import { RecipeClosedError } from "../core/errors.ts";
+import type { Lifecycle } from "../core/lifecycle.ts";
+
+/** The parts of a cache that a selection needs. */
 export interface SelectionSource {
+  readonly zk: ZooKeeper;
   readonly path: string;
-  readonly ended: Promise<void>;
-  start(): void;
-  /** The number of views published so far. */
-  readonly views: number;
+  readonly lifecycle: Lifecycle;
+  /** Returns the number of views published so far. */
+  views(): number;
+  /** Registers a callback for every view, including the first, and returns a function that removes it. */
   onView(listener: () => void): () => void;
 }
 
@@ -25,7 +33,7 @@ export class CacheSelection<S> implements AsyncIterable<S> {
   /** The view count at which #value was computed. */
   #views = -1;
 
-  /** Use {@link Cache.select} to create a selection. */
+  /** Use {@link Cache.select} to create a selection. @internal */
   constructor(source: SelectionSource, choose: () => S) {
     this.#source = source;
     this.#choose = choose;
@@ -36,7 +44,7 @@ export class CacheSelection<S> implements AsyncIterable<S> {
    * from an empty cache.
    */
   readonly getSnapshot = (): S => {
-    const { views } = this.#source;
+    const views = this.#source.views();
     if (views !== this.#views) {
       const next = this.#choose();
       if (this.#views === -1 || !isSame(next, this.#value)) this.#value = next;
@@ -47,52 +55,58 @@ export class CacheSelection<S> implements AsyncIterable<S> {
 
   /**
    * Calls `listener` whenever the value changes, and starts the cache if necessary. Returns a function that
-   * unsubscribes.
+   * unsubscribes. An error of the listener, or of the selector on a later view, is passed to the cache's `onError`.
+   * @throws TypeError if `listener` is not a function
    */
   readonly subscribe = (listener: () => void): (() => void) => {
+    checkFunction("subscribe: the listener", listener);
     let last = this.getSnapshot();
-    this.#source.start();
+    // A failed start is passed to `onError`.
+    void this.#source.lifecycle.start({}, undefined);
     return this.#source.onView(() => {
       const value = this.getSnapshot();
-      if (value === last) return;
+      if (Object.is(value, last)) return undefined;
       last = value;
-      listener();
+      return listener();
     });
   };
 
   /**
-   * Yields the value of the first view and then each new value. Rapid changes are coalesced. Ends when `signal` is
-   * aborted, the loop exits, or the cache is closed.
-   * @throws The error that {@link Cache.ended} rejects with.
+   * Starts the cache if necessary, and yields the current value and then each new value. Rapid changes are coalesced.
+   * Ends when `signal` is aborted, the loop exits, or the cache or the client is closed.
+   * @throws RequestTimeoutError when `timeoutMs` has elapsed since the iteration began
+   * @throws The error of the selector, or the error that ended the cache.
    */
-  async *values({ signal }: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<S, void, undefined> {
-    const source = this.#source;
-    source.start();
-    let isEnded = false;
-    let wake = (): void => undefined;
-    const end = (): void => {
-      isEnded = true;
-      wake();
-    };
-    const stop = source.onView(() => wake());
-    signal?.addEventListener("abort", end, { once: true });
-    source.ended.then(end, end);
+  async *values(options: WaitOptions = {}): AsyncGenerator<S, void, undefined> {
+    const { zk, path, views } = this.#source;
+    const deadline = new Deadline(zk, options, { op: "values", path });
+    let last: { value: S } | undefined;
     try {
-      for (let last: { value: S } | undefined; signal?.aborted !== true; ) {
+      for (let seenViews = 0; await this.#waitForView(seenViews, deadline, options); ) {
+        seenViews = views();
         const value = this.getSnapshot();
-        if (source.views > 0 && (last === undefined || last.value !== value)) {
-          last = { value };
-          yield value;
-          continue;
-        }
-        if (isEnded) return await source.ended;
-        await new Promise<void>((resolve) => {
-          wake = resolve;
-        });
+        if (last !== undefined && Object.is(last.value, value)) continue;
+        last = { value };
+        yield value;
       }
     } finally {
-      stop();
-      signal?.removeEventListener("abort", end);
+      deadline.stop();
+    }
+  }
+
+  /** Waits until more than `seenViews` views have been published. Returns false if the iteration ends normally. */
+  async #waitForView(seenViews: number, deadline: Deadline, { signal }: WaitOptions): Promise<boolean> {
+    const { lifecycle, views } = this.#source;
+    const hasNewView = (): boolean => views() > seenViews;
+    try {
+      deadline.check();
+      if (!hasNewView()) await lifecycle.until({ signal: deadline.signal }, "values", hasNewView);
+      return true;
+    } catch (error) {
+      if (signal?.aborted === true) return false;
+      deadline.check();
+      if (error instanceof RecipeClosedError || error instanceof ClosedError) return false;
+      throw error;
     }
   }
 

@@ -1,26 +1,35 @@
 import type { ZooKeeper } from "@vivarium/client";
+import { checkOptions, type OptionNames } from "@vivarium/client/internal";
+import { describeValue } from "../core/arguments.ts";
 import { Cache } from "./cache.ts";
-import type { CacheOptions } from "./mirror.ts";
+import { CACHE_OPTIONS, type CacheOptions } from "./cache-options.ts";
 import type { CachedNode } from "./node-table.ts";
 
 /** Options for {@link TreeCache}. */
 export interface TreeCacheOptions<T> extends CacheOptions<T> {
-  /** The number of levels to cache below the path. Default: all. */
+  /** The number of levels to cache below the path, 0 or more. Default: all. */
   depth?: number | undefined;
 }
+
+const OPTIONS: OptionNames<TreeCacheOptions<unknown>> = { ...CACHE_OPTIONS, depth: true };
 
 /**
  * Caches a subtree in memory. Each view is consistent as of one zxid. Corresponds to Curator's `CuratorCache` and
  * kazoo's `TreeCache`.
  *
  * @example
- * const config = await new TreeCache(zk, "/config", { codec: text }).ready();
+ * const config = await new TreeCache(zk, "/config", { codec: text }).start();
  * console.log(config.children("/config"), config.get("/config/limits")?.data);
  */
 export class TreeCache<T = Buffer | null> extends Cache<T> {
-  /** Sends no request; call `ready` to load the cache. The node at `path` need not exist. */
-  constructor(zk: ZooKeeper, path: string, { depth = Number.POSITIVE_INFINITY, ...options }: TreeCacheOptions<T> = {}) {
-    super(zk, path, depth, options);
+  /** Sends no request; call `start` to load the cache. The node at `path` need not exist. */
+  constructor(zk: ZooKeeper, path: string, options: TreeCacheOptions<T> = {}) {
+    checkOptions("TreeCache", options, OPTIONS);
+    const { depth = Number.POSITIVE_INFINITY, ...cacheOptions } = options;
+    if (!(typeof depth === "number" && depth >= 0)) {
+      throw new TypeError(`TreeCache: depth is ${describeValue(depth)}; expected 0 or more levels`);
+    }
+    super(zk, path, depth, cacheOptions);
   }
 
   /** The number of cached nodes. */

@@ -1,3 +1,4 @@
+import type { WaitOptions } from "@vivarium/client";
 import { Cache } from "./cache.ts";
 import type { CacheSelection } from "./selection.ts";
 
@@ -19,7 +20,7 @@ export abstract class ValueCache<T, Value> extends Cache<T> implements AsyncIter
   readonly subscribe = this.#value.subscribe;
 
   /** Yields the current value and each new one; see {@link CacheSelection.values}. */
-  values(options?: { signal?: AbortSignal | undefined }): AsyncGenerator<Value, void, undefined> {
+  values(options: WaitOptions = {}): AsyncGenerator<Value, void, undefined> {
     return this.#value.values(options);
   }
 

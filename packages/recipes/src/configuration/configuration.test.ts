@@ -24,7 +24,7 @@ const options = { codec: schema(limits), initial: { connections: 1 }, unit: "hos
 recipeTest("a configuration always has a valid value", async ({ zk, connect, advance }) => {
   const config = new Configuration(await connect(), "/config/limits", options);
   assert.deepEqual(config.value, { connections: 1 });
-  await config.ready();
+  await config.start();
   await new Configuration(zk, "/config/limits", options).set({ connections: 2 });
   await advance();
   assert.deepEqual(config.value, { connections: 2 });
@@ -41,7 +41,7 @@ recipeTest("a configuration always has a valid value", async ({ zk, connect, adv
 });
 
 recipeTest("a rollout grows monotonically, and set() completes it atomically", async ({ zk, connect, advance }) => {
-  const config = await new Configuration(await connect(), "/limits", options).ready();
+  const config = await new Configuration(await connect(), "/limits", options).start();
   const admin = new Configuration(zk, "/limits", options);
   const users = Array.from({ length: 1000 }, (_, at) => `user-${at}`);
   const usersWithNewValue = (): Set<string> => new Set(users.filter((user) => config.valueFor(user).connections === 9));
@@ -72,7 +72,7 @@ recipeTest(
   async ({ zk, connect, advance }) => {
     const flags = new FeatureFlags(await connect(), "/flags", { checkout: false, dark: true });
     assert.deepEqual([flags.isOn("checkout", "a"), flags.isOn("dark")], [false, true]);
-    await flags.ready();
+    await flags.start();
     await flags.set("checkout", { percent: 50, on: ["a"], off: ["b"] });
     await advance();
     assert.deepEqual(

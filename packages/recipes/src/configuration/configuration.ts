@@ -2,12 +2,13 @@ import { hostname } from "node:os";
 import { CodecError, type Data, type DataCodec, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { ValueCache } from "../caches/index.ts";
+import type { BackgroundOptions } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import { isInPercentage } from "../core/hash.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
 
 /** Options for {@link Configuration}. */
-export interface ConfigurationOptions<T> {
+export interface ConfigurationOptions<T> extends BackgroundOptions {
   /**
    * Encodes and validates the value: `schema(…)` with any Standard Schema validator, `json()`, `text`, or a custom
    * codec.
@@ -42,7 +43,7 @@ export interface Rollout<T> {
  *   codec: json<{ connections: number }>(),
  *   initial: { connections: 10 },
  * });
- * await limits.ready();
+ * await limits.start();
  * await limits.rollOut({ connections: 20 }, { percent: 10 });
  * console.log(limits.value.connections);
  */
@@ -50,10 +51,10 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
   readonly #zk: ZooKeeper;
   readonly #options: ConfigurationOptions<T>;
 
-  /** Sends no request; call `ready` to load the value. */
+  /** Sends no request; call `start` to load the value. */
   constructor(zk: ZooKeeper, path: string, options: ConfigurationOptions<T>) {
     // Invalid data leaves the value unchanged and is reported in `problems`.
-    super(zk, path, 1, { codec: partCodec(path, options.codec), keepLast: true });
+    super(zk, path, 1, { codec: partCodec(path, options.codec), keepLast: true, onError: options.onError });
     this.#zk = zk;
     this.#options = options;
   }

@@ -44,7 +44,7 @@ function check(flag: unknown): asserts flag is FeatureFlag {
  * `{"percent":25,"on":["user-1"],"off":["user-2"]}`.
  *
  * @example
- * const flags = await new FeatureFlags(zk, "/flags", { newCheckout: false }).ready();
+ * const flags = await new FeatureFlags(zk, "/flags", { newCheckout: false }).start();
  * await flags.set("newCheckout", { percent: 25 });
  * if (flags.isOn("newCheckout", "user-1")) console.log("new checkout");
  */
@@ -53,7 +53,7 @@ export class FeatureFlags<Name extends string = string> extends ChildrenCache<Fe
   readonly #defaults: Readonly<Record<Name, FeatureFlag>>;
 
   /**
-   * Sends no request; call `ready` to load the flags. `defaults` lists every flag with its state until it is first set.
+   * Sends no request; call `start` to load the flags. `defaults` lists every flag with its state until it is first set.
    */
   constructor(zk: ZooKeeper, path: string, defaults: Readonly<Record<Name, FeatureFlag>>) {
     // A typo must not switch a feature. Invalid data leaves the flag unchanged and is reported in `problems`.

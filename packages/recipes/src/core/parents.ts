@@ -3,6 +3,7 @@ import {
   type ACL,
   CreateMode,
   type Data,
+  NoAuthError,
   NodeExistsError,
   NoNodeError,
   UnimplementedError,
@@ -77,8 +78,13 @@ export async function createParent(zk: ZooKeeper, path: string, options: ParentO
  */
 export async function checkChroot(zk: ZooKeeper): Promise<void> {
   if (zk.chrootPath === "/") return;
-  const stat = await retryOnConnectionLoss(() => zk.exists("/", NO_TIMEOUT));
-  if (stat === null) throw new MissingChrootError(zk.chrootPath);
+  try {
+    const stat = await retryOnConnectionLoss(() => zk.exists("/", NO_TIMEOUT));
+    if (stat === null) throw new MissingChrootError(zk.chrootPath);
+  } catch (error) {
+    // Only an existing node has an ACL.
+    if (!(error instanceof NoAuthError)) throw error;
+  }
 }
 
 /** Creates one node unless it exists. Returns false if its parent is missing. */

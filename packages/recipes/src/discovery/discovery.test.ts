@@ -74,9 +74,9 @@ recipeTest(
     const api = discovery.service("api");
     assert.throws(
       () => api.pick(),
-      (error) => error instanceof NoInstanceError && /await ready\(\)/.test(error.message),
+      (error) => error instanceof NoInstanceError && /await start\(\)/.test(error.message),
     );
-    await api.ready();
+    await api.start();
     assert.throws(
       () => api.pick(),
       (error) => error instanceof NoInstanceError && /no instance/.test(error.message),
@@ -119,7 +119,7 @@ recipeTest("a failing instance is excluded temporarily, unless all instances are
   const discovery = new ServiceDiscovery(zk, "/services");
   const registrations = await Promise.all(["a", "b"].map((id) => discovery.register({ name: "api", id })));
   await zk.create("/services/api/foreign", "?");
-  const api = await discovery.service("api", { exclusionMs: 1000 }).ready();
+  const api = await discovery.service("api", { exclusionMs: 1000 }).start();
   assert.deepEqual([...api.problems.keys()], ["/services/api/foreign"]);
   const failing = (): Promise<never> =>
     api.run(({ id }) => {

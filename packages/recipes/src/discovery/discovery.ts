@@ -83,7 +83,7 @@ export class ServiceRegistration<T> implements AsyncDisposable {
  * const discovery = new ServiceDiscovery<{ zone: string }>(zk, "/services");
  * await discovery.register({ name: "api", address: "10.0.0.7", port: 8080, payload: { zone: "eu" } });
  *
- * const api = await discovery.service("api", { strategy: zoneFirst("eu") }).ready();
+ * const api = await discovery.service("api", { strategy: zoneFirst("eu") }).start();
  * await api.run(({ address, port }) => fetch(`http://${address}:${port}/`));
  */
 export class ServiceDiscovery<T = unknown> {
@@ -139,13 +139,13 @@ export class ServiceDiscovery<T = unknown> {
   async instances(name: string, options?: WaitOptions): Promise<readonly ServiceInstance<T>[]> {
     const service = this.service(name);
     try {
-      return (await service.ready(options)).instances;
+      return (await service.start(options)).instances;
     } finally {
       void service.close();
     }
   }
 
-  /** Returns a provider that caches the instances of a service. Call its `start` or `ready` method before use. */
+  /** Returns a provider that caches the instances of a service. Call its `start` method before use. */
   service(name: string, options: ServiceProviderOptions<T> = {}): ServiceProvider<T> {
     return new ServiceProvider(this.#zk, childPath(this.path, name), this.#codec, options);
   }

@@ -126,7 +126,7 @@ function withClass(payload: unknown, name: string | undefined): unknown {
  *
  * @param variables Additional template variables, which override the built-in ones.
  * @example
- * const api = await new ServiceDiscovery(zk, "/services").service("api").ready();
+ * const api = await new ServiceDiscovery(zk, "/services").service("api").start();
  * await fetch(serviceUrl(api.pick()));
  */
 export function serviceUrl(

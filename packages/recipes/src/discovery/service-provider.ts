@@ -22,7 +22,7 @@ export interface ServiceProviderOptions<T> {
  *
  * @example
  * try {
- *   (await new ServiceDiscovery(zk, "/services").service("api").ready()).pick();
+ *   (await new ServiceDiscovery(zk, "/services").service("api").start()).pick();
  * } catch (error) {
  *   if (!(error instanceof NoInstanceError)) throw error;
  *   console.warn("the service is unavailable");
@@ -33,7 +33,7 @@ export class NoInstanceError extends RecipeError {
   constructor(path: string, isReady: boolean) {
     const reason = isReady
       ? "no instance is registered and enabled there"
-      : "its instances are not known yet: await ready() first";
+      : "its instances are not known yet: await start() first";
     super(path, `${path}: ${reason}`);
   }
 }
@@ -50,7 +50,7 @@ interface Failures {
  * all enabled instances.
  *
  * @example
- * const api = await new ServiceDiscovery(zk, "/services").service("api").ready();
+ * const api = await new ServiceDiscovery(zk, "/services").service("api").start();
  * const response = await api.run((instance) => fetch(serviceUrl(instance)));
  * console.log(response.status);
  */

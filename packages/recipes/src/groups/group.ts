@@ -17,7 +17,7 @@ const PARTY = "__party__";
  * `Party`, whose members have no data.
  *
  * @example
- * const workers = await new Group(zk, "/workers").ready();
+ * const workers = await new Group(zk, "/workers").start();
  * const membership = await workers.join("w1", "10.0.0.7:8080");
  * workers.onChange(() => console.log(workers.members));
  * await membership.close();
@@ -26,7 +26,7 @@ export class Group extends ChildrenCache<string> {
   readonly #zk: ZooKeeper;
   readonly #options: GroupOptions;
 
-  /** Sends no request. Call `join` to become a member, and `ready` to track the members. */
+  /** Sends no request. Call `join` to become a member, and `start` to track the members. */
   constructor(zk: ZooKeeper, path: string, options: GroupOptions = {}) {
     super(zk, path, { codec: text satisfies DataCodec<string> });
     this.#zk = zk;

@@ -110,7 +110,7 @@ recipeTest(
   "a group tracks its members and drops those that leave or expire",
   async ({ server, zk, connect, advance }) => {
     const workers = new Group(zk, "/workers");
-    await workers.ready();
+    await workers.start();
     assert.deepEqual(workers.members, new Map());
     const expiringClient = await connect();
     const [a] = await Promise.all([workers.join("a", "1"), new Group(expiringClient, "/workers").join("b", "2")]);
@@ -135,7 +135,7 @@ recipeTest(
 
 recipeTest("members of a kazoo party store their names as node data", async ({ server, zk, advance }) => {
   await server.seed({ party: { "0123456789abcdef0123456789abcdef__party__": "kazoo", other: "x" } });
-  const party = await new Group(zk, "/party", { format: "kazoo" }).ready();
+  const party = await new Group(zk, "/party", { format: "kazoo" }).start();
   const membership = await party.join("we");
   await advance();
   assert.deepEqual([...party.members.keys()].sort(), ["kazoo", "we"]);

@@ -67,7 +67,7 @@ async function follow(
   const recordValue = (): void => recordResult(`${OBSERVED}${config.zxid} ${config.value}`);
   config.onChange(recordValue);
   try {
-    await config.ready({ timeoutMs: LONGEST_MS });
+    await config.start({ timeoutMs: LONGEST_MS });
     recordValue();
     if (zk.state === "connected") await sleep(rng.ms(0, LONGEST_MS));
   } finally {

@@ -37,7 +37,7 @@ async function follow({ zk, rng, sleep, recordResult }: RecipeTestContext): Prom
   };
   cache.onChange(recordView);
   try {
-    await cache.ready({ timeoutMs: LONGEST_MS });
+    await cache.start({ timeoutMs: LONGEST_MS });
     recordView();
     await Promise.race([sleep(rng.ms(0, LONGEST_MS)), cache.ended]);
   } finally {

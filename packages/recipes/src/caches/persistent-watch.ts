@@ -1,0 +1,35 @@
+import { type AddWatchOptions, ConnectionLossError, type Watch, type ZooKeeper } from "@vivarium/client";
+import { type Deadline, isSessionReplaced, NO_TIMEOUT } from "@vivarium/client/internal";
+import { RecipeError } from "../core/errors.ts";
+
+/**
+ * Sets a persistent watch, retrying through outages and session renewals until the deadline.
+ *
+ * The request itself is never cancelled, because the server may already have set the watch. If the response arrives
+ * after the deadline, the watch is removed again.
+ */
+export async function addPersistentWatch(
+  zk: ZooKeeper,
+  deadline: Deadline,
+  path: string,
+  options: Pick<AddWatchOptions, "recursive" | "listener">,
+): Promise<Watch> {
+  for (;;) {
+    await deadline.untilConnected();
+    const adding = zk.addWatch(path, { ...options, ...NO_TIMEOUT });
+    try {
+      return await deadline.wait(adding);
+    } catch (error) {
+      // A failed request has set no watch.
+      adding.then((watch) => watch.close()).catch(() => undefined);
+      if (!(error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
+    }
+  }
+}
+
+/** Throws the error that explains why a persistent watch ended although the recipe did not close it. */
+export async function throwWatchLost(zk: ZooKeeper, path: string): Promise<never> {
+  // A request on an ended session fails with the reason why it ended.
+  await zk.sync(path);
+  throw new RecipeError(path, `the watch on ${path} was removed; do not call removeWatches on a path that is in use`);
+}
