@@ -1,11 +1,14 @@
 import type { NodeEvent, Stat } from "@vivarium/client";
 import { byZxid, differences, inferredChange, type NodeChange, type ZxidIndex } from "./differences.ts";
 
-/** Reports that children of `path` may have been deleted after `zxid`, and that their names cannot be determined. */
+/**
+ * Reports that nodes at or below `path` may have been deleted after `zxid`, and that their names cannot be determined.
+ * Read that subtree again.
+ */
 export interface ChangeGap {
   /** Identifies the event as a gap. */
   readonly type: "gap";
-  /** The parent whose children may have been deleted. */
+  /** The root of the subtree in which nodes may have been deleted. */
   readonly path: string;
   /** The `since` zxid from which the iteration resumed. */
   readonly zxid: number;
@@ -41,7 +44,9 @@ export class ChangeTracker {
     this.begin(scan);
     const changes: NodeChange[] = [];
     const gaps: ChangeGap[] = [];
-    if (since > 0 && scan.size === 0) gaps.push({ type: "gap", path: root, zxid: since });
+    // A root that is missing or new may have had a predecessor, and no parent in the scan would show that.
+    const isRootUnchanged = (scan.get(root)?.czxid ?? Number.POSITIVE_INFINITY) <= since;
+    if (since > 0 && !isRootUnchanged) gaps.push({ type: "gap", path: root, zxid: since });
     for (const [path, { czxid, mzxid, pzxid }] of scan) {
       if (since === 0 || czxid > since) changes.push(inferredChange("created", path, czxid));
       else {

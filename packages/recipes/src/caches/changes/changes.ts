@@ -1,7 +1,11 @@
-import { AbortError, childPath, type Stat, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { AbortError, ClosedError, type WaitOptions, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
+import { Deadline, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { checkRecipeArguments, describeValue } from "../../core/arguments.ts";
+import { awaitCleanUpBriefly } from "../../core/clean-up.ts";
+import { addPersistentWatch, throwWatchLost } from "../persistent-watch.ts";
 import { type ChangeGap, ChangeTracker } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
+import { scanSubtree } from "./scan.ts";
 
 /** Reports that all changes up to `zxid` have been delivered. */
 export interface CaughtUp {
@@ -17,17 +21,12 @@ export interface CaughtUp {
 export type ChangeEvent = NodeChange | ChangeGap | CaughtUp;
 
 /** Options for {@link changes}. */
-export interface ChangesOptions {
+export interface ChangesOptions extends WaitOptions {
   /** Resume after this zxid. 0 reports every existing node as created. By default, only future changes are reported. */
   since?: number | undefined;
-  /** Ends the iteration. */
-  signal?: AbortSignal | undefined;
 }
 
-const NOTHING = Promise.resolve(null);
-
-/** Resolves to the next event if it has already arrived, otherwise to null. */
-const ready = <T>(next: Promise<T>): Promise<T | null> => Promise.race([next, NOTHING]);
+const OPTIONS: OptionNames<ChangesOptions> = { ...WAIT_OPTIONS, since: true };
 
 /**
  * Streams the changes below a path. No change is dropped silently.
@@ -36,10 +35,13 @@ const ready = <T>(next: Promise<T>): Promise<T | null> => Promise.race([next, NO
  * function therefore rescans the subtree and compares it with what it has already reported. Changes that cannot be
  * reconstructed are reported as a `gap`.
  *
- * The iteration ends when `signal` is aborted, the loop exits, or the client is closed.
+ * During an outage it waits for a connection. The iteration ends when `signal` is aborted, the loop exits, or the client
+ * is closed.
  *
+ * @throws RequestTimeoutError when `timeoutMs` has elapsed since the iteration began
  * @throws SessionExpiredError if the session ends and is not renewed
  * @throws NoAuthError if a node is not readable
+ * @throws MissingChrootError, or TypeError if an argument is invalid
  * @example
  * for await (const change of changes(zk, "/config")) {
  *   console.log(change.type, change.path, change.zxid);
@@ -48,44 +50,81 @@ const ready = <T>(next: Promise<T>): Promise<T | null> => Promise.race([next, NO
 export async function* changes(
   zk: ZooKeeper,
   path: string,
-  { since, signal }: ChangesOptions = {},
+  options: ChangesOptions = {},
 ): AsyncGenerator<ChangeEvent, void, undefined> {
-  const watch = await zk
-    .addWatch(path, { recursive: true, ...(signal === undefined ? {} : { signal }) })
-    .catch((error) => {
-      if (error instanceof AbortError) return null;
-      throw error;
-    });
-  if (watch === null) return;
-  const tracker = new ChangeTracker();
+  checkRecipeArguments("changes", zk, path);
+  const deadline = new Deadline(zk, options, { op: "changes", path, optionNames: OPTIONS });
+  let watch: Watch | undefined;
   try {
-    let next = watch.next();
-    for (let isFirst = true; !watch.closed; isFirst = false) {
-      // Discard queued events: the scan that follows includes their effects.
-      while ((await ready(next))?.done === false) next = watch.next();
-      const scan = await readSubtree(zk, path);
-      let zxid = zk.session.lastZxid ?? 0;
-      if (!isFirst) yield* tracker.compare(scan);
-      else if (since === undefined) tracker.begin(scan);
-      else yield* tracker.beginSince(path, scan, since);
-      for (let isBehind = true; ; ) {
-        const event = await (isBehind ? ready(next) : next);
-        if (event === null) {
-          // All events that arrived during the scan have been reported.
-          isBehind = false;
-          yield { type: "caughtUp", zxid };
-          continue;
-        }
-        if (event.done === true) return;
-        next = watch.next();
-        if (!hasZxid(event.value)) break;
-        zxid = Math.max(zxid, event.value.zxid);
-        yield* tracker.observe(event.value);
-      }
+    checkSince(options.since);
+    watch = await addPersistentWatch(zk, deadline, path, { recursive: true });
+    // Remove the watch at the deadline, even if the consumer never asks for another event.
+    deadline.signal?.addEventListener("abort", () => void watch?.close());
+    for await (const event of follow(zk, watch, deadline, options.since)) {
+      deadline.check();
+      yield event;
     }
+    await deadline.retry(() => throwWatchLost(zk, path));
+  } catch (error) {
+    const isAborted = error instanceof AbortError && options.signal?.aborted === true;
+    if (!(isAborted || error instanceof ClosedError)) throw error;
   } finally {
-    await watch.close();
+    deadline.stop();
+    if (watch !== undefined) await awaitCleanUpBriefly({ zk, recipe: "changes", path }, watch.close());
   }
+}
+
+function checkSince(since: number | undefined): void {
+  if (since === undefined || (Number.isInteger(since) && since >= 0)) return;
+  throw new TypeError(`changes: since is ${describeValue(since)}; expected a zxid or 0, as in { since: event.zxid }`);
+}
+
+/** Yields the changes that scans and the events of `watch` reveal, until the watch is closed. */
+async function* follow(
+  zk: ZooKeeper,
+  watch: Watch,
+  deadline: Deadline,
+  since: number | undefined,
+): AsyncGenerator<ChangeEvent, void, undefined> {
+  const { path } = watch;
+  const tracker = new ChangeTracker();
+  let next = nextEvent(watch);
+  for (let isFirst = true; ; isFirst = false) {
+    // Discard queued events: the scan that follows includes their effects.
+    while ((await ifArrived(next))?.done === false) next = nextEvent(watch);
+    const scan = await deadline.retry((limits) => scanSubtree(zk, path, limits));
+    let zxid = zk.session.lastZxid ?? 0;
+    if (!isFirst) yield* tracker.compare(scan);
+    else if (since === undefined) tracker.begin(scan);
+    else yield* tracker.beginSince(path, scan, since);
+    for (let isBehind = true; ; ) {
+      const event = await (isBehind ? ifArrived(next) : deadline.wait(next));
+      if (event === null) {
+        // All events that arrived during the scan have been reported.
+        isBehind = false;
+        yield { type: "caughtUp", zxid };
+        continue;
+      }
+      if (event.done === true) return;
+      next = nextEvent(watch);
+      if (!hasZxid(event.value)) break;
+      zxid = Math.max(zxid, event.value.zxid);
+      yield* tracker.observe(event.value);
+    }
+  }
+}
+
+/** Requests the next event ahead of time. */
+function nextEvent(watch: Watch): Promise<IteratorResult<WatchEvent, undefined>> {
+  const next = watch.next();
+  // The session may expire while the consumer is busy. The error is thrown when `next` is awaited.
+  next.catch(() => undefined);
+  return next;
+}
+
+/** Resolves to the next event if it has already arrived, otherwise to null. */
+function ifArrived<T>(next: Promise<T>): Promise<T | null> {
+  return Promise.race([next, null]);
 }
 
 /**
@@ -94,33 +133,4 @@ export async function* changes(
  */
 function hasZxid(event: WatchEvent): event is Exclude<WatchEvent, { type: "gap" }> & { zxid: number } {
   return event.type !== "gap" && event.zxid !== null;
-}
-
-/** The maximum number of concurrent requests. Equals the client's default limit on requests in flight. */
-const MAX_IN_FLIGHT = 1000;
-
-/**
- * Returns the Stat of every node in a subtree, parents first, or an empty map if `path` does not exist. Each node takes
- * one request, so the result is not an atomic snapshot.
- * @throws NoAuthError
- */
-async function readSubtree(zk: ZooKeeper, path: string): Promise<Map<string, Stat>> {
-  const scan = new Map<string, Stat>();
-  for (let level = [path]; level.length > 0; ) {
-    const nextLevel: string[] = [];
-    for (let at = 0; at < level.length; at += MAX_IN_FLIGHT) {
-      const batch = level.slice(at, at + MAX_IN_FLIGHT);
-      const nodes = await Promise.all(
-        batch.map((nodePath) => retryIgnoringNoNode(() => zk.getChildren(nodePath, NO_TIMEOUT))),
-      );
-      for (const [index, node] of nodes.entries()) {
-        if (node === null) continue;
-        const nodePath = batch[index] as string;
-        scan.set(nodePath, node.stat);
-        for (const name of node.children) nextLevel.push(childPath(nodePath, name));
-      }
-    }
-    level = nextLevel;
-  }
-  return scan;
 }
