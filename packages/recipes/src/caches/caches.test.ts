@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { acl, CodecError, CreateMode, json, NoAuthError, SessionExpiredError, text } from "@vivarium/client";
+import { recipeTest } from "../testing/recipe-test.ts";
 import { ChildrenCache, NodeCache, type NodeChange, TreeCache } from "./index.ts";
-import { cacheTest } from "./testing/cache-test.ts";
 
 function drainChanges(changes: NodeChange[]): string[] {
   return changes.splice(0).map(({ type, path, observed }) => `${type} ${path}${observed ? "" : " ?"}`);
 }
 
-cacheTest("a tree cache loads all nodes and tracks their changes", async ({ server, zk, connect, advance }) => {
+recipeTest("a tree cache loads all nodes and tracks their changes", async ({ server, zk, connect, advance }) => {
   await server.seed({ app: { a: "1", b: { c: "3" } }, other: "x" });
   const cache = new TreeCache(await connect(), "/app", { codec: text });
   assert.equal(cache.staleMs, Number.POSITIVE_INFINITY);
@@ -29,7 +29,7 @@ cacheTest("a tree cache loads all nodes and tracks their changes", async ({ serv
   assert.deepEqual(server.leaks().watches, []);
 });
 
-cacheTest("each node is read once, and only nodes with children are listed", async ({ server, connect }) => {
+recipeTest("each node is read once, and only nodes with children are listed", async ({ server, connect }) => {
   const leaves = Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`leaf-${at}`, "1"]));
   await server.seed({ app: { a: leaves, b: leaves } });
   const cacheClient = await connect();
@@ -41,7 +41,7 @@ cacheTest("each node is read once, and only nodes with children are listed", asy
   await cache.close();
 });
 
-cacheTest("a transaction becomes visible atomically", async ({ zk, connect, advance }) => {
+recipeTest("a transaction becomes visible atomically", async ({ zk, connect, advance }) => {
   await zk.multi().create("/t").create("/t/a", "1").create("/t/b", "1").commit();
   const cache = new TreeCache(await connect(), "/t", { codec: text });
   await cache.start();
@@ -57,7 +57,7 @@ cacheTest("a transaction becomes visible atomically", async ({ zk, connect, adva
   await cache.close();
 });
 
-cacheTest(
+recipeTest(
   "a node re-created during a disconnection is reported as deleted and created, even with the same version",
   async ({ server, zk, connect, advance }) => {
     await server.seed({ app: { again: "old", gone: "", kept: "", set: "1" } });
@@ -84,7 +84,7 @@ cacheTest(
   },
 );
 
-cacheTest("staleMs bounds the age of the view", async ({ server, zk, connect, advance }) => {
+recipeTest("staleMs bounds the age of the view", async ({ server, zk, connect, advance }) => {
   const cache = new NodeCache(await connect(), "/n", { codec: text });
   await cache.start();
   await advance(60_000);
@@ -101,7 +101,7 @@ cacheTest("staleMs bounds the age of the view", async ({ server, zk, connect, ad
   await cache.close();
 });
 
-cacheTest(
+recipeTest(
   "a cache continues in a renewed session, and fails if the session is not renewed",
   async ({ server, zk, connect, advance }) => {
     const renewing = await connect({ renewSession: true });
@@ -134,7 +134,7 @@ cacheTest(
   },
 );
 
-cacheTest(
+recipeTest(
   "a selection keeps the same value until it changes, through getSnapshot, subscribe and iteration",
   async ({ zk, connect, advance }) => {
     await zk.create("/s", "{}", { mode: CreateMode.PERSISTENT });
@@ -171,7 +171,7 @@ cacheTest(
   },
 );
 
-cacheTest(
+recipeTest(
   "unreadable and invalid nodes are listed in problems and do not affect other nodes",
   async ({ zk, connect, advance }) => {
     await zk.create("/p");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { SessionExpiredError } from "@vivarium/client";
+import { recipeTest } from "../../testing/recipe-test.ts";
 import { type ChangeEvent, changes } from "../index.ts";
-import { cacheTest } from "../testing/cache-test.ts";
 
 const text = (change: ChangeEvent): string =>
   change.type === "caughtUp"
@@ -18,7 +18,7 @@ function collect(source: AsyncIterable<ChangeEvent>): { received: ChangeEvent[];
   return { received, ended };
 }
 
-cacheTest(
+recipeTest(
   "changes are reported live, and those missed during a disconnection are detected afterwards",
   async ({ server, zk, connect, advance }) => {
     await zk.create("/c");
@@ -55,25 +55,77 @@ cacheTest(
   },
 );
 
-cacheTest("iteration resumes after session renewal and from a saved zxid", async ({ server, zk, connect, advance }) => {
-  const first = await connect({ renewSession: true });
-  const { received, ended } = collect(changes(first, "/c", { since: 0 }));
-  await advance();
+recipeTest(
+  "iteration resumes after session renewal and from a saved zxid",
+  async ({ server, zk, connect, advance }) => {
+    const first = await connect({ renewSession: true });
+    const { received, ended } = collect(changes(first, "/c", { since: 0 }));
+    await advance();
+    await zk.create("/c");
+    await zk.create("/c/a");
+    await advance();
+    assert.deepEqual(received.splice(0).map(text), ["caughtUp", "created /c", "created /c/a"]);
+    await server.expireSession(first);
+    await zk.delete("/c/a");
+    await advance(5000);
+    assert.deepEqual(received.map(text), ["deleted /c/a ?", "caughtUp"]);
+    const since = received.at(-1)?.zxid ?? 0;
+    await first.close();
+    await ended;
+    await zk.create("/c/b");
+    const second = collect(changes(zk, "/c", { since }));
+    await advance();
+    assert.deepEqual(second.received.map(text), ["gap /c", "created /c/b ?", "caughtUp"]);
+    await server.expireSession(zk);
+    await assert.rejects(server.advanceUntil(second.ended), SessionExpiredError);
+  },
+);
+
+const ROOT_CHANGES = {
+  deleted: ["gap /c", "caughtUp"],
+  "re-created": ["gap /c", "created /c ?", "caughtUp"],
+};
+
+for (const [change, expected] of Object.entries(ROOT_CHANGES)) {
+  recipeTest(`resuming reports a gap if the root was ${change}`, async ({ zk, advance }) => {
+    const { stat } = await zk.create("/c/a", null, { makeParents: true });
+    await zk.deleteSubtree("/c");
+    if (change === "re-created") await zk.create("/c");
+    const { received } = collect(changes(zk, "/c", { since: stat.czxid }));
+    await advance();
+    assert.deepEqual(received.map(text), expected);
+  });
+}
+
+recipeTest("resuming reports a deletion at any moment of the scan", async ({ server, zk, advance }) => {
   await zk.create("/c");
-  await zk.create("/c/a");
-  await advance();
-  assert.deepEqual(received.splice(0).map(text), ["caughtUp", "created /c", "created /c/a"]);
-  await server.expireSession(first);
-  await zk.delete("/c/a");
-  await advance(5000);
-  assert.deepEqual(received.map(text), ["deleted /c/a ?", "caughtUp"]);
-  const since = received.at(-1)?.zxid ?? 0;
-  await first.close();
-  await ended;
-  await zk.create("/c/b");
-  const second = collect(changes(zk, "/c", { since }));
-  await advance();
-  assert.deepEqual(second.received.map(text), ["gap /c", "created /c/b ?", "caughtUp"]);
+  for (let roundTrips = 0; roundTrips < 6; roundTrips++) {
+    const { stat } = await zk.create("/c/a");
+    const { received } = collect(changes(zk, "/c", { since: stat.czxid }));
+    for (let left = roundTrips; left > 0; left--) await zk.exists("/");
+    await server.advanceUntil(zk.delete("/c/a"));
+    await advance();
+    assert.match(received.map(text).join(), /gap \/c|deleted \/c\/a/, `after ${roundTrips} round trips`);
+  }
+});
+
+recipeTest("session expiry while the consumer is busy is thrown at the next event", async ({ server, zk, advance }) => {
+  const events = changes(zk, "/c");
+  await events.next();
+  await zk.create("/c");
+  await events.next();
   await server.expireSession(zk);
-  await assert.rejects(server.advanceUntil(second.ended), SessionExpiredError);
+  await advance(5000);
+  await assert.rejects(events.next(), SessionExpiredError);
+});
+
+recipeTest("an abort removes the watch and ends the iteration between two events", async ({ server, zk, advance }) => {
+  await server.seed({ c: { a: "", b: "" } });
+  const controller = new AbortController();
+  const events = changes(zk, "/c", { since: 0, signal: controller.signal });
+  await events.next();
+  controller.abort();
+  await advance();
+  assert.deepEqual(server.leaks().watches, []);
+  assert.equal((await events.next()).done, true);
 });

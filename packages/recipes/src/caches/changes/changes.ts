@@ -1,4 +1,11 @@
-import { AbortError, ClosedError, type WaitOptions, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
+import {
+  AbortError,
+  ClosedError,
+  type WaitOptions,
+  type Watch,
+  type WatchEvent,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { Deadline, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../../core/arguments.ts";
 import { awaitCleanUpBriefly } from "../../core/clean-up.ts";
