@@ -37,7 +37,7 @@ const layers = {
 const pure = "^packages/(core/src/(base|failure-detector|jute|protocol)|server/src/(config|tree|zab))/";
 /** Output helpers that both the shell and the other commands use. */
 const sharedFiles = "^packages/cli/src/(progress-line|table)\\.ts$";
-const testCode = "\\.test\\.ts$|/testing/";
+const testCode = "\\.test\\.ts$|/testing/|^packages/recipes/src/contract/";
 const foldersOf = (module) => (module === "service" ? `(${service.join("|")})` : module);
 
 const moduleRules = Object.entries(layers).flatMap(([folder, modules]) =>

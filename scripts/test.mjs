@@ -88,6 +88,7 @@ const c8Args = [
   "--include=packages/*/src/**",
   "--exclude=**/*.test.ts",
   "--exclude=**/testing/**",
+  "--exclude=packages/recipes/src/contract/**",
   // Merge the per-process data one file at a time. The full suite produces too much to load at once.
   "--merge-async",
 ];

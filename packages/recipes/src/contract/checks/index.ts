@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import process from "node:process";
+import { test } from "node:test";
+import type { AnyEntry } from "../entry.ts";
+import { type Check, runCheck } from "../scenario.ts";
+import { argumentChecks } from "./arguments.ts";
+import { methodChecks } from "./methods.ts";
+import { TYPICAL_USE_CHECKS } from "./typical-use.ts";
+
+/** Returns all checks of an entry, except the slow leak check. */
+export function checksOf(entry: AnyEntry): Check[] {
+  const checks = [...TYPICAL_USE_CHECKS, ...argumentChecks(entry), ...methodChecks(entry)];
+  for (const id of Object.keys(entry.notApplicable ?? {})) {
+    assert.ok(
+      checks.some((check) => check.id === id),
+      `${entry.name} has no check "${id}"`,
+    );
+  }
+  return checks;
+}
+
+/** Defines a test for each check that applies, if its title matches the regular expression in `CONTRACT`. */
+export function defineTests(entry: AnyEntry, checks: readonly Check[]): void {
+  const filter = new RegExp(process.env["CONTRACT"] ?? "");
+  for (const check of checks) {
+    const title = `${entry.name} [${check.id}] ${check.title}`;
+    if (filter.test(title) && entry.notApplicable?.[check.id] === undefined) test(title, () => runCheck(entry, check));
+  }
+}

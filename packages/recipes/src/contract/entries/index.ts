@@ -1,0 +1,25 @@
+import type { AnyEntry } from "../entry.ts";
+import { BARRIERS } from "./barriers.ts";
+import { CACHES } from "./caches.ts";
+import { CONFIGURATION } from "./configuration.ts";
+import { COUNTERS } from "./counters.ts";
+import { DISCOVERY } from "./discovery.ts";
+import { GROUPS } from "./groups.ts";
+import { LEADERSHIP } from "./leadership.ts";
+import { LOCKS } from "./locks.ts";
+import { QUEUES } from "./queues.ts";
+import { TRANSACTIONS } from "./transactions.ts";
+
+/** The entries of all recipes. */
+export const ENTRIES: readonly AnyEntry[] = [
+  ...BARRIERS,
+  ...CACHES,
+  ...CONFIGURATION,
+  ...COUNTERS,
+  ...DISCOVERY,
+  ...GROUPS,
+  ...LEADERSHIP,
+  ...LOCKS,
+  ...QUEUES,
+  ...TRANSACTIONS,
+];

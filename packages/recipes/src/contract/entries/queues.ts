@@ -1,0 +1,3 @@
+import type { AnyEntry } from "../entry.ts";
+
+export const QUEUES: readonly AnyEntry[] = [];
