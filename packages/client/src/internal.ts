@@ -9,6 +9,7 @@ export {
   WAIT_OPTIONS,
   withDeadline,
 } from "./deadline.ts";
+export { markMayHaveHappened } from "./errors.ts";
 export { checkOptions, type OptionNames } from "./known-options.ts";
 export {
   isClientTerminated,

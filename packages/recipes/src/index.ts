@@ -54,7 +54,7 @@ export type { Lock } from "./locks/lock.ts";
 export { MultiLock, type MultiLockHandle } from "./locks/multi-lock.ts";
 export { Mutex } from "./locks/mutex.ts";
 export { ReadWriteLock } from "./locks/read-write-lock.ts";
-export { LimitMismatchError, Semaphore, type SemaphoreOptions } from "./locks/semaphore.ts";
+export { type LeaseOptions, LimitMismatchError, Semaphore, type SemaphoreOptions } from "./locks/semaphore.ts";
 export type { QueueOptions } from "./queues/base-queue.ts";
 export { type DelayedPutOptions, DelayQueue } from "./queues/delay-queue.ts";
 export type { QueueFormat } from "./queues/entry-names.ts";

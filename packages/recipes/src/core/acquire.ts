@@ -5,14 +5,14 @@
  * A waiter usually watches only its nearest blocking predecessor, which avoids a herd effect. Only a node of the
  * client's current session can acquire. After a session is replaced, the waiter rejoins at the end of the queue.
  */
-import type { Data, WaitOptions } from "@vivarium/client";
-import { type Deadline, untilConnected, withDeadline } from "@vivarium/client/internal";
+import { type Deadline, untilConnected } from "@vivarium/client/internal";
+import { awaitCleanUpBriefly } from "./clean-up.ts";
 import { EvictedError } from "./errors.ts";
 import { LockHandle, type LockHandleOptions } from "./lock-handle.ts";
 import { traceLock } from "./lock-trace.ts";
 import { compareSequence, type Member } from "./node-names.ts";
 import { until, type WatchingReader } from "./until.ts";
-import type { Joined, WaitQueue } from "./wait-queue.ts";
+import { type Joined, type JoinRequest, type OwnNode, pathsOf, type WaitQueue } from "./wait-queue.ts";
 
 /**
  * Determines what blocks `own`: a specific member, `"anyChange"` to wait for any change of the queue, or null if
@@ -35,32 +35,33 @@ export function nearestPredecessor<Kind extends string>(blocks: (ahead: Member<K
   };
 }
 
-export interface AcquireRequest<Kind extends string> extends WaitOptions, LockHandleOptions {
-  kind: Kind;
-  /** The data of the node, which other clients can read. */
-  data: Data;
-  rule: BlockingRule<Kind>;
-  /** If false, return null instead of waiting. Default true. */
-  waits?: boolean;
+/** Describes how to take part in a wait queue. */
+export interface LockMode<Kind extends string> extends Omit<JoinRequest<Kind>, "data"> {
+  readonly rule: BlockingRule<Kind>;
+  /** Awaited each time before the queue is joined, also when it is joined again in a new session. */
+  readonly beforeJoin?: (() => Promise<void>) | undefined;
+  /** Awaited each time the waiter's node has been created. If it throws, the acquisition fails. */
+  readonly afterJoin?: (() => void | Promise<void>) | undefined;
+}
+
+export interface AcquireRequest<Kind extends string> extends LockMode<Kind>, JoinRequest<Kind>, LockHandleOptions {
+  /** If false, return null instead of waiting. */
+  readonly waits: boolean;
 }
 
 /**
  * Joins the queue and waits until `request.rule` reports no blocker.
- * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError
+ * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, MissingChrootError,
+ *   NoAuthError
  */
 export async function acquireInQueue<Kind extends string>(
   queue: WaitQueue<Kind>,
   request: AcquireRequest<Kind>,
+  deadline: Deadline,
 ): Promise<LockHandle | null> {
   const traced = { queue, kind: request.kind, sinceMs: queue.zk.environment.clock.monotonicMs() };
   try {
-    const operation = { op: "acquire", path: queue.path };
-    const handle = await withDeadline(
-      queue.zk,
-      { signal: request.signal, timeoutMs: request.timeoutMs },
-      operation,
-      (deadline) => joinAndWait(queue, request, deadline),
-    );
+    const handle = await joinAndWait(queue, request, deadline);
     traceLock(handle === null ? "gaveUp" : "acquired", { ...traced, node: handle?.path });
     return handle;
   } catch (error) {
@@ -74,71 +75,88 @@ async function joinAndWait<Kind extends string>(
   request: AcquireRequest<Kind>,
   deadline: Deadline,
 ): Promise<LockHandle | null> {
+  const { beforeJoin, afterJoin } = request;
   for (;;) {
-    deadline.check();
-    const joined = await joinWithDeadline(deadline, queue, request);
-    const outcome = await waitInQueue(queue, joined, request, deadline);
-    if (outcome !== "joinAgain") return outcome;
+    if (beforeJoin !== undefined) await beforeJoin();
+    const joined = await queue.join(request, deadline);
+    const { ownNode } = joined;
+    try {
+      if (afterJoin !== undefined) await afterJoin();
+      const outcome = await waitInQueue(queue, joined, request, deadline);
+      if (outcome === "blocked") {
+        await deadline.wait(awaitCleanUpBriefly(queue, queue.remove(ownNode)));
+        return null;
+      }
+      const handle = outcome === "granted" ? await takeOwnNode(queue, ownNode, request, deadline) : null;
+      if (handle !== null) return handle;
+    } catch (error) {
+      queue.cleanUp(queue.remove(ownNode));
+      throw error;
+    }
+    queue.cleanUp(queue.remove(ownNode));
   }
 }
 
-/** Joins the queue. If the deadline passes first, the node is deleted in the background once it has been created. */
-export async function joinWithDeadline<Kind extends string>(
+/** Creates the handle as soon as the session is known to be alive. Returns null if the session was replaced. */
+export async function takeOwnNode(
+  queue: WaitQueue,
+  ownNode: OwnNode,
+  options: LockHandleOptions,
   deadline: Deadline,
-  queue: WaitQueue<Kind>,
-  { kind, data }: Pick<AcquireRequest<Kind>, "kind" | "data">,
-): Promise<Joined<Kind>> {
-  const joining = queue.join(kind, data);
-  try {
-    return await deadline.wait(joining);
-  } catch (error) {
-    joining.then(({ ownNode }) => queue.leave(ownNode.path)).catch(() => undefined);
-    throw error;
+): Promise<LockHandle | null> {
+  const { zk } = queue;
+  while (ownNode.sessionId === zk.session.id) {
+    const handle = LockHandle.take(queue, ownNode, options);
+    if (handle !== null) return handle;
+    await deadline.wait(untilConnected(zk));
   }
+  return null;
 }
 
-async function waitInQueue<Kind extends string>(
+type Outcome = "granted" | "blocked" | "sessionReplaced";
+
+function waitInQueue<Kind extends string>(
   queue: WaitQueue<Kind>,
   { ownNode, children }: Joined<Kind>,
   request: AcquireRequest<Kind>,
   deadline: Deadline,
-): Promise<LockHandle | null | "joinAgain"> {
+): Promise<Outcome> {
   const { zk } = queue;
-  const isCurrentSession = (): boolean => ownNode.sessionId === zk.session.id;
   let first = children;
-  const evaluate = async (reader: WatchingReader): Promise<LockHandle | null | "joinAgain" | undefined> => {
+  return until(zk, deadline, async (reader: WatchingReader): Promise<Outcome | undefined> => {
     let members = first === null ? await queue.members() : queue.membersOf(first);
     first = null;
     for (let isWatched = false; ; ) {
       deadline.check();
       // If the client has a new session, the node of the old one may still exist on the servers, but must not acquire
       // the lock.
-      if (!isCurrentSession()) return "joinAgain";
-      if (!members.some(({ name }) => name === ownNode.name)) throw new EvictedError(ownNode.path);
+      if (ownNode.sessionId !== zk.session.id) return "sessionReplaced";
+      checkNotEvicted(ownNode, members);
       const blocker = request.rule(members, ownNode);
-      if (blocker === null) {
-        const handle = LockHandle.take(queue, ownNode, request);
-        if (handle !== null) return handle;
-        await untilConnected(zk);
-      } else if (request.waits === false) return null;
-      else if (blocker === "anyChange") {
+      if (blocker === null) return "granted";
+      if (!request.waits) return "blocked";
+      if (blocker === "anyChange") {
         if (isWatched) return undefined;
         isWatched = true;
         members = queue.membersOf(await reader.children(queue.path));
-        continue;
-      } else if ((await reader.data(queue.pathOf(blocker))) !== null) return undefined;
-      members = await queue.members();
+      } else if (await reader.watchIfExists(queue.pathOf(blocker))) return undefined;
+      else members = await queue.members();
     }
-  };
-  // A failure is ignored, because the node is deleted at the latest when its session ends.
-  const leaveInBackground = (): void => void queue.leave(ownNode.path).catch(() => undefined);
-  try {
-    const outcome = await until(zk, deadline, evaluate);
-    if (outcome === null) await queue.leave(ownNode.path);
-    if (outcome === "joinAgain") leaveInBackground();
-    return outcome;
-  } catch (error) {
-    leaveInBackground();
-    throw error;
+  });
+}
+
+function checkNotEvicted(ownNode: OwnNode, members: readonly Member[]): void {
+  for (const path of pathsOf(ownNode)) {
+    const ownName = path.slice(path.lastIndexOf("/") + 1);
+    if (!members.some(({ name }) => name === ownName)) throw new EvictedError(path);
   }
+}
+
+/** Joins the queue; see {@link WaitQueue.join}. */
+export function joinWithDeadline<Kind extends string>(
+  deadline: Deadline,
+  queue: WaitQueue<Kind>,
+  request: JoinRequest<Kind>,
+): Promise<Joined<Kind>> {
+  return queue.join(request, deadline);
 }

@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import process from "node:process";
 import type { GetDataResult } from "@vivarium/client";
-import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { type Deadline, NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
 import { compareSequence, type Member } from "./node-names.ts";
 import type { WaitQueue } from "./wait-queue.ts";
 
@@ -25,7 +25,17 @@ export interface Contender<Kind extends string = string> {
 export const DEFAULT_HOLDER = `${hostname()}/${process.pid}`;
 
 /** Returns all contenders in queue order, omitting those that leave while they are being read. */
-export async function contendersOf<Kind extends string>(queue: WaitQueue<Kind>): Promise<Contender<Kind>[]> {
+export function contendersOf<Kind extends string>(
+  queue: WaitQueue<Kind>,
+  deadline: Deadline,
+): Promise<Contender<Kind>[]> {
+  return deadline.retry(async () => {
+    await deadline.untilConnected();
+    return readContenders(queue);
+  });
+}
+
+async function readContenders<Kind extends string>(queue: WaitQueue<Kind>): Promise<Contender<Kind>[]> {
   const members = (await queue.members()).sort(compareSequence);
   const contenders = await Promise.all(
     members.map(async (member) => {

@@ -1,10 +1,19 @@
-import { type CallOptions, NoNodeError, type SessionEvent, type Transaction, type ZooKeeper } from "@vivarium/client";
+import {
+  NoNodeError,
+  type SessionEvent,
+  SessionExpiredError,
+  type Transaction,
+  type WaitOptions,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { reportError } from "./background-errors.ts";
+import { awaitCleanUp, awaitCleanUpBriefly } from "./clean-up.ts";
 import { type LossReason, NotHeldError } from "./errors.ts";
 import { guarded } from "./guarded.ts";
 import { traceLock } from "./lock-trace.ts";
 import { isRevocationRequest } from "./revocation.ts";
-import type { OwnNode, WaitQueue } from "./wait-queue.ts";
+import { type OwnNode, pathsOf, type WaitQueue } from "./wait-queue.ts";
 
 /** Options that control when a {@link LockHandle} counts as lost. */
 export interface LockHandleOptions {
@@ -102,19 +111,27 @@ class HeldNode {
 
   /** The watch listener for the held node. All reads share it, so that the client deduplicates their watches. */
   readonly #onWatchEvent = (): void => {
-    if (this.handles > 0) this.#watch();
+    if (this.handles > 0 && !this.#isEnded) this.#watch();
   };
 
   #watch(): void {
     const { zk } = this.queue;
-    retryOnConnectionLoss(() => zk.getData(this.ownNode.path, { watch: this.#onWatchEvent, ...NO_TIMEOUT })).then(
-      ({ data }) => {
-        if (isRevocationRequest(data)) this.#signals?.revocation.abort();
-      },
-      (error) => {
-        if (error instanceof NoNodeError && this.handles > 0) this.lose("deleted");
-      },
-    );
+    for (const path of pathsOf(this.ownNode)) {
+      retryOnConnectionLoss(() => zk.getData(path, { watch: this.#onWatchEvent, ...NO_TIMEOUT })).then(
+        ({ data }) => {
+          if (this.#isEnded) zk.unwatch(path, this.#onWatchEvent);
+          else if (isRevocationRequest(data)) this.#signals?.revocation.abort();
+        },
+        (error) => this.#onWatchFailure(error),
+      );
+    }
+  }
+
+  #onWatchFailure(error: unknown): void {
+    // The end of the session arrives as a session event.
+    if (this.handles === 0 || this.#isEnded || error instanceof SessionExpiredError) return;
+    if (error instanceof NoNodeError) this.lose("deleted");
+    else reportError(this.queue, "cannot watch the held node, so its deletion would go unnoticed", error);
   }
 
   /**
@@ -148,6 +165,7 @@ class HeldNode {
     this.#timer?.cancel();
     this.#stopListening();
     const { queue, ownNode } = this;
+    if (this.#signals !== undefined) for (const path of pathsOf(ownNode)) queue.zk.unwatch(path, this.#onWatchEvent);
     traceLock(event, { queue, kind: ownNode.kind, node: ownNode.path, sinceMs: this.#sinceMs, error });
   }
 }
@@ -186,7 +204,12 @@ export class LockHandle implements AsyncDisposable {
     return new LockHandle(new HeldNode(queue, ownNode, options));
   }
 
-  /** The path of the held node. */
+  /** The held node and its wait queue. @internal */
+  get held(): { readonly queue: WaitQueue; readonly ownNode: OwnNode } {
+    return this.#node;
+  }
+
+  /** The path of the held node. For several semaphore leases, it is the path of the last one. */
   get path(): string {
     return this.#node.ownNode.path;
   }
@@ -229,17 +252,19 @@ export class LockHandle implements AsyncDisposable {
   /**
    * Commits writes only if the handle is still held. The transaction includes a check that the held node exists.
    * @param build Adds the writes to the given transaction and returns it.
+   * @param options `timeoutMs` defaults to the client's `requestTimeoutMs`.
    * @returns The results of the writes.
    * @throws NotHeldError if the handle was lost or released; nothing is written
+   * @throws AbortError, RequestTimeoutError or ConnectionLossError; check `mayHaveHappened` before retrying
    * @throws The error of the failing operation otherwise.
    */
   async guard<Results extends readonly unknown[]>(
     build: (tx: Transaction) => Transaction<Results>,
-    options?: CallOptions,
+    options?: WaitOptions,
   ): Promise<Results> {
     const { queue, ownNode } = this.#node;
     this.assertHeld();
-    return guarded(queue.zk, [ownNode.path], build, options);
+    return guarded(queue.zk, pathsOf(ownNode), build, options);
   }
 
   /**
@@ -251,22 +276,15 @@ export class LockHandle implements AsyncDisposable {
     return new LockHandle(this.#node);
   }
 
-  /**
-   * Releases this handle and returns one for the node that `make` creates in its place.
-   * @internal
-   * @throws NotHeldError, or TypeError if other handles share the node
-   */
-  async exchange(make: (ownNode: OwnNode) => Promise<OwnNode>): Promise<LockHandle> {
-    const { queue, ownNode, options, handles } = this.#node;
-    this.assertHeld();
-    if (handles > 1) throw new TypeError(`${handles} handles share ${ownNode.path}; release all others first`);
-    const next = await this.#node.endIn(async () => {
-      const newHandle = LockHandle.take(queue, await make(ownNode), options);
-      if (newHandle === null) throw new NotHeldError(ownNode.path, "session");
-      return newHandle;
-    });
-    this.#released = Promise.resolve();
-    return next;
+  /** The number of unreleased handles on the node. @internal */
+  get shareCount(): number {
+    return this.#node.handles;
+  }
+
+  /** Aborts `signal` and deletes the node, on behalf of a holder that did not ask for a release. @internal */
+  abandon(): Promise<void> {
+    this.#node.lose("released");
+    return this.startRelease();
   }
 
   /**
@@ -281,11 +299,28 @@ export class LockHandle implements AsyncDisposable {
   }
 
   /**
-   * Releases the handle and resolves once its node is gone. While disconnected, this waits for a reconnection or the
-   * end of the session. It is safe to call repeatedly and after a loss.
+   * Releases the handle and resolves once its node is gone. During an outage, it resolves at the latest when the session
+   * may have expired. It is safe to call repeatedly and after a loss.
+   * @param options Limits only the wait. The handle is released in any case, and its node is deleted in the background.
+   * @throws AbortError, RequestTimeoutError
    * @throws NoAuthError if the ACL denies the delete; the node then remains until the session ends
    */
-  release(): Promise<void> {
+  release(options: WaitOptions = {}): Promise<void> {
+    return awaitCleanUp(this.#node.queue, "release", options, () => this.startRelease());
+  }
+
+  /** Releases the handle as an implicit clean-up; see `awaitCleanUpBriefly`. @internal */
+  releaseBriefly(): Promise<void> {
+    return awaitCleanUpBriefly(this.#node.queue, this.startRelease());
+  }
+
+  /** Releases the handle without waiting, and reports a failure. @internal */
+  releaseInBackground(): void {
+    this.#node.queue.cleanUp(this.startRelease());
+  }
+
+  /** Releases the handle and resolves once its node is gone, however long an outage lasts. @internal */
+  startRelease(): Promise<void> {
     this.#released ??= this.#release();
     return this.#released;
   }
@@ -295,7 +330,7 @@ export class LockHandle implements AsyncDisposable {
     this.#node.handles--;
     if (this.#node.handles > 0) return;
     this.#node.end();
-    await queue.leave(ownNode.path);
+    await queue.remove(ownNode);
   }
 
   /** Calls `release`, for use with `await using`. */

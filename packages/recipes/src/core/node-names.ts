@@ -17,6 +17,18 @@ const MARKERS: Readonly<Record<NodeNameFormat, (guid: string, sessionId: bigint)
   go: (guid) => `_c_${guid}-`,
 };
 
+/**
+ * Whether a format's library creates a missing parent on every acquisition, so that the parent can be a container node.
+ * kazoo creates it only on the first use of a `Lock` object. ZooKeeper's `WriteLock` creates no ancestors, and fails if
+ * the parent disappears during a call.
+ */
+const RECREATES_PARENTS: Readonly<Record<NodeNameFormat, boolean>> = {
+  curator: true,
+  kazoo: false,
+  zookeeper: false,
+  go: true,
+};
+
 const SEQUENCE = "(\\d{10}|-\\d{9,10})$";
 const SEQUENTIAL = new RegExp(SEQUENCE);
 
@@ -60,7 +72,7 @@ export class NodeNames<Kind extends string> {
    * @throws TypeError if the recipe does not support the format
    */
   constructor(recipe: RecipeNames<Kind>, format: NodeNameFormat = "curator") {
-    const kinds = recipe[format];
+    const kinds = Object.hasOwn(recipe, format) ? recipe[format] : undefined;
     if (kinds === undefined) {
       throw new TypeError(`format is "${format}"; this recipe supports ${Object.keys(recipe).join(", ")}`);
     }
@@ -71,6 +83,11 @@ export class NodeNames<Kind extends string> {
       kind as Kind,
       new RegExp(`${begin}${text}${SEQUENCE}`),
     ]);
+  }
+
+  /** Whether the format's library keeps working after the server has deleted an empty parent. */
+  get allowsContainers(): boolean {
+    return RECREATES_PARENTS[this.format];
   }
 
   /** Returns a unique prefix for the name of a new node. */

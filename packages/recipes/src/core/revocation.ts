@@ -1,5 +1,5 @@
-import type { ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { AbortError, NoNodeError, RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
+import { type Deadline, markMayHaveHappened } from "@vivarium/client/internal";
 
 /**
  * The data written to a holder's node to ask for a release, as in Curator's `Revoker`. Revocation is cooperative. To
@@ -8,8 +8,15 @@ import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
 const REVOKE_MESSAGE = "__REVOKE__";
 
 /** Asks the holder of a node to release it. Returns false if the node no longer exists. */
-export async function requestRevocation(zk: ZooKeeper, path: string): Promise<boolean> {
-  return (await retryIgnoringNoNode(() => zk.setData(path, REVOKE_MESSAGE, NO_TIMEOUT))) !== null;
+export async function requestRevocation(zk: ZooKeeper, path: string, deadline: Deadline): Promise<boolean> {
+  await deadline.untilConnected();
+  try {
+    await deadline.retry((limits) => zk.setData(path, REVOKE_MESSAGE, limits));
+    return true;
+  } catch (error) {
+    if (error instanceof NoNodeError) return false;
+    throw error instanceof AbortError || error instanceof RequestTimeoutError ? markMayHaveHappened(error) : error;
+  }
 }
 
 export function isRevocationRequest(data: Buffer | null): boolean {

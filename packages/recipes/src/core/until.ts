@@ -2,7 +2,7 @@
  * Waits for a condition on nodes by reading them with watches and evaluating the condition again after each change. The
  * watches survive reconnections, and a replaced session also counts as a change.
  */
-import type { GetDataResult, Stat, Timer, WatchListener, ZooKeeper } from "@vivarium/client";
+import type { GetDataResult, Stat, Timer, WaitOptions, WatchListener, ZooKeeper } from "@vivarium/client";
 import {
   Deadline,
   type DeadlineContext,
@@ -11,8 +11,12 @@ import {
   retryIgnoringNoNode,
   retryOnConnectionLoss,
 } from "@vivarium/client/internal";
+import { checkChroot } from "./parents.ts";
 
-/** Reads nodes with watches, and calls `wake` when any of them changes. */
+/**
+ * Reads nodes with watches, and calls `wake` when any of them changes. A read of a missing node rejects with
+ * `MissingChrootError` if the client's chroot is missing too.
+ */
 export class WatchingReader {
   readonly #zk: ZooKeeper;
   readonly #watch: WatchListener;
@@ -27,13 +31,26 @@ export class WatchingReader {
   }
 
   /** Reads a node's data. Returns null and sets no watch if the node does not exist. */
-  data(path: string): Promise<GetDataResult | null> {
+  async data(path: string): Promise<GetDataResult | null> {
+    const node = await this.#data(path);
+    if (node === null) await checkChroot(this.#zk);
+    return node;
+  }
+
+  /** Watches a node and returns true, or returns false if it does not exist. It does not check the chroot. */
+  async watchIfExists(path: string): Promise<boolean> {
+    return (await this.#data(path)) !== null;
+  }
+
+  #data(path: string): Promise<GetDataResult | null> {
     return retryIgnoringNoNode(() => this.#zk.getData(path, this.#watching(path)));
   }
 
   /** Reads a node's Stat. Returns null and watches for its creation if the node does not exist. */
-  stat(path: string): Promise<Stat | null> {
-    return retryOnConnectionLoss(() => this.#zk.exists(path, this.#watching(path)));
+  async stat(path: string): Promise<Stat | null> {
+    const stat = await retryOnConnectionLoss(() => this.#zk.exists(path, this.#watching(path)));
+    if (stat === null) await checkChroot(this.#zk);
+    return stat;
   }
 
   /** Lists a node's children. Returns an empty array and watches for its creation if the node does not exist. */
@@ -63,7 +80,8 @@ export class WatchingReader {
 }
 
 /**
- * Calls `evaluate` after each change until it returns a value other than undefined.
+ * Calls `evaluate` after each change until it returns a value other than undefined. It is not called while the client
+ * is disconnected, so that calls that time out during an outage leave no queued requests.
  * @throws AbortError, RequestTimeoutError, or the error of `evaluate`
  */
 export async function until<T>(
@@ -72,7 +90,7 @@ export async function until<T>(
   evaluate: (reader: WatchingReader) => Promise<T | undefined>,
 ): Promise<T> {
   for (;;) {
-    deadline.check();
+    await deadline.untilConnected();
     let wake = (): void => undefined;
     const changed = new Promise<void>((resolve) => {
       wake = resolve;
@@ -98,19 +116,19 @@ export async function until<T>(
 
 /**
  * Yields successive results of `until`. Ends when `signal` is aborted or the loop exits.
- * @throws The error of `evaluate`.
+ * @throws RequestTimeoutError after `timeoutMs`, TypeError for invalid options, or the error of `evaluate`
  */
 export async function* watchResults<T>(
   zk: ZooKeeper,
-  signal: AbortSignal | undefined,
+  options: WaitOptions,
   operation: DeadlineContext,
   evaluate: (reader: WatchingReader) => Promise<T | undefined>,
 ): AsyncGenerator<T, void, undefined> {
-  const deadline = new Deadline(zk, { signal }, operation);
+  const deadline = new Deadline(zk, options, operation);
   try {
     for (;;) yield await until(zk, deadline, evaluate);
   } catch (error) {
-    if (signal?.aborted !== true) throw error;
+    if (options.signal?.aborted !== true) throw error;
   } finally {
     deadline.stop();
   }

@@ -2,16 +2,23 @@ import {
   type ACL,
   ConnectionLossError,
   CreateMode,
-  type CreateResult,
   type Data,
   NoNodeError,
   SessionExpiredError,
+  type Stat,
   type ZooKeeper,
 } from "@vivarium/client";
-import { isSessionReplaced, NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss } from "@vivarium/client/internal";
+import {
+  type Deadline,
+  isSessionReplaced,
+  NO_TIMEOUT,
+  retryIgnoringNoNode,
+  retryOnConnectionLoss,
+} from "@vivarium/client/internal";
+import { type BackgroundOptions, type ErrorSource, reportError } from "./background-errors.ts";
 import { ForeignNodeError } from "./errors.ts";
-import { type Member, NodeNames } from "./node-names.ts";
-import { createParent, MAX_PARENT_CREATIONS } from "./parents.ts";
+import { compareSequence, type Member, NodeNames } from "./node-names.ts";
+import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, type ParentOptions } from "./parents.ts";
 
 /** This client's node in a wait queue. */
 export interface OwnNode<Kind extends string = string> extends Member<Kind> {
@@ -19,6 +26,21 @@ export interface OwnNode<Kind extends string = string> extends Member<Kind> {
   /** The fencing token: the node's czxid. It keeps increasing even if the parent is deleted and re-created. */
   readonly token: number;
   readonly sessionId: bigint;
+  /** The nodes that joined together with this one and precede it: the other leases of one semaphore acquisition. */
+  readonly otherPaths?: readonly string[];
+}
+
+/** Returns the paths of all nodes of an acquisition. */
+export function pathsOf({ path, otherPaths = [] }: OwnNode): string[] {
+  return [...otherPaths, path];
+}
+
+export interface JoinRequest<Kind extends string> {
+  readonly kind: Kind;
+  /** The data of the node, which other clients can read. */
+  readonly data: Data;
+  /** The number of consecutive nodes to create atomically. Default 1. */
+  readonly count?: number | undefined;
 }
 
 export interface Joined<Kind extends string> {
@@ -27,9 +49,14 @@ export interface Joined<Kind extends string> {
   readonly children: readonly string[] | null;
 }
 
-export interface WaitQueueOptions<Kind extends string> {
+export interface WaitQueueOptions<Kind extends string> extends BackgroundOptions {
   names: NodeNames<Kind>;
+  /** The recipe's class, for error reports. */
+  recipe?: string | undefined;
+  /** The ACL of the members' nodes, and of the parents at and below `root`. */
   acl?: ACL[] | undefined;
+  /** The recipe's path. Default: the queue's path. */
+  root?: string | undefined;
   /** The data of the parent node, if this client creates it. */
   parentData?: string | undefined;
 }
@@ -38,87 +65,131 @@ export interface WaitQueueOptions<Kind extends string> {
  * A FIFO queue of waiters: ephemeral sequential nodes below one path, ordered by sequence number.
  *
  * ```text
- * /locks/report                      a container node, deleted by the server when empty
+ * /locks/report                      a container node if the format allows it, otherwise persistent
  *   _c_6e3ac9b2-…-lock-0000000007    holds the lock
  *   _c_01f7c6de-…-lock-0000000009    waits, and watches node 7
  * ```
  *
- * Invariant: a caller that stops waiting leaves no node behind, even if requests or responses are lost. `join`
- * therefore cannot be cancelled. It ends either with a node, which the caller must remove, or knowing that none exists.
+ * Invariant: a caller that stops waiting leaves no node behind, even if requests or responses are lost. A create
+ * that was sent is therefore always followed up, in the background if necessary, until its node is known or ruled out.
  *
  * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks
  */
-export class WaitQueue<Kind extends string = string> {
+export class WaitQueue<Kind extends string = string> implements ErrorSource {
   readonly zk: ZooKeeper;
   readonly path: string;
+  readonly recipe: string;
+  readonly onError: BackgroundOptions["onError"];
   readonly names: NodeNames<Kind>;
   /** The ACL in the form of create options. */
   readonly acl: { acl?: ACL[] };
-  readonly #parentData: string | undefined;
+  readonly #parent: ParentOptions;
+  /** The clean-ups that are still running. */
+  readonly #cleanUps = new Set<Promise<void>>();
 
-  constructor(zk: ZooKeeper, path: string, { names, acl, parentData }: WaitQueueOptions<Kind>) {
+  constructor(zk: ZooKeeper, path: string, options: WaitQueueOptions<Kind>) {
+    const { names, recipe = "Lock", acl, root, parentData, onError } = options;
     this.zk = zk;
     this.path = path;
+    this.recipe = recipe;
+    this.onError = onError;
     this.names = names;
-    this.acl = acl === undefined ? {} : { acl };
-    this.#parentData = parentData;
+    this.acl = aclOption(acl);
+    this.#parent = { isContainer: names.allowsContainers, acl, root, data: parentData };
   }
 
-  pathOf({ name }: Member): string {
-    return `${this.path}/${name}`;
+  pathOf({ name }: Pick<Member, "name">): string {
+    return this.path === "/" ? `/${name}` : `${this.path}/${name}`;
   }
 
-  /** Creates a node at the end of the queue. It cannot be cancelled; see the class invariant. */
-  async join(kind: Kind, data: Data): Promise<Joined<Kind>> {
-    for (let parentCreations = 0; ; ) {
-      const marker = this.names.marker(this.zk.environment.random, this.zk.session.id);
-      // The two requests are pipelined on one connection, so the listing includes the new node and costs no extra round
-      // trip.
-      const [created, listed] = await Promise.allSettled([
-        this.#create(`${this.path}/${marker}${this.names.textOf(kind)}`, data),
-        this.zk.getChildren(this.path, NO_TIMEOUT),
-      ]);
-      if (created.status === "fulfilled") {
-        const children = listed.status === "fulfilled" ? listed.value.children : null;
-        return { ownNode: this.#toOwnNode(created.value, kind), children };
-      }
-      const error = created.reason;
-      if (error instanceof NoNodeError && parentCreations < MAX_PARENT_CREATIONS) {
-        await createParent(this.zk, this.path, { isContainer: true, data: this.#parentData });
-        parentCreations++;
-      } else if (error instanceof ConnectionLossError) {
-        const result = await this.#find(marker);
-        if (result !== undefined) return { ownNode: this.#toOwnNode(result, kind), children: null };
-      } else if (!isSessionReplaced(this.zk, error)) throw error;
+  /**
+   * Creates a node at the end of the queue, which the caller must remove. If the deadline passes first, the node is
+   * deleted in the background once it has been created.
+   * @throws AbortError, RequestTimeoutError, SessionExpiredError, MissingChrootError, NoAuthError
+   */
+  async join(request: JoinRequest<Kind>, deadline: Deadline): Promise<Joined<Kind>> {
+    const joining = this.#join(request, deadline);
+    try {
+      return await deadline.wait(joining);
+    } catch (error) {
+      const onFailure = (joinError: unknown): void => {
+        if (joinError !== error && !(joinError instanceof SessionExpiredError)) throw joinError;
+      };
+      this.cleanUp(joining.then(({ ownNode }) => this.remove(ownNode), onFailure));
+      throw error;
     }
   }
 
-  #create(path: string, data: Data): Promise<CreateResult> {
-    return this.zk.create(path, data, { mode: CreateMode.EPHEMERAL_SEQUENTIAL, ...this.acl, ...NO_TIMEOUT });
+  async #join(request: JoinRequest<Kind>, deadline: Deadline): Promise<Joined<Kind>> {
+    for (let parentCreations = 0; ; ) {
+      await deadline.untilConnected();
+      const marker = this.names.marker(this.zk.environment.random, this.zk.session.id);
+      try {
+        const joined = await this.#create(marker, request);
+        if (joined !== undefined) return joined;
+      } catch (error) {
+        if (error instanceof NoNodeError && parentCreations++ < MAX_PARENT_CREATIONS) {
+          deadline.check();
+          await createParent(this.zk, this.path, this.#parent).catch((parentError) => {
+            if (!isSessionReplaced(this.zk, parentError)) throw parentError;
+          });
+        } else if (error instanceof ConnectionLossError) {
+          const result = await this.#find(marker, request);
+          if (result !== undefined) return result;
+        } else if (!isSessionReplaced(this.zk, error)) throw error;
+      }
+    }
   }
 
-  #toOwnNode({ path, stat }: CreateResult, kind: Kind): OwnNode<Kind> {
+  /** Returns undefined if the nodes were deleted or their session was replaced before they could be read. */
+  async #create(marker: string, request: JoinRequest<Kind>): Promise<Joined<Kind> | undefined> {
+    const { kind, data, count = 1 } = request;
+    const prefix = this.pathOf({ name: marker + this.names.textOf(kind) });
+    const options = { mode: CreateMode.EPHEMERAL_SEQUENTIAL, ...this.acl };
+    if (count > 1) {
+      const transaction = this.zk.multi();
+      for (let left = count; left > 0; left--) transaction.create(prefix, data, options);
+      await transaction.commit(NO_TIMEOUT);
+      return this.#find(marker, request);
+    }
+    // The two requests are pipelined on one connection, so the listing includes the new node and costs no extra round
+    // trip.
+    const [created, listed] = await Promise.allSettled([
+      this.zk.create(prefix, data, { ...options, ...NO_TIMEOUT }),
+      this.zk.getChildren(this.path, NO_TIMEOUT),
+    ]);
+    if (created.status === "rejected") throw created.reason;
+    const children = listed.status === "fulfilled" ? listed.value.children : null;
+    return { ownNode: this.#toOwnNode(created.value.path, created.value.stat, kind), children };
+  }
+
+  #toOwnNode(path: string, stat: Stat, kind: Kind): OwnNode<Kind> {
     const name = path.slice(path.lastIndexOf("/") + 1);
     const sequence = this.names.parse(name)?.sequence ?? 0;
     return { path, name, kind, sequence, token: stat.czxid, sessionId: stat.ephemeralOwner };
   }
 
-  /** Finds the node of a create whose response was lost. After the sync, the create can no longer be in flight. */
-  async #find(marker: string): Promise<CreateResult | undefined> {
-    try {
-      const children = await retryOnConnectionLoss(() => this.#childrenAfterSync());
-      const name = children.find((child) => child.startsWith(marker));
-      if (name === undefined) return undefined;
-      const path = `${this.path}/${name}`;
-      const stat = await retryOnConnectionLoss(() => this.zk.exists(path, NO_TIMEOUT));
-      if (stat === null || stat.ephemeralOwner === this.zk.session.id)
-        return stat === null ? undefined : { path, stat };
-      // The node belongs to the previous session and would block the queue until that session expires.
-      await this.leave(path);
-    } catch (error) {
-      if (!(error instanceof NoNodeError || isSessionReplaced(this.zk, error))) throw error;
+  /** Finds the nodes of a create by their marker. After the sync, the create can no longer be in flight. */
+  async #find(marker: string, { kind, count = 1 }: JoinRequest<Kind>): Promise<Joined<Kind> | undefined> {
+    for (;;) {
+      try {
+        const children = await retryOnConnectionLoss(() => this.#childrenAfterSync());
+        const members = this.membersOf(children.filter((child) => child.startsWith(marker)));
+        const paths = members.sort(compareSequence).map((member) => this.pathOf(member));
+        const path = paths.at(-1);
+        if (path === undefined) return undefined;
+        const stat = await retryOnConnectionLoss(() => this.zk.exists(path, NO_TIMEOUT));
+        if (stat?.ephemeralOwner === this.zk.session.id && paths.length === count) {
+          return { ownNode: { ...this.#toOwnNode(path, stat, kind), otherPaths: paths.slice(0, -1) }, children };
+        }
+        // Some nodes are gone, or they belong to the previous session and would block the queue until it expires.
+        await Promise.all(paths.map((each) => this.leave(each)));
+        return undefined;
+      } catch (error) {
+        if (error instanceof NoNodeError) return undefined;
+        if (!isSessionReplaced(this.zk, error)) throw error;
+      }
     }
-    return undefined;
   }
 
   async #childrenAfterSync(): Promise<string[]> {
@@ -131,10 +202,11 @@ export class WaitQueue<Kind extends string = string> {
 
   /**
    * Returns all members in unspecified order.
-   * @throws ForeignNodeError
+   * @throws ForeignNodeError, MissingChrootError
    */
   async members(): Promise<Member<Kind>[]> {
     const result = await retryIgnoringNoNode(() => this.zk.getChildren(this.path, NO_TIMEOUT));
+    if (result === null) await checkChroot(this.zk);
     return this.membersOf(result?.children ?? []);
   }
 
@@ -147,9 +219,27 @@ export class WaitQueue<Kind extends string = string> {
     for (const name of children) {
       const member = this.names.parse(name);
       if (member !== undefined) members.push(member);
-      else if (NodeNames.isForeign(name)) throw new ForeignNodeError(`${this.path}/${name}`, this.names.format);
+      else if (NodeNames.isForeign(name)) throw new ForeignNodeError(this.pathOf({ name }), this.names.format);
     }
     return members;
+  }
+
+  /** Lets a clean-up finish in the background, and reports a failure. */
+  cleanUp(cleanUp: Promise<void>): void {
+    const finished: Promise<void> = cleanUp
+      .catch((error) => reportError(this, "the clean-up failed", error))
+      .then(() => void this.#cleanUps.delete(finished));
+    this.#cleanUps.add(finished);
+  }
+
+  /** Resolves when the nodes of all failed or cancelled acquisitions so far are gone. It never rejects. */
+  async cleanedUp(): Promise<void> {
+    await Promise.all(this.#cleanUps);
+  }
+
+  /** Deletes all nodes of an acquisition; see `leave`. */
+  async remove(ownNode: OwnNode): Promise<void> {
+    await Promise.all(pathsOf(ownNode).map((path) => this.leave(path)));
   }
 
   /**

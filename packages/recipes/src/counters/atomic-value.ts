@@ -207,7 +207,7 @@ export class AtomicValue<T> {
    */
   async *values({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<T, void, undefined> {
     let lastMzxid: number | undefined;
-    const changed = watchResults(this.#zk, signal, { op: "values", path: this.path }, async (reader) => {
+    const changed = watchResults(this.#zk, { signal }, { op: "values", path: this.path }, async (reader) => {
       const node = (await reader.data(this.path)) ?? ((await reader.stat(this.path)) === null ? MISSING : undefined);
       return node?.stat.mzxid === lastMzxid ? undefined : node;
     });

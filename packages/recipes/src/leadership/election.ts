@@ -60,7 +60,7 @@ export class Election {
     const { zk } = this.#internals.queue;
     const operation = { op: "leaders", path: this.path };
     let lastReported: string | null | undefined;
-    for await (const { leader } of watchResults(zk, signal, operation, (reader) =>
+    for await (const { leader } of watchResults(zk, { signal }, operation, (reader) =>
       this.#leaderAfter(lastReported, reader),
     )) {
       lastReported = leader?.path ?? null;

@@ -1,7 +1,11 @@
 import type { WaitOptions } from "@vivarium/client";
+import { type Deadline, WAIT_OPTIONS } from "@vivarium/client/internal";
+import type { LockMode } from "../core/acquire.ts";
+import { describeValue } from "../core/arguments.ts";
 import type { Contender } from "../core/contender.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
-import type { LockInternals, LockMode } from "../core/lock-internals.ts";
+import { LockHandle } from "../core/lock-handle.ts";
+import type { LockInternals } from "../core/lock-internals.ts";
+import type { WaitQueue } from "../core/wait-queue.ts";
 import { Lock } from "./lock.ts";
 
 /** Options for acquiring a {@link FairLock}. */
@@ -24,7 +28,7 @@ export class FairLock<Kind extends string = string> extends Lock<LockHandle, Acq
 
   /** Use {@link Mutex} or {@link ReadWriteLock} to create a lock. */
   constructor(internals: LockInternals<Kind>, mode: LockMode<Kind>) {
-    super();
+    super(internals.queue, { ...WAIT_OPTIONS, within: true });
     this.#internals = internals;
     this.#mode = mode;
   }
@@ -34,22 +38,41 @@ export class FairLock<Kind extends string = string> extends Lock<LockHandle, Acq
     return this.#internals.queue.path;
   }
 
-  protected async take({ within, ...options }: AcquireOptions = {}, waits: boolean): Promise<LockHandle | null> {
-    if (within === undefined) return this.#internals.enter(this.#mode, options, waits);
-    const { queue } = this.#internals;
-    const name = within.path.startsWith(`${queue.path}/`) ? within.path.slice(queue.path.length + 1) : "";
-    if (queue.names.parse(name)?.kind !== this.#mode.kind)
-      throw new TypeError(`within holds ${within.path}, not this lock`);
+  /** @internal */
+  protected async take(deadline: Deadline, waits: boolean, { within }: AcquireOptions): Promise<LockHandle | null> {
+    if (within === undefined) return this.#internals.acquire(this.#mode, deadline, waits);
+    checkHandle("within", within, this.#internals, this.#mode.kind);
     return within.share();
   }
 
-  /** Returns the holders and waiters in queue order. The first one holds the lock. */
-  contenders(): Promise<Contender<Kind>[]> {
-    return this.#internals.contenders();
+  /**
+   * Returns the holders and waiters in queue order. The first one holds the lock.
+   * @throws AbortError, RequestTimeoutError, ForeignNodeError, MissingChrootError, NoAuthError
+   */
+  contenders(options?: WaitOptions): Promise<Contender<Kind>[]> {
+    return this.#internals.contenders(options);
   }
 
-  /** Asks the holder to release the lock by aborting its `revocationSignal`. Returns false if the lock is free. */
-  revoke(): Promise<boolean> {
-    return this.#internals.revokeFirst();
+  /**
+   * Asks the holder to release the lock by aborting its `revocationSignal`. Returns false if the lock is free.
+   * @throws The same errors as {@link FairLock.contenders}.
+   */
+  revoke(options?: WaitOptions): Promise<boolean> {
+    return this.#internals.revokeFirst(options);
+  }
+}
+
+/**
+ * Checks that an argument is a handle of the given lock and client.
+ * @throws TypeError
+ */
+export function checkHandle(what: string, handle: unknown, { queue }: { queue: WaitQueue }, kind: string): void {
+  if (!(handle instanceof LockHandle)) {
+    throw new TypeError(`${what} is ${describeValue(handle)}; expected the handle that "await lock.acquire()" returns`);
+  }
+  const { queue: heldQueue, ownNode } = handle.held;
+  if (heldQueue.zk !== queue.zk) throw new TypeError(`${what} was acquired by another client`);
+  if (heldQueue.path !== queue.path || ownNode.kind !== kind) {
+    throw new TypeError(`${what} holds ${handle.path}, not this lock; expected a "${kind}" handle of ${queue.path}`);
   }
 }

@@ -1,4 +1,6 @@
-import type { ZooKeeper } from "@vivarium/client";
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { withDeadline } from "@vivarium/client/internal";
+import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type Contender, contendersOf } from "../core/contender.ts";
 import { NodeNames } from "../core/node-names.ts";
 import { WaitQueue } from "../core/wait-queue.ts";
@@ -40,17 +42,35 @@ export interface LockReport {
  * Returns the holders and waiters of each lock, in any format, and the deadlocks among them.
  *
  * A reported deadlock is a hint. The locks are not read atomically, so it may already be resolved. Participants are
- * identified by session and holder id, so independent tasks in one process count as one participant.
+ * identified by session and holder id, so independent tasks in one process count as one participant. A participant that
+ * waits for a lock that it holds itself is not reported, because that is how two such tasks take turns.
  *
- * @throws NoAuthError
+ * @throws AbortError, RequestTimeoutError, ForeignNodeError, MissingChrootError, NoAuthError
  * @example
  * const { locks, deadlocks } = await inspectLocks(zk, ["/locks/a", "/locks/b"]);
  * console.log(locks[0]?.holders, deadlocks);
  */
-export async function inspectLocks(zk: ZooKeeper, paths: readonly string[]): Promise<LockReport> {
-  const locks: InspectedLock[] = [];
-  for (const path of paths) locks.push(inspect(path, await contendersOf(new WaitQueue(zk, path, { names: NAMES }))));
-  return { locks, deadlocks: findCycles(locks) };
+export async function inspectLocks(
+  zk: ZooKeeper,
+  paths: readonly string[],
+  options: WaitOptions = {},
+): Promise<LockReport> {
+  const op = "inspectLocks";
+  if (!Array.isArray(paths)) {
+    throw new TypeError(
+      `${op}: the paths are ${describeValue(paths)}; expected an array, as in ${op}(zk, ["/locks/a"])`,
+    );
+  }
+  const [firstPath = "/"] = paths;
+  for (const path of [firstPath, ...paths]) checkRecipeArguments(op, zk, path);
+  return withDeadline(zk, options, { op, path: firstPath }, async (deadline) => {
+    const locks: InspectedLock[] = [];
+    for (const path of paths) {
+      const contenders = await contendersOf(new WaitQueue(zk, path, { names: NAMES }), deadline);
+      locks.push(inspect(path, contenders));
+    }
+    return { locks, deadlocks: findCycles(locks) };
+  });
 }
 
 function inspect(path: string, contenders: readonly Contender[]): InspectedLock {
@@ -71,8 +91,11 @@ function findCycles(locks: readonly InspectedLock[]): DeadlockParticipant[][] {
   const waits = new Map<string, Wait[]>();
   for (const { path, holders, waiting } of locks) {
     for (const { sessionId, holder } of waiting) {
+      // A persistent node has no session that could wait.
+      if (sessionId === 0n) continue;
       const key = ownerOf({ sessionId, holder });
-      const wait = { owner: { sessionId, holder, waitsFor: path }, on: holders.map(ownerOf) };
+      const on = [...new Set(holders.map(ownerOf))].filter((other) => other !== key);
+      const wait = { owner: { sessionId, holder, waitsFor: path }, on };
       waits.set(key, [...(waits.get(key) ?? []), wait]);
     }
   }

@@ -1,4 +1,8 @@
 import type { WaitOptions } from "@vivarium/client";
+import { type Deadline, type OptionNames, withDeadline } from "@vivarium/client/internal";
+import { checkFunction } from "../core/arguments.ts";
+import type { ErrorSource } from "../core/background-errors.ts";
+import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
 
 /**
@@ -12,32 +16,58 @@ export abstract class Lock<
   Held extends { release(): Promise<void> } = LockHandle,
   Options extends WaitOptions = WaitOptions,
 > {
-  /** Acquires the lock. Returns null only if `waits` is false and the lock is not free. */
-  protected abstract take(options: Options | undefined, waits: boolean): Promise<Held | null>;
+  readonly #source: ErrorSource;
+  readonly #optionNames: OptionNames<Options>;
+
+  /** @internal */
+  constructor(source: ErrorSource, optionNames: OptionNames<Options>) {
+    this.#source = source;
+    this.#optionNames = optionNames;
+  }
+
+  /** Acquires the lock. Returns null only if `waits` is false and the lock is not free. @internal */
+  protected abstract take(deadline: Deadline, waits: boolean, options: Partial<Options>): Promise<Held | null>;
 
   /**
    * Waits for the lock and returns its handle. A caller that times out or aborts leaves no node behind.
-   * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError
+   * @throws AbortError, RequestTimeoutError, EvictedError, ForeignNodeError, MissingChrootError, NoAuthError
+   * @throws SessionExpiredError if the session ends and is not renewed
    */
   acquire(options?: Options): Promise<Held> {
-    return this.take(options, true) as Promise<Held>;
+    return this.#take("acquire", true, options) as Promise<Held>;
   }
 
   /**
-   * Acquires the lock if it is free, and otherwise returns null.
+   * Acquires the lock if it is free, and otherwise returns null. It does not wait for other holders, but it does wait
+   * for a connection; limit that with `timeoutMs` or `signal`.
    * @throws The same errors as {@link Lock.acquire}.
    */
   tryAcquire(options?: Options): Promise<Held | null> {
-    return this.take(options, false);
+    return this.#take("tryAcquire", false, options);
   }
 
-  /** Runs `work` while holding the lock and returns its result. `work` should stop when `lock.signal` is aborted. */
+  /**
+   * Runs `work` while holding the lock and returns its result. `work` should stop when `lock.signal` is aborted. During
+   * an outage, the release finishes in the background.
+   * @param options Limits the acquisition, not `work`.
+   * @throws The error of `work`, or the same errors as {@link Lock.acquire}.
+   */
   async run<T>(work: (lock: Held) => T | Promise<T>, options?: Options): Promise<T> {
-    const lock = await this.acquire(options);
+    checkFunction("run: work", work);
+    const lock = (await this.#take("run", true, options)) as Held;
     try {
       return await work(lock);
     } finally {
-      await lock.release();
+      await awaitCleanUpBriefly(this.#source, lock.release());
     }
+  }
+
+  #take(op: string, waits: boolean, options: Partial<Options> = {}): Promise<Held | null> {
+    const { zk, path } = this.#source;
+    const context = { op, path, optionNames: this.#optionNames };
+    return withDeadline(zk, options, context, (deadline) => {
+      deadline.check();
+      return this.take(deadline, waits, options);
+    });
   }
 }

@@ -1,9 +1,14 @@
-import type { CallOptions, Transaction, WaitOptions, ZooKeeper } from "@vivarium/client";
+import type { Transaction, WaitOptions, ZooKeeper } from "@vivarium/client";
+import { checkOptions, type Deadline, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { linkedAbortController } from "../core/abort.ts";
+import { describeValue } from "../core/arguments.ts";
+import type { ErrorSource } from "../core/background-errors.ts";
+import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { guarded } from "../core/guarded.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
-import type { LockOptions } from "../core/lock-internals.ts";
+import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import { Lock } from "./lock.ts";
-import { Mutex } from "./mutex.ts";
+import { EXCLUSIVE, MUTEX_NAMES } from "./mutex.ts";
 
 /**
  * The held locks of a {@link MultiLock}.
@@ -18,13 +23,13 @@ export class MultiLockHandle implements AsyncDisposable {
   readonly handles: readonly LockHandle[];
   /** Aborted when any of the locks is lost. */
   readonly signal: AbortSignal;
-  readonly #zk: ZooKeeper;
+  readonly #source: ErrorSource;
 
   /** @internal */
-  constructor(zk: ZooKeeper, handles: readonly LockHandle[]) {
-    this.#zk = zk;
+  constructor(source: ErrorSource, handles: readonly LockHandle[]) {
+    this.#source = source;
     this.handles = handles;
-    this.signal = firstOf(handles.map(({ signal }) => signal));
+    this.signal = linkedAbortController(handles.map(({ signal }) => signal)).signal;
   }
 
   /** Whether all locks are still held. */
@@ -35,16 +40,16 @@ export class MultiLockHandle implements AsyncDisposable {
   /** Commits writes only if all locks are still held; see {@link LockHandle.guard}. */
   async guard<Results extends readonly unknown[]>(
     build: (tx: Transaction) => Transaction<Results>,
-    options?: CallOptions,
+    options?: WaitOptions,
   ): Promise<Results> {
     for (const handle of this.handles) handle.assertHeld();
     const paths = this.handles.map(({ path }) => path);
-    return guarded(this.#zk, paths, build, options);
+    return guarded(this.#source.zk, paths, build, options);
   }
 
   /** Releases all locks; see {@link LockHandle.release}. */
-  async release(): Promise<void> {
-    await Promise.all(this.handles.map((handle) => handle.release()));
+  release(options: WaitOptions = {}): Promise<void> {
+    return awaitCleanUp(this.#source, "release", options, () => releaseAll(this.handles));
   }
 
   /** Calls `release`, for use with `await using`. */
@@ -62,46 +67,59 @@ export class MultiLockHandle implements AsyncDisposable {
  * await accounts.run((locks) => locks.guard((tx) => tx.setData("/alice", "0").setData("/bob", "10")));
  */
 export class MultiLock extends Lock<MultiLockHandle> {
-  readonly #zk: ZooKeeper;
-  readonly #mutexes: readonly Mutex[];
+  readonly #source: ErrorSource;
+  readonly #mutexes: readonly LockInternals<"lock">[];
 
-  /** Sends no request. `options` apply to each {@link Mutex}. */
+  /**
+   * Sends no request. `options` apply to each {@link Mutex}.
+   * @param paths At least one path. Duplicates are ignored.
+   * @throws TypeError if an argument is invalid
+   */
   constructor(zk: ZooKeeper, paths: readonly string[], options: LockOptions = {}) {
-    super();
-    this.#zk = zk;
-    this.#mutexes = [...new Set(paths)].sort().map((path) => new Mutex(zk, path, options));
+    const recipe = "MultiLock";
+    checkOptions(recipe, options, LOCK_OPTIONS);
+    const sortedPaths = Array.isArray(paths) ? [...new Set(paths)].sort() : [];
+    const mutexes = sortedPaths.map((path) => new LockInternals(zk, path, MUTEX_NAMES, { ...options, recipe }));
+    const source = mutexes[0]?.queue;
+    if (source === undefined) {
+      const expected = 'a non-empty array, as in new MultiLock(zk, ["/locks/a", "/locks/b"])';
+      throw new TypeError(`${recipe}: the paths are ${describeValue(paths)}; expected ${expected}`);
+    }
+    super(source, WAIT_OPTIONS);
+    this.#source = source;
+    this.#mutexes = mutexes;
   }
 
-  protected async take({ signal, timeoutMs }: WaitOptions = {}, waits: boolean): Promise<MultiLockHandle | null> {
-    const { clock } = this.#zk.environment;
-    const endMs = clock.monotonicMs() + (timeoutMs ?? Number.POSITIVE_INFINITY);
-    const handles: LockHandle[] = [];
-    let multiHandle: MultiLockHandle | null = null;
-    try {
-      for (const mutex of this.#mutexes) {
-        const options = { signal, timeoutMs: endMs - clock.monotonicMs() };
-        const handle = await (waits ? mutex.acquire(options) : mutex.tryAcquire(options));
-        if (handle === null) return null;
-        handles.push(handle);
+  /** @internal */
+  protected async take(deadline: Deadline, waits: boolean): Promise<MultiLockHandle | null> {
+    for (;;) {
+      const handles: LockHandle[] = [];
+      try {
+        await this.#acquireInto(handles, deadline, waits);
+      } catch (error) {
+        for (const handle of handles) handle.releaseInBackground();
+        throw error;
       }
-      // An earlier lock may have been lost while waiting for a later one.
-      for (const handle of handles) handle.assertHeld();
-      multiHandle = new MultiLockHandle(this.#zk, handles);
-      return multiHandle;
-    } finally {
-      if (multiHandle === null) await Promise.all(handles.map((handle) => handle.release()));
+      const hasAll = handles.length === this.#mutexes.length;
+      if (hasAll && handles.every(({ isHeld }) => isHeld)) return new MultiLockHandle(this.#source, handles);
+      await deadline.wait(awaitCleanUpBriefly(this.#source, releaseAll(handles)));
+      if (!hasAll) return null;
+      // An earlier lock was lost while waiting for a later one. Starting over keeps the order that prevents deadlocks.
+    }
+  }
+
+  /** Acquires the mutexes in order. If `waits` is false, stops at the first one that is not free. */
+  async #acquireInto(handles: LockHandle[], deadline: Deadline, waits: boolean): Promise<void> {
+    for (const mutex of this.#mutexes) {
+      const handle = await mutex.acquire(EXCLUSIVE, deadline, waits);
+      if (handle === null) return;
+      handles.push(handle);
+      // Reading `isHeld` starts watching the node, so that a deletion during a later wait is noticed.
+      void handle.isHeld;
     }
   }
 }
 
-/**
- * Returns a signal that aborts when any of `signals` does. AbortSignal.any is avoided, because it keeps its source
- * signals in memory on Node.js 20.
- */
-function firstOf(signals: readonly AbortSignal[]): AbortSignal {
-  const controller = new AbortController();
-  for (const signal of signals) {
-    signal.addEventListener("abort", () => controller.abort(signal.reason), { once: true, signal: controller.signal });
-  }
-  return controller.signal;
+function releaseAll(handles: readonly LockHandle[]): Promise<unknown> {
+  return Promise.all(handles.map((handle) => handle.startRelease()));
 }

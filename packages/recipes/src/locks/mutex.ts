@@ -1,15 +1,18 @@
 import type { ZooKeeper } from "@vivarium/client";
-import { nearestPredecessor } from "../core/acquire.ts";
-import { LockInternals, type LockOptions } from "../core/lock-internals.ts";
+import { checkOptions } from "@vivarium/client/internal";
+import { type LockMode, nearestPredecessor } from "../core/acquire.ts";
+import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import type { RecipeNames } from "../core/node-names.ts";
 import { FairLock } from "./fair-lock.ts";
 
-const NAMES: RecipeNames<"lock"> = {
+export const MUTEX_NAMES: RecipeNames<"lock"> = {
   curator: { lock: "lock-" },
   kazoo: { lock: "__lock__" },
   zookeeper: { lock: "-" },
   go: { lock: "lock-" },
 };
+
+export const EXCLUSIVE: LockMode<"lock"> = { kind: "lock", rule: nearestPredecessor(() => true) };
 
 /**
  * A fair distributed lock. Waiters acquire it in FIFO order, and it is released if the holder's session expires.
@@ -29,10 +32,12 @@ const NAMES: RecipeNames<"lock"> = {
  */
 export class Mutex extends FairLock<"lock"> {
   /**
-   * Sends no request. The node at `path` is created on demand as a container, which the server deletes when it is
-   * unused.
+   * Sends no request. The node at `path` is created on demand. It is a container, which the server deletes when it is
+   * unused, except in the formats "kazoo" and "zookeeper", whose libraries need a persistent node.
+   * @throws TypeError if an argument is invalid
    */
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
-    super(new LockInternals(zk, path, NAMES, options), { kind: "lock", rule: nearestPredecessor(() => true) });
+    checkOptions("Mutex", options, LOCK_OPTIONS);
+    super(new LockInternals(zk, path, MUTEX_NAMES, { ...options, recipe: "Mutex" }), EXCLUSIVE);
   }
 }

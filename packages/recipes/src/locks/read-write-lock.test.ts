@@ -64,7 +64,7 @@ recipeTest("a failed downgrade changes nothing", async ({ zk, connect, advance }
   await shared.release();
   await assert.rejects(lock.read.acquire({ within: writer }), /not this lock/);
   const foreign = await new Mutex(zk, "/locks/mutex").acquire();
-  await assert.rejects(lock.downgrade(foreign), /is not a write lock of/);
+  await assert.rejects(lock.downgrade(foreign), /expected a "write" handle of/);
   assert.deepEqual([writer.isHeld, foreign.isHeld], [true, true]);
   await foreign.release();
   await (await connect()).delete(writer.path);

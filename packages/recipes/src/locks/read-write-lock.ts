@@ -1,12 +1,21 @@
-import { CreateMode, NodeExistsError, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
-import { nearestPredecessor } from "../core/acquire.ts";
+import {
+  AbortError,
+  CreateMode,
+  NodeExistsError,
+  NoNodeError,
+  RequestTimeoutError,
+  SessionExpiredError,
+  type WaitOptions,
+  type ZooKeeper,
+} from "@vivarium/client";
+import { checkOptions, type Deadline, markMayHaveHappened, withDeadline } from "@vivarium/client/internal";
+import { nearestPredecessor, takeOwnNode } from "../core/acquire.ts";
 import { NotHeldError } from "../core/errors.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
-import { LockInternals, type LockOptions } from "../core/lock-internals.ts";
+import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import { digitsOf, type RecipeNames } from "../core/node-names.ts";
 import type { OwnNode } from "../core/wait-queue.ts";
-import { FairLock } from "./fair-lock.ts";
+import { checkHandle, FairLock } from "./fair-lock.ts";
 
 type Kind = "read" | "write";
 
@@ -39,10 +48,11 @@ export class ReadWriteLock {
 
   /**
    * Sends no request.
-   * @throws TypeError if the format is neither "curator" nor "kazoo"
+   * @throws TypeError if an argument is invalid, or the format is neither "curator" nor "kazoo"
    */
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
-    this.#internals = new LockInternals(zk, path, NAMES, options);
+    checkOptions("ReadWriteLock", options, LOCK_OPTIONS);
+    this.#internals = new LockInternals(zk, path, NAMES, { ...options, recipe: "ReadWriteLock" });
     this.read = new FairLock(this.#internals, {
       kind: "read",
       rule: nearestPredecessor(({ kind }) => kind === "write"),
@@ -54,34 +64,67 @@ export class ReadWriteLock {
    * Atomically converts a write lock into a read lock, so that no other writer can acquire in between.
    * @param writer A handle of `write`, which this call releases.
    * @returns The handle of the read lock.
+   * @throws AbortError or RequestTimeoutError. If its `mayHaveHappened` is false, `writer` is still held. Otherwise the
+   *   caller holds neither lock, and `writer.signal` is aborted.
    * @throws NotHeldError if the write lock was lost
    * @throws TypeError if `writer` is not a handle of `write`, or other handles share its node
    */
-  downgrade(writer: LockHandle): Promise<LockHandle> {
-    return writer.exchange((ownNode) => this.#replace(ownNode));
+  downgrade(writer: LockHandle, options: WaitOptions = {}): Promise<LockHandle> {
+    const { zk, path } = this.#internals.queue;
+    return withDeadline(zk, options, { op: "downgrade", path }, async (deadline) => {
+      checkHandle("downgrade: writer", writer, this.#internals, "write");
+      writer.assertHeld();
+      await deadline.untilConnected();
+      writer.assertHeld();
+      const { shareCount } = writer;
+      if (shareCount > 1) throw new TypeError(`${shareCount} handles share ${writer.path}; release all others first`);
+      if (shareCount < 1) throw new TypeError(`${writer.path} is already being downgraded; await the first call`);
+      return this.#exchange(writer, deadline);
+    });
+  }
+
+  async #exchange(writer: LockHandle, deadline: Deadline): Promise<LockHandle> {
+    const { queue, stopAt } = this.#internals;
+    const reader = this.#readerFor(writer.held.ownNode);
+    try {
+      await writer.releaseIn(() => this.#replace(writer.path, reader, deadline));
+      const handle = await takeOwnNode(queue, reader, { stopAt }, deadline);
+      if (handle === null) throw new NotHeldError(writer.path, "session");
+      return handle;
+    } catch (error) {
+      const isCancelled = error instanceof AbortError || error instanceof RequestTimeoutError;
+      // Any other error means that the server rejected the transaction, so the writer still holds its lock.
+      if (!(isCancelled || error instanceof NotHeldError || error instanceof SessionExpiredError)) throw error;
+      // Either node may exist. The transaction can no longer succeed once the writer's node is gone, so that goes first.
+      queue.cleanUp(writer.abandon().then(() => queue.remove(reader)));
+      throw isCancelled ? markMayHaveHappened(error) : error;
+    }
   }
 
   /**
-   * Replaces the writer's node with a reader's node that has the same sequence number. The fencing token stays the
-   * writer's, because a new token would exceed those of the writers already waiting.
+   * Describes a reader's node with the writer's sequence number. The fencing token stays the writer's, because a new
+   * token would exceed those of the writers already waiting.
    */
-  async #replace(writer: OwnNode): Promise<OwnNode> {
-    const { queue, holder } = this.#internals;
+  #readerFor(writer: OwnNode): OwnNode {
+    const { queue } = this.#internals;
     const { zk, names } = queue;
-    const writerMember = names.parse(writer.name);
-    if (writerMember?.kind !== "write") throw new TypeError(`${writer.path} is not a write lock of ${queue.path}`);
-    const name = names.marker(zk.environment.random, writer.sessionId) + names.textOf("read") + digitsOf(writerMember);
-    const path = `${queue.path}/${name}`;
+    const name = names.marker(zk.environment.random, writer.sessionId) + names.textOf("read") + digitsOf(writer);
+    return { ...writer, path: queue.pathOf({ name }), name, kind: "read" };
+  }
+
+  async #replace(writerPath: string, reader: OwnNode, deadline: Deadline): Promise<void> {
+    const { queue, holder } = this.#internals;
+    const { zk } = queue;
     const options = { mode: CreateMode.EPHEMERAL, ...queue.acl };
     try {
-      await retryOnConnectionLoss(() =>
-        zk.multi().create(path, holder, options).delete(writer.path).commit(NO_TIMEOUT),
-      );
+      await deadline.retry((limits) => {
+        if (zk.session.id !== reader.sessionId) throw new NotHeldError(writerPath, "session");
+        return zk.multi().create(reader.path, holder, options).delete(writerPath).commit(limits);
+      });
     } catch (error) {
-      if (error instanceof NoNodeError) throw new NotHeldError(writer.path, "deleted");
+      if (error instanceof NoNodeError) throw new NotHeldError(writerPath, "deleted");
       // NodeExists means that the previous attempt succeeded but its response was lost.
       if (!(error instanceof NodeExistsError)) throw error;
     }
-    return { ...writer, path, name, kind: "read" };
   }
 }

@@ -1,12 +1,14 @@
-import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { childPath, NoNodeError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { checkOptions, type Deadline, WAIT_OPTIONS } from "@vivarium/client/internal";
+import type { BlockingRule } from "../core/acquire.ts";
+import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { Contender } from "../core/contender.ts";
 import { RecipeError } from "../core/errors.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
-import { LockInternals, type LockOptions } from "../core/lock-internals.ts";
-import { compareSequence, type Member, type RecipeNames } from "../core/node-names.ts";
+import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
+import { compareSequence, type RecipeNames } from "../core/node-names.ts";
 import { Lock } from "./lock.ts";
-import { Mutex } from "./mutex.ts";
+import { EXCLUSIVE, MUTEX_NAMES } from "./mutex.ts";
 
 const NAMES: RecipeNames<"lease"> = { curator: { lease: "lease-" } };
 
@@ -14,6 +16,15 @@ const NAMES: RecipeNames<"lease"> = { curator: { lease: "lease-" } };
 export interface SemaphoreOptions extends LockOptions {
   /** The maximum number of leases, at least 1. All processes must use the same value. */
   limit: number;
+}
+
+/** Options for acquiring leases of a {@link Semaphore}. */
+export interface LeaseOptions extends WaitOptions {
+  /**
+   * The number of leases, from 1 to the semaphore's limit. Default 1. They are granted all at once or not at all, and
+   * one handle holds and releases all of them.
+   */
+  leases?: number | undefined;
 }
 
 /**
@@ -34,57 +45,90 @@ export class LimitMismatchError extends RecipeError {}
  *
  * ```text
  * /pool/locks/_c_…-lock-N      a mutex that orders the waiters
- * /pool/leases/_c_…-lease-N    the first `limit` nodes hold a lease, and the next one waits
+ * /pool/leases/_c_…-lease-N    the first `limit` nodes hold a lease, and the next ones wait
  * ```
  *
- * Only the mutex holder watches the leases, so a release wakes one waiter. The limit is stored in the `leases` node
- * when that is created, and a client with a different limit fails with {@link LimitMismatchError}.
+ * Only the mutex holder waits for leases, so a release wakes one waiter. `tryAcquire` never waits, so it skips the
+ * mutex. This is safe because a node's position in `leases` can only move forward.
+ *
+ * The limit is stored in the `leases` node when that is created, and a client with a different limit fails with
+ * {@link LimitMismatchError}. The server deletes that node, and with it the limit, when the semaphore is unused.
  *
  * Compatible with Curator's `InterProcessSemaphoreV2` on the same path.
  *
  * @example
  * const pool = new Semaphore(zk, "/pool", { limit: 3 });
  * await pool.run(() => console.log("holding one of three leases"));
+ * await pool.run(() => console.log("holding two of three leases"), { leases: 2 });
  */
-export class Semaphore extends Lock {
+export class Semaphore extends Lock<LockHandle, LeaseOptions> {
   /** The maximum number of leases. */
   readonly limit: number;
-  readonly #mutex: Mutex;
+  readonly #mutex: LockInternals<"lock">;
   readonly #leases: LockInternals<"lease">;
 
   /**
    * Sends no request.
-   * @throws TypeError if `limit` is not a positive integer
+   * @throws TypeError if an argument is invalid, or the format is not "curator"
    */
-  constructor(zk: ZooKeeper, path: string, { limit, ...options }: SemaphoreOptions) {
-    super();
-    if (!(Number.isSafeInteger(limit) && limit > 0)) throw new TypeError(`limit is ${limit}; it must be 1 or more`);
+  constructor(zk: ZooKeeper, path: string, options: SemaphoreOptions) {
+    const recipe = "Semaphore";
+    checkRecipeArguments(recipe, zk, path);
+    checkOptions(recipe, options, { limit: true, ...LOCK_OPTIONS });
+    const { limit, onError } = options;
+    if (!(Number.isSafeInteger(limit) && limit > 0)) {
+      throw new TypeError(
+        `${recipe}: limit is ${describeValue(limit)}; expected an integer of 1 or more, as in { limit: 3 }`,
+      );
+    }
+    super({ zk, recipe, path, onError }, { ...WAIT_OPTIONS, leases: true });
     this.limit = limit;
-    this.#mutex = new Mutex(zk, `${path}/locks`, options);
-    this.#leases = new LockInternals(zk, `${path}/leases`, NAMES, { ...options, parentData: String(limit) });
+    const shared = { ...options, recipe, root: path };
+    this.#leases = new LockInternals(zk, childPath(path, "leases"), NAMES, { ...shared, parentData: String(limit) });
+    this.#mutex = new LockInternals(zk, childPath(path, "locks"), MUTEX_NAMES, shared);
   }
 
-  /** Acquires a lease. `tryAcquire` also returns null while another client is in the middle of acquiring one. */
-  protected async take(options: WaitOptions = {}, waits: boolean): Promise<LockHandle | null> {
-    const { clock } = this.#leases.queue.zk.environment;
-    const endMs = clock.monotonicMs() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
-    const lock = await (waits ? this.#mutex.acquire(options) : this.#mutex.tryAcquire(options));
-    if (lock === null) return null;
+  /** @internal */
+  protected async take(deadline: Deadline, waits: boolean, { leases = 1 }: LeaseOptions): Promise<LockHandle | null> {
+    if (!(Number.isSafeInteger(leases) && leases > 0 && leases <= this.limit)) {
+      throw new TypeError(
+        `leases is ${describeValue(leases)}; expected an integer from 1 to the limit of ${this.limit}`,
+      );
+    }
+    const mode = {
+      kind: "lease",
+      count: leases,
+      rule: this.#rule,
+      afterJoin: () => this.#checkLimit(deadline),
+    } as const;
+    if (!waits) return this.#leases.acquire(mode, deadline, false);
+    // Curator's waiter also counts the lease nodes behind its own, so a second waiter there would deadlock with it. A
+    // waiter that joins again in a new session therefore needs the mutex again.
+    let lock: LockHandle | null | undefined;
+    const beforeJoin = async (): Promise<void> => {
+      lock?.releaseInBackground();
+      lock = await this.#mutex.acquire(EXCLUSIVE, deadline);
+    };
     try {
-      await this.#checkLimit();
-      const rule = (members: readonly Member<"lease">[], own: Member<"lease">) =>
-        members.filter((member) => compareSequence(member, own) < 0).length < this.limit ? null : "anyChange";
-      const remainingOptions = { ...options, timeoutMs: endMs - clock.monotonicMs() };
-      return await this.#leases.enter({ kind: "lease", rule }, remainingOptions, waits);
+      return await this.#leases.acquire({ ...mode, beforeJoin }, deadline);
     } finally {
-      await lock.release();
+      lock?.releaseInBackground();
     }
   }
 
+  /** Grants an acquisition once its last node is among the first `limit`. */
+  readonly #rule: BlockingRule<"lease"> = (members, own) =>
+    members.filter((member) => compareSequence(member, own) < 0).length < this.limit ? null : "anyChange";
+
   /** Checks the stored limit. Curator stores none, so an empty node is accepted. */
-  async #checkLimit(): Promise<void> {
+  async #checkLimit(deadline: Deadline): Promise<void> {
     const { zk, path } = this.#leases.queue;
-    const data = (await retryIgnoringNoNode(() => zk.getData(path, NO_TIMEOUT)))?.data?.toString() ?? "";
+    const node = await deadline
+      .retry((limits) => zk.getData(path, limits))
+      .catch((error) => {
+        if (!(error instanceof NoNodeError)) throw error;
+      });
+    const data = node?.data?.toString() ?? "";
     if (!/^\d+$/.test(data) || Number(data) === this.limit) return;
     const remedy = `use the same limit everywhere, or write "${this.limit}" into ${path} to change it for all clients`;
     throw new LimitMismatchError(
@@ -93,8 +137,13 @@ export class Semaphore extends Lock {
     );
   }
 
-  /** Returns the lease holders, oldest first. The last entry may be a client that is still acquiring its lease. */
-  async holders(): Promise<Contender[]> {
-    return (await this.#leases.contenders()).slice(0, this.limit);
+  /**
+   * Returns one entry for each granted lease, oldest first. The leases of one acquisition have the same token.
+   * @throws AbortError, RequestTimeoutError, ForeignNodeError, MissingChrootError, NoAuthError
+   */
+  async holders(options?: WaitOptions): Promise<Contender[]> {
+    const contenders = await this.#leases.contenders(options, "holders");
+    const waitingToken = contenders[this.limit]?.token;
+    return contenders.slice(0, this.limit).filter(({ token }) => token !== waitingToken);
   }
 }

@@ -57,15 +57,15 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the client does not look for its node after losing the reply to a create",
         file: "recipes/core/wait-queue.ts",
-        from: "const result = await this.#find(marker);",
+        from: "const result = await this.#find(marker, request);",
         to: "const result = undefined;",
         fails: LEFT_BEHIND,
       },
       {
         bug: "an acquire that is canceled during the create leaks its node",
-        file: "recipes/core/acquire.ts",
-        from: "joining.then(({ ownNode }) => queue.leave(ownNode.path))",
-        to: "joining",
+        file: "recipes/core/wait-queue.ts",
+        from: "({ ownNode }) => this.remove(ownNode)",
+        to: "() => undefined",
         fails: LEFT_BEHIND,
       },
       {
@@ -111,8 +111,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a failed acquire keeps the locks that it already has",
         file: "recipes/locks/multi-lock.ts",
-        from: "if (multiHandle === null) await",
-        to: "if (multiHandle === undefined) await",
+        from: "handle.releaseInBackground();",
+        to: "undefined;",
         fails: LEFT_BEHIND,
       },
     ],
@@ -125,8 +125,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a waiter that gives up stays in the queue",
         file: "recipes/core/acquire.ts",
-        from: "void queue.leave(ownNode.path).catch(() => undefined);",
-        to: "undefined;",
+        from: "queue.cleanUp(queue.remove(ownNode)); throw error;",
+        to: "throw error;",
         fails: LEFT_BEHIND,
       },
       {
