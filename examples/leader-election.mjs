@@ -39,7 +39,8 @@ export function onPossibleLoss(zk, stop) {
 }
 
 export async function leaderElection(servers, print = console.log) {
-  const clients = await Promise.all([connect(servers), connect(servers), connect(servers)]);
+  // A candidacy ends with its session, so the candidates do not start a new one.
+  const clients = await Promise.all([0, 1, 2].map(() => connect(servers, { renewSession: false })));
   const observer = await connect(servers);
   const leaders = [];
   try {

@@ -4,7 +4,7 @@ import { Configuration, Group, LeaderSelector } from "@vivarium/recipes";
 import { serve } from "./web.mjs";
 
 const [name, port] = process.argv.slice(2);
-const zk = await connect("127.0.0.1:2181/shortener", { sessionTimeoutMs: 6000, renewSession: true });
+const zk = await connect("127.0.0.1:2181/shortener", { sessionTimeoutMs: 6000 });
 
 const settings = new Configuration(zk, "/settings", { codec: json(), initial: { keep: 100 } });
 await settings.start();

@@ -84,7 +84,7 @@ testWithTls("a session reconnects with renewed certificates", async ({ secure, d
   const files = Object.entries(mutualTls).map(([option, file]) => [option, file, join(dir, `${option}.pem`)]);
   for (const [, file, copy] of files) copyFileSync(file, copy);
   const tls = Object.fromEntries(files.map(([option, , copy]) => [option, copy]));
-  const zk = await connect(secure, { tls, sessionTimeoutMs: 8000 });
+  const zk = await connect(secure, { tls, sessionTimeoutMs: 8000, renewSession: false });
   const { id } = zk.session;
   // Delete the old files, so that reconnecting can succeed only by reading their replacements.
   for (const [, , copy] of files) rmSync(copy);
@@ -104,7 +104,7 @@ testWithReadOnlyMode("the client reads from a read-only server, then moves to on
   await writer.close();
   const [survivor, ...others] = ensemble.members;
   await Promise.all(others.map((member) => member.kill()));
-  const zk = await connect(ensemble.connectString, { readOnly: true, connectTimeoutMs: 30_000 });
+  const zk = await connect(ensemble.connectString, { readOnly: true, renewSession: false, connectTimeoutMs: 30_000 });
   assert.deepEqual(zk.state, "readOnly");
   assert.deepEqual(zk.server.endsWith(`:${survivor.port}`), true);
   assert.deepEqual((await zk.getData("/r")).data.toString(), "1");

@@ -45,8 +45,8 @@ const ensembleTests = {
     await zk.close();
   },
   "a session keeps its ephemeral nodes and watches when its server is killed": async (ensemble) => {
-    const zk = await connect(ensemble.connectString, { sessionTimeoutMs });
-    const other = await connect(ensemble.connectString, { sessionTimeoutMs });
+    const zk = await connect(ensemble.connectString, { sessionTimeoutMs, renewSession: false });
+    const other = await connect(ensemble.connectString, { sessionTimeoutMs, renewSession: false });
     const { id } = zk.session;
     const events = [];
     await zk.create("/e", "", { mode: CreateMode.EPHEMERAL });
@@ -84,7 +84,7 @@ const ensembleTests = {
     await Promise.all([writer, ...clients].map((zk) => zk.close()));
   },
   "without a quorum, calls wait or time out, and complete when the quorum returns": async (ensemble) => {
-    const zk = await connect(ensemble.connectString, { sessionTimeoutMs });
+    const zk = await connect(ensemble.connectString, { sessionTimeoutMs, renewSession: false });
     const dead = ensemble.members.filter((member) => member !== memberOf(ensemble, zk));
     await Promise.all(dead.map((member) => member.kill()));
     await until("the connection to be lost", () => zk.state !== "connected");

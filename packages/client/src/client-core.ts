@@ -1,3 +1,4 @@
+import process from "node:process";
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
 import { AbortListeners } from "./abort-listeners.ts";
 import { failWithBadArguments, limitsProblem } from "./arguments.ts";
@@ -12,7 +13,7 @@ import { type GetDataResult, operations } from "./operations.ts";
 import type { Settings } from "./options.ts";
 import { type ErrorSource, Request, rejectInCallersStack } from "./request.ts";
 import { ServerList } from "./server-list.ts";
-import type { SessionEvent } from "./session-event.ts";
+import { formatSessionId, type SessionEvent } from "./session-event.ts";
 import { beginSpan } from "./spans.ts";
 import type { Watcher } from "./watch-registry.ts";
 
@@ -143,6 +144,7 @@ export class ClientCore {
   #onEvent(event: SessionEvent): void {
     if (event.type === "connectFailed") this.failures.set(event.server, event.error);
     else if (event.type === "connected" || event.type === "readOnly") this.failures.clear();
+    else if (event.type === "expired") this.#warnIfUnobserved(event.sessionId);
     this.#log(event);
     this.#servers?.onSessionEvent(event);
     if (this.driver?.machine.isTerminated) this.#servers.stop();
@@ -155,6 +157,17 @@ export class ClientCore {
         });
       }
     }
+  }
+
+  /** Listeners added with `onSessionEvent()` do not count as observers, because recipes add them too. */
+  #warnIfUnobserved(sessionId: bigint): void {
+    const { logger, onSessionEvent, renewSession } = this.settings;
+    if (logger !== undefined || onSessionEvent !== undefined) return;
+    const outcome = renewSession ? "The client is starting a new session" : "The client can no longer be used";
+    process.emitWarning(
+      `ZooKeeper session ${formatSessionId(sessionId)} expired, and its ephemeral nodes and locks are lost. ${outcome}. Set the logger or onSessionEvent option to handle this event yourself.`,
+      { type: "VivariumWarning", code: "VIVARIUM_SESSION_EXPIRED" },
+    );
   }
 
   #log(event: SessionEvent): void {

@@ -43,7 +43,7 @@ const SERVER_ID_SHIFT = 56n;
 
 async function readServerId(host: string, { tls, timeoutMs }: LocateOptions): Promise<number | undefined> {
   try {
-    const zk = await connect(host, { ...(tls && { tls }), connectTimeoutMs: timeoutMs });
+    const zk = await connect(host, { ...(tls && { tls }), connectTimeoutMs: timeoutMs, renewSession: false });
     const id = zk.session?.id;
     await zk.close();
     return id === undefined ? undefined : Number(BigInt.asUintN(64, id) >> SERVER_ID_SHIFT);

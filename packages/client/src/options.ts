@@ -62,7 +62,10 @@ export interface ClientOptions {
   chroot?: string;
   /** Accepts a read-only server (one without a quorum) while searching for a read-write server. Default: false. */
   readOnly?: boolean;
-  /** Starts a new session and restores all watches after expiry. Default: false, so expiry terminates the client. */
+  /**
+   * Starts a new session after expiry, and restores all watches. The ephemeral nodes of the expired session are gone.
+   * With false, expiry terminates the client. Default: true, or false if `session` is set.
+   */
   renewSession?: boolean;
   /** An existing session to resume, for example one created by another process. */
   session?: SessionInfo;
@@ -90,7 +93,10 @@ export interface ClientOptions {
   tls?: TlsOptions;
   /** Also uses the servers listed in /zookeeper/config, and follows changes to that list. Default: false. */
   trackConfig?: boolean;
-  /** Receives every session event, including the first `connected`. */
+  /**
+   * Receives every session event, including the first `connected`. If neither this nor `logger` is set, the client
+   * reports an expired session as a Node.js process warning.
+   */
   onSessionEvent?: (event: SessionEvent) => void;
   /** Logs each session event. Default: no logging. */
   logger?: ClientLogger;
@@ -183,7 +189,7 @@ export function resolveSettings(options: ClientOptions): Settings {
     requestTimeoutMs: options.requestTimeoutMs ?? 60_000,
     chroot: options.chroot ?? "/",
     readOnly: options.readOnly ?? false,
-    renewSession: options.renewSession ?? false,
+    renewSession: options.renewSession ?? options.session === undefined,
     session: options.session,
     auth: options.auth ?? [],
     sasl: options.sasl,

@@ -62,7 +62,7 @@ export function explainErrorCode(code: number, failedRequest: FailedRequest): st
   if (code !== ErrorCode.NONODE) return undefined;
   const missingPath = CREATES.includes(op) ? parentOf(path) : path;
   if (missingPath === "/" && chroot !== "") {
-    return `the chroot ${chroot} does not exist; create it with ensurePath on a client without a chroot`;
+    return `the chroot ${chroot} does not exist; check the connect string, or create it with zk.ensurePath("/")`;
   }
   if (missingPath === path) return undefined;
   return `its parent ${missingPath} does not exist; makeParents: true creates it`;

@@ -7,7 +7,8 @@
  *                     └─────────────────────┴──────────────┘   session resumed
  * ```
  *
- * `closed` and `authFailed` can follow any state and are final. `expired` is final unless `renewSession` is set.
+ * `closed` and `authFailed` can follow any state and are final. `expired` is final only if `renewSession` is false.
+ * Otherwise the client starts again at `connecting`.
  */
 export type SessionState =
   /** No session yet. */
@@ -90,6 +91,11 @@ export type SessionEvent =
       scheme: string;
     }
   | { type: "closed" };
+
+/** Formats a session id as the servers log it, such as "0x100000000000001". */
+export function formatSessionId(id: bigint): string {
+  return `0x${BigInt.asUintN(64, id).toString(16)}`;
+}
 
 /** The values needed to resume a session, for example in another process. */
 export interface SessionInfo {

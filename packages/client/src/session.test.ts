@@ -3,12 +3,14 @@ import { test } from "node:test";
 import { MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import {
   AbortError,
+  type ClientOptions,
   ClosedError,
   ConnectionLossError,
   connect,
   RequestTimeoutError,
   type SessionEvent,
   SessionExpiredError,
+  ZooKeeper,
 } from "./index.ts";
 import { startHarness } from "./testing/harness.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
@@ -79,7 +81,34 @@ test("the session becomes maybeExpired after one timeout and expired after four 
   assert.deepEqual(last(events), { type: "expired", sessionId: 0x100000000000001n, by: "client" });
 });
 
-test("expiry terminates the client unless renewSession is set", async () => {
+const resumedSession = { id: 0x100000000000001n, password: new Uint8Array(16) };
+const silentLogger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
+const expiryCases: [description: string, options: ClientOptions, state: string, warning?: RegExp][] = [
+  ["by default", {}, "connected", /session 0x100000000000001 expired.*starting a new session/],
+  ["with renewSession: false", { renewSession: false }, "expired", /expired.*can no longer be used/],
+  ["with a resumed session", { session: resumedSession, logger: silentLogger }, "expired"],
+  ["with onSessionEvent", { onSessionEvent: () => undefined }, "connected"],
+];
+for (const [description, options, state, warning] of expiryCases) {
+  test(`${description}, expiry leads to the state ${state} and ${warning ? "a" : "no"} process warning`, async (t) => {
+    const emitWarning = t.mock.method(process, "emitWarning", () => undefined);
+    const clock = new VirtualClock();
+    const network = new MemoryNetwork({ clock });
+    const server = await ScriptedServer.start({ network });
+    const zk = new ZooKeeper("10.0.0.1:2181", { ...options, clock, network: network.host("10.0.1.1") });
+    zk.onSessionEvent((event) => {
+      if (event.type === "expired") server.handshake = "grants";
+    });
+    await clock.run(1);
+    server.handshake = "expires";
+    server.last.close();
+    await clock.run(500);
+    assert.equal(zk.state, state);
+    assert.match(emitWarning.mock.calls.map((call) => call.arguments[0]).join(), warning ?? /^$/);
+  });
+}
+
+test("expiry terminates the client if renewSession is false", async () => {
   const { server, run, events, zk } = await startHarness();
   server.handshake = "expires";
   server.last.close();

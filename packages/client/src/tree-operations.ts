@@ -2,7 +2,7 @@ import { batches } from "@vivarium/core/base";
 import type { ACL, CreateMode, Stat } from "@vivarium/core/protocol";
 import type { CallOptions } from "./call-options.ts";
 import { childPath } from "./child-path.ts";
-import { NodeExistsError, NoNodeError, NotEmptyError, RequestError } from "./errors.ts";
+import { NoAuthError, NodeExistsError, NoNodeError, NotEmptyError, RequestError } from "./errors.ts";
 import type { CreateResult, GetChildrenResult } from "./operations.ts";
 import type { Data } from "./request.ts";
 
@@ -12,6 +12,7 @@ export interface TreeClient {
   setData(path: string, data: Data, options: CallOptions & { idempotent?: boolean }): Promise<Stat>;
   delete(path: string, options: CallOptions): Promise<void>;
   getChildren(path: string, options: CallOptions): Promise<GetChildrenResult>;
+  exists(path: string, options: CallOptions): Promise<Stat | null>;
   nowMs(): number;
 }
 
@@ -35,24 +36,41 @@ export interface EnsurePathOptions extends CallOptions {
   acl?: ACL[];
 }
 
-/** Creates `path` and any missing ancestors. Existing nodes are unchanged. */
+/** Creates `path`, which is not the root, and any missing ancestors. Existing nodes are unchanged. */
 export function ensurePath(zk: TreeClient, path: string, options: EnsurePathOptions = {}): Promise<void> {
   const limits = limitsOf(zk, options);
-  const { timeoutMs: _, ...rest } = options;
-  if (path === "/") return Promise.resolve();
   const ensure = async (nodePath: string): Promise<void> => {
     try {
-      await zk.create(nodePath, null, { ...rest, ...limits() });
+      await zk.create(nodePath, null, { ...options, ...limits() });
     } catch (error) {
       if (error instanceof NodeExistsError) return;
+      // The server checks the parent's ACL before it checks whether the node exists.
+      if (error instanceof NoAuthError && (await nodeExists(zk, nodePath, limits()))) return;
       const parent = nodePath.slice(0, nodePath.lastIndexOf("/"));
-      // If the parent is the root, the chroot itself is missing and cannot be created from here.
+      // If the parent is the root, the chroot is missing. It may be misspelled, so only `ensureChroot` creates it.
       if (!(error instanceof NoNodeError) || parent === "") throw error;
       await ensure(parent);
       await ensure(nodePath);
     }
   };
   return ensure(path);
+}
+
+/** Creates a chroot and its missing ancestors. `root` is a client without a chroot. */
+export async function ensureChroot(root: TreeClient, chroot: string, options: EnsurePathOptions = {}): Promise<void> {
+  const limits = limitsOf(root, options);
+  if (await nodeExists(root, chroot, limits())) return;
+  await ensurePath(root, chroot, { ...options, ...limits() });
+}
+
+async function nodeExists(zk: TreeClient, path: string, limits: CallOptions): Promise<boolean> {
+  try {
+    return (await zk.exists(path, limits)) !== null;
+  } catch (error) {
+    // Only an existing node has an ACL that can deny the read.
+    if (error instanceof NoAuthError) return true;
+    throw error;
+  }
 }
 
 export interface CreateFallbackOptions extends CallOptions {

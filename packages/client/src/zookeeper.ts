@@ -70,6 +70,7 @@ import {
   createWithFallbacks,
   deleteSubtree,
   type EnsurePathOptions,
+  ensureChroot,
   ensurePath,
   listSubtree,
 } from "./tree-operations.ts";
@@ -325,10 +326,14 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Creates `path` and any missing ancestors, like `mkdir -p`. Existing nodes are unchanged.
-   * @throws {@link NoAuthError}, or {@link NoNodeError} if the chroot does not exist.
+   *
+   * `ensurePath("/")` creates the client's chroot and its missing ancestors. No other call creates the chroot, so that a
+   * misspelled one is noticed.
+   * @throws {@link NoAuthError}, or {@link NoNodeError} if the chroot does not exist and `path` is not "/".
    */
   ensurePath(path: string, options?: EnsurePathOptions): Promise<void> {
-    return ensurePath(this.#basicOperations(), path, options);
+    if (path !== "/") return ensurePath(this.#basicOperations(), path, options);
+    return ensureChroot(new ZooKeeper(this.#core, "").#basicOperations(), this.chrootPath, options);
   }
 
   /** Returns `path` and all its descendants, parents first. Not atomic. The timeout covers the entire traversal. */

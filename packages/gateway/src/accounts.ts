@@ -6,6 +6,9 @@ import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
 import { type Caller, originOf, UNKNOWN_ADDRESS } from "./http/callers.ts";
 import { Problem } from "./problem.ts";
 
+/** HTTP callers see an expired session in their responses. The listener keeps the client from printing a warning. */
+const CLIENT_DEFAULTS: ClientOptions = { onSessionEvent: () => undefined };
+
 export interface AccountsOptions {
   readonly connectString: string;
   readonly client: ClientOptions;
@@ -163,7 +166,7 @@ export class Accounts {
     const networkOption = inProcess === undefined ? {} : { network: inProcess.network.from(origin) };
     const authOption = identity === undefined ? {} : { auth: [identity] };
     return new Account(
-      new ZooKeeper(connectString, { renewSession: true, ...client, ...networkOption, ...authOption, ...overrides }),
+      new ZooKeeper(connectString, { ...CLIENT_DEFAULTS, ...client, ...networkOption, ...authOption, ...overrides }),
       feedPool,
     );
   }

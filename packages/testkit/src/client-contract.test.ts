@@ -42,7 +42,12 @@ async function runCaseInVirtualTime(contractCase: ContractCase, server: TestServ
   const clients: ZooKeeper[] = [];
   const proxies: MemoryProxy[] = [];
   const open = async (hosts: string, options: ClientOptions = {}): Promise<ZooKeeper> => {
-    const client = await connect(hosts + chroot, { ...server.clientOptions, sessionTimeoutMs: 6000, ...options });
+    const client = await connect(hosts + chroot, {
+      ...server.clientOptions,
+      sessionTimeoutMs: 6000,
+      renewSession: false,
+      ...options,
+    });
     clients.push(client);
     return client;
   };

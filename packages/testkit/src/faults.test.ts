@@ -103,7 +103,7 @@ for (const time of ["real", "virtual"] as const) {
   });
 
   test(`${time} time: expireSession deletes ephemeral nodes and the client sees the expiry`, async ({ server }) => {
-    const client = await server.connect(fastReconnect);
+    const client = await server.connect({ ...fastReconnect, renewSession: false });
     await client.create("/e", null, { mode: CreateMode.EPHEMERAL });
     const expired = sessionEvent(client, "expired");
     await server.expireSession(client);

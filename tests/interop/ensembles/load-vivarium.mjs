@@ -33,7 +33,7 @@ const ignoreNodeExists = (error) => {
   if (!(error instanceof NodeExistsError)) throw error;
 };
 
-const options = { sessionTimeoutMs: 20_000, backoff: { firstMs: 50, maxMs: 500 } };
+const options = { sessionTimeoutMs: 20_000, renewSession: false, backoff: { firstMs: 50, maxMs: 500 } };
 const writer = await connect(servers, options);
 const reader = await connect(servers, options);
 listen(writer, "writer");

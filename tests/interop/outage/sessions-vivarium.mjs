@@ -8,7 +8,7 @@ const groups = process.argv.slice(2).map((arg) => arg.split("="));
 const sessions = await Promise.all(
   groups.flatMap(([server, timeoutMs]) =>
     Array.from({ length: 20 }, async () => {
-      const zk = await connect(server, { sessionTimeoutMs: Number(timeoutMs) });
+      const zk = await connect(server, { sessionTimeoutMs: Number(timeoutMs), renewSession: false });
       return { zk, timeoutMs, id: zk.session.id };
     }),
   ),

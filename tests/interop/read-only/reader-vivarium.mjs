@@ -2,7 +2,12 @@
 import { connect, NotReadOnlyError } from "../../../packages/client/dist/index.js";
 
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
-const zk = await connect(process.argv[2], { readOnly: true, sessionTimeoutMs: 6000, connectTimeoutMs: 60_000 });
+const zk = await connect(process.argv[2], {
+  readOnly: true,
+  renewSession: false,
+  sessionTimeoutMs: 6000,
+  connectTimeoutMs: 60_000,
+});
 console.log(`read ${(await zk.getData("/r")).data}`);
 for (let hasWritten = false; !hasWritten; await sleep(100)) {
   await zk.setData("/r", "new").then(

@@ -142,7 +142,7 @@ for (const [format, { prepare, command }] of Object.entries(recipePartners)) {
       await prepare();
       const server = await servers[kind]({ config: { tickTime: 500 } });
       const partner = new Partner(await command(server.hostPort));
-      const zk = await connect(server.hostPort, { sessionTimeoutMs: 8000 });
+      const zk = await connect(server.hostPort, { sessionTimeoutMs: 8000, renewSession: false });
       try {
         for (const recipe of groupRecipes[format]) {
           await step(t, `each side sees the other's ${recipe}`, () =>

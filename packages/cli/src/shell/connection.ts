@@ -69,11 +69,8 @@ export class Connection {
   }
 
   #connect(hosts: string): ZooKeeper {
-    const { client, onSessionEvent } = this.#options;
-    return new ZooKeeper(hosts, {
-      renewSession: true,
-      ...client,
-      ...(onSessionEvent === undefined ? {} : { onSessionEvent }),
-    });
+    // Without a listener, the client would print a process warning when a session expires.
+    const { client, onSessionEvent = () => undefined } = this.#options;
+    return new ZooKeeper(hosts, { ...client, onSessionEvent });
   }
 }

@@ -55,7 +55,7 @@ export class ServerScript {
   /** Waits for the next startup banner, and connects to that server. */
   async client(): Promise<ZooKeeper> {
     this.port = Number(await this.printed(/serves +127\.0\.0\.1:([0-9]+)\n/));
-    return connect(`127.0.0.1:${this.port}`);
+    return connect(`127.0.0.1:${this.port}`, { renewSession: false });
   }
 }
 

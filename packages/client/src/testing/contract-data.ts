@@ -24,6 +24,7 @@ import {
   type RequestError,
   text,
   UnimplementedError,
+  worldAcl,
 } from "../index.ts";
 import type { ContractCase } from "./contract.ts";
 
@@ -65,6 +66,24 @@ export const dataCases: ContractCase[] = [
     },
   },
   {
+    name: "ensurePath of the root creates a missing chroot and its ancestors",
+    run: async ({ zk }) => {
+      await zk.chroot("/a/b/c").ensurePath("/");
+      await zk.chroot("/a/b/c").ensurePath("/");
+      assert.deepEqual(await zk.listSubtree("/a"), ["/a", "/a/b", "/a/b/c"]);
+    },
+  },
+  {
+    name: "ensurePath of an existing node needs no permission on its parent",
+    run: async ({ zk }) => {
+      await zk.ensurePath("/app/team");
+      await zk.setACL("/app", [worldAcl("rda")]);
+      await zk.ensurePath("/app/team");
+      await zk.chroot("/app/team").ensurePath("/");
+      await assert.rejects(zk.chroot("/app/other").ensurePath("/"), NoAuthError);
+    },
+  },
+  {
     name: "errors name the missing node",
     run: async ({ zk }) => {
       const messages: [call: Promise<unknown>, says: RegExp][] = [
@@ -72,12 +91,15 @@ export const dataCases: ContractCase[] = [
         [zk.multi().create("/x/y").commit(), /operation 0 of a multi: its parent \/x does not exist/],
         [zk.chroot("/none").create("/a"), /the chroot .*\/none does not exist/],
         [zk.chroot("/none").create("/a", "", { makeParents: true }), /the chroot .*\/none does not exist/],
+        [zk.chroot("/none").ensurePath("/a/b"), /the chroot .*\/none does not exist.*ensurePath\("\/"\)/],
         [zk.chroot("/none").getChildren("/"), /the chroot .*\/none does not exist/],
         [zk.getData("/x"), /NONODE in getData \/x$/],
       ];
-      for (const [call, expected] of messages) {
-        await assert.rejects(call, (error) => error instanceof NoNodeError && expected.test(error.message));
-      }
+      await Promise.all(
+        messages.map(([call, expected]) =>
+          assert.rejects(call, (error) => error instanceof NoNodeError && expected.test(error.message)),
+        ),
+      );
     },
   },
   {

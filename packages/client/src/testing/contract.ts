@@ -32,7 +32,7 @@ export async function runCase(contractCase: ContractCase, server: string): Promi
   const clients: ZooKeeper[] = [];
   const proxies: FaultProxy[] = [];
   const open = async (hosts: string, options: ClientOptions = {}): Promise<ZooKeeper> => {
-    const zk = await connect(hosts + chroot, { sessionTimeoutMs: 6000, ...options });
+    const zk = await connect(hosts + chroot, { sessionTimeoutMs: 6000, renewSession: false, ...options });
     clients.push(zk);
     return zk;
   };

@@ -37,6 +37,7 @@ export async function startHarness({
   const events: SessionEvent[] = [];
   const zk = new ZooKeeper(connectString ?? "10.0.0.1:2181", {
     sessionTimeoutMs: timeoutMs,
+    renewSession: false,
     clock,
     network: network.host(CLIENT_ADDRESS),
     random: new SeededRandom(1),

@@ -96,7 +96,7 @@ test("the commands in docs/membership.md work", { skip: process.platform !== "li
   assert.equal(await voters(3), "1,2,3");
 
   // This client is given one server, and tracks membership changes.
-  const client = await connect(`${network}.1:2181`, { trackConfig: true });
+  const client = await connect(`${network}.1:2181`, { trackConfig: true, renewSession: false });
   t.after(() => client.close());
 
   assert.equal(await leader(), 1);

@@ -41,6 +41,7 @@ async function partitionedClient(cluster: TestCluster, options: ClientOptions = 
   const ports = { clock: machine.clock, network: machine.network, random: cluster.sim.stream("programs") };
   const zk = new ZooKeeper(`${server.machine.address}:${CLIENT_PORT}`, {
     sessionTimeoutMs: 9000,
+    renewSession: false,
     ...ports,
     ...options,
   });

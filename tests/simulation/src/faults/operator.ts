@@ -90,6 +90,8 @@ export class Operator {
     if (!this.#machine.isRunning) this.#machine.boot();
     this.#zk = new ZooKeeper(this.#servers.map(({ machine }) => `${machine.address}:${CLIENT_PORT}`).join(), {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      renewSession: false,
+      onSessionEvent: () => undefined,
       backoff: { maxMs: 100 },
       auth: [{ scheme: "digest", auth: OPERATOR.password }],
       clock: this.#machine.clock,

@@ -19,6 +19,8 @@ export class ProbeClient {
     this.#machine.boot();
     this.#zk = new ZooKeeper(servers.map(({ machine }) => `${machine.address}:${CLIENT_PORT}`).join(), {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      renewSession: false,
+      onSessionEvent: () => undefined,
       backoff: { maxMs: 100 },
       clock: this.#machine.clock,
       network: this.#machine.network,

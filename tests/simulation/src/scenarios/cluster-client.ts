@@ -23,6 +23,7 @@ export class ClusterClient {
     this.machine.boot();
     this.zk = new ZooKeeper(connectString, {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      renewSession: false,
       backoff: { maxMs: 20 },
       clock: this.machine.clock,
       network: this.machine.network,

@@ -151,6 +151,7 @@ export class SimClient implements WorkloadClient {
       connectTimeoutMs: sessionTimeoutMs * 2,
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
       ...this.#options.detectors.ofClient(this.name),
+      renewSession: false,
       backoff: { maxMs: 2000 },
       clock: this.machine.clock,
       network: this.machine.network,

@@ -10,6 +10,7 @@ import {
   ROLES_PATH,
 } from "@vivarium/core/protocol";
 import { Roles, RolesError } from "@vivarium/server/internal/tree";
+import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { tableText } from "../../table.ts";
@@ -31,7 +32,7 @@ interface Plan {
 /** `vivarium acl`: explains a user's permissions on a node, or loads the ensemble's roles. */
 export async function aclCommand({ line, terminal }: Invocation): Promise<ExitCode> {
   const plan = await readPlan(line);
-  const zk = new ZooKeeper(plan.hosts, plan.client);
+  const zk = new ZooKeeper(plan.hosts, { ...COMMAND_CLIENT_OPTIONS, ...plan.client });
   try {
     const { request } = plan;
     await zk.connected();

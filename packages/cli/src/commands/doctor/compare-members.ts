@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
 import { zxidText } from "@vivarium/server/internal/data-files";
+import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
 import type { MemberState } from "./member-states.ts";
 import type { ServerInfo } from "./query-servers.ts";
@@ -124,7 +125,7 @@ async function differingNodes(
 
 /** Returns a fingerprint of each node's Stat and data, by path. */
 async function nodesOf({ view }: ServerInfo, identity: ClientOptions, limit: number): Promise<Map<string, string>> {
-  const zk = new ZooKeeper(String(view.client), identity);
+  const zk = new ZooKeeper(String(view.client), { ...COMMAND_CLIENT_OPTIONS, ...identity });
   try {
     await zk.sync("/");
     const nodes = new Map<string, string>();

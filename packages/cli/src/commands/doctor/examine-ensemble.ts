@@ -9,6 +9,7 @@ import {
 } from "@vivarium/client";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { inspectLocks } from "@vivarium/recipes";
+import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { compareMembers } from "./compare-members.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding } from "./finding.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
@@ -32,7 +33,7 @@ export interface ExamineOptions {
 /** Checks a running ensemble: the state that its servers report, and its tree. Nothing is changed. */
 export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis> {
   const { hosts, identity, timeoutMs, maxNodes } = options;
-  const zk = new ZooKeeper(hosts, { ...identity, requestTimeoutMs: timeoutMs });
+  const zk = new ZooKeeper(hosts, { ...COMMAND_CLIENT_OPTIONS, ...identity, requestTimeoutMs: timeoutMs });
   try {
     const { config, servers: views, problems } = await viewEnsemble(zk, { hosts, timeoutMs, tls: identity.tls });
     // The client port in a server line is a plaintext port.

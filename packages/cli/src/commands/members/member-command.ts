@@ -11,6 +11,7 @@ import {
   ZooKeeper,
 } from "@vivarium/client";
 import { parseNonNegativeInteger, parseServerLine, Role, zxidHex } from "@vivarium/core/protocol";
+import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { tableText } from "../../table.ts";
@@ -49,7 +50,7 @@ interface Plan {
 export async function memberCommand({ line, terminal }: Invocation): Promise<ExitCode> {
   const plan = await readPlan(line);
   const { request, hosts, identity, timeoutMs } = plan;
-  const zk = new ZooKeeper(hosts, { ...identity, requestTimeoutMs: timeoutMs });
+  const zk = new ZooKeeper(hosts, { ...COMMAND_CLIENT_OPTIONS, ...identity, requestTimeoutMs: timeoutMs });
   try {
     const queryOptions = { hosts, timeoutMs, tls: identity.tls };
     const initialView = await viewEnsemble(zk, queryOptions);

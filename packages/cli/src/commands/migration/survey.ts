@@ -10,6 +10,7 @@ import {
 import { formatHostAndPort, Role } from "@vivarium/core/protocol";
 import { isWildcardAddress } from "@vivarium/core/runtime";
 import { formatProblem, type ParsedConfig, type ServerConfig } from "@vivarium/server/internal/config";
+import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { type CheckedData, checkData } from "./check-data.ts";
 
 /** The state of a server and its ensemble before a migration, with any reasons not to proceed. */
@@ -80,7 +81,7 @@ async function membersOf(
   { hosts, timeoutMs, ...identity }: ClientOptions & { readonly hosts: string; readonly timeoutMs: number },
 ): Promise<readonly EnsembleMember[]> {
   if (!config.isDistributed) return [localMember];
-  const zk = new ZooKeeper(hosts, identity);
+  const zk = new ZooKeeper(hosts, { ...COMMAND_CLIENT_OPTIONS, ...identity });
   try {
     const { members } = await zk.getConfig({ timeoutMs });
     return members.map((member) =>

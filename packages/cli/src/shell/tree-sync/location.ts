@@ -50,6 +50,9 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
     ...publicOptions,
     ...(scheme === "zks" ? { tls } : {}),
     ...identity,
+    // An expired session fails the command, which reports the error. The listener prevents a process warning.
+    renewSession: false,
+    onSessionEvent: () => undefined,
     signal: shell.signal,
   });
   const root = rest.slice(slash).replace(/(?<=.)\/$/, "") || "/";
