@@ -98,6 +98,8 @@ export function checkOptions(name: string, options: unknown, validNames: Readonl
     const example = `{ ${Object.keys(validNames).join(", ")} }`;
     throw new TypeError(`${name}: the options are ${actual}; expected an object with any of ${example}`);
   }
+  // An AbortController is a valid `{ signal }`, although its `abort` method is enumerable.
+  if (options instanceof AbortController && "signal" in validNames) return;
   const problem = unknownOptionProblem(options, validNames, "timeoutMs" in validNames ? "timeoutMs" : undefined);
   if (problem !== undefined) throw new TypeError(`${name}: ${problem}`);
 }

@@ -98,7 +98,7 @@ const recipeScenarios: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknow
     runUntilFirstCallback((callback, options) => new recipes.SetPartitioner(zk, PATH, ["a"]).run(callback, options)),
   PersistentNode: (zk) =>
     useAndClose(new recipes.PersistentNode(zk, `${PATH}/node`), async (node) => {
-      await node.ready(WAIT);
+      await node.start(WAIT);
       await node.set("a", WAIT);
     }),
   TtlNode: (zk) => useAndClose(new recipes.TtlNode(zk, `${PATH}/node`, "a", { ttlMs: 1000 }), (node) => node.start()),

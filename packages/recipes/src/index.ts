@@ -35,10 +35,10 @@ export {
   ServiceDiscovery,
   type ServiceDiscoveryOptions,
   type ServiceInstanceInit,
-  type ServiceRegistration,
 } from "./discovery/discovery.ts";
 export { type ServiceInstance, serviceUrl } from "./discovery/service-instance.ts";
 export { NoInstanceError, type ServiceProvider, type ServiceProviderOptions } from "./discovery/service-provider.ts";
+export type { ServiceRegistration } from "./discovery/service-registration.ts";
 export { type ProviderStrategy, randomInstance, roundRobin, sticky, zoneFirst } from "./discovery/strategies.ts";
 export { Group, type GroupOptions } from "./groups/group.ts";
 export { PersistentNode, type PersistentNodeOptions } from "./groups/persistent-node.ts";

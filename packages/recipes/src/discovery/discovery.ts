@@ -1,16 +1,31 @@
-import { childPath, type StandardSchema, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { retryIgnoringNoNode } from "@vivarium/client/internal";
+import { type ACL, childPath, type StandardSchema, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { withDeadline } from "@vivarium/client/internal";
+import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import type { BackgroundOptions } from "../core/background-errors.ts";
+import { cleanUpInBackground } from "../core/clean-up.ts";
+import { checkChroot } from "../core/parents.ts";
+import { checkNodeOptions } from "../groups/node-options.ts";
 import { PersistentNode } from "../groups/persistent-node.ts";
+import { nullIfMissing } from "../groups/reconcile.ts";
+import { checkedFields } from "./instance-fields.ts";
 import { type InstanceCodec, instanceCodec, type ServiceInstance } from "./service-instance.ts";
 import { ServiceProvider, type ServiceProviderOptions } from "./service-provider.ts";
-import { type RegistrationNode, StaticNode } from "./static-node.ts";
+import { ServiceRegistration } from "./service-registration.ts";
+import { StaticNode } from "./static-node.ts";
+
+const RECIPE = "ServiceDiscovery";
 
 /** Options for {@link ServiceDiscovery}. */
-export interface ServiceDiscoveryOptions<T> {
+export interface ServiceDiscoveryOptions<T> extends BackgroundOptions {
   /** Validates payloads on write and read. Instances with an invalid payload appear in the provider's `problems`. */
   payload?: StandardSchema<unknown, T> | undefined;
   /** The Java class into which Curator clients deserialize the payload, such as "com.example.Meta". Default: a map. */
   payloadClass?: string | undefined;
+  /**
+   * The ACL of the nodes that this client creates at and below the base path. It must allow all registering clients to
+   * create, read, write and delete, and all discovering clients to read. Default: the client's `defaultAcl`.
+   */
+  acl?: ACL[] | undefined;
 }
 
 /**
@@ -21,58 +36,6 @@ export interface ServiceDiscoveryOptions<T> {
  */
 export type ServiceInstanceInit<T> = Pick<ServiceInstance<T>, "name"> &
   Partial<ServiceInstance<T>> & { serviceType?: Exclude<ServiceInstance["serviceType"], "DYNAMIC_SEQUENTIAL"> };
-
-/**
- * A registered service instance, as returned by {@link ServiceDiscovery.register}.
- *
- * @example
- * const registration = await new ServiceDiscovery(zk, "/services").register({ name: "api", port: 8080 });
- * await registration.update({ enabled: false });
- * await registration.close();
- */
-export class ServiceRegistration<T> implements AsyncDisposable {
-  readonly #node: RegistrationNode;
-  readonly #codec: InstanceCodec<T>;
-  #instance: ServiceInstance<T>;
-
-  /** @internal */
-  constructor(node: RegistrationNode, codec: InstanceCodec<T>, instance: ServiceInstance<T>) {
-    this.#node = node;
-    this.#codec = codec;
-    this.#instance = instance;
-  }
-
-  /** The registered instance. */
-  get instance(): ServiceInstance<T> {
-    return this.#instance;
-  }
-
-  /** Settles when the registration is no longer maintained; see {@link PersistentNode.ended}. */
-  get ended(): Promise<void> {
-    return this.#node.ended;
-  }
-
-  /**
-   * Updates fields of the instance. The changes also apply when it is registered again in a later session.
-   * @throws The same errors as {@link PersistentNode.ready}.
-   */
-  async update(changes: Partial<Omit<ServiceInstance<T>, "name" | "id">>, options?: WaitOptions): Promise<void> {
-    const next = { ...this.#instance, ...changes };
-    const data = this.#codec.encode(next);
-    this.#instance = next;
-    await this.#node.set(data, options);
-  }
-
-  /** Unregisters the instance and resolves once its node is gone. */
-  close(): Promise<void> {
-    return this.#node.close();
-  }
-
-  /** Calls `close`, for use with `await using`. */
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
-  }
-}
 
 /**
  * Registers and discovers service instances. Each instance is a node at `<path>/<service name>/<instance id>`.
@@ -91,22 +54,40 @@ export class ServiceDiscovery<T = unknown> {
   readonly path: string;
   readonly #zk: ZooKeeper;
   readonly #codec: InstanceCodec<T>;
+  readonly #options: ServiceDiscoveryOptions<T>;
 
-  /** Sends no request. `path` corresponds to Curator's base path. */
+  /**
+   * Sends no request. `path` corresponds to Curator's base path.
+   * @throws TypeError if an argument is invalid
+   */
   constructor(zk: ZooKeeper, path: string, options: ServiceDiscoveryOptions<T> = {}) {
+    checkRecipeArguments(RECIPE, zk, path);
+    checkNodeOptions(RECIPE, options, { payload: true, payloadClass: true });
+    const { payload, payloadClass } = options;
+    if (payload !== undefined && typeof payload?.["~standard"]?.validate !== "function") {
+      const expected = "a Standard Schema, such as a Zod schema; pass the payload itself to register";
+      throw new TypeError(`${RECIPE}: payload is ${describeValue(payload)}; expected ${expected}`);
+    }
+    if (payloadClass !== undefined && typeof payloadClass !== "string") {
+      const expected = 'a class name, as in { payloadClass: "com.example.Meta" }';
+      throw new TypeError(`${RECIPE}: payloadClass is ${describeValue(payloadClass)}; expected ${expected}`);
+    }
     this.#zk = zk;
     this.path = path;
     this.#codec = instanceCodec(options);
+    this.#options = options;
   }
 
   /**
-   * Registers an instance until the registration is closed. With `renewSession: true`, it is registered again in each
-   * new session.
-   * @throws TypeError if the name or id is not a valid node name
-   * @throws The same errors as {@link PersistentNode.ready}.
+   * Registers an instance until the registration is closed, and resolves when its node exists. A "DYNAMIC" instance is
+   * registered again in each renewed session, and waits while another session has registered the same id.
+   * @throws TypeError if a field is invalid, or the name or id is not a valid node name
+   * @throws The same errors as {@link PersistentNode.start}.
    */
-  async register(instance: ServiceInstanceInit<T>, options?: WaitOptions): Promise<ServiceRegistration<T>> {
-    const { clock, random } = this.#zk.environment;
+  async register(instance: ServiceInstanceInit<T>, options: WaitOptions = {}): Promise<ServiceRegistration<T>> {
+    const zk = this.#zk;
+    const { clock, random } = zk.environment;
+    const fields = checkedFields("register", instance);
     const full: ServiceInstance<T> = {
       id: Buffer.from(random.bytes(16)).toString("hex"),
       address: null,
@@ -117,36 +98,57 @@ export class ServiceDiscovery<T = unknown> {
       serviceType: "DYNAMIC",
       uriSpec: null,
       enabled: true,
-      ...instance,
+      ...fields,
     };
-    const path = childPath(childPath(this.path, full.name), full.id);
-    const data = this.#codec.encode(full);
-    if (full.serviceType === "DYNAMIC") {
-      const node = await new PersistentNode(this.#zk, path, data).readyOrClosed(options);
-      return new ServiceRegistration(node, this.#codec, full);
-    }
-    const node = new StaticNode(this.#zk, path);
-    await node.set(data, options);
-    return new ServiceRegistration(node, this.#codec, full);
+    const path = childPath(this.#servicePath("register", full.name), full.id);
+    const data = String(this.#codec.encode(full));
+    const { acl, onError } = this.#options;
+    const NodeClass = full.serviceType === "DYNAMIC" ? PersistentNode : StaticNode;
+    const node = new NodeClass(zk, path, data, { acl, onError }, { recipe: "ServiceRegistration", root: this.path });
+    await node.start(options);
+    return new ServiceRegistration(zk, node, this.#codec, full);
   }
 
-  /** Returns the sorted names of the services under the base path. */
-  async names(): Promise<string[]> {
-    return (await retryIgnoringNoNode(() => this.#zk.getChildren(this.path)))?.children.sort() ?? [];
+  /**
+   * Returns the sorted names of the services under the base path.
+   * @throws AbortError, RequestTimeoutError, NoAuthError, MissingChrootError
+   */
+  names(options: WaitOptions = {}): Promise<string[]> {
+    const zk = this.#zk;
+    return withDeadline(zk, options, { op: "names", path: this.path }, (deadline) =>
+      deadline.retry(async (limits) => {
+        const result = await nullIfMissing(zk.getChildren(this.path, limits));
+        if (result === null) await checkChroot(zk);
+        return result?.children.sort() ?? [];
+      }),
+    );
   }
 
-  /** Returns the enabled instances of a service. For repeated lookups, use {@link ServiceDiscovery.service}. */
-  async instances(name: string, options?: WaitOptions): Promise<readonly ServiceInstance<T>[]> {
+  /**
+   * Returns the enabled instances of a service. For repeated lookups, use {@link ServiceDiscovery.service}.
+   * @throws AbortError, RequestTimeoutError, MissingChrootError
+   */
+  async instances(name: string, options: WaitOptions = {}): Promise<readonly ServiceInstance<T>[]> {
     const service = this.service(name);
     try {
       return (await service.start(options)).instances;
     } finally {
-      void service.close();
+      const source = { zk: this.#zk, recipe: RECIPE, path: service.path, onError: this.#options.onError };
+      cleanUpInBackground(source, service.close());
     }
   }
 
-  /** Returns a provider that caches the instances of a service. Call its `start` method before use. */
+  /**
+   * Returns a provider that caches the instances of a service. Call its `start` method before `pick`.
+   * @throws TypeError if an argument is invalid
+   */
   service(name: string, options: ServiceProviderOptions<T> = {}): ServiceProvider<T> {
-    return new ServiceProvider(this.#zk, childPath(this.path, name), this.#codec, options);
+    const defaults = { codec: this.#codec, onError: this.#options.onError };
+    return new ServiceProvider(this.#zk, this.#servicePath("service", name), defaults, options);
+  }
+
+  #servicePath(op: string, name: unknown): string {
+    if (typeof name === "string") return childPath(this.path, name);
+    throw new TypeError(`${op}: the name of the service is ${describeValue(name)}; expected a string, such as "api"`);
   }
 }

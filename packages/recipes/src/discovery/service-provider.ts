@@ -1,20 +1,35 @@
-import type { ZooKeeper } from "@vivarium/client";
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { checkOptions, type OptionNames } from "@vivarium/client/internal";
 import { type CacheSelection, ChildrenCache } from "../caches/index.ts";
+import { checkFunction, describeValue } from "../core/arguments.ts";
+import type { BackgroundOptions } from "../core/background-errors.ts";
 import { RecipeError } from "../core/errors.ts";
 import type { InstanceCodec, ServiceInstance } from "./service-instance.ts";
 import { type ProviderStrategy, roundRobin } from "./strategies.ts";
 
-/** Options for {@link ServiceDiscovery.service}. */
-export interface ServiceProviderOptions<T> {
+/** Options for {@link ServiceDiscovery.service}. `onError` defaults to that of the `ServiceDiscovery`. */
+export interface ServiceProviderOptions<T> extends BackgroundOptions {
   /**
    * Selects an instance: `roundRobin()` (the default), `randomInstance()`, `sticky()`, `zoneFirst(zone)`, or a custom
    * function.
    */
   strategy?: ProviderStrategy<T> | undefined;
-  /** The number of errors after which an instance is excluded. Default 2, as in Curator. */
+  /** The number of errors after which an instance is excluded, 1 or more. Default 2, as in Curator. */
   maxErrors?: number | undefined;
   /** How long an instance is excluded, in milliseconds from the first of those errors. Default 30,000. */
   exclusionMs?: number | undefined;
+}
+
+const PROVIDER_OPTIONS: OptionNames<ServiceProviderOptions<unknown>> = {
+  strategy: true,
+  maxErrors: true,
+  exclusionMs: true,
+  onError: true,
+};
+
+function checkMinimum(name: string, value: unknown, minimum: number): void {
+  if (typeof value === "number" && value >= minimum) return;
+  throw new TypeError(`service: ${name} is ${describeValue(value)}; expected a number of ${minimum} or more`);
 }
 
 /**
@@ -73,10 +88,15 @@ export class ServiceProvider<T> extends ChildrenCache<ServiceInstance<T>> {
   constructor(
     zk: ZooKeeper,
     path: string,
-    codec: InstanceCodec<T>,
-    { strategy = roundRobin(), maxErrors = 2, exclusionMs = 30_000 }: ServiceProviderOptions<T>,
+    defaults: BackgroundOptions & { codec: InstanceCodec<T> },
+    options: ServiceProviderOptions<T>,
   ) {
-    super(zk, path, { codec });
+    checkOptions("service", options, PROVIDER_OPTIONS);
+    const { strategy = roundRobin(), maxErrors = 2, exclusionMs = 30_000, onError = defaults.onError } = options;
+    checkFunction("service: strategy", strategy);
+    checkMinimum("maxErrors", maxErrors, 1);
+    checkMinimum("exclusionMs", exclusionMs, 0);
+    super(zk, path, { codec: defaults.codec, onError });
     this.#zk = zk;
     this.#strategy = strategy;
     this.#maxErrors = maxErrors;
@@ -103,9 +123,15 @@ export class ServiceProvider<T> extends ChildrenCache<ServiceInstance<T>> {
 
   /**
    * Calls `work` with a selected instance and returns its result. If it throws, an error is recorded for that instance.
-   * @throws NoInstanceError, or the error of `work`
+   * It starts the provider if necessary. `signal` and `timeoutMs` limit the wait for that, not `work`.
+   * @throws NoInstanceError, the errors of `start`, or the error of `work`
    */
-  async run<Result>(work: (instance: ServiceInstance<T>) => Result | Promise<Result>): Promise<Result> {
+  async run<Result>(
+    work: (instance: ServiceInstance<T>) => Result | Promise<Result>,
+    options: WaitOptions = {},
+  ): Promise<Result> {
+    checkFunction("run: work", work);
+    await this.start(options);
     const instance = this.pick();
     try {
       return await work(instance);
@@ -115,8 +141,14 @@ export class ServiceProvider<T> extends ChildrenCache<ServiceInstance<T>> {
     }
   }
 
-  /** Records an error for an instance that `pick` returned. */
+  /**
+   * Records an error for an instance that `pick` returned.
+   * @throws TypeError if `instance` is not an instance
+   */
   noteError(instance: ServiceInstance<T>): void {
+    if (typeof instance?.id !== "string") {
+      throw new TypeError(`noteError: the instance is ${describeValue(instance)}; expected a result of pick()`);
+    }
     const failures = this.#failures.get(instance);
     if (failures !== undefined && !this.#hasExpired(failures)) failures.count++;
     else this.#failures.set(instance, { count: 1, sinceMs: this.#nowMs });

@@ -1,4 +1,6 @@
 /** Load-balancing strategies for service providers. Each factory call returns a strategy with separate state. */
+import { checkOptions } from "@vivarium/client/internal";
+import { checkFunction, describeValue } from "../core/arguments.ts";
 import type { ServiceInstance } from "./service-instance.ts";
 
 /**
@@ -50,6 +52,7 @@ export function randomInstance<T>(): ProviderStrategy<T> {
  * new ServiceDiscovery(zk, "/services").service("api", { strategy: sticky() });
  */
 export function sticky<T>(next: ProviderStrategy<T> = randomInstance()): ProviderStrategy<T> {
+  checkFunction("sticky: next", next);
   let selectedId: string | undefined;
   return (instances, randomInt) => {
     const instance = instances.find(({ id }) => id === selectedId) ?? next(instances, randomInt);
@@ -69,11 +72,15 @@ export function sticky<T>(next: ProviderStrategy<T> = randomInstance()): Provide
  */
 export function zoneFirst<T>(
   zone: string,
-  {
-    next = roundRobin(),
-    zoneOf = zoneInPayload,
-  }: { next?: ProviderStrategy<T>; zoneOf?: (instance: ServiceInstance<T>) => unknown } = {},
+  options: { next?: ProviderStrategy<T>; zoneOf?: (instance: ServiceInstance<T>) => unknown } = {},
 ): ProviderStrategy<T> {
+  if (typeof zone !== "string") {
+    throw new TypeError(`zoneFirst: the zone is ${describeValue(zone)}; expected a string, as in zoneFirst("eu")`);
+  }
+  checkOptions("zoneFirst", options, { next: true, zoneOf: true });
+  const { next = roundRobin(), zoneOf = zoneInPayload } = options;
+  checkFunction("zoneFirst: next", next);
+  checkFunction("zoneFirst: zoneOf", zoneOf);
   return (instances, randomInt) => {
     const instancesInZone = instances.filter((instance) => zoneOf(instance) === zone);
     return next(instancesInZone.length === 0 ? instances : instancesInZone, randomInt);

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NoAuthError, READ_ACL_UNSAFE, SessionExpiredError } from "@vivarium/client";
-import { Group, Mutex, PersistentNode, SetPartitioner, TtlDisabledError, TtlNode } from "../index.ts";
+import {
+  Group,
+  Mutex,
+  PersistentNode,
+  RecipeClosedError,
+  SetPartitioner,
+  TtlDisabledError,
+  TtlNode,
+} from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 import { assignedItems } from "./assignment.ts";
 
@@ -10,7 +18,7 @@ recipeTest(
   async ({ server, connect, advance }) => {
     const zk = await connect({ renewSession: true });
     const node = new PersistentNode(zk, "/workers/a", "1");
-    await node.ready();
+    await node.start();
     assert.equal(server.node("/workers/a")?.data?.toString(), "1");
     await node.set("2");
     const first = server.node("/workers/a")?.stat.ephemeralOwner;
@@ -25,7 +33,7 @@ recipeTest(
 
 recipeTest("a persistent node is re-created after deletion, at a limited rate", async ({ zk, connect, advance }) => {
   const node = new PersistentNode(await connect(), "/n", "1");
-  await node.ready();
+  await node.start();
   const before = (await zk.exists("/"))?.cversion ?? 0;
   for (let times = 0; times < 20; times++) {
     await zk.delete("/n", { ifExists: true });
@@ -39,7 +47,7 @@ recipeTest("a persistent node is re-created after deletion, at a limited rate", 
 });
 
 recipeTest("a persistent node is re-created after its parent is deleted", async ({ server, zk, connect, advance }) => {
-  const node = await new PersistentNode(await connect(), "/some/group/n", "1").ready();
+  const node = await new PersistentNode(await connect(), "/some/group/n", "1").start();
   await zk.deleteSubtree("/some");
   await advance(2000);
   assert.equal(server.node("/some/group/n")?.data?.toString(), "1");
@@ -50,9 +58,9 @@ recipeTest(
   "a persistent node waits until another session's node at its path is gone",
   async ({ server, zk, connect, advance, assertPending }) => {
     const old = new PersistentNode(zk, "/n", "old");
-    await old.ready();
+    await old.start();
     const node = new PersistentNode(await connect(), "/n", "new");
-    const ready = node.ready();
+    const ready = node.start();
     await assertPending(ready);
     assert.equal(server.node("/n")?.data?.toString(), "old");
     await old.close();
@@ -70,7 +78,7 @@ for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
       const zk = await connect();
       const node = new PersistentNode(zk, "/n", "1");
       server[drop]("create");
-      const ready = node.ready();
+      const ready = node.start();
       await advance(3000);
       await ready;
       server[drop]("setData");
@@ -86,9 +94,10 @@ for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
       // A node that is closed before it is created must not appear later.
       const other = new PersistentNode(zk, "/other", "1");
       server[drop]("create");
-      other.start();
+      const refused = assert.rejects(other.start(), RecipeClosedError);
       const otherClosed = other.close();
       await advance(5000);
+      await refused;
       await otherClosed;
       assert.equal(server.node("/other"), undefined);
     },
@@ -97,9 +106,9 @@ for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
 
 recipeTest("a persistent node reports why it cannot be maintained", async ({ server, zk, connect }) => {
   await zk.create("/closed", null, { acl: READ_ACL_UNSAFE });
-  await assert.rejects(new PersistentNode(zk, "/closed/n").ready(), NoAuthError);
+  await assert.rejects(new PersistentNode(zk, "/closed/n").start(), NoAuthError);
   const node = new PersistentNode(await connect(), "/n");
-  await node.ready();
+  await node.start();
   const [other] = server.sessions.filter((id) => id !== zk.session.id);
   await server.expireSession(other ?? 0n);
   await assert.rejects(server.advanceUntil(node.ended), SessionExpiredError);

@@ -1,150 +1,168 @@
 import {
   type ACL,
-  BadVersionError,
+  type CallOptions,
   CreateMode,
   type Data,
-  NodeExistsError,
   NoNodeError,
+  RequestError,
   type Stat,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import {
-  Deadline,
-  isClientTerminated,
-  isSessionReplaced,
-  NO_TIMEOUT,
-  retryIgnoring,
-  retryOnConnectionLoss,
-} from "@vivarium/client/internal";
-import { isDeleteDenied } from "../core/errors.ts";
-import { createParent, parentOf } from "../core/parents.ts";
-import { WatchingReader } from "../core/until.ts";
+import { Deadline, isClientTerminated, markMayHaveHappened, withDeadline } from "@vivarium/client/internal";
+import { checkRecipeArguments } from "../core/arguments.ts";
+import type { BackgroundOptions, ErrorSource } from "../core/background-errors.ts";
+import { cleanUpInBackground } from "../core/clean-up.ts";
+import { KeyedMutex } from "../core/keyed-mutex.ts";
+import { Lifecycle } from "../core/lifecycle.ts";
+import { aclOption, createParent, type ParentOptions, parentOf } from "../core/parents.ts";
+import { perClient } from "../core/per-client.ts";
+import { checkNodeData, checkNodeOptions } from "./node-options.ts";
+import { isTransient, nullIfMissing, readAfterSync, reconcile } from "./reconcile.ts";
 
 /** Options for {@link PersistentNode}. */
-export interface PersistentNodeOptions {
-  /** The ACL of the node. Default: the client's ACL. */
+export interface PersistentNodeOptions extends BackgroundOptions {
+  /** The ACL of the node. It must allow this client to read the node. Default: the client's `defaultAcl`. */
   acl?: ACL[] | undefined;
+}
+
+/** Describes the recipe that a node is part of. */
+export interface NodeOwner extends Pick<ParentOptions, "root" | "isContainer"> {
+  /** The recipe's class, for error messages. */
+  readonly recipe: string;
+}
+
+/** A pending call of `set`. */
+interface Update {
+  readonly data: Data;
+  /** The data to restore if the servers reject this update. Set when the update is first sent. */
+  replaced?: Data;
+  outcome?: "written" | { readonly error: unknown };
 }
 
 /** The minimum interval between creations, in case another client keeps deleting the node. */
 const RECREATE_INTERVAL_MS = 1000;
-const CONFLICT_ERRORS = [NoNodeError, BadVersionError];
+
+/** The servers cannot tell two instances in one session apart, so those with the same path take turns. */
+const pathMutexOf = perClient(() => new KeyedMutex());
 
 /**
  * An ephemeral node that is re-created after session renewal or deletion, until it is closed. Corresponds to Curator's
  * `PersistentNode`.
  *
- * A node left by this client's previous session is replaced. If another session owns the path, this waits until that
- * node is gone.
+ * It writes and deletes the node only in the session that owns it. The servers reject the requests of an expired
+ * session, so a late request cannot affect the node of a successor. While another session owns the path, even an
+ * earlier session of this client, it waits until that node is gone.
  *
  * One sequential loop performs all writes. Old data therefore cannot overwrite new data (CURATOR-181), and no request
  * in flight can re-create the node after `close` (CURATOR-164).
  *
  * @example
- * const node = await new PersistentNode(zk, "/workers/w1", "starting").ready();
+ * const node = await new PersistentNode(zk, "/workers/w1", "starting").start();
  * await node.set("running");
  * await node.close();
  */
 export class PersistentNode implements AsyncDisposable {
   /** The path of the node. */
   readonly path: string;
-  readonly #zk: ZooKeeper;
-  readonly #acl: { acl?: ACL[] };
-  #data: Data;
   /**
-   * The revision of the latest data, incremented by each `set`. #writtenRevision is the revision that the node
-   * contains.
+   * Resolves after `close`. Rejects with the error that ended the maintenance of the node, such as a
+   * `SessionExpiredError` if the session is not renewed. That error is also passed to `onError`.
    */
-  #desiredRevision = 1;
-  #writtenRevision = 0;
-  /** The czxid of the node while this session owns it, otherwise 0. */
-  #token = 0;
-  #createdAtMs = Number.NEGATIVE_INFINITY;
-  readonly #sessions = new Set<bigint>();
-  #isClosing = false;
-  #running: Promise<void> | undefined;
-  #isAwake = false;
-  #wake: () => void = () => undefined;
-  #settled: (() => void)[] = [];
+  readonly ended: Promise<void>;
+  readonly #zk: ZooKeeper;
+  readonly #source: ErrorSource;
+  readonly #parents: ParentOptions;
+  readonly #lifecycle: Lifecycle;
+  /** The pending calls of `set`, in order. */
+  readonly #updates = new Set<Update>();
+  /** The data that the node must have: the initial data, or that of the latest update that was sent. */
+  #data: Data;
+  /** Whether the node is known to have `#data`. */
+  #isWritten = false;
+  /** The latest node that this instance may have created. `czxid` is undefined until a response has confirmed it. */
+  #own: { readonly sessionId: bigint; czxid?: number } | undefined;
+  #lastCreation: { readonly sessionId: bigint; readonly atMs: number } | undefined;
+  /** Set after a reconnection, because the new server may lag behind. */
+  #needsSync = false;
+  #hasChanged = false;
+  #resume: () => void = () => undefined;
 
-  /** Sends no request. `start` or `ready` creates the node and its missing ancestors. */
-  constructor(zk: ZooKeeper, path: string, data: Data = null, { acl }: PersistentNodeOptions = {}) {
+  /**
+   * Sends no request. `start` creates the node, and its missing ancestors as container nodes. `owner` is for internal
+   * use.
+   * @throws TypeError if an argument is invalid
+   */
+  constructor(zk: ZooKeeper, path: string, data: Data = null, options: PersistentNodeOptions = {}, owner?: NodeOwner) {
+    const { recipe = "PersistentNode", root = path, isContainer = true } = owner ?? {};
+    checkRecipeArguments(recipe, zk, path);
+    checkNodeData(recipe, data, 'new PersistentNode(zk, "/path", "data", { acl })');
+    checkNodeOptions(recipe, options);
+    if (path === "/")
+      throw new TypeError(`${recipe}: the path is "/"; expected a path below it, such as "/workers/w1"`);
     this.#zk = zk;
     this.path = path;
     this.#data = data;
-    this.#acl = acl === undefined ? {} : { acl };
+    this.#parents = { root, isContainer, acl: options.acl };
+    this.#source = { zk, recipe, path, onError: options.onError };
+    this.#lifecycle = new Lifecycle(this.#source, (stop, started) => this.#run(stop, started));
+    this.ended = this.#lifecycle.ended;
   }
 
   /** True while the client is connected and the node is known to exist in its session. */
   get exists(): boolean {
-    return this.#token > 0 && this.#zk.state === "connected" && !this.#isClosing;
-  }
-
-  /** Starts creating and maintaining the node in the background. Does nothing if it has already started. */
-  start(): void {
-    if (this.#running !== undefined) return;
-    this.#running = this.#run().finally(() => this.#notifySettled());
-    this.#running.catch(() => undefined);
-  }
-
-  /** Settles when the node is no longer maintained. Resolves after `close`, and rejects on an unrecoverable error. */
-  get ended(): Promise<void> {
-    return this.#running ?? Promise.resolve();
+    const own = this.#own;
+    return own?.czxid !== undefined && this.#isCurrentSession(own.sessionId) && !this.#lifecycle.hasEnded;
   }
 
   /**
-   * Starts, and waits until the node exists with the latest data. If another session owns the path, such as that of a
-   * previous process, this includes waiting for its node to disappear.
-   * @throws AbortError, RequestTimeoutError, or the error that `ended` rejects with (NoAuthError, SessionExpiredError)
+   * Creates the node and maintains it in the background. Resolves when the node exists. If another session owns the
+   * path, such as that of a previous process, this includes waiting for its node to disappear. If every pending call
+   * times out or is aborted, the node is not created, or is deleted again.
+   * @throws AbortError, RequestTimeoutError, NoAuthError, MissingChrootError, SessionExpiredError, RecipeClosedError
    */
-  async ready(options: WaitOptions = {}): Promise<this> {
-    this.start();
-    const deadline = new Deadline(this.#zk, options, { op: "ready", path: this.path });
-    const revision = this.#desiredRevision;
-    const closed = this.ended.then(() => {
-      throw new Error(`${this.path} is no longer maintained: the PersistentNode was closed`);
-    });
-    closed.catch(() => undefined);
-    try {
-      while (this.#writtenRevision < revision || this.#token === 0) {
-        const settled = new Promise<void>((resolve) => this.#settled.push(resolve));
-        await deadline.wait(Promise.race([closed, settled]));
-      }
-      return this;
-    } finally {
-      deadline.stop();
-    }
+  start(options: WaitOptions = {}): Promise<this> {
+    return this.#lifecycle.start(options, this);
   }
 
-  /** Like `ready`, but closes the node if the wait fails. */
-  async readyOrClosed(options?: WaitOptions): Promise<this> {
+  /**
+   * Writes the node's data, which also applies to later sessions. Starts the node if necessary, and resolves after the
+   * servers have confirmed the write. Concurrent calls are written in order.
+   *
+   * If the call fails, the node keeps its previous data. The exception is an error with `mayHaveHappened`: that write
+   * had been sent, and is completed in the background.
+   * @throws The same errors as {@link PersistentNode.start}, or the error with which the servers rejected the write.
+   */
+  async set(data: Data, options: WaitOptions = {}): Promise<void> {
+    checkNodeData("set", data, 'node.set("data")');
+    await withDeadline(this.#zk, options, { op: "set", path: this.path }, (deadline) => this.write(data, deadline));
+  }
+
+  /** Like `set`, with a deadline that has already started. @internal */
+  async write(data: Data, deadline: Deadline): Promise<void> {
+    deadline.check();
+    const { signal } = deadline;
+    const update: Update = { data };
+    this.#updates.add(update);
+    this.#wake();
     try {
-      return await this.ready(options);
+      await this.#lifecycle.until({ signal }, "set", () => update.outcome !== undefined);
     } catch (error) {
-      this.close().catch(() => undefined);
-      throw error;
+      if (signal?.aborted !== true) throw error;
+      throw update.replaced === undefined ? signal.reason : markMayHaveHappened(signal.reason);
+    } finally {
+      this.#updates.delete(update);
     }
-  }
-
-  /** Sets the node's data, also for later sessions. Resolves and rejects like `ready`. */
-  async set(data: Data, options?: WaitOptions): Promise<void> {
-    this.#data = data;
-    this.#desiredRevision++;
-    this.#wakeUp();
-    await this.ready(options);
+    if (typeof update.outcome === "object") throw update.outcome.error;
   }
 
   /**
-   * Stops maintaining the node, deletes it, and resolves once it is gone.
-   * @throws NoAuthError if the parent's ACL denies the delete
+   * Stops maintaining the node and deletes it. Resolves when the node is gone, or during an outage when the session may
+   * have expired. The deletion continues in the background after an abort or a timeout.
+   * @throws AbortError, RequestTimeoutError, or NoAuthError if the parent's ACL denies the delete
    */
-  async close(): Promise<void> {
-    this.#isClosing = true;
-    this.#wakeUp();
-    await this.#running?.catch((error) => {
-      if (isDeleteDenied(error)) throw error;
-    });
+  close(options: WaitOptions = {}): Promise<void> {
+    return this.#lifecycle.close(options);
   }
 
   /** Calls `close`, for use with `await using`. */
@@ -152,121 +170,152 @@ export class PersistentNode implements AsyncDisposable {
     return this.close();
   }
 
-  #wakeUp(): void {
-    this.#isAwake = true;
+  /** Makes the loop read the node again. It is also the watch listener. */
+  readonly #wake = (): void => {
+    this.#hasChanged = true;
+    this.#resume();
+  };
+
+  async #untilChanged(): Promise<void> {
+    if (!this.#hasChanged) await new Promise<void>((resolve) => (this.#resume = resolve));
+  }
+
+  #isCurrentSession(sessionId: bigint): boolean {
+    return this.#zk.state === "connected" && this.#zk.session.id === sessionId;
+  }
+
+  async #run(stop: AbortSignal, started: () => void): Promise<void> {
+    const zk = this.#zk;
+    const deadline = new Deadline(zk, { signal: stop }, { op: "start", path: this.path });
+    const unsubscribe = zk.onSessionEvent((event) => {
+      if (event.type === "connected") this.#needsSync = true;
+      if (event.type === "connected" || isClientTerminated(zk)) this.#wake();
+    });
+    let releasePath = (): void => undefined;
+    const cleanUp = async (): Promise<void> => {
+      deadline.stop();
+      try {
+        await this.#remove();
+      } finally {
+        unsubscribe();
+        zk.unwatch(this.path, this.#wake);
+        releasePath();
+      }
+    };
+    try {
+      releasePath = await pathMutexOf(zk).acquire(this.path, deadline);
+      for (;;) {
+        await reconcile(zk, deadline, (limits) => this.#step(deadline, limits));
+        if (this.exists && this.#isWritten) started();
+        await deadline.wait(this.#untilChanged());
+      }
+    } catch (error) {
+      if (stop.aborted) return cleanUp();
+      cleanUpInBackground(this.#source, cleanUp());
+      throw error;
+    }
+  }
+
+  /** Reads the node with a watch, and performs the next write that it needs. */
+  async #step(deadline: Deadline, limits: CallOptions): Promise<void> {
+    const zk = this.#zk;
+    this.#hasChanged = false;
+    const sync = this.#needsSync ? zk.sync(this.path, limits) : undefined;
+    this.#needsSync = false;
+    const [, node] = await Promise.all([sync, nullIfMissing(zk.getData(this.path, { watch: this.#wake, ...limits }))]);
+    deadline.check();
+    if (node === null) {
+      this.#own = undefined;
+      await this.#create(deadline, limits);
+      this.#wake();
+      return;
+    }
+    const { ephemeralOwner, czxid } = node.stat;
+    if (ephemeralOwner !== zk.session.id || ephemeralOwner === 0n) {
+      if (ephemeralOwner !== this.#own?.sessionId) this.#own = undefined;
+      return;
+    }
+    // The node may be from a create whose response was lost, or from a process whose session this client has resumed.
+    if (czxid !== this.#own?.czxid) this.#isWritten = false;
+    this.#own = { sessionId: ephemeralOwner, czxid };
+    if (this.#isWritten && this.#updates.size === 0) return;
+    await this.#writeNext(node.stat, limits);
     this.#wake();
   }
 
-  #notifySettled(): void {
-    for (const notify of this.#settled.splice(0)) notify();
-  }
-
-  async #run(): Promise<void> {
-    const zk = this.#zk;
-    const stop = zk.onSessionEvent((event) => {
-      if (event.type !== "connected" || !event.resumed) this.#wakeUp();
-    });
-    const reader = new WatchingReader(zk, () => this.#wakeUp());
-    try {
-      while (!this.#isClosing) {
-        this.#isAwake = false;
-        try {
-          if (await this.#step(reader)) await this.#waitForEvent();
-        } catch (error) {
-          if (!isSessionReplaced(zk, error)) throw error;
-        }
-      }
-    } finally {
-      this.#token = 0;
-      stop();
-      reader.dispose();
-      if (!isClientTerminated(zk)) await this.#remove();
-    }
-  }
-
-  async #waitForEvent(waitMs = Number.POSITIVE_INFINITY): Promise<void> {
-    if (this.#isAwake) return;
-    await new Promise<void>((resolve) => {
-      const { clock } = this.#zk.environment;
-      const timer = waitMs < Number.POSITIVE_INFINITY ? clock.setTimer(waitMs, resolve) : undefined;
-      this.#wake = () => {
-        timer?.cancel();
-        resolve();
-      };
-    });
-  }
-
-  /** Takes one step towards the desired state. Returns true if there is nothing to do until the next event. */
-  async #step(reader: WatchingReader): Promise<boolean> {
-    const node = await reader.data(this.path);
-    if (node === null) {
-      this.#token = 0;
-      await this.#create();
-      return false;
-    }
-    const { ephemeralOwner, version, czxid } = node.stat;
-    if (ephemeralOwner !== this.#zk.session.id) {
-      this.#token = 0;
-      if (!this.#sessions.has(ephemeralOwner)) return true;
-      await this.#deleteOld(node.stat);
-      return false;
-    }
-    if (this.#writtenRevision < this.#desiredRevision) {
-      const revision = this.#desiredRevision;
-      const data = this.#data;
-      await retryIgnoring(CONFLICT_ERRORS, () => this.#zk.setData(this.path, data, { version, ...NO_TIMEOUT }));
-      this.#writtenRevision = revision;
-      return false;
-    }
-    this.#token = czxid;
-    this.#notifySettled();
-    return true;
-  }
-
-  async #create(): Promise<void> {
+  async #create(deadline: Deadline, limits: CallOptions): Promise<void> {
     const zk = this.#zk;
     const { clock } = zk.environment;
-    const delayMs = this.#createdAtMs + RECREATE_INTERVAL_MS - clock.monotonicMs();
-    if (delayMs > 0 && this.#sessions.has(zk.session.id)) {
-      this.#isAwake = false;
-      await this.#waitForEvent(delayMs);
-      if (this.#isClosing || clock.monotonicMs() < this.#createdAtMs + RECREATE_INTERVAL_MS) return;
+    const sessionId = zk.session.id;
+    if (this.#lastCreation?.sessionId === sessionId) {
+      await deadline.sleep(this.#lastCreation.atMs + RECREATE_INTERVAL_MS - clock.monotonicMs());
     }
-    const revision = this.#desiredRevision;
-    const options = { mode: CreateMode.EPHEMERAL, ...this.#acl, ...NO_TIMEOUT };
-    if (zk.session.id !== 0n) this.#sessions.add(zk.session.id);
-    // If the response is lost, the node found later may have older data, so it must be written again.
-    this.#writtenRevision = 0;
+    if (!this.#isCurrentSession(sessionId)) return;
+    this.#own = { sessionId };
     try {
-      const { stat } = await retryOnConnectionLoss(() => zk.create(this.path, this.#data, options));
-      this.#sessions.add(stat.ephemeralOwner);
-      this.#createdAtMs = clock.monotonicMs();
-      this.#writtenRevision = revision;
+      const options = { mode: CreateMode.EPHEMERAL, ...aclOption(this.#parents.acl), ...limits };
+      const { stat } = await zk.create(this.path, this.#data, options);
+      this.#own = { sessionId, czxid: stat.czxid };
+      this.#isWritten = true;
+      this.#lastCreation = { sessionId, atMs: clock.monotonicMs() };
     } catch (error) {
-      if (error instanceof NoNodeError) await createParent(zk, parentOf(this.path), { isContainer: true });
-      else if (!(error instanceof NodeExistsError)) throw error;
+      if (error instanceof RequestError && !error.mayHaveHappened) this.#own = undefined;
+      if (error instanceof NoNodeError) await createParent(zk, parentOf(this.path), this.#parents);
+      throw error;
     }
   }
 
-  /**
-   * Deletes the node if it still has this version. A conflicting change or deletion is ignored, because the caller
-   * reads the node again.
-   */
-  async #deleteOld({ version }: Stat): Promise<void> {
-    await retryIgnoring(CONFLICT_ERRORS, () => this.#zk.delete(this.path, { version, ...NO_TIMEOUT }));
+  /** Writes the oldest pending update, or else the current data. */
+  async #writeNext({ ephemeralOwner, version }: Stat, limits: CallOptions): Promise<void> {
+    if (!this.#isCurrentSession(ephemeralOwner)) return;
+    const [update] = this.#updates;
+    const wasWritten = this.#isWritten;
+    if (update !== undefined && update.replaced === undefined) {
+      update.replaced = this.#data;
+      this.#data = update.data;
+    }
+    this.#isWritten = false;
+    try {
+      await this.#zk.setData(this.path, this.#data, { version, ...limits });
+      this.#isWritten = true;
+      if (update !== undefined) this.#finish(update, "written");
+    } catch (error) {
+      if (update === undefined || limits.signal?.aborted === true || isTransient(this.#zk, error)) throw error;
+      this.#data = update.replaced ?? null;
+      this.#isWritten = wasWritten;
+      this.#finish(update, { error });
+    }
   }
 
-  /** Deletes the node if one of this client's sessions owns it. */
+  #finish(update: Update, outcome: NonNullable<Update["outcome"]>): void {
+    update.outcome = outcome;
+    this.#updates.delete(update);
+    this.#lifecycle.notify();
+  }
+
+  /** Deletes this instance's node. If that belongs to an earlier session, waits until the servers have deleted it. */
   async #remove(): Promise<void> {
-    for (;;) {
-      try {
-        const stat = await retryOnConnectionLoss(() => this.#zk.exists(this.path, NO_TIMEOUT));
-        if (stat === null || !this.#sessions.has(stat.ephemeralOwner)) return;
-        await this.#deleteOld(stat);
-      } catch (error) {
-        if (isDeleteDenied(error)) throw error;
-        if (!isSessionReplaced(this.#zk, error)) return;
-      }
+    const zk = this.#zk;
+    const own = this.#own;
+    this.#own = undefined;
+    if (own === undefined) return;
+    const deleteOwn = async (limits: CallOptions): Promise<boolean> => {
+      this.#hasChanged = false;
+      const watch = own.sessionId === zk.session.id ? {} : { watch: this.#wake };
+      const stat = (await readAfterSync(zk, this.path, { ...watch, ...limits }))?.stat;
+      if (stat?.ephemeralOwner !== own.sessionId) return true;
+      own.czxid ??= stat.czxid;
+      if (stat.czxid !== own.czxid) return true;
+      if (!this.#isCurrentSession(own.sessionId)) return false;
+      await zk.delete(this.path, { version: stat.version, ...limits });
+      return true;
+    };
+    const unlimited = new Deadline(zk, {}, { op: "close", path: this.path });
+    try {
+      while (!(await reconcile(zk, unlimited, deleteOwn))) await this.#untilChanged();
+    } catch (error) {
+      // The node of a terminated client is deleted with its session.
+      if (!isClientTerminated(zk)) throw error;
     }
   }
 }

@@ -1,20 +1,39 @@
-import { AbortError, type ZooKeeper } from "@vivarium/client";
-import { isCancellation, linkedAbortController, untilAborted } from "../core/abort.ts";
+import { type ACL, childPath, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { ChildrenCache } from "../caches/index.ts";
+import { isCancellation, linkedAbortController, pause, untilAborted } from "../core/abort.ts";
+import { type LockMode, nearestPredecessor } from "../core/acquire.ts";
+import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
+import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { EvictedError } from "../core/errors.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
-import { Mutex } from "../locks/mutex.ts";
+import { LockInternals } from "../core/lock-internals.ts";
+import { retryDelayMs } from "../core/retry-delay.ts";
+import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { assignedItems } from "./assignment.ts";
-import { Group } from "./group.ts";
+import { checkNodeOptions } from "./node-options.ts";
+import { PersistentNode } from "./persistent-node.ts";
 
 /** Options for {@link SetPartitioner}. */
-export interface SetPartitionerOptions {
-  /** The name of this member, which must be unique. Default: a random name. */
+export interface SetPartitionerOptions extends BackgroundOptions {
+  /** The name of this member, which must be unique and a valid node name. Default: a random name. */
   name?: string | undefined;
+  /**
+   * The ACL of the nodes that this client creates at and below the path. It must allow all members to create, read and
+   * delete. Default: the client's `defaultAcl`.
+   */
+  acl?: ACL[] | undefined;
 }
 
+const RECIPE = "SetPartitioner";
+const EXAMPLE = 'new SetPartitioner(zk, "/shards", ["a", "b"], { name: "worker-1" })';
+/** The lock of an item has the node names and the rule of a Mutex. */
+const LOCK_NAMES = { curator: { lock: "lock-" } };
+const EXCLUSIVE: LockMode<"lock"> = { kind: "lock", rule: nearestPredecessor(() => true) };
+
 /**
- * Processes one item. `stop` is aborted when the item is reassigned, `lock` is lost, or `run` is aborted. A task that
- * returns earlier keeps the item until then.
+ * Processes one item. `stop` is aborted when the item is reassigned, `lock` is lost, or `run` ends. A task that returns
+ * earlier keeps the item until then.
  */
 export type PartitionTask = (item: string, lock: LockHandle, stop: AbortSignal) => void | Promise<void>;
 
@@ -47,16 +66,34 @@ export class SetPartitioner {
   readonly path: string;
   /** The name of this member. */
   readonly name: string;
-  readonly #zk: ZooKeeper;
-  readonly #items: readonly string[];
+  readonly #source: ErrorSource;
+  readonly #acl: ACL[] | undefined;
+  readonly #memberPath: string;
+  /** The path of each item's lock. */
+  readonly #lockPaths = new Map<string, string>();
   readonly #held = new Set<string>();
 
-  /** Sends no request. All members should pass the same items. */
-  constructor(zk: ZooKeeper, path: string, items: Iterable<string>, { name }: SetPartitionerOptions = {}) {
-    this.#zk = zk;
+  /**
+   * Sends no request. All members should pass the same items.
+   * @throws TypeError if an argument is invalid
+   */
+  constructor(zk: ZooKeeper, path: string, items: Iterable<string>, options: SetPartitionerOptions = {}) {
+    checkRecipeArguments(RECIPE, zk, path);
+    checkNodeOptions(RECIPE, options, { name: true });
+    const { name = Buffer.from(zk.environment.random.bytes(8)).toString("hex"), acl, onError } = options;
+    if (typeof name !== "string") throw invalidArgument("name", name, "a string");
+    if (typeof items !== "object" || typeof items?.[Symbol.iterator] !== "function") {
+      throw invalidArgument("items", items, "an iterable of strings");
+    }
+    for (const item of items) {
+      if (typeof item !== "string") throw invalidArgument("an item", item, "a string");
+      this.#lockPaths.set(item, childPath(childPath(path, "locks"), encodeURIComponent(item)));
+    }
     this.path = path;
-    this.#items = [...items];
-    this.name = name ?? Buffer.from(zk.environment.random.bytes(8)).toString("hex");
+    this.name = name;
+    this.#source = { zk, recipe: RECIPE, path, onError };
+    this.#acl = acl;
+    this.#memberPath = childPath(childPath(path, "members"), name);
   }
 
   /** The items that this member currently holds. */
@@ -65,70 +102,91 @@ export class SetPartitioner {
   }
 
   /**
-   * Runs `work` for each item assigned to this member until `signal` is aborted. Resolves when all tasks have finished
-   * and their locks are released.
-   * @throws The error of `work`, unless it was caused by `stop`.
+   * Runs `work` for each item assigned to this member. When `signal` is aborted, it stops all tasks and resolves after
+   * they have finished. `timeoutMs` has the same effect, but the call then rejects.
+   * @throws The first error of `work`, unless it was caused by `stop` or by the loss of the item's lock. Errors of
+   * other tasks are passed to `onError`.
    * @throws SessionExpiredError if the session ends and is not renewed
+   * @throws RequestTimeoutError, NoAuthError, MissingChrootError
    */
-  async run(work: PartitionTask, { signal }: { signal?: AbortSignal | undefined } = {}): Promise<void> {
-    const shutdown = linkedAbortController([signal]);
+  async run(work: PartitionTask, options: WaitOptions = {}): Promise<void> {
+    checkFunction("run: work", work);
+    await runUntilStopped(this.#source.zk, options, { op: "run", path: this.path }, (stop) => this.#run(work, stop));
+  }
+
+  async #run(work: PartitionTask, stop: AbortSignal): Promise<void> {
+    const source = this.#source;
+    const { zk } = source;
+    const shutdown = linkedAbortController([stop]);
+    const { signal } = shutdown;
     const tasks = new Map<string, Task>();
-    const group = new Group(this.#zk, `${this.path}/members`);
     let failure: { error: unknown } | undefined;
     const fail = (error: unknown): void => {
-      if (!shutdown.signal.aborted) failure = { error };
+      if (failure === undefined) failure = { error };
+      else if (error !== failure.error) reportError(source, "another error occurred while stopping", error);
       shutdown.abort(error);
     };
-    const assignment = group.select(({ names }) => [...assignedItems(this.name, names, this.#items)]);
-    const joined = group.join(this.name, "", { signal: shutdown.signal });
+    const { onError } = source;
+    const owner = { recipe: RECIPE, root: this.path };
+    const member = new PersistentNode(zk, this.#memberPath, "", { acl: this.#acl, onError }, owner);
+    const members = new ChildrenCache(zk, childPath(this.path, "members"), { onError });
+    const assignment = members.select(({ names }) => [...assignedItems(this.name, names, [...this.#lockPaths.keys()])]);
+    member.ended.catch(fail);
     try {
-      await joined;
-      for await (const assigned of assignment.values({ signal: shutdown.signal })) {
-        for (const [item, { stop }] of tasks) if (!assigned.includes(item)) stop.abort();
+      await member.start({ signal });
+      for await (const assigned of assignment.values({ signal })) {
+        for (const [item, task] of tasks) if (!assigned.includes(item)) task.stop.abort();
         for (const item of assigned) {
           if (tasks.get(item)?.stop.signal.aborted === false) continue;
-          const stop = new AbortController();
+          const taskStop = linkedAbortController([signal]);
           const before = tasks.get(item)?.done;
-          const done = Promise.resolve(before).then(() => this.#workOn(item, work, stop.signal));
-          tasks.set(item, { stop, done: done.catch(fail) });
+          const done = Promise.resolve(before).then(() => this.#workOn(item, work, taskStop.signal));
+          tasks.set(item, { stop: taskStop, done: done.catch(fail) });
         }
       }
     } catch (error) {
-      fail(error);
-    } finally {
-      shutdown.abort();
-      for (const { stop } of tasks.values()) stop.abort();
-      await Promise.all([...tasks.values()].map(({ done }) => done));
-      const member = await joined.catch(() => undefined);
-      await Promise.all([member?.close(), group.close()]);
+      if (!isCancellation(error, signal, undefined)) fail(error);
     }
+    shutdown.abort();
+    await Promise.all([...tasks.values()].map(({ done }) => done));
+    await awaitCleanUpBriefly(source, Promise.all([member.close(), members.close()])).catch(fail);
     if (failure !== undefined) throw failure.error;
   }
 
-  async #workOn(item: string, work: PartitionTask, reassignedSignal: AbortSignal): Promise<void> {
-    const mutex = new Mutex(this.#zk, `${this.path}/locks/${encodeURIComponent(item)}`, { holder: this.name });
-    while (!reassignedSignal.aborted) {
-      try {
-        await mutex.run((lock) => this.#workWith(item, lock, work, reassignedSignal), { signal: reassignedSignal });
-      } catch (error) {
-        // If the waiting node was deleted, the item is still assigned to this member, so try again.
-        if (!(error instanceof EvictedError || (reassignedSignal.aborted && error instanceof AbortError))) throw error;
-      }
+  /** Acquires the item's lock and runs `work`, again after each loss of the lock, until `stop` is aborted. */
+  async #workOn(item: string, work: PartitionTask, stop: AbortSignal): Promise<void> {
+    const { zk, onError } = this.#source;
+    const options = { recipe: RECIPE, root: this.path, holder: this.name, acl: this.#acl, onError };
+    const mutex = new LockInternals(zk, this.#lockPaths.get(item) as string, LOCK_NAMES, options);
+    for (let evictions = 0; !stop.aborted; ) {
+      const lock = await mutex.enter(EXCLUSIVE, { signal: stop }).catch((error) => {
+        // If the waiting node was deleted, the item is still assigned to this member.
+        if (error instanceof EvictedError || isCancellation(error, stop, undefined)) return null;
+        throw error;
+      });
+      evictions = lock === null ? evictions + 1 : 0;
+      if (lock !== null) await this.#workWith(item, lock, work, stop);
+      else if (retryDelayMs(evictions) > 0) await pause(zk.environment.clock, retryDelayMs(evictions), stop);
     }
   }
 
-  async #workWith(item: string, lock: LockHandle, work: PartitionTask, reassignedSignal: AbortSignal): Promise<void> {
-    const stop = linkedAbortController([lock.signal, reassignedSignal]);
+  async #workWith(item: string, lock: LockHandle, work: PartitionTask, taskStop: AbortSignal): Promise<void> {
+    const stop = linkedAbortController([lock.signal, taskStop]);
     const { signal } = stop;
     this.#held.add(item);
     try {
-      await work(item, lock, signal);
+      if (!signal.aborted) await work(item, lock, signal);
       await untilAborted(signal);
     } catch (error) {
       if (!isCancellation(error, signal, lock.path)) throw error;
     } finally {
       this.#held.delete(item);
       stop.abort();
+      await lock.releaseBriefly();
     }
   }
+}
+
+function invalidArgument(name: string, value: unknown, expected: string): TypeError {
+  return new TypeError(`${RECIPE}: ${name} is ${describeValue(value)}; expected ${expected}, as in ${EXAMPLE}`);
 }

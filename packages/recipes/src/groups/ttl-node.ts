@@ -1,12 +1,32 @@
-import { CreateMode, type Data, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
-import { isSessionReplaced, NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss } from "@vivarium/client/internal";
+import {
+  type ACL,
+  type CallOptions,
+  CreateMode,
+  type Data,
+  type Stat,
+  UnimplementedError,
+  type WaitOptions,
+  type ZooKeeper,
+} from "@vivarium/client";
+import { Deadline, isClientTerminated } from "@vivarium/client/internal";
+import { untilAborted } from "../core/abort.ts";
+import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import type { BackgroundOptions } from "../core/background-errors.ts";
 import { RecipeError } from "../core/errors.ts";
-import { createParent } from "../core/parents.ts";
+import { Lifecycle } from "../core/lifecycle.ts";
+import { aclOption, parentOf, withParent } from "../core/parents.ts";
+import { checkNodeData, checkNodeOptions } from "./node-options.ts";
+import { nullIfMissing, readAfterSync, reconcile } from "./reconcile.ts";
 
 /** Options for {@link TtlNode}. */
-export interface TtlNodeOptions {
-  /** How long the node remains after the last refresh, in milliseconds. At least 1. */
+export interface TtlNodeOptions extends BackgroundOptions {
+  /** How long the node remains after the last refresh, in milliseconds. An integer, at least 1. */
   ttlMs: number;
+  /**
+   * The ACL of the node and its child. It must allow this client to create, read, write and delete. Default: the client's
+   * `defaultAcl`.
+   */
+  acl?: ACL[] | undefined;
 }
 
 /**
@@ -28,15 +48,27 @@ export class TtlDisabledError extends RecipeError {
 }
 
 const TOUCHES_PER_TTL = 3;
+const EXAMPLE = 'new TtlNode(zk, "/path", "data", { ttlMs: 60_000 })';
+
+/** The node and its `touch` child, as read from the servers. */
+interface Snapshot {
+  readonly node: Stat | undefined;
+  readonly touch: Stat | null;
+  /** Whether the latest claim is this instance's. */
+  readonly isOwn: boolean;
+}
 
 /**
- * A node that is deleted a set time after its process stops refreshing it, so that it survives short outages.
- * Corresponds to Curator's `PersistentTtlNode`.
+ * A node that is deleted a set time after its process stops refreshing it, so that it survives short outages and
+ * restarts. Corresponds to Curator's `PersistentTtlNode`.
  *
  * ```text
  * <path>          a container node with the data
  * <path>/touch    a TTL node that is rewritten periodically, so that data watches on <path> do not fire
  * ```
+ *
+ * An instance claims the node by writing the data and creating the child in one transaction. The servers never delete
+ * a container that has not had a child, so separate writes could leave the node forever (Curator issue 1064).
  *
  * The servers need `extendedTypesEnabled=true`. By default they check for expired nodes once a minute.
  *
@@ -47,91 +79,193 @@ const TOUCHES_PER_TTL = 3;
 export class TtlNode implements AsyncDisposable {
   /** The path of the node. */
   readonly path: string;
+  /**
+   * Resolves after `close`. Rejects with the error that ended the refreshes, such as a `NoAuthError`. That error is also
+   * passed to `onError`, and the node then expires after its TTL.
+   */
+  readonly ended: Promise<void>;
   readonly #zk: ZooKeeper;
   readonly #data: Data;
   readonly #ttlMs: number;
-  #timer: { cancel(): void } | undefined;
-  #touching: Promise<void> | undefined;
-  #isClosed = false;
+  readonly #acl: ACL[] | undefined;
+  readonly #touchPath: string;
+  readonly #lifecycle: Lifecycle;
+  /** The zxid of this instance's latest claim. */
+  #claimZxid: number | undefined;
+  /** Set while a claim awaits its response: the czxid of the child that it replaces, or 0 if there was none. */
+  #replacedCzxid: number | undefined;
+  #isRefreshing = true;
+  #wake: () => void = () => undefined;
 
   /**
-   * Sends no request. `start` creates the node and its missing ancestors.
-   * @throws RangeError if `ttlMs` is less than 1
+   * Sends no request. `start` creates the node, and its missing ancestors as container nodes.
+   * @throws TypeError if an argument is invalid
+   * @throws RangeError if `ttlMs` is not an integer of at least 1
    */
-  constructor(zk: ZooKeeper, path: string, data: Data, { ttlMs }: TtlNodeOptions) {
-    if (!(ttlMs >= 1)) throw new RangeError(`ttlMs is ${ttlMs}; it must be 1 or more`);
+  constructor(zk: ZooKeeper, path: string, data: Data, options: TtlNodeOptions) {
+    checkRecipeArguments("TtlNode", zk, path);
+    checkNodeData("TtlNode", data, EXAMPLE);
+    checkNodeOptions("TtlNode", options, { ttlMs: true });
+    if (path === "/") throw new TypeError(`TtlNode: the path is "/"; expected a path below it, as in ${EXAMPLE}`);
+    const { ttlMs, acl, onError } = options;
+    if (!(Number.isSafeInteger(ttlMs) && ttlMs >= 1)) {
+      const message = `TtlNode: ttlMs is ${describeValue(ttlMs)}; expected an integer of 1 or more, as in ${EXAMPLE}`;
+      throw typeof ttlMs === "number" ? new RangeError(message) : new TypeError(message);
+    }
     this.#zk = zk;
     this.path = path;
+    this.#touchPath = `${path}/touch`;
     this.#data = data;
     this.#ttlMs = ttlMs;
+    this.#acl = acl;
+    const source = { zk, recipe: "TtlNode", path, onError };
+    this.#lifecycle = new Lifecycle(source, (stop, started) => this.#run(stop, started));
+    this.ended = this.#lifecycle.ended;
   }
 
   /**
-   * Creates the node if it is missing, and refreshes it until `stopRefreshing` or `close` is called.
-   * @throws TtlDisabledError, NoAuthError
+   * Creates the node, or takes over an existing one and writes its data. Resolves when that is done, and refreshes the
+   * node in the background until `stopRefreshing` or `close` is called.
+   * @throws AbortError, RequestTimeoutError, TtlDisabledError, NoAuthError, MissingChrootError, RecipeClosedError
    */
-  async start(): Promise<this> {
-    if (this.#touching !== undefined || this.#timer !== undefined || this.#isClosed) return this;
-    await this.#touchAndReschedule();
-    return this;
+  start(options: WaitOptions = {}): Promise<this> {
+    return this.#lifecycle.start(options, this);
   }
 
-  async #touchAndReschedule(): Promise<void> {
-    this.#timer = undefined;
-    this.#touching = this.#touch();
-    try {
-      await this.#touching;
-    } finally {
-      this.#touching = undefined;
-    }
-    if (this.#isClosed) return;
-    this.#timer = this.#zk.environment.clock.setTimer(
-      this.#ttlMs / TOUCHES_PER_TTL,
-      // If a refresh fails, the node expires after its TTL, as intended.
-      () => void this.#touchAndReschedule().catch(() => undefined),
-      { background: true },
-    );
-  }
-
-  async #touch(): Promise<void> {
-    const zk = this.#zk;
-    const child = `${this.path}/touch`;
-    while (!this.#isClosed) {
-      try {
-        if ((await retryIgnoringNoNode(() => zk.setData(child, null, NO_TIMEOUT))) !== null) return;
-        await createParent(zk, this.path, { isContainer: true, data: this.#data });
-        await this.#createChild(child);
-      } catch (error) {
-        if (!isSessionReplaced(zk, error)) throw error;
-      }
-    }
-  }
-
-  async #createChild(child: string): Promise<void> {
-    const options = { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: this.#ttlMs, orSet: true, ...NO_TIMEOUT };
-    try {
-      await retryOnConnectionLoss(() => this.#zk.create(child, null, options));
-    } catch (error) {
-      if (error instanceof UnimplementedError) throw new TtlDisabledError(this.path, { cause: error });
-      if (!(error instanceof NoNodeError)) throw error;
-    }
-  }
-
-  /** Stops refreshing the node, so that it expires after its TTL. */
+  /** Stops refreshing the node, so that it expires after its TTL. `close` can still delete it earlier. */
   stopRefreshing(): void {
-    this.#isClosed = true;
-    this.#timer?.cancel();
+    this.#isRefreshing = false;
+    this.#wake();
   }
 
-  /** Stops refreshing the node and deletes it immediately. */
-  async close(): Promise<void> {
-    this.stopRefreshing();
-    await this.#touching?.catch(() => undefined);
-    await this.#zk.deleteSubtree(this.path, NO_TIMEOUT);
+  /**
+   * Stops refreshing the node and deletes it with its children, unless a later instance has taken it over. During an
+   * outage it resolves when the session may have expired, and the deletion continues in the background.
+   * @throws AbortError, RequestTimeoutError, or NoAuthError if an ACL denies the delete
+   */
+  close(options: WaitOptions = {}): Promise<void> {
+    return this.#lifecycle.close(options);
   }
 
   /** Calls `close`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  async #run(stop: AbortSignal, started: () => void): Promise<void> {
+    const zk = this.#zk;
+    const deadline = new Deadline(zk, { signal: stop }, { op: "start", path: this.path });
+    try {
+      await reconcile(zk, deadline, (limits) => this.#takeOver(limits));
+      started();
+      while (this.#isRefreshing) {
+        await this.#untilRefreshIsDue(deadline);
+        if (this.#isRefreshing) await reconcile(zk, deadline, (limits) => this.#refresh(limits));
+      }
+      await untilAborted(stop);
+    } catch (error) {
+      if (!stop.aborted) throw error;
+    } finally {
+      deadline.stop();
+    }
+    await this.#remove();
+  }
+
+  /** Also resolves when the client terminates, so that the failing refresh reports that without delay. */
+  async #untilRefreshIsDue(deadline: Deadline): Promise<void> {
+    const zk = this.#zk;
+    const due = new Promise<void>((resolve) => (this.#wake = resolve));
+    const timer = zk.environment.clock.setTimer(this.#ttlMs / TOUCHES_PER_TTL, this.#wake, { background: true });
+    const unsubscribe = zk.onSessionEvent(() => {
+      if (isClientTerminated(zk)) this.#wake();
+    });
+    try {
+      await deadline.wait(due);
+    } finally {
+      timer.cancel();
+      unsubscribe();
+    }
+  }
+
+  async #takeOver(limits: CallOptions): Promise<void> {
+    const snapshot = await this.#read(limits);
+    // If another child has appeared since the previous attempt, that attempt succeeded or a later instance has started.
+    const isClaimed = snapshot.touch !== null && snapshot.touch.czxid !== (this.#replacedCzxid ?? snapshot.touch.czxid);
+    if (!(isClaimed || snapshot.isOwn)) await this.#claim(snapshot, limits);
+  }
+
+  /** Rewrites the child. If that has expired, claims the node again, unless another instance is faster. */
+  async #refresh(limits: CallOptions): Promise<void> {
+    if (!this.#isRefreshing) return;
+    if ((await nullIfMissing(this.#zk.setData(this.#touchPath, null, limits))) !== null) return;
+    const snapshot = await this.#read(limits);
+    if (snapshot.touch === null) await this.#claim(snapshot, limits);
+  }
+
+  /** Reads the node and its child. If a claim lost its response, it is recognized by its data. */
+  async #read(limits: CallOptions): Promise<Snapshot> {
+    const zk = this.#zk;
+    const [node, touch] = await Promise.all([readAfterSync(zk, this.path, limits), zk.exists(this.#touchPath, limits)]);
+    if (node === null) return { node: undefined, touch: null, isOwn: false };
+    const isNewClaim = this.#replacedCzxid !== undefined && touch !== null && touch.czxid !== this.#replacedCzxid;
+    if (isNewClaim && Buffer.from(this.#data ?? "").equals(node.data ?? Buffer.alloc(0))) {
+      this.#claimZxid = touch.czxid;
+      this.#replacedCzxid = undefined;
+    }
+    return { node: node.stat, touch, isOwn: (touch?.czxid ?? node.stat.mzxid) === this.#claimZxid };
+  }
+
+  async #claim({ node, touch }: Snapshot, limits: CallOptions): Promise<void> {
+    const zk = this.#zk;
+    const acl = aclOption(this.#acl);
+    const commit = async (): Promise<void> => {
+      const transaction = zk.multi();
+      if (node === undefined) transaction.create(this.path, this.#data, { mode: CreateMode.CONTAINER, ...acl });
+      else transaction.setData(this.path, this.#data, { version: node.version });
+      // The TTL of a node cannot be changed, so the predecessor's child is replaced.
+      if (touch !== null) transaction.delete(this.#touchPath);
+      const options = { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: this.#ttlMs, ...acl };
+      this.#replacedCzxid = touch?.czxid ?? 0;
+      const results = await transaction.create(this.#touchPath, null, options).commit(limits);
+      this.#claimZxid = results.at(-1)?.stat.czxid;
+      this.#replacedCzxid = undefined;
+    };
+    try {
+      await (node === undefined ? withParent(zk, parentOf(this.path), { isContainer: true }, commit) : commit());
+    } catch (error) {
+      if (error instanceof UnimplementedError) throw new TtlDisabledError(this.path, { cause: error });
+      throw error;
+    }
+  }
+
+  /**
+   * Deletes the node if the latest claim is this instance's.
+   *
+   * A version cannot identify a node that may expire and be re-created at any time. The delete therefore includes a
+   * guard: a child with a unique name, which is created before the claim is checked.
+   */
+  async #remove(): Promise<void> {
+    const zk = this.#zk;
+    if (this.#claimZxid === undefined && this.#replacedCzxid === undefined) return;
+    const guard = `${this.path}/closing-${Buffer.from(zk.environment.random.bytes(8)).toString("hex")}`;
+    const deleteOwn = async (limits: CallOptions): Promise<void> => {
+      const options = { mode: CreateMode.EPHEMERAL, orSet: true, ...aclOption(this.#acl), ...limits };
+      if ((await nullIfMissing(zk.create(guard, null, options))) === null) return;
+      const { node, isOwn } = await this.#read(limits);
+      if (node === undefined || !isOwn) return zk.delete(guard, { ifExists: true, ...limits });
+      const descendants = (await zk.listSubtree(this.path, limits)).filter((path) => path !== this.path);
+      const transaction = zk.multi().check(guard);
+      // A child's path is longer than its parent's.
+      for (const path of descendants.sort((a, b) => b.length - a.length)) transaction.delete(path);
+      await transaction.delete(this.path, { version: node.version }).commit(limits);
+    };
+    try {
+      await reconcile(zk, new Deadline(zk, {}, { op: "close", path: this.path }), deleteOwn);
+    } catch (error) {
+      // The node of a terminated client expires after its TTL.
+      if (!isClientTerminated(zk)) throw error;
+    }
+    this.#claimZxid = undefined;
+    this.#replacedCzxid = undefined;
   }
 }

@@ -1,12 +1,19 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { nearestPredecessor } from "../core/acquire.ts";
+import { type LockMode, nearestPredecessor } from "../core/acquire.ts";
 import { type Contender, contenderAt } from "../core/contender.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
 import { LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import { compareSequence, type RecipeNames } from "../core/node-names.ts";
 import { type WatchingReader, watchResults } from "../core/until.ts";
 
-export type CandidateNames = RecipeNames<"candidate">;
+/** Distinguishes the election of a latch from that of a selector. */
+export interface ElectionKind {
+  /** The recipe's class, for error messages. */
+  readonly recipe: string;
+  readonly names: RecipeNames<"candidate">;
+}
+
+export const CANDIDATE: LockMode<"candidate"> = { kind: "candidate", rule: nearestPredecessor(() => true) };
 
 /**
  * Leader election: candidates form a queue, and the first one is the leader. This base class of {@link LeaderSelector}
@@ -19,48 +26,55 @@ export type CandidateNames = RecipeNames<"candidate">;
  * for await (const leader of election.leaders()) console.log(leader?.holder);
  */
 export class Election {
-  readonly #internals: LockInternals<"candidate">;
+  /** @internal */
+  protected readonly internals: LockInternals<"candidate">;
 
   /** Use {@link LeaderSelector} or {@link LeaderLatch.election} to obtain an election. */
-  constructor(zk: ZooKeeper, path: string, names: CandidateNames, options: LockOptions) {
-    this.#internals = new LockInternals(zk, path, names, options);
+  constructor(zk: ZooKeeper, path: string, { recipe, names }: ElectionKind, options: LockOptions) {
+    this.internals = new LockInternals(zk, path, names, { ...options, recipe });
   }
 
   /** The path of the election. */
   get path(): string {
-    return this.#internals.queue.path;
+    return this.internals.queue.path;
   }
 
   /**
-   * Becomes a candidate and waits until it is the leader. Release the returned handle to resign.
+   * Becomes a candidate and waits until it is the leader. Release the returned handle to resign. Unlike
+   * {@link LeaderSelector.run}, it runs no health check.
    * @throws The same errors as {@link Lock.acquire}.
    */
   campaign(options: WaitOptions = {}): Promise<LockHandle> {
-    return this.#internals.enter(
-      { kind: "candidate", rule: nearestPredecessor(() => true) },
-      options,
-    ) as Promise<LockHandle>;
+    return this.internals.enter(CANDIDATE, options, "campaign") as Promise<LockHandle>;
   }
 
-  /** Returns all candidates in order. The first one is the leader. */
-  candidates(): Promise<Contender[]> {
-    return this.#internals.contenders();
+  /**
+   * Returns all candidates in order. The first one is the leader. Corresponds to Curator's `getParticipants`.
+   * @throws AbortError, RequestTimeoutError, NoAuthError, MissingChrootError
+   */
+  candidates(options: WaitOptions = {}): Promise<Contender[]> {
+    return this.internals.contenders(options, "candidates");
   }
 
-  /** Asks the leader to resign by aborting its `revocationSignal`. Returns false if there is no leader. */
-  requestHandOver(): Promise<boolean> {
-    return this.#internals.revokeFirst();
+  /**
+   * Asks the leader to resign by aborting its `revocationSignal`. Returns false if there is no leader.
+   * @throws AbortError, RequestTimeoutError, NoAuthError, MissingChrootError
+   */
+  requestHandOver(options: WaitOptions = {}): Promise<boolean> {
+    return this.internals.revokeFirst(options, "requestHandOver");
   }
 
   /**
    * Yields the current leader and each later one, or null while there is none. A very brief leadership may be skipped.
    * Ends when `signal` is aborted or the loop exits.
+   * @throws RequestTimeoutError after `timeoutMs`
+   * @throws SessionExpiredError, NoAuthError, MissingChrootError
    */
-  async *leaders({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<Contender | null, void, undefined> {
-    const { zk } = this.#internals.queue;
+  async *leaders(options: WaitOptions = {}): AsyncGenerator<Contender | null, void, undefined> {
+    const { zk } = this.internals.queue;
     const operation = { op: "leaders", path: this.path };
     let lastReported: string | null | undefined;
-    for await (const { leader } of watchResults(zk, { signal }, operation, (reader) =>
+    for await (const { leader } of watchResults(zk, options, operation, (reader) =>
       this.#leaderAfter(lastReported, reader),
     )) {
       lastReported = leader?.path ?? null;
@@ -73,7 +87,7 @@ export class Election {
     lastReported: string | null | undefined,
     reader: WatchingReader,
   ): Promise<{ leader: Contender | null } | undefined> {
-    const { queue } = this.#internals;
+    const { queue } = this.internals;
     for (;;) {
       let members = await queue.members();
       if (members.length === 0) members = queue.membersOf(await reader.children(queue.path));

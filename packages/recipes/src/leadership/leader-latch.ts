@@ -1,12 +1,13 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { Deadline } from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
-import { isDeleteDenied } from "../core/errors.ts";
+import { checkFunction } from "../core/arguments.ts";
+import { callListener, type ErrorSource } from "../core/background-errors.ts";
+import { Lifecycle } from "../core/lifecycle.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
-import type { CandidateNames } from "./election.ts";
+import type { ElectionKind } from "./election.ts";
 import { type LeaderOptions, LeaderSelector } from "./leader-selector.ts";
 
-const NAMES: CandidateNames = { curator: { candidate: "latch-" } };
+const LATCH: ElectionKind = { recipe: "LeaderLatch", names: { curator: { candidate: "latch-" } } };
 
 /**
  * Takes part in a leader election in the background and reports whether this process is the leader.
@@ -14,7 +15,7 @@ const NAMES: CandidateNames = { curator: { candidate: "latch-" } };
  * Compatible with Curator's `LeaderLatch` on the same path.
  *
  * @example
- * const latch = new LeaderLatch(zk, "/leader/report");
+ * const latch = await new LeaderLatch(zk, "/leader/report").start();
  * const leadership = await latch.waitForLeadership();
  * await leadership.guard((tx) => tx.setData("/report", "done"));
  * await latch.close();
@@ -22,49 +23,43 @@ const NAMES: CandidateNames = { curator: { candidate: "latch-" } };
 export class LeaderLatch implements AsyncDisposable {
   /** The underlying election. Use it to list candidates, watch the leader, or request a handover. */
   readonly election: LeaderSelector;
-  readonly #zk: ZooKeeper;
-  readonly #stop = new AbortController();
+  /**
+   * Resolves after `close`. Rejects with the error that ended the candidacy, such as a `SessionExpiredError` if the
+   * session is not renewed. That error is also passed to `onError`.
+   */
+  readonly ended: Promise<void>;
+  readonly #source: ErrorSource;
+  readonly #lifecycle: Lifecycle;
   readonly #listeners = new Set<(leadership: LockHandle | null) => void>();
   #leadership: LockHandle | null = null;
-  #ended: Promise<void> | undefined;
 
-  /** Sends no request. Call `start` or `waitForLeadership` to join the election. */
+  /**
+   * Sends no request. Call `start` or `waitForLeadership` to join the election.
+   * @throws TypeError if an argument is invalid or the format is not supported
+   */
   constructor(zk: ZooKeeper, path: string, options: LeaderOptions = {}) {
-    this.#zk = zk;
-    this.election = new LeaderSelector(zk, path, options, NAMES);
-  }
-
-  /** Joins the election, and rejoins whenever leadership is lost. Does nothing if it has already started. */
-  start(): void {
-    if (this.#ended !== undefined) return;
-    const { signal } = this.#stop;
-    this.#ended = this.election.run((leadership, stop) => this.#lead(leadership, stop), { signal });
-    // Avoid an unhandled rejection. Callers that ignore `ended` still see the failure through `isLeader`.
-    this.#ended.catch(() => undefined);
+    this.election = new LeaderSelector(zk, path, options, LATCH);
+    this.#source = { zk, recipe: LATCH.recipe, path, onError: options.onError };
+    this.#lifecycle = new Lifecycle(this.#source, (stop, started) => this.#run(stop, started));
+    this.ended = this.#lifecycle.ended;
   }
 
   /**
-   * Settles when the latch leaves the election. Resolves after `close`, and rejects if the session ends and is not
-   * renewed.
+   * Joins the election, and rejoins whenever leadership is lost. Resolves when this process is the leader or a waiting
+   * candidate. If its health check fails, it resolves without joining, and joins after recovery. If every pending call
+   * times out or is aborted, the latch leaves the election until the next call.
+   * @throws AbortError, RequestTimeoutError, NoAuthError, MissingChrootError, SessionExpiredError, RecipeClosedError
    */
-  get ended(): Promise<void> {
-    return this.#ended ?? Promise.resolve();
+  start(options: WaitOptions = {}): Promise<this> {
+    return this.#lifecycle.start(options, this);
   }
 
-  async #lead(leadership: LockHandle, stop: AbortSignal): Promise<void> {
-    this.#setLeadership(leadership);
-    await untilAborted(stop);
-    this.#setLeadership(null);
-  }
-
-  #setLeadership(leadership: LockHandle | null): void {
-    this.#leadership = leadership;
-    for (const listener of [...this.#listeners]) listener(leadership);
-  }
-
-  /** Whether this process is the leader. Accurate even right after a process pause. */
+  /**
+   * Whether this process is the leader. Accurate even right after a process pause. Corresponds to Curator's
+   * `hasLeadership`.
+   */
   get isLeader(): boolean {
-    return this.#leadership?.isHeld === true;
+    return this.#leadership?.isHeld === true && !this.#lifecycle.hasEnded;
   }
 
   /** The handle for guarded writes and the fencing token, or null if this process is not the leader. */
@@ -73,50 +68,60 @@ export class LeaderLatch implements AsyncDisposable {
   }
 
   /**
-   * Registers a listener that receives the handle when this process gains leadership, and null when it loses it.
-   * Returns a function that removes the listener.
+   * Registers a listener that receives the handle when this process gains leadership, and null when it loses it. If the
+   * listener throws or rejects, the error is passed to `onError` and the candidacy continues.
+   * @returns A function that removes the listener.
+   * @throws TypeError if `listener` is not a function
    */
   onChange(listener: (leadership: LockHandle | null) => void): () => void {
+    checkFunction("onChange: the listener", listener);
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
   /**
-   * Starts the latch and waits until this process is the leader.
-   * @throws AbortError, RequestTimeoutError, or the error that `ended` rejects with
+   * Starts the latch and waits until this process is the leader. A latch that has joined the election remains a
+   * candidate after an abort or a timeout. Corresponds to Curator's `await`.
+   * @throws The same errors as {@link LeaderLatch.start}.
    */
   async waitForLeadership(options: WaitOptions = {}): Promise<LockHandle> {
-    const { leadership } = this;
-    if (leadership !== null) return leadership;
-    const deadline = new Deadline(this.#zk, options, { op: "waitForLeadership", path: this.election.path });
-    let stop = (): void => undefined;
-    const elected = new Promise<LockHandle>((resolve, reject) => {
-      stop = this.onChange((next) => next !== null && resolve(next));
-      const ended = (): void => reject(new Error(`the latch at ${this.election.path} is closed`));
-      this.start();
-      this.ended.then(ended, reject);
+    let leadership: LockHandle | null = null;
+    await this.#lifecycle.until(options, "waitForLeadership", () => {
+      leadership = this.leadership;
+      return leadership !== null;
     });
-    try {
-      return await deadline.wait(elected);
-    } finally {
-      stop();
-      deadline.stop();
-    }
+    return leadership as unknown as LockHandle;
   }
 
   /**
-   * Leaves the election, and resolves once another candidate can take over.
-   * @throws NoAuthError if the ACL denies deleting this candidate's node
+   * Leaves the election. Resolves once another candidate can take over, or during an outage when the session may have
+   * expired. The latch leaves the election in the background after an abort or a timeout.
+   * @throws AbortError, RequestTimeoutError, or NoAuthError if the ACL denies deleting the leader's node
    */
-  async close(): Promise<void> {
-    this.#stop.abort();
-    await this.#ended?.catch((error) => {
-      if (isDeleteDenied(error)) throw error;
-    });
+  close(options: WaitOptions = {}): Promise<void> {
+    return this.#lifecycle.close(options);
   }
 
   /** Calls `close`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  async #run(stop: AbortSignal, started: () => void): Promise<void> {
+    const lead = async (leadership: LockHandle, termEnded: AbortSignal): Promise<void> => {
+      this.#setLeadership(leadership);
+      // This also wakes `waitForLeadership`.
+      started();
+      await untilAborted(termEnded);
+      this.#setLeadership(null);
+    };
+    const resign = (leadership: LockHandle): Promise<void> => leadership.startRelease();
+    await this.election.participate({ lead, resign, onWaiting: started }, stop);
+    await this.election.cleanedUp();
+  }
+
+  #setLeadership(leadership: LockHandle | null): void {
+    this.#leadership = leadership;
+    for (const listener of [...this.#listeners]) callListener(this.#source, listener, leadership);
   }
 }

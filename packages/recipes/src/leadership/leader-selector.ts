@@ -1,24 +1,44 @@
-import type { ZooKeeper } from "@vivarium/client";
-import { isCancellation, linkedAbortController } from "../core/abort.ts";
-import { EvictedError, isDeleteDenied } from "../core/errors.ts";
+import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { checkOptions, type OptionNames } from "@vivarium/client/internal";
+import { isCancellation, linkedAbortController, pause } from "../core/abort.ts";
+import { checkFunction, checkRecipeArguments } from "../core/arguments.ts";
+import { EvictedError } from "../core/errors.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
-import type { LockOptions } from "../core/lock-internals.ts";
-import { type CandidateNames, Election } from "./election.ts";
+import { LOCK_OPTIONS, type LockOptions } from "../core/lock-internals.ts";
+import { retryDelayMs } from "../core/retry-delay.ts";
+import { runUntilStopped } from "../core/run-until-stopped.ts";
+import { CANDIDATE, Election, type ElectionKind } from "./election.ts";
 import { type HealthCheckOptions, HealthGate } from "./health-gate.ts";
 
-const NAMES: CandidateNames = {
-  curator: { candidate: "lock-" },
-  kazoo: { candidate: "__lock__" },
+const SELECTOR: ElectionKind = {
+  recipe: "LeaderSelector",
+  names: { curator: { candidate: "lock-" }, kazoo: { candidate: "__lock__" } },
 };
 
 /** Options for {@link LeaderSelector} and {@link LeaderLatch}. */
 export interface LeaderOptions extends LockOptions, HealthCheckOptions {}
 
+const LEADER_OPTIONS: OptionNames<LeaderOptions> = {
+  ...LOCK_OPTIONS,
+  healthy: true,
+  healthCheckMs: true,
+  healthCheckTimeoutMs: true,
+};
+
 /**
  * The task that a leader runs. `stop` is aborted when leadership is lost, a handover is requested, the health check
- * fails, or `run` is aborted.
+ * fails, or `run` is aborted or times out.
  */
 export type LeaderTask = (leadership: LockHandle, stop: AbortSignal) => void | Promise<void>;
+
+/** The callbacks of a process that takes part in an election. */
+export interface Participant {
+  readonly lead: LeaderTask;
+  /** Releases the leadership at the end of a term. */
+  readonly resign: (leadership: LockHandle) => Promise<void>;
+  /** Called when the process has to wait, for another candidate or for its own recovery. */
+  readonly onWaiting?: () => void;
+}
 
 /**
  * Runs a task whenever this process is the leader. When the task returns, the process resigns and rejoins the election.
@@ -38,47 +58,99 @@ export class LeaderSelector extends Election {
   readonly #gate: HealthGate;
 
   /**
-   * Sends no request. `names` is for internal use.
-   * @throws TypeError if the format is not supported or `healthCheckMs` is not positive
+   * Sends no request. `kind` is for internal use.
+   * @throws TypeError if an argument is invalid or the format is not supported
    */
-  constructor(zk: ZooKeeper, path: string, options: LeaderOptions = {}, names = NAMES) {
-    super(zk, path, names, options);
-    this.#gate = new HealthGate(zk.environment.clock, options);
+  constructor(zk: ZooKeeper, path: string, options: LeaderOptions = {}, kind = SELECTOR) {
+    checkRecipeArguments(kind.recipe, zk, path);
+    checkOptions(kind.recipe, options, LEADER_OPTIONS);
+    super(zk, path, kind, options);
+    this.#gate = new HealthGate(this.internals.queue, options);
   }
 
   /**
    * Takes part in the election and runs `work` in each term. When `signal` is aborted, it stops `work` and resolves
-   * after `work` has finished.
-   * @throws The error of `work`, unless it was caused by `stop`.
+   * after `work` has finished. `timeoutMs` has the same effect, but the call then rejects.
+   * @throws The error of `work`, unless it was caused by `stop` or by the loss of this leadership.
    * @throws SessionExpiredError if the session ends and is not renewed
    * @throws NoAuthError if an ACL denies creating or deleting the candidate's node
+   * @throws RequestTimeoutError, MissingChrootError, ForeignNodeError
    */
-  async run(work: LeaderTask, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
-    const isAborted = (): boolean => signal?.aborted === true;
-    while (!isAborted()) {
-      try {
-        await this.#gate.untilHealthy(signal);
-        const leadership = await this.campaign({ signal });
-        await this.#lead(leadership, work, signal);
-      } catch (error) {
-        // If the candidate's node was deleted, rejoin the election.
-        if (isDeleteDenied(error) || !(isAborted() || error instanceof EvictedError)) throw error;
+  async run(work: LeaderTask, options: WaitOptions = {}): Promise<void> {
+    checkFunction("run: work", work);
+    const participant: Participant = { lead: work, resign: (leadership) => leadership.releaseBriefly() };
+    const context = { op: "run", path: this.path };
+    await runUntilStopped(this.internals.queue.zk, options, context, (stop) => this.participate(participant, stop));
+  }
+
+  /** Takes part in the election until `stop` is aborted. @internal */
+  async participate(participant: Participant, stop: AbortSignal): Promise<void> {
+    const { clock } = this.internals.queue.zk.environment;
+    let isHealthy = await this.#gate.isHealthy(stop);
+    for (let evictions = 0; !stop.aborted; ) {
+      if (!isHealthy) {
+        participant.onWaiting?.();
+        await this.#gate.untilRecovered(stop);
       }
+      const outcome = await this.#runCandidacy(participant, stop);
+      evictions = outcome === "evicted" ? evictions + 1 : 0;
+      if (retryDelayMs(evictions) > 0) await pause(clock, retryDelayMs(evictions), stop);
+      isHealthy = outcome !== "unhealthy" && (await this.#gate.isHealthy(stop));
     }
   }
 
-  async #lead(leadership: LockHandle, work: LeaderTask, signal: AbortSignal | undefined): Promise<void> {
-    const stop = linkedAbortController([leadership.signal, leadership.revocationSignal, signal]);
-    const stopChecking = this.#gate.onUnhealthy((reason) => stop.abort(reason));
+  /** Resolves when the nodes of all abandoned candidacies are gone. @internal */
+  cleanedUp(): Promise<void> {
+    return this.internals.queue.cleanedUp();
+  }
+
+  /** Joins the election, and leads for at most one term. */
+  async #runCandidacy(participant: Participant, stop: AbortSignal): Promise<"ended" | "evicted" | "unhealthy"> {
+    const candidacy = linkedAbortController([stop]);
+    const { signal } = candidacy;
+    let outcome: "ended" | "evicted" | "unhealthy" = "ended";
+    const onUnhealthy = (): void => {
+      outcome = "unhealthy";
+      candidacy.abort(new Error("the health check of this process failed"));
+    };
+    this.#gate.monitor(signal, onUnhealthy);
+    let leadership: LockHandle | null = null;
     try {
-      await work(leadership, stop.signal);
-    } catch (error) {
-      if (!isCancellation(error, stop.signal, leadership.path)) throw error;
+      leadership = await this.#campaign(participant, signal);
+      if (leadership === null) return signal.aborted ? outcome : "evicted";
+      if (await this.#gate.isHealthy(signal)) await lead(leadership, participant.lead, signal);
+      else onUnhealthy();
+      return outcome;
     } finally {
-      stopChecking();
-      // Remove the listeners from signals that outlive this term.
-      stop.abort();
-      await leadership.release();
+      candidacy.abort();
+      if (leadership !== null) await participant.resign(leadership);
     }
+  }
+
+  /** Waits for leadership. Returns null if the signal is aborted or the candidate's node is deleted. */
+  async #campaign({ onWaiting }: Participant, signal: AbortSignal): Promise<LockHandle | null> {
+    const rule: typeof CANDIDATE.rule = (members, own) => {
+      const predecessor = CANDIDATE.rule(members, own);
+      if (predecessor !== null) onWaiting?.();
+      return predecessor;
+    };
+    try {
+      return await this.internals.enter({ ...CANDIDATE, rule }, { signal }, "campaign");
+    } catch (error) {
+      if (error instanceof EvictedError || isCancellation(error, signal, undefined)) return null;
+      throw error;
+    }
+  }
+}
+
+async function lead(leadership: LockHandle, work: LeaderTask, candidacy: AbortSignal): Promise<void> {
+  const stop = linkedAbortController([leadership.signal, leadership.revocationSignal, candidacy]);
+  try {
+    // The term may have ended during the health check.
+    if (!stop.signal.aborted) await work(leadership, stop.signal);
+  } catch (error) {
+    if (!isCancellation(error, stop.signal, leadership.path)) throw error;
+  } finally {
+    stop.abort();
   }
 }

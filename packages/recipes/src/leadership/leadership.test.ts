@@ -16,7 +16,7 @@ recipeTest("closing the leading latch passes leadership to the next one", async 
   first.onChange((leadership) => void changes.push(`first ${leadership !== null}`));
   second.onChange((leadership) => void changes.push(`second ${leadership !== null}`));
   const leadership = await first.waitForLeadership();
-  second.start();
+  await second.start();
   await advance();
   assert.deepEqual([first.isLeader, second.isLeader], [true, false]);
   await leadership.guard((tx) => tx.create("/by-the-leader"));
@@ -36,7 +36,7 @@ recipeTest(
     const nonRenewing = await connect();
     const nonRenewingLatch = new LeaderLatch(nonRenewing, PATH);
     const { token } = await renewing.waitForLeadership();
-    nonRenewingLatch.start();
+    await nonRenewingLatch.start();
     await advance();
     const [first] = await renewing.election.candidates();
     assert.ok(first);
@@ -58,7 +58,7 @@ recipeTest("the leader resigns when a handover is requested", async ({ zk, conne
   const first = new LeaderLatch(zk, PATH, { holder: "first" });
   const second = new LeaderLatch(await connect(), PATH, { holder: "second" });
   await first.waitForLeadership();
-  second.start();
+  await second.start();
   await advance();
   assert.equal(await second.election.requestHandOver(), true);
   await second.waitForLeadership();
@@ -94,13 +94,13 @@ recipeTest("leaders() yields each leader", async ({ zk, connect, advance }) => {
 recipeTest("only a healthy process is the leader", async ({ server, zk, connect, advance }) => {
   let isHealthy = false;
   const checkedLatch = new LeaderLatch(zk, PATH, { healthy: () => isHealthy, healthCheckMs: 100 });
-  checkedLatch.start();
+  await checkedLatch.start();
   await advance(1000);
   assert.deepEqual(await checkedLatch.election.candidates(), []);
   isHealthy = true;
   await server.advanceUntil(checkedLatch.waitForLeadership());
   const other = new LeaderLatch(await connect(), PATH);
-  other.start();
+  await other.start();
   await advance(1000);
   assert.equal(checkedLatch.isLeader, true);
   isHealthy = false;

@@ -14,7 +14,7 @@ export const persistentNode: RecipeTest = {
     const path = `${MEMBERS}/${name}-${rng.int(2 ** 31)}`;
     const node = new PersistentNode(zk, path, "1");
     try {
-      await node.ready({ timeoutMs: drawTimeout(context) });
+      await node.start({ timeoutMs: drawTimeout(context) });
       if (rng.chance(0.5)) await node.set("2", { timeoutMs: drawTimeout(context) });
       if (rng.chance(0.3)) await zk.delete(path);
     } finally {

@@ -175,8 +175,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the candidate node remains after the leader's task ends",
         file: "recipes/leadership/leader-selector.ts",
-        from: "await leadership.release();",
-        to: "",
+        from: "await participant.resign(leadership);",
+        to: ";",
         fails: LEFT_BEHIND,
       },
     ],
@@ -322,8 +322,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "an update is written to the node but forgotten when the session expires",
         file: "recipes/groups/persistent-node.ts",
-        from: "this.#data = data; this.#desiredRevision++;",
-        to: "if (this.#token > 0) return void (await this.#zk.setData(this.path, data)); this.#desiredRevision++;",
+        from: 'this.#finish(update, "written");',
+        to: '{ this.#data = update.replaced; this.#finish(update, "written"); }',
         fails: /old data never replaces newer data/,
       },
     ],

@@ -1,0 +1,95 @@
+import {
+  BadVersionError,
+  type CallOptions,
+  ConnectionLossError,
+  type GetDataResult,
+  NodeExistsError,
+  NoNodeError,
+  NotEmptyError,
+  NotReadOnlyError,
+  type ReadOptions,
+  SessionMovedError,
+  ThrottledOpError,
+  type ZooKeeper,
+} from "@vivarium/client";
+import {
+  type Deadline,
+  isClientTerminated,
+  isSessionReplaced,
+  NO_TIMEOUT,
+  sessionEventWhere,
+} from "@vivarium/client/internal";
+import { retryDelayMs } from "../core/retry-delay.ts";
+
+/** Errors of the connection, and conflicts with another client's write. All other errors are permanent. */
+const TRANSIENT_ERRORS = [
+  ConnectionLossError,
+  SessionMovedError,
+  NotReadOnlyError,
+  ThrottledOpError,
+  NodeExistsError,
+  NoNodeError,
+  NotEmptyError,
+  BadVersionError,
+];
+
+/** Whether a later attempt may succeed. */
+export function isTransient(zk: ZooKeeper, error: unknown): boolean {
+  return TRANSIENT_ERRORS.some((type) => error instanceof type) || isSessionReplaced(zk, error);
+}
+
+/**
+ * Repeats `attempt`, with backoff, until it succeeds or fails permanently.
+ *
+ * A write is never simply resent, because the path may belong to another client by then. Each attempt reads the node
+ * first, and starts only while the client is connected, so that its write does not wait in the client's queue.
+ *
+ * @param attempt Must pass `limits` to each request, so that nothing is sent after the deadline.
+ * @throws AbortError, RequestTimeoutError, or the permanent error of `attempt`
+ */
+export async function reconcile<T>(
+  zk: ZooKeeper,
+  deadline: Deadline,
+  attempt: (limits: CallOptions) => Promise<T>,
+): Promise<T> {
+  const { signal } = deadline;
+  const limits = signal === undefined ? NO_TIMEOUT : { signal, ...NO_TIMEOUT };
+  for (let failures = 0; ; failures++) {
+    await deadline.sleep(retryDelayMs(failures));
+    await untilWritable(zk, deadline);
+    try {
+      return await deadline.wait(attempt(limits));
+    } catch (error) {
+      if (!isTransient(zk, error)) throw error;
+    }
+  }
+}
+
+/** Waits until the client is connected to a server with a quorum, or has terminated. */
+async function untilWritable(zk: ZooKeeper, deadline: Deadline): Promise<void> {
+  const canSend = (): boolean => zk.state === "connected" || isClientTerminated(zk);
+  deadline.check();
+  if (canSend()) return;
+  const [event, unsubscribe] = sessionEventWhere(zk, canSend);
+  await deadline.wait(event).finally(unsubscribe);
+}
+
+/**
+ * Reads a node after a sync, so that the result reflects every write whose response was lost. Returns null, and sets no
+ * watch, if the node does not exist.
+ */
+export async function readAfterSync(zk: ZooKeeper, path: string, options: ReadOptions): Promise<GetDataResult | null> {
+  const { watch: _, ...limits } = options;
+  const [, node] = await Promise.all([zk.sync(path, limits), nullIfMissing(zk.getData(path, options))]);
+  return node;
+}
+
+/** Returns the result of a request, or null if its node does not exist. */
+export async function nullIfMissing<T>(request: Promise<T>): Promise<T | null> {
+  try {
+    return await request;
+  } catch (error) {
+    if (error instanceof NoNodeError) return null;
+    throw error;
+  }
+}
