@@ -21,16 +21,18 @@ export {
   RecipeClosedError,
   RecipeError,
 } from "./core/errors.ts";
+export type { JournalOptions } from "./core/journal.ts";
 export type { LockHandle, LockHandleOptions } from "./core/lock-handle.ts";
 export type { LockOptions } from "./core/lock-internals.ts";
 export { LOCK_CHANNEL, type LockTrace } from "./core/lock-trace.ts";
 export type { NodeNameFormat } from "./core/node-names.ts";
-export { AtomicLong, type CounterOptions } from "./counters/atomic-long.ts";
+export { AtomicLong } from "./counters/atomic-long.ts";
 export { AtomicValue, type AtomicValueOptions } from "./counters/atomic-value.ts";
+export type { CounterOptions } from "./counters/counter-options.ts";
 export { IdBlocks, type IdBlocksOptions } from "./counters/id-blocks.ts";
 export type { NumberFormat } from "./counters/numbers.ts";
 export { RateLimiter, type RateLimiterOptions } from "./counters/rate-limiter.ts";
-export { SharedCount } from "./counters/shared-count.ts";
+export { SharedCount, type SharedCountOptions } from "./counters/shared-count.ts";
 export {
   ServiceDiscovery,
   type ServiceDiscoveryOptions,
@@ -63,5 +65,10 @@ export { type PutOptions, Queue } from "./queues/queue.ts";
 export type { QueueItem } from "./queues/queue-item.ts";
 export { ShardedQueue, type ShardedQueueOptions } from "./queues/sharded-queue.ts";
 export type { QueueRunOptions } from "./queues/worker.ts";
-export { type OptimisticTransaction, transact } from "./transactions/transact.ts";
+export {
+  type OptimisticTransaction,
+  TooManyConflictsError,
+  type TransactOptions,
+  transact,
+} from "./transactions/transact.ts";
 export { type CommitDecision, NotParticipantError, TwoPhaseCommit } from "./transactions/two-phase-commit.ts";

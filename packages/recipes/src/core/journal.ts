@@ -1,127 +1,369 @@
-import {
-  BadVersionError,
-  CreateMode,
-  NodeExistsError,
-  NoNodeError,
-  RequestError,
-  type ZooKeeper,
-} from "@vivarium/client";
-import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
-import { perClient } from "./per-client.ts";
-import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.ts";
-
-/**
- * The parent of the marker nodes, which show whether a transaction with a lost response was applied. See
- * {@link Journal}.
- */
-export const JOURNAL_PATH = "/vivarium/journal";
-
-interface Marker {
-  readonly path: string;
-  readonly sessionId: bigint;
-  version: number;
-}
-
-/** A marker node is no longer used once it reaches this version, well before the int32 overflows. */
-const MAX_VERSION = 2 ** 30;
-
 /**
  * Commits transactions exactly once, even if a response is lost.
  *
- * Each transaction also updates a marker, the ephemeral node `/vivarium/journal/<guid>`. After a connection loss, the
+ * Each transaction also updates a marker, an ephemeral node that belongs to this client. After a connection loss, the
  * marker's version shows whether the transaction was applied. The data and versions of the target nodes cannot show
  * that, because another client may have made the same write.
  *
- * A marker serves one transaction at a time, so there is one for each concurrent transaction. If the session ends
- * before the outcome is known, the marker is gone and the error has `mayHaveHappened` set.
+ * By default, markers are siblings of the recipe's node. Curator and kazoo read only the recipe's own children, and the
+ * node can be deleted at any time. Markers have no common parent of their own, because the client that created it
+ * could exclude all others through its ACL.
  */
-class Journal {
-  readonly #zk: ZooKeeper;
-  readonly #free: Marker[] = [];
+import {
+  AbortError,
+  type ACL,
+  BadVersionError,
+  ConnectionLossError,
+  ErrorCode,
+  NoAuthError,
+  NoChildrenForEphemeralsError,
+  NoNodeError,
+  RequestError,
+  SessionExpiredError,
+  type Stat,
+  type Transaction,
+  type ZooKeeper,
+} from "@vivarium/client";
+import {
+  Deadline,
+  isSessionReplaced,
+  markMayHaveHappened,
+  NO_TIMEOUT,
+  type OptionNames,
+  pathProblem,
+} from "@vivarium/client/internal";
+import { checkAcl, describeValue } from "./arguments.ts";
+import type { ErrorSource } from "./background-errors.ts";
+import { type Marker, type MarkerPlace, markerPlace, markerPoolOf } from "./markers.ts";
+import { type ParentOptions, parentOf, withParent } from "./parents.ts";
+import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.ts";
 
-  constructor(zk: ZooKeeper) {
-    this.#zk = zk;
+export { isMarker } from "./markers.ts";
+
+/** Options for recipes that apply each write exactly once, by using short-lived ephemeral marker nodes. */
+export interface JournalOptions {
+  /** The ACL of the nodes that the recipe creates, including its markers. Default: the client's `defaultAcl`. */
+  acl?: ACL[] | undefined;
+  /**
+   * The parent of the marker nodes. It is created as a persistent node if it is missing. Default: the parent of the
+   * recipe's path, or the recipe's own subtree if the client may not create nodes in that parent.
+   */
+  journalPath?: string | undefined;
+}
+
+export const JOURNAL_OPTIONS: OptionNames<JournalOptions> = { acl: true, journalPath: true };
+
+/** @throws TypeError if `acl` or `journalPath` is invalid */
+export function checkJournalOptions(recipe: string, { acl, journalPath }: JournalOptions): void {
+  checkAcl(recipe, acl);
+  if (journalPath === undefined) return;
+  const problem = typeof journalPath === "string" ? pathProblem(journalPath) : "a path must be a string";
+  if (problem === undefined) return;
+  const example = '{ journalPath: "/app/journal" }';
+  throw new TypeError(`${recipe}: journalPath is ${describeValue(journalPath)}; ${problem}, as in ${example}`);
+}
+
+/** How long a journal skips the places where it could not create a marker. */
+const SKIP_PLACES_MS = 10_000;
+
+/** The result of {@link JournalAttempt.commit} if nothing was written and the caller may try again. */
+export const NOT_APPLIED = Symbol("not applied");
+
+interface JournalLayout {
+  /** The possible parents of the markers, in order of preference. */
+  readonly parents: readonly string[];
+  readonly acl: ACL[] | undefined;
+  /** How to create the first parent if it is missing. Default: it is skipped. */
+  readonly firstParent?: ParentOptions;
+  /** Whether the user chose the parent. If so, a failure to create a marker is an error. */
+  readonly isExplicit: boolean;
+  /** Whether idle markers are kept briefly for the next transaction. */
+  readonly reusesMarkers: boolean;
+}
+
+/** Chooses where a recipe keeps its markers, and commits its transactions. It holds no resources. */
+export class Journal {
+  readonly source: ErrorSource;
+  readonly #layout: JournalLayout;
+  readonly #places: readonly MarkerPlace[];
+  /** The number of leading places that cannot be used, the first of their errors, and when they were tried. */
+  #skipped: { readonly count: number; readonly error: RequestError; readonly atMs: number } | undefined;
+
+  private constructor(source: ErrorSource, layout: JournalLayout) {
+    this.source = source;
+    this.#layout = layout;
+    this.#places = layout.parents.map((parent) => markerPlace(parent, layout.acl));
   }
 
   /**
-   * Commits a transaction, retrying after connection losses. It cannot be cancelled; use a `Deadline` to stop waiting.
+   * Returns the journal of the recipe at `source.path`.
+   * @param fallback The parent of the markers for a client that may not create siblings of the recipe's node.
+   */
+  static forRecipe(source: ErrorSource, { acl, journalPath }: JournalOptions, fallback = source.path): Journal {
+    const isExplicit = journalPath !== undefined;
+    const parents = isExplicit ? [journalPath] : [parentOf(source.path), fallback];
+    const firstParent = isExplicit ? { acl } : {};
+    return new Journal(source, { parents, acl, firstParent, isExplicit, reusesMarkers: true });
+  }
+
+  /**
+   * Returns a journal that uses the first possible of `parents`, unless `journalPath` is set. Those nodes hold the
+   * user's data, so each marker is deleted as soon as its transaction has ended.
+   */
+  static below(source: ErrorSource, options: JournalOptions, parents: readonly string[]): Journal {
+    if (options.journalPath !== undefined) return Journal.forRecipe(source, options);
+    return new Journal(source, { parents, acl: options.acl, isExplicit: false, reusesMarkers: false });
+  }
+
+  /**
+   * Commits a transaction, and sends it again if a connection loss prevented it from being applied.
+   * @param build Called immediately before each send, which may be in a renewed session. It can throw to prevent that.
+   * @param deadline Nothing is sent after it. Default: no limit.
    * @returns The results, or null if the transaction was applied but its response was lost.
    * @throws The error of the failing operation, with its `index`; nothing is written.
+   * @throws An error with `mayHaveHappened` if the deadline or the session ended before the outcome was known.
    */
-  async commit<Results extends readonly unknown[]>(build: TransactionBuilder<Results>): Promise<Results | null> {
-    for (;;) {
-      const marker = this.#free.pop() ?? (await this.#createMarker());
-      const outcome = await this.#commitWith(marker, build);
-      if (outcome !== "markGone" && marker.version < MAX_VERSION) this.#free.push(marker);
-      if (outcome === "applied") return null;
-      if (outcome instanceof Error) throw outcome;
-      if (typeof outcome !== "string") return outcome;
-    }
-  }
-
-  async #commitWith<Results extends readonly unknown[]>(
-    marker: Marker,
+  async commit<Results extends readonly unknown[]>(
     build: TransactionBuilder<Results>,
-  ): Promise<Results | "applied" | "notApplied" | "markGone" | Error> {
-    const prefix = this.#zk.multi().setData(marker.path, null, { version: marker.version });
-    try {
-      const results = await commitWithPrefix(prefix, build, NO_TIMEOUT);
-      marker.version++;
-      return results;
-    } catch (error) {
-      if (!(error instanceof RequestError)) throw error;
-      if (error.mayHaveHappened) return this.#determineOutcome(marker, error);
-      if (error.index === undefined) throw error;
-      // A negative index means that the marker update failed, because the marker belonged to an earlier session.
-      return error.index < 0 ? "markGone" : error;
+    deadline = new Deadline(this.source.zk, {}, { op: "multi", path: this.source.path }),
+  ): Promise<Results | null> {
+    for (;;) {
+      await deadline.untilConnected();
+      const attempt = this.begin(deadline);
+      try {
+        await attempt.ready;
+        const results = await attempt.commit(build);
+        if (results !== NOT_APPLIED) return results;
+      } finally {
+        attempt.end();
+      }
     }
   }
 
-  /**
-   * Determines whether a transaction was applied. After the sync it can no longer be in flight, unless the session was
-   * replaced.
-   */
-  async #determineOutcome(marker: Marker, error: RequestError): Promise<"applied" | "notApplied"> {
-    const zk = this.#zk;
-    const [, stat] = await retryOnConnectionLoss(() =>
-      Promise.all([zk.sync(marker.path, NO_TIMEOUT), zk.exists(marker.path, NO_TIMEOUT)]),
-    );
-    if (stat === null) throw error;
-    if (stat.version !== marker.version) {
-      marker.version = stat.version;
-      return "applied";
+  /** Reserves a marker for one send, for callers that must read again before they resend. Call `end` afterwards. */
+  begin(deadline: Deadline): JournalAttempt {
+    const { zk } = this.source;
+    const skipped = this.#skipped;
+    if (skipped !== undefined && zk.environment.clock.monotonicMs() - skipped.atMs > SKIP_PLACES_MS) {
+      this.#skipped = undefined;
     }
-    if (marker.sessionId === zk.session.id) return "notApplied";
-    // The abandoned session is still alive on the servers. Deleting its marker ensures that the transaction can never
-    // be applied.
-    try {
-      await zk.delete(marker.path, { version: marker.version, ...NO_TIMEOUT });
-      return "notApplied";
-    } catch (deleteError) {
-      if (deleteError instanceof BadVersionError) return "applied";
-      throw error;
-    }
+    const place = this.#places[this.#skipped?.count ?? 0];
+    const idleMarker = place === undefined ? this.#skipped?.error : markerPoolOf(zk).take(place);
+    return new JournalAttempt(zk, deadline, idleMarker ?? this.#createMarker(deadline), this.#layout.reusesMarkers);
   }
 
-  async #createMarker(): Promise<Marker> {
-    const zk = this.#zk;
-    const path = `${JOURNAL_PATH}/${Buffer.from(zk.environment.random.bytes(16)).toString("hex")}`;
+  /** Creates a marker in the first possible place. If there is none, returns the error of the first place. */
+  async #createMarker(deadline: Deadline): Promise<Marker | RequestError> {
+    const { zk } = this.source;
+    let firstError = this.#skipped?.error;
+    const skippedCount = this.#skipped?.count ?? 0;
+    for (const [index, place] of this.#places.entries()) {
+      if (index < skippedCount) continue;
+      try {
+        return await this.#createIn(place, index === 0 ? this.#layout.firstParent : undefined, deadline);
+      } catch (error) {
+        const isUnusable =
+          error instanceof NoAuthError || error instanceof NoNodeError || error instanceof NoChildrenForEphemeralsError;
+        if (!isUnusable || this.#layout.isExplicit) throw error;
+        firstError ??= error;
+        this.#skipped = { count: index + 1, error: firstError, atMs: zk.environment.clock.monotonicMs() };
+      }
+    }
+    if (firstError === undefined) throw new Error("a journal needs at least one place for its markers");
+    return firstError;
+  }
+
+  async #createIn(place: MarkerPlace, parentOptions: ParentOptions | undefined, deadline: Deadline): Promise<Marker> {
+    const { zk } = this.source;
+    const pool = markerPoolOf(zk);
+    const create = async (): Promise<Marker> => pool.take(place) ?? pool.create(place, deadline);
     for (;;) {
       try {
-        const { stat } = await retryOnConnectionLoss(() =>
-          zk.create(path, null, { mode: CreateMode.EPHEMERAL, ...NO_TIMEOUT }),
-        );
-        return { path, sessionId: stat.ephemeralOwner, version: 0 };
+        return await (parentOptions === undefined ? create() : withParent(zk, place.parent, parentOptions, create));
       } catch (error) {
-        if (error instanceof NodeExistsError) {
-          // The previous attempt created the node, but its response was lost.
-          const stat = await retryOnConnectionLoss(() => zk.exists(path, NO_TIMEOUT));
-          if (stat !== null) return { path, sessionId: stat.ephemeralOwner, version: 0 };
-        } else if (!(error instanceof NoNodeError)) throw error;
-        await retryOnConnectionLoss(() => zk.ensurePath(JOURNAL_PATH, { mode: CreateMode.CONTAINER, ...NO_TIMEOUT }));
+        if (!isSessionReplaced(zk, error)) throw error;
       }
     }
   }
 }
 
-export const journalOf = perClient((zk) => new Journal(zk));
+/**
+ * One send of a transaction. If the client may not create a marker anywhere, the transaction is sent without one, and
+ * a lost response is an error with `mayHaveHappened`.
+ */
+export class JournalAttempt {
+  /** Resolves when `commit` can be called. */
+  readonly ready: Promise<void>;
+  readonly #zk: ZooKeeper;
+  readonly #deadline: Deadline;
+  readonly #reusesMarker: boolean;
+  #marker: Marker | undefined;
+  /** Why there is no marker, if none could be created. */
+  #markerError: RequestError | undefined;
+  #hasEnded = false;
+
+  constructor(
+    zk: ZooKeeper,
+    deadline: Deadline,
+    marker: Marker | RequestError | Promise<Marker | RequestError>,
+    reusesMarker: boolean,
+  ) {
+    this.#zk = zk;
+    this.#deadline = deadline;
+    this.#reusesMarker = reusesMarker;
+    if (marker instanceof Promise) {
+      this.ready = deadline.wait(marker.then((created) => this.#use(created)));
+      // An attempt that ends without a commit does not need the marker.
+      this.ready.catch(() => undefined);
+    } else {
+      this.#use(marker);
+      this.ready = Promise.resolve();
+    }
+  }
+
+  /** Whether `ready` has resolved. */
+  get isReady(): boolean {
+    return this.#marker !== undefined || this.#markerError !== undefined;
+  }
+
+  #use(marker: Marker | RequestError): void {
+    if (marker instanceof RequestError) this.#markerError = marker;
+    else this.#marker = marker;
+    if (this.#hasEnded) this.end();
+  }
+
+  /**
+   * Sends the transaction now or never: it does not wait for a connection.
+   * @param isUnapplied Called if the marker has disappeared, after which the transaction can no longer be applied.
+   *   Returns true if the target nodes prove that it was not applied before.
+   * @returns The results, null if the transaction was applied but its response was lost, or NOT_APPLIED.
+   * @throws The same errors as {@link Journal.commit}.
+   */
+  async commit<Results extends readonly unknown[]>(
+    build: TransactionBuilder<Results>,
+    isUnapplied?: () => Promise<boolean>,
+  ): Promise<Results | null | typeof NOT_APPLIED> {
+    const zk = this.#zk;
+    const marker = this.#marker;
+    this.#deadline.check();
+    if (zk.state === "connecting" || zk.state === "suspended" || zk.state === "maybeExpired") return NOT_APPLIED;
+    const prefix = zk.multi();
+    if (marker !== undefined) prefix.setData(marker.path, null, { version: marker.version });
+    try {
+      const results = await this.#sendOnThisConnection(prefix, build);
+      if (marker !== undefined) marker.version++;
+      return results;
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+      if (error.mayHaveHappened) return this.#recover(error, isUnapplied);
+      if (error.index !== undefined && error.index < 0) {
+        // The marker was deleted, or an ACL denies its update.
+        this.#discardMarker();
+        if (error instanceof NoNodeError || error instanceof BadVersionError) return NOT_APPLIED;
+      }
+      if (error instanceof AbortError || error instanceof ConnectionLossError || isSessionReplaced(zk, error)) {
+        this.#deadline.check();
+        return NOT_APPLIED;
+      }
+      throw error;
+    }
+  }
+
+  /** Sends the transaction. If it is still in the client's queue at a disconnect or the deadline, it is withdrawn. */
+  async #sendOnThisConnection<Results extends readonly unknown[]>(
+    prefix: Transaction,
+    build: TransactionBuilder<Results>,
+  ): Promise<Results> {
+    const controller = new AbortController();
+    const withdraw = (): void => controller.abort();
+    const { signal } = this.#deadline;
+    signal?.addEventListener("abort", withdraw);
+    const unsubscribe = this.#zk.onSessionEvent(({ type }) => {
+      // Let the client first reject a request in flight with its own, more specific error.
+      if (type === "suspended" || type === "maybeExpired") queueMicrotask(withdraw);
+    });
+    try {
+      return await commitWithPrefix(prefix, build, { signal: controller.signal, ...NO_TIMEOUT });
+    } finally {
+      signal?.removeEventListener("abort", withdraw);
+      unsubscribe();
+    }
+  }
+
+  /** Handles a transaction without a response. Every error that it throws has `mayHaveHappened` set. */
+  async #recover(lost: RequestError, isUnapplied?: () => Promise<boolean>): Promise<null | typeof NOT_APPLIED> {
+    const marker = this.#marker;
+    try {
+      this.#deadline.check();
+      if (marker === undefined) throw lost;
+      const wasApplied = await this.#determineOutcome(marker);
+      if (wasApplied !== undefined) return wasApplied ? null : NOT_APPLIED;
+      this.#marker = undefined;
+      if ((await isUnapplied?.()) === true) return NOT_APPLIED;
+      if (marker.sessionId === this.#zk.session.id) throw lost;
+      const detail = "the session expired before the response arrived";
+      throw new SessionExpiredError(ErrorCode.SESSIONEXPIRED, { op: "multi", detail, cause: lost });
+    } catch (error) {
+      this.#discardMarker();
+      throw error instanceof RequestError ? markMayHaveHappened(error) : error;
+    }
+  }
+
+  /**
+   * Returns whether a transaction was applied, or undefined if its marker is gone. After the sync the transaction can
+   * no longer be in flight, unless the session was replaced.
+   */
+  async #determineOutcome(marker: Marker): Promise<boolean | undefined> {
+    const zk = this.#zk;
+    const { path, version } = marker;
+    const [, stat] = await this.#deadline.retry((limits) =>
+      Promise.all([zk.sync(path, limits), zk.exists(path, limits)]),
+    );
+    if (stat === null) return undefined;
+    marker.version = stat.version;
+    if (stat.version !== version) return true;
+    if (marker.sessionId === zk.session.id) return false;
+    // The abandoned session is still alive on the servers. Deleting its marker ensures that the transaction can never
+    // be applied.
+    try {
+      await this.#deadline.retry((limits) => zk.delete(path, { version, ...limits }));
+      return false;
+    } catch (error) {
+      if (error instanceof BadVersionError) return true;
+      if (error instanceof NoNodeError) return undefined;
+      throw error;
+    }
+  }
+
+  /**
+   * Writes only the marker, and returns its Stat. It is not retried.
+   * @throws The error of the write, or the reason why there is no marker.
+   */
+  async touchMarker(): Promise<Stat> {
+    const marker = this.#marker;
+    if (marker === undefined) throw this.#markerError;
+    try {
+      const stat = await this.#deadline.wait(this.#zk.setData(marker.path, null, NO_TIMEOUT));
+      marker.version = stat.version;
+      return stat;
+    } catch (error) {
+      this.#discardMarker();
+      throw error;
+    }
+  }
+
+  #discardMarker(): void {
+    if (this.#marker !== undefined) markerPoolOf(this.#zk).discard(this.#marker);
+    this.#marker = undefined;
+  }
+
+  /** Gives the marker back, also if it is still being created. */
+  end(): void {
+    this.#hasEnded = true;
+    const marker = this.#marker;
+    const zk = this.#zk;
+    if (marker === undefined || !this.#reusesMarker || marker.sessionId !== zk.session.id) this.#discardMarker();
+    else markerPoolOf(zk).release(marker);
+    this.#marker = undefined;
+  }
+}

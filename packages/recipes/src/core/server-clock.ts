@@ -1,58 +1,80 @@
-import { ConnectionLossError, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { isSessionReplaced, NO_TIMEOUT, untilConnected } from "@vivarium/client/internal";
+import { ConnectionLossError, NoNodeError } from "@vivarium/client";
+import { Deadline, isSessionReplaced } from "@vivarium/client/internal";
+import type { Journal } from "./journal.ts";
 import { perClient } from "./per-client.ts";
+import { SingleFlight } from "./single-flight.ts";
 
-const CLOCK_PATH = "/vivarium/clock";
 /** How often the offset is measured again, because clocks drift and leaders change. */
 const REFRESH_INTERVAL_MS = 60_000;
+/** A measurement with a longer round trip is inaccurate, so it is repeated, up to MAX_MEASUREMENTS in total. */
+const MAX_ROUND_TRIP_MS = 500;
+const MAX_MEASUREMENTS = 3;
+
+/** The latest measurement, which all recipes on a client share. */
+const measurementOf = perClient(() => ({ offsetMs: 0, atMs: Number.NEGATIVE_INFINITY }));
 
 /**
  * Estimates the time on the leader's clock, so that recipes are immune to clock skew between clients. It reads the
- * mtime of a write and extrapolates with the local monotonic clock. It is accurate to about one round trip.
+ * mtime of a write to one of the journal's markers, and extrapolates with the local monotonic clock. It is accurate to
+ * about one round trip.
  */
 export class ServerClock {
-  readonly #zk: ZooKeeper;
-  #offset: Promise<number> | undefined;
-  #readAtMs = 0;
+  readonly #journal: Journal;
+  readonly #measuring = new SingleFlight((signal) => this.#measure(signal));
 
-  constructor(zk: ZooKeeper) {
-    this.#zk = zk;
+  constructor(journal: Journal) {
+    this.#journal = journal;
   }
 
   /**
    * Returns the time in milliseconds since the Unix epoch.
-   * @throws SessionExpiredError, NoAuthError
+   * @throws AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError, MissingChrootError
    */
-  async nowMs(): Promise<number> {
-    const { clock } = this.#zk.environment;
-    if (this.#offset === undefined || clock.monotonicMs() - this.#readAtMs > REFRESH_INTERVAL_MS) {
-      this.#readAtMs = clock.monotonicMs();
-      this.#offset = this.#read();
-      this.#offset.catch(() => {
-        this.#offset = undefined;
-      });
-    }
-    const offset = await this.#offset;
-    return Math.round(clock.monotonicMs() + offset);
+  async nowMs(deadline?: Deadline): Promise<number> {
+    const offsetMs = await this.offsetMs(deadline);
+    return Math.round(this.#journal.source.zk.environment.clock.monotonicMs() + offsetMs);
   }
 
-  async #read(): Promise<number> {
-    const zk = this.#zk;
+  /**
+   * Returns the leader's time minus the local monotonic time.
+   * @throws The same errors as `nowMs`.
+   */
+  async offsetMs(deadline = this.#deadline(undefined)): Promise<number> {
+    const { zk } = this.#journal.source;
+    const measurement = measurementOf(zk);
+    deadline.check();
+    if (zk.environment.clock.monotonicMs() - measurement.atMs > REFRESH_INTERVAL_MS) {
+      await this.#measuring.get(deadline);
+    }
+    return measurement.offsetMs;
+  }
+
+  #deadline(signal: AbortSignal | undefined): Deadline {
+    const { zk, path } = this.#journal.source;
+    return new Deadline(zk, { signal }, { op: "read the server clock", path });
+  }
+
+  async #measure(signal: AbortSignal): Promise<void> {
+    const { zk } = this.#journal.source;
     const { clock } = zk.environment;
-    for (let isMissing = false; ; ) {
+    const deadline = this.#deadline(signal);
+    for (let count = 1; ; count++) {
+      await deadline.untilConnected();
+      const attempt = this.#journal.begin(deadline);
       try {
-        if (isMissing) await zk.ensurePath(CLOCK_PATH, NO_TIMEOUT);
-        // Connect before starting the measurement, because waiting for a connection would distort the round-trip time.
-        if (zk.state !== "connected") await untilConnected(zk);
+        await attempt.ready;
         const sentMs = clock.monotonicMs();
-        const { mtime } = await zk.setData(CLOCK_PATH, null, NO_TIMEOUT);
-        return mtime - (sentMs + clock.monotonicMs()) / 2;
+        const { mtime } = await attempt.touchMarker();
+        const atMs = clock.monotonicMs();
+        if (atMs - sentMs > MAX_ROUND_TRIP_MS && count < MAX_MEASUREMENTS) continue;
+        Object.assign(measurementOf(zk), { offsetMs: mtime - (sentMs + atMs) / 2, atMs });
+        return;
       } catch (error) {
-        isMissing = error instanceof NoNodeError;
-        if (!(isMissing || error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
+        const isMarkerGone = error instanceof NoNodeError && error.op === "setData" && count < MAX_MEASUREMENTS;
+        if (!(isMarkerGone || error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
+      } finally {
+        attempt.end();
       }
     }
   }
 }
-
-export const serverClockOf = perClient((zk) => new ServerClock(zk));

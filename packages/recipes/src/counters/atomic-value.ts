@@ -1,48 +1,57 @@
 import {
-  BadVersionError,
+  CodecError,
   type Data,
   type DataCodec,
-  NoNodeError,
-  type Stat,
+  type GetDataResult,
+  RequestError,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
+import {
+  checkOptions,
+  checkWaitOptions,
+  Deadline,
+  isSessionReplaced,
+  markMayHaveHappened,
+  type OptionNames,
+  withDeadline,
+} from "@vivarium/client/internal";
+import { checkCodec, checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import type { ErrorSource } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
-import { journalOf } from "../core/journal.ts";
-import { withParent } from "../core/parents.ts";
-import { watchResults } from "../core/until.ts";
-import { WriteBatcher } from "../core/write-batcher.ts";
-import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
+import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
+import { parentOf, withParent } from "../core/parents.ts";
+import { type WatchingReader, watchResults } from "../core/until.ts";
+import { ReadSet, type WrittenNode } from "../transactions/read-set.ts";
+import { backOff, TransactionAttempt } from "../transactions/transaction-attempt.ts";
 
 /** Options for {@link AtomicValue}. */
-export interface AtomicValueOptions<T> {
+export interface AtomicValueOptions<T> extends JournalOptions {
   /** Encodes the value: the client's `text`, `json()` or `schema(…)`, or a custom codec. */
   codec: DataCodec<T>;
   /** The value to use while the node is missing or empty. */
   initial: T;
 }
 
-type Change<T> = (current: T) => T;
+const OPTIONS: OptionNames<AtomicValueOptions<unknown>> = { codec: true, initial: true, ...JOURNAL_OPTIONS };
 
-/** The node's state as last read or written, and the time of that access. */
-interface KnownState {
-  readonly data: Data;
-  readonly version: number;
-  readonly atMs: number;
+/** The maximum backoff. A conflict means that another client made progress, so backoff only serves fairness. */
+const MAX_BACKOFF_MS = 50;
+
+/** A call of `update` whose caller is still waiting. */
+interface PendingUpdate<T> {
+  readonly change: (current: T) => T;
+  readonly resolve: (value: T) => void;
+  readonly reject: (error: unknown) => void;
+  /** Whether the update is part of a transaction whose outcome is not yet known. */
+  isInFlight: boolean;
 }
-
-/**
- * How long the last read or written state may be reused without a new read. After that, the node could have been
- * re-created with the same version and other data.
- */
-const KNOWN_FOR_MS = 10;
 
 /**
  * A value that many processes can update concurrently. Each update is applied exactly once, even if a response is lost.
  *
- * Concurrent updates through one instance are batched into one transaction, which is retried after a conflict. Updates
- * in quick succession reuse the last written value and version, and so take one round trip each.
+ * Concurrent updates through one instance are batched into one transaction, which is retried after a conflict. An update
+ * that directly follows another reuses the written value and version, and so takes one round trip.
  *
  * @example
  * const tags = new AtomicValue(zk, "/tags", { codec: json<string[]>(), initial: [] });
@@ -52,136 +61,203 @@ export class AtomicValue<T> {
   /** The path of the node that stores the value. */
   readonly path: string;
   readonly #zk: ZooKeeper;
-  readonly #codec: DataCodec<T>;
-  readonly #initial: T;
-  readonly #changes: WriteBatcher<Change<T>, T>;
-  #written: KnownState | undefined;
+  readonly #source: ErrorSource;
+  readonly #options: AtomicValueOptions<T>;
+  readonly #journal: Journal;
+  readonly #pending = new Set<PendingUpdate<T>>();
+  /** Cancels the requests of the write loop when the last caller gives up. It is replaced after that. */
+  #cancellation: { readonly controller: AbortController; readonly deadline: Deadline } | undefined;
+  #isWriting = false;
+  #written: WrittenNode | undefined;
 
-  /** Sends no request. The node is created by the first update. */
-  constructor(zk: ZooKeeper, path: string, { codec, initial }: AtomicValueOptions<T>) {
+  /**
+   * Sends no request. The node is created by the first update.
+   * @throws TypeError if an argument is invalid
+   */
+  constructor(zk: ZooKeeper, path: string, options: AtomicValueOptions<T>) {
+    const recipe = new.target.name;
+    checkRecipeArguments(recipe, zk, path);
+    checkOptions(recipe, options, OPTIONS);
+    checkCodec(recipe, options.codec);
+    checkJournalOptions(recipe, options);
+    if (!("initial" in options)) {
+      throw new TypeError(`${recipe}: initial is missing; expected a value, as in { codec: json(), initial: {} }`);
+    }
     this.#zk = zk;
     this.path = path;
-    this.#codec = codec;
-    this.#initial = initial;
-    this.#changes = new WriteBatcher({ write: (changes) => this.#write(changes) });
+    this.#source = { zk, recipe, path };
+    this.#options = { ...options };
+    this.#journal = Journal.forRecipe(this.#source, options);
   }
 
   /**
    * Returns the current value. It syncs first, so the result includes every write acknowledged to any client.
-   * @throws CodecError
+   * @throws CodecError, MissingChrootError, AbortError, RequestTimeoutError
    */
   get(options: WaitOptions = {}): Promise<T> {
     const { path } = this;
-    const reading = { op: "get", path };
-    return withDeadline(this.#zk, options, reading, async (deadline) => {
-      const sync = retryOnConnectionLoss(() => this.#zk.sync(path, NO_TIMEOUT));
-      const node = retryIgnoringNoNode(() => this.#zk.getData(path, NO_TIMEOUT));
-      return this.#decode((await deadline.wait(Promise.all([node, sync])))[0]?.data);
+    return withDeadline(this.#zk, options, { op: "get", path }, async (deadline) => {
+      const node = await new ReadSet(this.#zk, deadline, undefined).get(path);
+      return deadline.wait(this.#decode(node));
     });
   }
 
-  async #decode(data: Data | undefined): Promise<T> {
-    const bytes = bytesOf(data);
-    return bytes.length === 0 ? this.#initial : this.#codec.decode(bytes, this.path);
+  async #decode(node: GetDataResult | null): Promise<T> {
+    const { codec, initial } = this.#options;
+    return node?.data?.length ? codec.decode(node.data, this.path) : initial;
   }
 
   /**
    * Replaces the value with the result of `change` and returns the new value.
-   * @param change May be called more than once, so it must have no side effects.
-   * @throws The error of `change`, or CodecError; nothing is written.
-   * @throws AbortError, RequestTimeoutError or SessionExpiredError; the update may have been applied
+   * @param change Must be synchronous. It may be called more than once, so it must have no side effects and must not
+   *   modify its argument.
+   * @throws The error of `change`, CodecError, NoAuthError or MissingChrootError; nothing is written.
+   * @throws AbortError, RequestTimeoutError or SessionExpiredError; `mayHaveHappened` is set if the write was in flight
    */
-  update(change: Change<T>, options: WaitOptions = {}): Promise<T> {
-    const operation = { op: "update", path: this.path };
-    return withDeadline(this.#zk, options, operation, (deadline) => this.#changes.add(change, deadline));
-  }
-
-  async #write(changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[]> {
-    const knownState = this.#takeLastWritten() ?? (await this.#read());
-    const outcomes = knownState === null ? null : await this.#tryFastWrite(knownState, changes);
-    if (outcomes !== null) return outcomes;
-    const parent = this.path.slice(0, this.path.lastIndexOf("/")) || "/";
-    const write = async (tx: OptimisticTransaction): Promise<PromiseSettledResult<T>[]> => {
-      const node = await tx.get(this.path);
-      const { outcomes, data } = this.#changeAll(changes, await this.#decode(node?.data));
-      if (data !== undefined && node === null) tx.create(this.path, data);
-      else if (data !== undefined && !isSame(data, node?.data)) tx.set(this.path, data);
-      return outcomes;
-    };
-    return withParent(this.#zk, parent, {}, () => transact(this.#zk, write));
-  }
-
-  /** Returns the last written state if it is recent. It is consumed, so that a conflict leads to a fresh read. */
-  #takeLastWritten(): KnownState | null {
-    const written = this.#written;
-    this.#written = undefined;
-    return written === undefined || this.#isOld(written) ? null : written;
-  }
-
-  #isOld({ atMs }: KnownState): boolean {
-    return this.#zk.environment.clock.monotonicMs() - atMs > KNOWN_FOR_MS;
-  }
-
-  async #read(): Promise<KnownState | null> {
-    const node = await retryIgnoringNoNode(() => this.#zk.getData(this.path, NO_TIMEOUT));
-    return node === null ? null : this.#toKnownState(node.data, node.stat);
-  }
-
-  #toKnownState(data: Data, { version }: Stat): KnownState {
-    return { data, version, atMs: this.#zk.environment.clock.monotonicMs() };
-  }
-
-  /**
-   * The fast path: one write conditional on the known version. Returns null and writes nothing if that state may be
-   * stale.
-   */
-  async #tryFastWrite(
-    knownState: KnownState,
-    changes: readonly Change<T>[],
-  ): Promise<PromiseSettledResult<T>[] | null> {
-    const { path } = this;
-    const { version } = knownState;
-    const { outcomes, data = knownState.data } = this.#changeAll(changes, await this.#decode(knownState.data));
-    // The server treats version -1 as "any version", and a write at version -2 would produce -1.
-    if (version === -1 || version === -2 || this.#isOld(knownState)) return null;
-    try {
-      if (isSame(data, knownState.data)) await journalOf(this.#zk).commit((tx) => tx.check(path, { version }));
-      else {
-        const results = await journalOf(this.#zk).commit((tx) => tx.setData(path, data, { version }));
-        if (results !== null) this.#written = this.#toKnownState(data, results[0]);
+  update(change: (current: T) => T, options: WaitOptions = {}): Promise<T> {
+    return withDeadline(this.#zk, options, { op: "update", path: this.path }, async (deadline) => {
+      checkFunction("update(change): change", change);
+      deadline.check();
+      let update: PendingUpdate<T> | undefined;
+      const updated = new Promise<T>((resolve, reject) => {
+        update = { change, resolve, reject, isInFlight: false };
+        this.#pending.add(update);
+      });
+      void this.#writeAll();
+      try {
+        return await deadline.wait(updated);
+      } catch (error) {
+        if (update === undefined || !this.#pending.delete(update)) throw error;
+        if (this.#pending.size === 0) this.#cancelWrite();
+        throw update.isInFlight && error instanceof RequestError ? markMayHaveHappened(error) : error;
       }
-      return outcomes;
-    } catch (error) {
-      if (error instanceof BadVersionError || error instanceof NoNodeError) return null;
-      throw error;
+    });
+  }
+
+  #cancelWrite(): void {
+    this.#cancellation?.controller.abort();
+    this.#cancellation = undefined;
+  }
+
+  #writeDeadline(): Deadline {
+    if (this.#cancellation === undefined) {
+      const controller = new AbortController();
+      const deadline = new Deadline(this.#zk, { signal: controller.signal }, { op: "update", path: this.path });
+      this.#cancellation = { controller, deadline };
+    }
+    return this.#cancellation.deadline;
+  }
+
+  /** Writes batches until no caller is waiting. */
+  async #writeAll(): Promise<void> {
+    if (this.#isWriting) return;
+    this.#isWriting = true;
+    for (let failedAttempts = 0; this.#pending.size > 0; ) {
+      const deadline = this.#writeDeadline();
+      try {
+        if (failedAttempts > 0) await backOff(this.#source, deadline, failedAttempts, MAX_BACKOFF_MS);
+        await deadline.untilConnected();
+        const writing = withParent(this.#zk, parentOf(this.path), {}, () => this.#tryWrite(deadline));
+        failedAttempts = (await deadline.wait(writing)) ? 0 : failedAttempts + 1;
+      } catch (error) {
+        failedAttempts = 0;
+        // After a cancellation, all pending updates are new and unaffected.
+        if (deadline === this.#cancellation?.deadline) this.#fail(error);
+      }
+    }
+    this.#isWriting = false;
+  }
+
+  /** Rejects the updates that an error concerns: only those in flight if their outcome is unknown, otherwise all. */
+  #fail(error: unknown): void {
+    const isUnknown = error instanceof RequestError && error.mayHaveHappened;
+    if (!isUnknown && isSessionReplaced(this.#zk, error)) return;
+    for (const update of this.#pending) {
+      if (isUnknown && !update.isInFlight) continue;
+      this.#pending.delete(update);
+      update.reject(error);
     }
   }
 
-  /** Applies the changes in order, skipping those that throw. `data` is undefined if none succeeded. */
-  #changeAll(
-    changes: readonly Change<T>[],
-    before: T,
-  ): { outcomes: PromiseSettledResult<T>[]; data: Data | undefined } {
+  /** Applies all pending updates in one transaction. Returns false if nothing was written and they are still pending. */
+  async #tryWrite(deadline: Deadline): Promise<boolean> {
+    const { path } = this;
+    deadline.check();
+    const written = this.#written?.freshness.isFresh === true ? this.#written : undefined;
+    this.#written = undefined;
+    const tx = new TransactionAttempt(this.#source, this.#options, deadline, written);
+    try {
+      tx.reserveMarker(this.#journal);
+      const node = await tx.get(path);
+      const current = await deadline.wait(this.#decode(node));
+      const batch = [...this.#pending];
+      const { settlements, data } = this.#applyChanges(batch, current);
+      if (data !== undefined && node === null) tx.create(path, data);
+      // Unchanged data is not written, so that watchers are not woken needlessly.
+      else if (data !== undefined && !bytesOf(data).equals(bytesOf(node?.data))) tx.set(path, data);
+      if (!(await tx.prepare())) return false;
+      // The change of a caller that has given up in the meantime must not be applied.
+      if (batch.some((update) => !this.#pending.has(update))) return false;
+      if (!(await this.#commit(tx, batch))) return false;
+      this.#written = tx.written;
+      for (const update of batch) this.#pending.delete(update);
+      for (const settle of settlements) settle();
+      return true;
+    } finally {
+      tx.end();
+    }
+  }
+
+  async #commit(tx: TransactionAttempt, batch: readonly PendingUpdate<T>[]): Promise<boolean> {
+    let isUnknown = false;
+    for (const update of batch) update.isInFlight = tx.hasWrites;
+    try {
+      return await tx.commit();
+    } catch (error) {
+      isUnknown = error instanceof RequestError && error.mayHaveHappened;
+      throw error;
+    } finally {
+      for (const update of batch) update.isInFlight = isUnknown;
+    }
+  }
+
+  /**
+   * Applies the changes in order, skipping those that throw.
+   * @returns A function that settles each update, and the data to write, which is undefined if no change succeeded.
+   */
+  #applyChanges(batch: readonly PendingUpdate<T>[], before: T): { settlements: (() => void)[]; data?: Data } {
     let value = before;
     let data: Data | undefined;
-    const outcomes = changes.map((change): PromiseSettledResult<T> => {
+    const settlements = batch.map(({ change, resolve, reject }) => {
       try {
         const next = change(value);
-        data = encodeFor(this.path, this.#codec, next);
+        if (next instanceof Promise) {
+          // The TypeError takes the place of any error of that promise.
+          next.catch(() => undefined);
+          throw new TypeError("update: change returned a promise; it must be synchronous, or use transact instead");
+        }
+        data = this.#encode(next);
         value = next;
-        return { status: "fulfilled", value };
-      } catch (reason) {
-        return { status: "rejected", reason };
+        return () => resolve(next);
+      } catch (error) {
+        return () => reject(error);
       }
     });
-    return { outcomes, data };
+    return data === undefined ? { settlements } : { settlements, data };
+  }
+
+  #encode(value: T): Data {
+    const data = encodeFor(this.path, this.#options.codec, value);
+    if (data === null || typeof data === "string" || data instanceof Uint8Array) return data;
+    throw new CodecError(this.path, `the codec returned ${describeValue(data)}; expected a string, bytes or null`);
   }
 
   /**
    * Sets the value.
    * @throws The same errors as {@link AtomicValue.update}.
    */
-  async set(value: T, options?: WaitOptions): Promise<void> {
+  async set(value: T, options: WaitOptions = {}): Promise<void> {
+    checkWaitOptions(options, { op: "set", path: this.path });
     await this.update(() => value, options);
   }
 
@@ -190,11 +266,12 @@ export class AtomicValue<T> {
    * @returns Whether the value matched.
    * @throws The same errors as {@link AtomicValue.update}.
    */
-  async compareAndSet(expected: T, next: T, options?: WaitOptions): Promise<boolean> {
-    const expectedBytes = bytesOf(encodeFor(this.path, this.#codec, expected));
+  async compareAndSet(expected: T, next: T, options: WaitOptions = {}): Promise<boolean> {
+    checkWaitOptions(options, { op: "compareAndSet", path: this.path });
+    const expectedBytes = bytesOf(this.#encode(expected));
     let isSame = false;
     await this.update((current) => {
-      isSame = expectedBytes.equals(bytesOf(encodeFor(this.path, this.#codec, current)));
+      isSame = expectedBytes.equals(bytesOf(this.#encode(current)));
       return isSame ? next : current;
     }, options);
     return isSame;
@@ -203,25 +280,28 @@ export class AtomicValue<T> {
   /**
    * Yields the current value and then each new value. Rapid changes are coalesced. Ends when `signal` is aborted or the
    * loop exits.
-   * @throws CodecError, SessionExpiredError
+   * @throws RequestTimeoutError `timeoutMs` after the iteration began
+   * @throws CodecError, MissingChrootError, SessionExpiredError
    */
-  async *values({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<T, void, undefined> {
-    let lastMzxid: number | undefined;
-    const changed = watchResults(this.#zk, { signal }, { op: "values", path: this.path }, async (reader) => {
-      const node = (await reader.data(this.path)) ?? ((await reader.stat(this.path)) === null ? MISSING : undefined);
-      return node?.stat.mzxid === lastMzxid ? undefined : node;
-    });
-    for await (const { data, stat } of changed) {
-      lastMzxid = stat.mzxid;
-      yield await this.#decode(data);
+  async *values(options: WaitOptions = {}): AsyncGenerator<T, void, undefined> {
+    let lastMzxid: number | null | undefined;
+    const readChange = async (reader: WatchingReader): Promise<GetDataResult | null | undefined> => {
+      const node = await this.#readWatching(reader);
+      return (node?.stat.mzxid ?? null) === lastMzxid ? undefined : node;
+    };
+    for await (const node of watchResults(this.#zk, options, { op: "values", path: this.path }, readChange)) {
+      lastMzxid = node?.stat.mzxid ?? null;
+      yield await this.#decode(node);
+    }
+  }
+
+  /** Reads the node and watches it, whether or not it exists. */
+  async #readWatching(reader: WatchingReader): Promise<GetDataResult | null> {
+    for (;;) {
+      const node = await reader.data(this.path);
+      if (node !== null) return node;
+      // If the node was created after the first read, the watch of the second does not fire for that. Read it again.
+      if ((await reader.stat(this.path)) === null) return null;
     }
   }
 }
-
-/**
- * Whether two data values have the same bytes. Unchanged data is not written, so that watchers are not woken
- * needlessly.
- */
-const isSame = (data: Data, before: Data | undefined): boolean => bytesOf(data).equals(bytesOf(before));
-
-const MISSING = { data: null, stat: { mzxid: 0 } };

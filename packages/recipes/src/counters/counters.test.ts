@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { CodecError, json, NoAuthError, Perms, RequestTimeoutError, worldAcl, type ZooKeeper } from "@vivarium/client";
+import {
+  CodecError,
+  json,
+  NoAuthError,
+  Perms,
+  RequestTimeoutError,
+  text,
+  worldAcl,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { AtomicLong, AtomicValue, IdBlocks, SharedCount } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
@@ -27,27 +36,28 @@ recipeTest("concurrent increments in one process are batched", async ({ server, 
 });
 
 recipeTest("consecutive increments take one request each and see writes by other clients", async (context) => {
-  const { server, zk, advance } = context;
+  const { server, zk } = context;
   const client = await context.connect();
   const counter = new AtomicLong(client, PATH);
-  const requestsFor = async (expected: number): Promise<number> => {
+  const countRequests = async (): Promise<number> => {
+    await counter.increment();
+    await counter.increment();
     const before = client.counters.requests;
-    assert.equal(await server.advanceUntil(counter.increment()), expected);
+    for (let count = 0; count < 10; count++) await counter.increment();
     return client.counters.requests - before;
   };
-  for (const expected of [1, 2]) await requestsFor(expected);
-  assert.deepEqual([await requestsFor(3), await requestsFor(4)], [1, 1]);
+  assert.equal(await server.advanceUntil(countRequests()), 10);
   await zk.setData(PATH, Buffer.from("0000000000000010", "hex"));
-  await requestsFor(17);
-  await requestsFor(18);
-  // Re-create the node with the same version.
-  const { version } = await zk.setData(PATH, Buffer.alloc(8));
-  await requestsFor(1);
-  await zk.delete(PATH);
-  await zk.create(PATH, Buffer.alloc(8));
-  for (let at = 0; at <= version; at++) await zk.setData(PATH, Buffer.alloc(8));
-  await advance(11);
-  await requestsFor(1);
+  assert.equal(await server.advanceUntil(counter.increment()), 17);
+});
+
+recipeTest("an update right after the node was re-created with the same version sees the new node", async (context) => {
+  const { zk } = context;
+  const value = new AtomicValue(await context.connect(), "/value", { codec: text, initial: "" });
+  await zk.create("/value", "a");
+  await value.update((current) => `${current}b`);
+  await zk.multi().delete("/value").create("/value").setData("/value", "new").commit();
+  assert.equal(await context.server.advanceUntil(value.update((current) => `${current}c`)), "newc");
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {

@@ -1,13 +1,17 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { withDeadline } from "@vivarium/client/internal";
+import { checkWaitOptions, type OptionNames, withDeadline } from "@vivarium/client/internal";
+import { describeValue } from "../core/arguments.ts";
 import { SingleFlight } from "../core/single-flight.ts";
-import { AtomicLong, type CounterOptions } from "./atomic-long.ts";
+import { AtomicLong } from "./atomic-long.ts";
+import { COUNTER_OPTIONS, type CounterOptions, checkCounterArguments } from "./counter-options.ts";
 
 /** Options for {@link IdBlocks}. */
 export interface IdBlocksOptions extends CounterOptions {
   /** The number of ids to reserve at a time, at least 1. Default 1000. */
   size?: number | undefined;
 }
+
+const OPTIONS: OptionNames<IdBlocksOptions> = { size: true, ...COUNTER_OPTIONS };
 
 /**
  * Generates cluster-wide unique ids. It reserves a block at a time from a shared counter, so most ids need no request.
@@ -25,16 +29,20 @@ export class IdBlocks {
   readonly #size: number;
   #next = 0;
   #end = 0;
-  readonly #taking = new SingleFlight(() => this.#take());
+  readonly #taking = new SingleFlight((signal) => this.#take(signal));
 
   /**
    * Sends no request.
-   * @throws TypeError if `size` is not a positive integer
+   * @throws TypeError if an argument is invalid
    */
-  constructor(zk: ZooKeeper, path: string, { size = 1000, ...options }: IdBlocksOptions = {}) {
-    if (!(Number.isSafeInteger(size) && size > 0)) throw new TypeError(`size is ${size}; it must be 1 or more`);
+  constructor(zk: ZooKeeper, path: string, options: IdBlocksOptions = {}) {
+    checkCounterArguments("IdBlocks", zk, path, options, OPTIONS);
+    const { size = 1000, ...counterOptions } = options;
+    if (!(Number.isSafeInteger(size) && size > 0)) {
+      throw new TypeError(`IdBlocks: size is ${describeValue(size)}; expected an integer of 1 or more`);
+    }
     this.#zk = zk;
-    this.#counter = new AtomicLong(zk, path, options);
+    this.#counter = new AtomicLong(zk, path, counterOptions);
     this.#size = size;
   }
 
@@ -43,15 +51,18 @@ export class IdBlocks {
    * @throws The same errors as {@link AtomicLong.add}.
    */
   async next(options: WaitOptions = {}): Promise<number> {
-    if (this.#next < this.#end) return this.#next++;
-    return withDeadline(this.#zk, options, { op: "next", path: this.#counter.path }, async (deadline) => {
+    const context = { op: "next", path: this.#counter.path };
+    checkWaitOptions(options, context);
+    if (this.#next < this.#end && options.signal?.aborted !== true) return this.#next++;
+    return withDeadline(this.#zk, options, context, async (deadline) => {
+      deadline.check();
       while (this.#next >= this.#end) await this.#taking.get(deadline);
       return this.#next++;
     });
   }
 
-  async #take(): Promise<void> {
-    this.#end = await this.#counter.add(this.#size);
+  async #take(signal: AbortSignal): Promise<void> {
+    this.#end = await this.#counter.add(this.#size, { signal });
     this.#next = this.#end - this.#size;
   }
 }

@@ -6,10 +6,11 @@ export type NumberFormat = "curator" | "kazoo";
 
 /** Returns the codec for a Java `int` (4 bytes) or `long` (8 bytes). Only safe integers are supported. */
 export function bigEndian(sizeBytes: 4 | 8): DataCodec<number> {
-  const limit = sizeBytes === 4 ? 2 ** 31 - 1 : Number.MAX_SAFE_INTEGER;
+  const min = sizeBytes === 4 ? -(2 ** 31) : Number.MIN_SAFE_INTEGER;
+  const max = sizeBytes === 4 ? 2 ** 31 - 1 : Number.MAX_SAFE_INTEGER;
   return {
     encode: (value) => {
-      checkRange(value, limit);
+      checkRange(value, min, max);
       const data = Buffer.alloc(sizeBytes);
       if (sizeBytes === 4) data.writeInt32BE(value);
       else data.writeBigInt64BE(BigInt(value));
@@ -25,7 +26,7 @@ export function bigEndian(sizeBytes: 4 | 8): DataCodec<number> {
 /** The codec of kazoo's `Counter`: decimal text such as "-17". */
 export const decimal: DataCodec<number> = {
   encode: (value) => {
-    checkRange(value, Number.MAX_SAFE_INTEGER);
+    checkRange(value, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
     return String(value);
   },
   decode: (data, path) => {
@@ -43,9 +44,9 @@ function toSafeInteger(value: number | bigint, path: string): number {
   );
 }
 
-function checkRange(value: number, limit: number): void {
-  if (!Number.isSafeInteger(value) || Math.abs(value) > limit) {
-    throw new RangeError(`${value} is not an integer from ${-limit} to ${limit}; nothing was written`);
+function checkRange(value: number, min: number, max: number): void {
+  if (!Number.isSafeInteger(value) || value < min || value > max) {
+    throw new RangeError(`${value} is not an integer from ${min} to ${max}; nothing was written`);
   }
 }
 

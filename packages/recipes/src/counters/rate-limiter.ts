@@ -1,11 +1,13 @@
 import { ErrorCode, RequestTimeoutError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { withDeadline } from "@vivarium/client/internal";
-import { serverClockOf } from "../core/server-clock.ts";
+import { checkOptions, checkWaitOptions, type OptionNames, withDeadline } from "@vivarium/client/internal";
+import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
+import { ServerClock } from "../core/server-clock.ts";
 import { AtomicValue } from "./atomic-value.ts";
 import { decimal } from "./numbers.ts";
 
-/** Options for {@link RateLimiter}. All processes must use the same values. */
-export interface RateLimiterOptions {
+/** Options for {@link RateLimiter}. All processes must use the same `limit`, `perMs` and `burst`. */
+export interface RateLimiterOptions extends JournalOptions {
   /** The number of permits per `perMs` milliseconds. */
   limit: number;
   /** The length of the period in milliseconds. Default 1000. */
@@ -13,6 +15,8 @@ export interface RateLimiterOptions {
   /** The number of permits available at once after an idle period. Default: `limit`. */
   burst?: number | undefined;
 }
+
+const OPTIONS: OptionNames<RateLimiterOptions> = { limit: true, perMs: true, burst: true, ...JOURNAL_OPTIONS };
 
 /**
  * Microseconds per millisecond. The node stores microseconds, so that an interval can be shorter than a millisecond.
@@ -34,64 +38,87 @@ const MICROS = 1000;
 export class RateLimiter {
   readonly #zk: ZooKeeper;
   readonly #arrivalTime: AtomicValue<number>;
+  readonly #serverClock: ServerClock;
   readonly #stepMicros: number;
   readonly #burst: number;
 
   /**
    * Sends no request.
-   * @throws TypeError if an option is not a positive finite number
+   * @throws TypeError if an argument is invalid
    */
-  constructor(zk: ZooKeeper, path: string, { limit, perMs = 1000, burst = limit }: RateLimiterOptions) {
+  constructor(zk: ZooKeeper, path: string, options: RateLimiterOptions) {
+    checkRecipeArguments("RateLimiter", zk, path);
+    checkOptions("RateLimiter", options, OPTIONS);
+    checkJournalOptions("RateLimiter", options);
+    const { limit, perMs = 1000, burst = limit, acl, journalPath } = options;
     for (const [name, value] of Object.entries({ limit, perMs, burst })) {
-      if (!(value > 0 && value < Number.POSITIVE_INFINITY))
-        throw new TypeError(`${name} is ${value}; it must be more than 0`);
+      if (Number.isFinite(value) && value > 0) continue;
+      const expected = "it must be more than 0, as in { limit: 100, perMs: 1000 }";
+      throw new TypeError(`RateLimiter: ${name} is ${describeValue(value)}; ${expected}`);
     }
     this.#zk = zk;
-    this.#arrivalTime = new AtomicValue(zk, path, { codec: decimal, initial: 0 });
+    this.#arrivalTime = new AtomicValue(zk, path, { codec: decimal, initial: 0, acl, journalPath });
+    this.#serverClock = new ServerClock(Journal.forRecipe({ zk, recipe: "RateLimiter", path }, options));
     this.#stepMicros = Math.max(1, Math.round((perMs * MICROS) / limit));
     this.#burst = burst;
   }
 
   /**
-   * Takes the permits and returns true if they are available now. Otherwise returns false.
+   * Takes the permits and returns true if they are available now. Otherwise returns false. It needs the servers to
+   * decide, so pass `timeoutMs` to limit the wait during an outage.
+   * @param permits An integer of at least 1. More than `burst` permits are never available at once.
    * @throws The same errors as {@link AtomicValue.update}.
    */
   async tryAcquire(permits = 1, options: WaitOptions = {}): Promise<boolean> {
-    return (await this.#take(permits, 0, options)) === 0;
+    return (await this.#reserve("tryAcquire", permits, options)) !== null;
   }
 
   /**
    * Waits for the permits. Callers are served in the order of their reservations.
+   * @param permits An integer of at least 1.
    * @throws RequestTimeoutError immediately, without taking permits, if the wait would exceed `timeoutMs`
    * @throws AbortError, in which case the permits may have been consumed
    * @throws The same errors as {@link AtomicValue.update}.
    */
   async acquire(permits = 1, options: WaitOptions = {}): Promise<void> {
-    const { path } = this.#arrivalTime;
-    const { timeoutMs = Number.POSITIVE_INFINITY, signal } = options;
-    const waitMs = await this.#take(permits, timeoutMs, options);
-    if (waitMs === null) {
+    const context = { op: "acquire", path: this.#arrivalTime.path };
+    const availableAtMs = await this.#reserve("acquire", permits, options);
+    const { signal, timeoutMs } = options;
+    if (availableAtMs === null) {
       const detail = `${permits} permits are not available within ${timeoutMs} ms; none were taken`;
-      throw new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op: "acquire", path, detail });
+      throw new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { ...context, detail });
     }
-    await withDeadline(this.#zk, { signal }, { op: "acquire", path }, (deadline) => deadline.sleep(waitMs));
+    const waitMs = availableAtMs - this.#zk.environment.clock.monotonicMs();
+    await withDeadline(this.#zk, { signal }, context, (deadline) => deadline.sleep(waitMs));
   }
 
   /**
-   * Reserves permits and returns the wait in milliseconds. Reserves nothing and returns null if it would exceed
-   * `maxWaitMs`.
+   * Reserves permits and returns the local monotonic time at which they are available. Reserves nothing and returns
+   * null if the caller cannot wait that long.
    */
-  async #take(permits: number, maxWaitMs: number, options: WaitOptions): Promise<number | null> {
-    if (!(Number.isSafeInteger(permits) && permits > 0))
-      throw new TypeError(`permits is ${permits}; it must be 1 or more`);
-    const nowMicros = (await serverClockOf(this.#zk).nowMs()) * MICROS;
-    let waitMs: number | null = null;
-    await this.#arrivalTime.update((arrivalTime) => {
+  async #reserve(op: "acquire" | "tryAcquire", permits: number, options: WaitOptions): Promise<number | null> {
+    if (!(Number.isSafeInteger(permits) && permits > 0)) {
+      const expected = `an integer of 1 or more, as in ${op}(1, { timeoutMs: 5000 })`;
+      throw new TypeError(`${op}: permits is ${describeValue(permits)}; expected ${expected}`);
+    }
+    const context = { op, path: this.#arrivalTime.path };
+    checkWaitOptions(options, context);
+    const { clock } = this.#zk.environment;
+    const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
+    const endMs = clock.monotonicMs() + timeoutMs;
+    const offsetMs = await withDeadline(this.#zk, options, context, (deadline) => this.#serverClock.offsetMs(deadline));
+    let availableAtMs: number | null = null;
+    const reserve = (arrivalTime: number): number => {
+      // Read the time for each attempt. Calls that waited for an outage to end would otherwise reserve past permits.
+      const localMs = clock.monotonicMs();
+      const nowMicros = Math.round((localMs + offsetMs) * MICROS);
       const next = Math.max(arrivalTime, nowMicros) + permits * this.#stepMicros;
-      const wait = Math.max(0, next - nowMicros - this.#burst * this.#stepMicros) / MICROS;
-      waitMs = wait <= maxWaitMs ? wait : null;
-      return waitMs === null ? arrivalTime : next;
-    }, options);
-    return waitMs;
+      const waitMs = Math.max(0, next - nowMicros - this.#burst * this.#stepMicros) / MICROS;
+      const canWait = waitMs === 0 || (op === "acquire" && localMs + waitMs <= endMs);
+      availableAtMs = canWait ? localMs + waitMs : null;
+      return canWait ? next : arrivalTime;
+    };
+    await this.#arrivalTime.update(reserve, { signal, timeoutMs: Math.max(0, endMs - clock.monotonicMs()) });
+    return availableAtMs;
   }
 }

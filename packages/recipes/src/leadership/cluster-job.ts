@@ -1,6 +1,7 @@
 import { AbortError, type ZooKeeper } from "@vivarium/client";
 import { type Deadline, isSessionReplaced, withDeadline } from "@vivarium/client/internal";
-import { serverClockOf } from "../core/server-clock.ts";
+import { Journal } from "../core/journal.ts";
+import { ServerClock } from "../core/server-clock.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
 
 /** When a job runs: at a fixed interval, or at times computed by a function, for example from a cron expression. */
@@ -34,6 +35,7 @@ export interface ClusterJobOptions {
  */
 export class ClusterJob {
   readonly #zk: ZooKeeper;
+  readonly #clock: ServerClock;
   readonly #lastClaimed: AtomicLong;
   readonly #next: (afterMs: number) => number;
 
@@ -43,6 +45,7 @@ export class ClusterJob {
    */
   constructor(zk: ZooKeeper, path: string, schedule: JobSchedule) {
     this.#zk = zk;
+    this.#clock = new ServerClock(Journal.forRecipe({ zk, recipe: "ClusterJob", path }, {}));
     this.#lastClaimed = new AtomicLong(zk, path, { format: "kazoo" });
     if ("next" in schedule) this.#next = (afterMs) => schedule.next(new Date(afterMs)).getTime();
     else {
@@ -91,7 +94,7 @@ export class ClusterJob {
   }
 
   #now(): Promise<number> {
-    return serverClockOf(this.#zk).nowMs();
+    return this.#clock.nowMs();
   }
 
   /**

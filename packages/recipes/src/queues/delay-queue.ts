@@ -1,5 +1,6 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { type ServerClock, serverClockOf } from "../core/server-clock.ts";
+import { Journal } from "../core/journal.ts";
+import { ServerClock } from "../core/server-clock.ts";
 import type { WatchingReader } from "../core/until.ts";
 import { BaseQueue, type QueueOptions } from "./base-queue.ts";
 import { DELAY, type Entry } from "./entry-names.ts";
@@ -28,7 +29,7 @@ export class DelayQueue<T> extends BaseQueue<T> {
   /** Sends no request. */
   constructor(zk: ZooKeeper, path: string, options: Omit<QueueOptions<T>, "format">) {
     super(zk, path, DELAY, options);
-    this.#clock = serverClockOf(zk);
+    this.#clock = new ServerClock(Journal.forRecipe({ zk, recipe: "DelayQueue", path }, options));
   }
 
   /**

@@ -3,7 +3,7 @@ import { isSessionReplaced, NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/cl
 import { encodeFor } from "../core/codec.ts";
 import { DEFAULT_HOLDER } from "../core/contender.ts";
 import { ForeignNodeError } from "../core/errors.ts";
-import { journalOf } from "../core/journal.ts";
+import { Journal } from "../core/journal.ts";
 import { LockHandle, type LockHandleOptions } from "../core/lock-handle.ts";
 import { NodeNames } from "../core/node-names.ts";
 import { withParent } from "../core/parents.ts";
@@ -52,6 +52,7 @@ export class EntryStore<T> {
   readonly locksPath: string;
   readonly #names: EntryNames;
   readonly #options: StoreOptions<T>;
+  readonly #journal: Journal;
   readonly #locks: WaitQueue;
   readonly #acl: { acl?: ACL[] };
 
@@ -61,6 +62,7 @@ export class EntryStore<T> {
     this.zk = zk;
     this.path = isKazoo ? `${path}/entries` : path;
     this.locksPath = isKazoo ? `${path}/taken` : (lockPath ?? `${path}-locks`);
+    this.#journal = Journal.forRecipe({ zk, recipe: "Queue", path }, options, this.locksPath);
     this.#names = names;
     this.#options = options;
     this.#locks = new WaitQueue(zk, this.locksPath, { names: LOCKS });
@@ -84,7 +86,7 @@ export class EntryStore<T> {
   async put(entries: readonly NewEntry[]): Promise<void> {
     const options = { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...this.#acl };
     await withParent(this.zk, this.path, {}, () =>
-      journalOf(this.zk).commit((tx) => {
+      this.#journal.commit((tx) => {
         for (const { body, ...entry } of entries) tx.create(this.#pathPrefix(entry), body, options);
         return tx;
       }),
@@ -159,6 +161,10 @@ export class EntryStore<T> {
     if (node === null) return null;
     const body = node.data;
     const value = await this.#options.codec.decode(this.#isWrapped ? unwrap(body, path) : body, path);
-    return new QueueItem(value, { zk, path, entry, body, requeuePrefix: this.#pathPrefix(entry) }, lock);
+    return new QueueItem(
+      value,
+      { journal: this.#journal, path, entry, body, requeuePrefix: this.#pathPrefix(entry) },
+      lock,
+    );
   }
 }

@@ -1,19 +1,12 @@
-import {
-  CreateMode,
-  type Data,
-  NoNodeError,
-  SessionExpiredError,
-  type Transaction,
-  type ZooKeeper,
-} from "@vivarium/client";
+import { CreateMode, type Data, NoNodeError, SessionExpiredError, type Transaction } from "@vivarium/client";
 import { NotHeldError } from "../core/errors.ts";
-import { journalOf } from "../core/journal.ts";
+import type { Journal } from "../core/journal.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
 import { withIndex } from "../core/transaction-prefix.ts";
 import type { Entry } from "./entry-names.ts";
 
 export interface ItemSource {
-  readonly zk: ZooKeeper;
+  readonly journal: Journal;
   readonly path: string;
   readonly entry: Entry;
   /** The raw data of the entry's node. */
@@ -91,11 +84,11 @@ export class QueueItem<T> implements AsyncDisposable {
   }
 
   #end(build: (tx: Transaction) => unknown): Promise<void> {
-    const { zk, path } = this.#source;
+    const { journal, path } = this.#source;
     const ownPaths = [this.#lock.path, path];
     return this.#lock.releaseIn(async () => {
       try {
-        await journalOf(zk).commit((tx) => {
+        await journal.commit((tx) => {
           for (const ownPath of ownPaths) tx.delete(ownPath);
           build(tx);
           return tx;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientOptions, ZooKeeper } from "@vivarium/client";
 import { TestServer, type TestServerOptions } from "@vivarium/testkit";
-import { JOURNAL_PATH } from "../core/journal.ts";
+import { isMarker } from "../core/journal.ts";
 
 export interface TestContext {
   readonly server: TestServer;
@@ -17,10 +17,10 @@ export interface TestContext {
 
 /**
  * Returns the paths of the existing ephemeral nodes. It omits the marker nodes of exactly-once transactions (see
- * core/journal.ts), which by design remain until their session ends.
+ * core/journal.ts), which by design remain for up to a second after their last use.
  */
 export function remainingEphemerals(server: TestServer): string[] {
-  return server.leaks().ephemerals.filter((path) => !path.startsWith(JOURNAL_PATH));
+  return server.leaks().ephemerals.filter((path) => !isMarker(path));
 }
 
 /**

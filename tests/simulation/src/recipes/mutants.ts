@@ -189,8 +189,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a transaction whose reply was lost is assumed to have failed",
         file: "recipes/core/journal.ts",
-        from: "if (error.mayHaveHappened) return this.#determineOutcome(marker, error);",
-        to: 'if (error.mayHaveHappened) return "markGone";',
+        from: "if (error.mayHaveHappened) return this.#recover(error, isUnapplied);",
+        to: "if (error.mayHaveHappened) return NOT_APPLIED;",
         fails: /nothing is counted twice/,
       },
     ],
@@ -245,8 +245,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a put whose reply was lost is repeated",
         file: "recipes/core/journal.ts",
-        from: "if (error.mayHaveHappened) return this.#determineOutcome(marker, error);",
-        to: 'if (error.mayHaveHappened) return "markGone";',
+        from: "if (error.mayHaveHappened) return this.#recover(error, isUnapplied);",
+        to: "if (error.mayHaveHappened) return NOT_APPLIED;",
         fails: /no item is (enqueued|processed) twice/,
       },
       {
@@ -361,10 +361,10 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "-1 is treated as an ordinary version",
-        file: "recipes/transactions/transact.ts",
-        from: "?.version === -2",
-        to: "?.version === -9",
-        also: [{ file: "recipes/transactions/transact.ts", from: "if (version === -1)", to: "if (false)" }],
+        file: "recipes/transactions/transaction-attempt.ts",
+        from: "?.stat.version === -2",
+        to: "?.stat.version === -9",
+        also: [{ file: "recipes/transactions/transaction-attempt.ts", from: "if (version === -1)", to: "if (false)" }],
         fails: /no change is lost/,
       },
     ],

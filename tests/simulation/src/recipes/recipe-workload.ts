@@ -16,7 +16,7 @@ const MAX_RECIPES = 3;
  * The path under which recipes create ephemeral marker nodes, which show whether a transaction was applied when its
  * reply is lost. These nodes remain until their session ends by design, so the leak check ignores them.
  */
-const JOURNAL = "/vivarium/journal/";
+const JOURNAL_MARKER = /\/_vivarium-[0-9a-f]{32}\.journal$/;
 
 /** Returns the recipes that `choice` names, or undefined if the seed chooses them. */
 function namesIn(choice: WorkloadChoice): string[] | undefined {
@@ -76,7 +76,7 @@ export class RecipeWorkload implements Workload {
     const { model } = this.#options.committedHistory;
     const leakedPaths = this.#clients
       .flatMap(({ sessionId }) => model.ephemeralsOf(sessionId))
-      .filter((path) => !path.startsWith(JOURNAL));
+      .filter((path) => !JOURNAL_MARKER.test(path));
     return leakedPaths.length === 0 ? null : leakedPaths.join(" ");
   }
 

@@ -1,0 +1,141 @@
+import { type Clock, type GetDataResult, NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import type { Deadline } from "@vivarium/client/internal";
+import { checkChroot } from "../core/parents.ts";
+
+/** The longest time after a response for which it is fresh, if synchronous code blocks the event loop. */
+const MAX_AGE_MS = 10;
+/** The longest round trip of a fresh response. A slower one may have been delayed by an outage. */
+const MAX_ROUND_TRIP_MS = 1000;
+
+/**
+ * Tells whether a response has only just arrived: in the current turn of the event loop. Reading a node again would then
+ * give no newer information about it. Create it when the response arrives.
+ */
+export class Freshness {
+  readonly #clock: Clock;
+  #untilMs: number;
+
+  constructor(clock: Clock, sentAtMs: number) {
+    const nowMs = clock.monotonicMs();
+    this.#clock = clock;
+    this.#untilMs = nowMs - sentAtMs > MAX_ROUND_TRIP_MS ? Number.NEGATIVE_INFINITY : nowMs + MAX_AGE_MS;
+    clock.defer(() => {
+      this.#untilMs = Number.NEGATIVE_INFINITY;
+    });
+  }
+
+  get isFresh(): boolean {
+    return this.#clock.monotonicMs() <= this.#untilMs;
+  }
+}
+
+/** The state in which a transaction left a node. The next transaction can use it instead of a read while it is fresh. */
+export interface WrittenNode {
+  readonly path: string;
+  readonly node: GetDataResult;
+  readonly freshness: Freshness;
+}
+
+/** The nodes that one attempt of a transaction has read. */
+export class ReadSet {
+  /** The result of each finished read. Null means that the node was missing. */
+  readonly nodes = new Map<string, GetDataResult | null>();
+  readonly #zk: ZooKeeper;
+  readonly #deadline: Deadline;
+  readonly #reads = new Map<string, Promise<GetDataResult | null>>();
+  readonly #isRemembered: boolean;
+  /** The freshness of the oldest response. */
+  #freshness: Freshness | undefined;
+
+  constructor(zk: ZooKeeper, deadline: Deadline, written: WrittenNode | undefined) {
+    this.#zk = zk;
+    this.#deadline = deadline;
+    this.#isRemembered = written !== undefined;
+    if (written === undefined) return;
+    this.nodes.set(written.path, written.node);
+    this.#reads.set(written.path, Promise.resolve(written.node));
+    this.#freshness = written.freshness;
+  }
+
+  /** Whether all nodes were read or validated only just now. */
+  get isFresh(): boolean {
+    return this.#freshness?.isFresh ?? true;
+  }
+
+  /** Reads a node once. Returns null if it does not exist. */
+  get(path: string): Promise<GetDataResult | null> {
+    const reading = this.#reads.get(path) ?? this.#read(path, this.#reads.size === 0);
+    this.#reads.set(path, reading);
+    return reading;
+  }
+
+  async #read(path: string, isFirst: boolean): Promise<GetDataResult | null> {
+    const zk = this.#zk;
+    const { clock } = zk.environment;
+    const sentAtMs = clock.monotonicMs();
+    // The sync keeps a lagging server from answering with an old state. It is pipelined with the read.
+    const [, node] = await this.#deadline.retry((limits) =>
+      Promise.all([isFirst ? zk.sync("/", limits) : undefined, zk.getData(path, limits).catch(nullIfMissing)]),
+    );
+    this.#freshness ??= new Freshness(clock, sentAtMs);
+    if (node === null) await this.#deadline.retry(() => checkChroot(zk));
+    this.nodes.set(path, node);
+    return node;
+  }
+
+  /** Waits for the reads that the caller has started but not awaited. */
+  async finish(): Promise<void> {
+    if (this.nodes.size < this.#reads.size) await Promise.allSettled(this.#reads.values());
+  }
+
+  /** Whether there was a time during this attempt at which all reads were true together. */
+  async isConsistent(): Promise<boolean> {
+    await this.finish();
+    return (this.nodes.size === 1 && this.isFresh && !this.#isRemembered) || this.validate();
+  }
+
+  /**
+   * Whether all nodes are still as they were read. It compares zxids, so it detects a node that was deleted and
+   * re-created. The missing nodes are checked first and atomically. The other nodes were unchanged from before that
+   * check until after it, so all reads were true at that instant.
+   */
+  async validate(): Promise<boolean> {
+    if (this.nodes.size === 0) return true;
+    const zk = this.#zk;
+    const { clock } = zk.environment;
+    const nodes = [...this.nodes];
+    const missingPaths = nodes.flatMap(([path, node]) => (node === null ? [path] : []));
+    const sentAtMs = clock.monotonicMs();
+    const results = await this.#deadline.retry((limits) => {
+      const isUnchanged = (path: string, mzxid: number | undefined): Promise<boolean> =>
+        zk.exists(path, limits).then((stat) => stat?.mzxid === mzxid, falseIfDenied);
+      const areMissing = async (): Promise<boolean> => {
+        // multiRead needs ZooKeeper 3.6, so use it only if necessary.
+        if (missingPaths.length < 2) return missingPaths[0] === undefined || isUnchanged(missingPaths[0], undefined);
+        const reads = zk.multiRead();
+        for (const path of missingPaths) reads.getChildren(path);
+        const outcomes: readonly PromiseSettledResult<unknown>[] = await reads.commit(limits);
+        return outcomes.every((outcome) => outcome.status === "rejected" && outcome.reason instanceof NoNodeError);
+      };
+      return Promise.all([
+        zk.sync("/", limits).then(() => true),
+        areMissing(),
+        ...nodes.map(([path, node]) => node === null || isUnchanged(path, node.stat.mzxid)),
+      ]);
+    });
+    this.#freshness = new Freshness(clock, sentAtMs);
+    return results.every(Boolean);
+  }
+}
+
+/** Handles the rejection of a read: returns null if the node does not exist, and throws any other error. */
+export function nullIfMissing(error: unknown): null {
+  if (error instanceof NoNodeError) return null;
+  throw error;
+}
+
+/** A node that could be read before and cannot be read now has changed. */
+function falseIfDenied(error: unknown): false {
+  if (error instanceof NoAuthError) return false;
+  throw error;
+}
