@@ -24,6 +24,8 @@ export interface StoreOptions<T> extends LockHandleOptions {
   holder?: string | undefined;
   /** The ACL of the entries and locks that this client creates. Default: the client's ACL. */
   acl?: ACL[] | undefined;
+  /** The parent of the marker nodes that make writes exactly-once. Default: the parent of the queue's path. */
+  journalPath?: string | undefined;
 }
 
 export interface NewEntry {

@@ -1,5 +1,6 @@
 import { NoNodeError, NotEmptyError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
+import { parentOf } from "../core/parents.ts";
 import { SingleFlight } from "../core/single-flight.ts";
 import { until, type WatchingReader } from "../core/until.ts";
 import type { QueueOptions } from "./base-queue.ts";
@@ -72,7 +73,7 @@ export class ShardedQueue<T> {
     if (shard === undefined) {
       // kazoo's layout keeps the entries and locks below one node.
       const options = { ...this.#options, format: "kazoo", maxItems: Number.POSITIVE_INFINITY } as const;
-      shard = new Queue(this.#zk, this.#pathOf(number), options);
+      shard = new Queue(this.#zk, this.#pathOf(number), { journalPath: parentOf(this.path), ...options });
       this.#shards.set(number, shard);
     }
     return shard;
