@@ -1,7 +1,15 @@
+import { setMaxListeners } from "node:events";
 import { ErrorCode } from "@vivarium/core/protocol";
 import type { Timer } from "@vivarium/core/runtime";
 import type { CallOptions } from "./call-options.ts";
-import { AbortError, ConnectionLossError, RequestTimeoutError } from "./errors.ts";
+import {
+  AbortError,
+  ConnectionLossError,
+  markMayHaveHappened,
+  RequestError,
+  RequestTimeoutError,
+  SessionExpiredError,
+} from "./errors.ts";
 import { checkOptions, type OptionNames } from "./known-options.ts";
 import { isClientTerminated, isSessionReplaced, NO_TIMEOUT } from "./retry.ts";
 import type { ZooKeeper } from "./zookeeper.ts";
@@ -75,6 +83,8 @@ export class Deadline {
       this.#expire(new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op, path, detail }));
     };
     const timer = hasTimeout ? zk.environment.clock.setTimer(timeoutMs, onTimeout) : undefined;
+    // Any number of calls may share one signal. That is not a leak, because each removes its listener.
+    if (signal instanceof EventTarget) setMaxListeners(0, signal);
     signal?.addEventListener("abort", onAbort, { once: true });
     this.#stop = () => {
       timer?.cancel();
@@ -119,16 +129,29 @@ export class Deadline {
 
   /**
    * Runs idempotent requests, retrying after a connection loss or a session renewal. `call` must pass `limits` to each
-   * request, so that a request that is still queued at the deadline is never sent.
+   * request, so that a request that is still queued at the deadline is never sent. If the deadline or the end of the
+   * session leaves the outcome of a write unknown, the error has `mayHaveHappened`.
    */
   async retry<T>(call: (limits: CallOptions) => Promise<T>): Promise<T> {
     const { signal } = this;
+    const limits = signal === undefined ? NO_TIMEOUT : { signal, ...NO_TIMEOUT };
+    let mayHaveHappened = false;
+    const noteFailure = (error: unknown): void => {
+      mayHaveHappened ||= error instanceof RequestError && error.mayHaveHappened;
+    };
+    this.check();
     for (;;) {
-      this.check();
       try {
-        return await this.wait(call(signal === undefined ? NO_TIMEOUT : { signal, ...NO_TIMEOUT }));
+        this.check();
+        const attempt = call(limits);
+        attempt.catch(noteFailure);
+        return await this.wait(attempt);
       } catch (error) {
-        if (!(error instanceof ConnectionLossError || isSessionReplaced(this.#zk, error))) throw error;
+        if (error instanceof ConnectionLossError || isSessionReplaced(this.#zk, error)) continue;
+        if (error !== this.#error && !(error instanceof SessionExpiredError)) throw error;
+        // The deadline has just cancelled the pending request. Its error arrives later, and says whether it was sent.
+        if (error === this.#error) await new Promise<void>((resolve) => this.#zk.environment.clock.defer(resolve));
+        throw mayHaveHappened ? markMayHaveHappened(error as RequestError) : error;
       }
     }
   }
@@ -148,6 +171,7 @@ export class Deadline {
 
   /** Sleeps on the client's clock. Rejects early on abort or timeout. */
   async sleep(ms: number): Promise<void> {
+    this.check();
     if (ms <= 0) return;
     let timer: Timer | undefined;
     const slept = new Promise<void>((resolve) => {

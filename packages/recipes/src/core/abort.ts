@@ -12,8 +12,13 @@ export function linkedAbortController(causes: readonly (AbortSignal | undefined)
   // Any number of tasks may listen, so disable the listener leak warning.
   setMaxListeners(0, stop.signal);
   for (const cause of causes) {
-    cause?.addEventListener("abort", () => stop.abort(cause.reason), { once: true, signal: stop.signal });
-    if (cause?.aborted === true) stop.abort(cause.reason);
+    if (cause === undefined || stop.signal.aborted) continue;
+    const abort = (): void => stop.abort(cause.reason);
+    setMaxListeners(0, cause);
+    cause.addEventListener("abort", abort);
+    // The `signal` option of addEventListener is not used, because Node.js 20 forgets it after a garbage collection.
+    stop.signal.addEventListener("abort", () => cause.removeEventListener("abort", abort), { once: true });
+    if (cause.aborted) abort();
   }
   return stop;
 }

@@ -24,7 +24,10 @@ export interface ErrorSource extends BackgroundOptions {
  * @param what What failed, such as "a listener threw".
  */
 export function reportError(source: ErrorSource, what: string, error: unknown): void {
-  if (error instanceof ClosedError) return;
+  if (!(error instanceof ClosedError)) deliver(source, what, error);
+}
+
+function deliver(source: ErrorSource, what: string, error: unknown): void {
   const { onError } = source;
   if (onError === undefined) warn(source, what, error);
   else callGuarded(onError, error, (thrown) => warn(source, "onError threw", thrown));
@@ -32,7 +35,10 @@ export function reportError(source: ErrorSource, what: string, error: unknown): 
 
 /** Calls a user's listener. If it throws or rejects, the error is reported and the recipe continues. */
 export function callListener<T>(source: ErrorSource, listener: (value: T) => unknown, value: T): void {
-  callGuarded(listener, value, (error) => reportError(source, "a listener threw", error));
+  callGuarded(listener, value, (error) => {
+    // While this client is open, a ClosedError comes from another client that the listener uses.
+    if (!(error instanceof ClosedError && source.zk.state === "closed")) deliver(source, "a listener threw", error);
+  });
 }
 
 function callGuarded<T>(callback: (value: T) => unknown, value: T, onFailure: (error: unknown) => void): void {

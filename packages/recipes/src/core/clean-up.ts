@@ -49,9 +49,9 @@ export async function awaitCleanUp(
  */
 export function awaitCleanUpBriefly(source: ErrorSource, cleanUp: Promise<unknown>): Promise<void> {
   const { zk } = source;
-  const limit = (done: Promise<void>): Promise<void> =>
+  const limit = (done: Promise<unknown>): Promise<unknown> =>
     new Promise((resolve, reject) => {
-      const timer = zk.environment.clock.setTimer(BRIEF_WAIT_MS, resolve);
+      const timer = zk.environment.clock.setTimer(BRIEF_WAIT_MS, () => resolve(undefined));
       void done.finally(() => timer.cancel()).then(resolve, reject);
     });
   return waitWhile(source, cleanUp, () => zk.state === "connected", limit);
@@ -62,22 +62,20 @@ async function waitWhile(
   source: ErrorSource,
   cleanUp: Promise<unknown>,
   condition: () => boolean,
-  limit: (done: Promise<void>) => Promise<void>,
+  limit: (done: Promise<unknown>) => Promise<unknown>,
 ): Promise<void> {
   if (!condition()) return cleanUpInBackground(source, cleanUp);
   const [conditionEnded, unsubscribe] = sessionEventWhere(source.zk, () => !condition());
-  let isWaiting = true;
-  const finished = cleanUp.then(
-    () => undefined,
-    (error) => {
-      if (isWaiting) throw error;
-      reportError(source, "the clean-up failed", error);
-    },
-  );
+  let thrown: unknown;
   try {
-    await limit(Promise.race([finished, conditionEnded]));
+    await limit(Promise.race([cleanUp, conditionEnded]));
+  } catch (error) {
+    thrown = error;
+    throw error;
   } finally {
-    isWaiting = false;
     unsubscribe();
+    cleanUp.catch((error) => {
+      if (error !== thrown) reportError(source, "the clean-up failed", error);
+    });
   }
 }

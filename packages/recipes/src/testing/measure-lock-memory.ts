@@ -5,10 +5,9 @@
  * Usage: `node packages/recipes/dist/testing/measure-lock-memory.js [acquisitions]`
  */
 import process from "node:process";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { TestServer } from "@vivarium/testkit";
 import { Mutex } from "../index.ts";
+import { collectGarbage } from "./collect-garbage.ts";
 
 const total = Number(process.argv[2] ?? 1_000_000);
 const TENTHS = 10;
@@ -18,9 +17,6 @@ const LOCKS = 16;
 /** The allowed heap growth per acquisition. A leaked lock would cost hundreds of bytes. */
 const MAX_BYTES_PER_LOCK = 4;
 const HOUR_MS = 3_600_000;
-
-setFlagsFromString("--expose-gc");
-const collect = runInNewContext("gc") as () => void;
 
 // The server's logs are in memory too, so purge them every hour.
 const settings = { snapCount: 20_000, "autopurge.purgeInterval": 1 };
@@ -42,7 +38,7 @@ for (let tenth = 1; tenth <= TENTHS; tenth++) {
   const locksPerWorker = Math.ceil(total / TENTHS / WORKERS);
   await server.advanceUntil(Promise.all(Array.from({ length: WORKERS }, (_, worker) => work(worker, locksPerWorker))));
   await server.advance(HOUR_MS);
-  collect();
+  collectGarbage();
   heaps.push(process.memoryUsage().heapUsed);
   const seconds = ((performance.now() - startMs) / 1000).toFixed(0);
   console.log(`${tenth * locksPerWorker * WORKERS} locks, ${seconds} s: ${((heaps.at(-1) ?? 0) / 1e6).toFixed(2)} MB`);
