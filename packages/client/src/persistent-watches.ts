@@ -1,4 +1,4 @@
-/** Adds and removes persistent watches, both locally and on the server. */
+/** Adds persistent watches and removes all kinds of watches, both locally and on the server. */
 import { ErrorCode, WatcherType } from "@vivarium/core/protocol";
 import type { AddWatchOptions } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
@@ -6,7 +6,7 @@ import { BadArgumentsError, MarshallingError, requestError } from "./errors.ts";
 import { operations } from "./operations.ts";
 import { Request } from "./request.ts";
 import { PersistentWatch } from "./watch.ts";
-import { addWatchMode } from "./watch-registry.ts";
+import { addWatchMode, type Watcher } from "./watch-registry.ts";
 
 /** Sets a persistent watch. `request` is an addWatch request whose path has been validated. */
 export async function setWatch(core: ClientCore, request: Request, options: AddWatchOptions): Promise<PersistentWatch> {
@@ -62,6 +62,19 @@ async function removeWatch(core: ClientCore, watch: PersistentWatch): Promise<vo
     if (!unknownType || watches.hasWatch(watch.fullPath)) return;
     await sendRemove(core, watch.fullPath, WatcherType.Any).catch(() => undefined);
   }
+}
+
+/**
+ * Removes a one-shot watcher, and the server's watch if nothing else needs it. The server has one watch per path and
+ * connection, so removing it would also cancel the watch of a read that is still pending.
+ */
+export function removeOneShotWatch(core: ClientCore, fullPath: string, watcher: Watcher, isConnected: boolean): void {
+  const { watches, queue } = core.machine.exchange;
+  const unneeded = watches.removeOneShot(fullPath, watcher);
+  // The server's watches end with the connection.
+  if (unneeded.length === 0 || !isConnected || queue.willWatch(fullPath)) return;
+  // A failure is harmless: the watch has fired already, or the server drops it at its next event.
+  for (const type of unneeded) sendRemove(core, fullPath, type).catch(() => undefined);
 }
 
 function sendRemove(core: ClientCore, fullPath: string, type: WatcherType): Promise<unknown> {

@@ -101,6 +101,16 @@ export class RequestQueue {
     return this.#inFlight.toArray().find((request) => request.xid === xid);
   }
 
+  /** Whether a waiting or in-flight request will set a watch on the full path. */
+  willWatch(path: string): boolean {
+    for (const requests of [this.#inFlight, this.#waiting]) {
+      for (const request of requests) {
+        if (request.watcher !== undefined && request.path === path && !request.settled) return true;
+      }
+    }
+    return false;
+  }
+
   /** Removes and returns the request that the next response belongs to. */
   takeInFlight(): Request | undefined {
     const request = this.#inFlight.shift();

@@ -1,4 +1,4 @@
-import { AddWatchMode, type Stat } from "@vivarium/core/protocol";
+import { AddWatchMode, type Stat, WatcherType } from "@vivarium/core/protocol";
 import type { NodeEvent } from "./watch-event.ts";
 
 /** A receiver of watch events. `deliver` must not throw. */
@@ -62,11 +62,20 @@ export class WatchRegistry {
   }
 
   /**
-   * Removes the watcher locally only. Removing it on the server could also remove the watch of a read in flight, and
-   * the server drops it at the next event anyway.
+   * Removes a one-shot watcher, and returns the types of the server's watches on the path that are no longer needed. None
+   * is returned while the path has a persistent watch, because servers before 3.9 would remove that too.
    */
-  removeOneShot(path: string, watcher: Watcher): void {
-    for (const table of [this.#data, this.#exist, this.#child]) remove(table, path, watcher);
+  removeOneShot(path: string, watcher: Watcher): WatcherType[] {
+    const hadDataWatch = remove(this.#data, path, watcher);
+    const hadExistWatch = remove(this.#exist, path, watcher);
+    const hadChildWatch = remove(this.#child, path, watcher);
+    const unneeded: WatcherType[] = [];
+    if (this.#persistent.has(path) || this.#recursive.has(path)) return unneeded;
+    if ((hadDataWatch || hadExistWatch) && !this.#data.has(path) && !this.#exist.has(path)) {
+      unneeded.push(WatcherType.Data);
+    }
+    if (hadChildWatch && !this.#child.has(path)) unneeded.push(WatcherType.Children);
+    return unneeded;
   }
 
   addPending(watcher: PersistentWatcher): void {

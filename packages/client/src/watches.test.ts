@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { EventType, SetWatches, SetWatches2, Stat } from "@vivarium/core/protocol";
-import { type LostEvent, SessionExpiredError, type WatchEvent } from "./index.ts";
+import { type LostEvent, SessionExpiredError, type WatchEvent, type ZooKeeper } from "./index.ts";
 import { startHarness } from "./testing/harness.ts";
 import { type ReceivedRequest, sampleStat } from "./testing/scripted-server.ts";
 import { PersistentWatch } from "./watch.ts";
@@ -61,6 +61,39 @@ test("unwatch removes only the given listener", async () => {
   server.last.notify(NodeDataChanged, "/a");
   await run(1);
   assert.deepEqual(delivered, ["staying"]);
+});
+
+const otherWatchers: [name: string, removals: number, watch: (zk: ZooKeeper) => Promise<unknown>][] = [
+  ["no other watch", 1, (zk) => zk.getData("/a")],
+  ["a child watch", 1, (zk) => zk.getChildren("/a", { watch: () => undefined })],
+  ["another data watch", 0, (zk) => zk.exists("/a", { watch: () => undefined })],
+  ["a persistent watch", 0, (zk) => zk.addWatch("/a")],
+];
+for (const [name, removals, watchToo] of otherWatchers) {
+  test(`unwatch ${removals === 0 ? "keeps" : "removes"} the server's data watch if the path has ${name}`, async () => {
+    const { zk, run } = await startHarness();
+    const watch = (): void => undefined;
+    const reads = Promise.all([zk.getData("/a", { watch }), watchToo(zk)]);
+    await run(1);
+    await reads;
+    const before = zk.counters.requests;
+    zk.unwatch("/a", watch);
+    assert.equal(zk.counters.requests - before, removals);
+  });
+}
+
+test("unwatch keeps the server's watch while a read that sets it is in flight", async () => {
+  const { zk, run } = await startHarness();
+  const watch = (): void => undefined;
+  const first = zk.getData("/a", { watch });
+  await run(1);
+  await first;
+  const second = zk.getData("/a", { watch: () => undefined });
+  const before = zk.counters.requests;
+  zk.unwatch("/a", watch);
+  assert.equal(zk.counters.requests, before);
+  await run(1);
+  await second;
 });
 
 const watchesByEvent: [event: number, told: string[]][] = [

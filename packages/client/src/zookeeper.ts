@@ -53,7 +53,7 @@ import {
   type ReconfigDetail,
 } from "./operations.ts";
 import { type ClientLogger, type ClientOptions, resolveSettings } from "./options.ts";
-import { setWatch } from "./persistent-watches.ts";
+import { removeOneShotWatch, setWatch } from "./persistent-watches.ts";
 import { type Data, type Operation, Request } from "./request.ts";
 import {
   guaranteedDelete,
@@ -412,10 +412,12 @@ export class ZooKeeper implements AsyncDisposable {
     this.#core.machine.exchange.watches.removeAll(request.path, kind);
   }
 
-  /** Removes one `watch` listener locally. The server keeps its watch until the next event. */
+  /** Removes one `watch` listener. If it was the last one, the server's watch is removed in the background. */
   unwatch(path: string, listener: WatchListener): void {
     const watcher = this.#oneShotWatches.get(listener);
-    if (watcher !== undefined) this.#core.machine.exchange.watches.removeOneShot(this.#fullPath(path), watcher);
+    if (watcher === undefined) return;
+    const isConnected = this.state === "connected" || this.state === "readOnly";
+    removeOneShotWatch(this.#core, this.#fullPath(path), watcher, isConnected);
   }
 
   // --- authentication and membership

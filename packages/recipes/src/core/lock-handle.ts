@@ -119,8 +119,7 @@ class HeldNode {
     for (const path of pathsOf(this.ownNode)) {
       retryOnConnectionLoss(() => zk.getData(path, { watch: this.#onWatchEvent, ...NO_TIMEOUT })).then(
         ({ data }) => {
-          if (this.#isEnded) zk.unwatch(path, this.#onWatchEvent);
-          else if (isRevocationRequest(data)) this.#signals?.revocation.abort();
+          if (isRevocationRequest(data)) this.#signals?.revocation.abort();
         },
         (error) => this.#onWatchFailure(error),
       );
@@ -165,7 +164,6 @@ class HeldNode {
     this.#timer?.cancel();
     this.#stopListening();
     const { queue, ownNode } = this;
-    if (this.#signals !== undefined) for (const path of pathsOf(ownNode)) queue.zk.unwatch(path, this.#onWatchEvent);
     traceLock(event, { queue, kind: ownNode.kind, node: ownNode.path, sinceMs: this.#sinceMs, error });
   }
 }

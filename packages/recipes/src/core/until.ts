@@ -89,29 +89,40 @@ export async function until<T>(
   deadline: Deadline,
   evaluate: (reader: WatchingReader) => Promise<T | undefined>,
 ): Promise<T> {
-  for (;;) {
-    await deadline.untilConnected();
-    let wake = (): void => undefined;
-    const changed = new Promise<void>((resolve) => {
-      wake = resolve;
-    });
-    const stop = zk.onSessionEvent((event) => {
-      if (event.type === "connected" && !event.resumed) wake();
-    });
-    const reader = new WatchingReader(zk, wake);
-    const evaluation = evaluate(reader);
-    try {
-      const result = await deadline.wait(evaluation);
-      if (result !== undefined) return result;
-      await deadline.wait(changed);
-    } catch (error) {
-      if (!isSessionReplaced(zk, error)) throw error;
-    } finally {
-      stop();
-      const disposeReader = (): void => reader.dispose();
-      evaluation.then(disposeReader, disposeReader);
+  let wake = (): void => undefined;
+  const stopListening = zk.onSessionEvent((event) => {
+    if (event.type === "connected" && !event.resumed) wake();
+  });
+  let disposeLatest = (): void => undefined;
+  try {
+    for (;;) {
+      await deadline.untilConnected();
+      const changed = new Promise<void>((resolve) => {
+        wake = resolve;
+      });
+      const reader = new WatchingReader(zk, wake);
+      const evaluation = evaluate(reader);
+      // The previous watches stay until the new ones are set, so that the server does not remove and add them again.
+      const disposePrevious = disposeLatest;
+      const settled = evaluation.then(disposePrevious, disposePrevious);
+      disposeLatest = disposerOf(reader, settled);
+      try {
+        const result = await deadline.wait(evaluation);
+        if (result !== undefined) return result;
+        await deadline.wait(changed);
+      } catch (error) {
+        if (!isSessionReplaced(zk, error)) throw error;
+      }
     }
+  } finally {
+    stopListening();
+    disposeLatest();
   }
+}
+
+/** Returns a function that disposes of a reader once its reads have settled, and can therefore set no more watches. */
+function disposerOf(reader: WatchingReader, settled: Promise<void>): () => void {
+  return () => void settled.then(() => reader.dispose());
 }
 
 /**

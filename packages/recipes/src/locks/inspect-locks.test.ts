@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { CreateMode } from "@vivarium/client";
 import { inspectLocks, LOCK_CHANNEL, type LockTrace, Mutex, ReadWriteLock } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
@@ -65,4 +66,21 @@ recipeTest("lock events are published on the diagnostics channel", async ({ serv
   }
   const expected = ["acquired lock /l/m 0", "gaveUp lock /l/m 300", "released lock /l/m 500", "acquired lock /l/m 200"];
   assert.deepEqual(received, [...expected, "lost lock /l/m 0"]);
+});
+
+recipeTest("two tasks of one process that take turns are not a deadlock", async ({ zk, advance }) => {
+  const mutex = new Mutex(zk, "/l/m");
+  const lock = await mutex.acquire();
+  const next = mutex.acquire();
+  await advance();
+  assert.deepEqual((await inspectLocks(zk, ["/l/m"])).deadlocks, []);
+  await lock.release();
+  await (await next).release();
+});
+
+recipeTest("persistent sequential nodes are not a deadlock", async ({ zk }) => {
+  const options = { mode: CreateMode.PERSISTENT_SEQUENTIAL, makeParents: true };
+  for (const data of ["x", "y"]) await zk.create("/a/to-", data, options);
+  for (const data of ["y", "x"]) await zk.create("/b/to-", data, options);
+  assert.deepEqual((await inspectLocks(zk, ["/a", "/b"])).deadlocks, []);
 });

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { RequestTimeoutError } from "@vivarium/client";
 import { MultiLock, Mutex, NotHeldError } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
@@ -40,4 +41,31 @@ recipeTest("guarded writes fail when any of the locks is lost", async ({ zk, con
   await advance();
   assert.deepEqual([multiHandle.isHeld, multiHandle.signal.aborted], [false, true]);
   await multiHandle.release();
+});
+
+for (const cause of ["a session renewal", "a deletion"]) {
+  recipeTest(`a lock that is lost to ${cause} while waiting for the next one is acquired again`, async (context) => {
+    const { server, zk, advance } = context;
+    const blockingLock = await new Mutex(zk, "/l/b").acquire();
+    const renewing = await context.connect({ renewSession: true });
+    const acquiring = new MultiLock(renewing, ["/l/a", "/l/b"]).acquire();
+    await advance();
+    if (cause === "a deletion") await zk.deleteSubtree("/l/a");
+    else await server.expireSession(renewing);
+    await advance(2000);
+    await blockingLock.release();
+    const locks = await server.advanceUntil(acquiring);
+    await locks.guard((tx) => tx.create("/written"));
+    await locks.release();
+  });
+}
+
+recipeTest("released locks leave no watch, and no listener on the caller's signal", async ({ server, zk, advance }) => {
+  const { signal } = new AbortController();
+  const locks = await new MultiLock(zk, ["/l/a", "/l/b"]).acquire({ signal });
+  await advance();
+  assert.equal(server.leaks().watches.length, 2);
+  await locks.release({ signal });
+  await advance();
+  assert.deepEqual([server.leaks().watches, getEventListeners(signal, "abort"), locks.signal.aborted], [[], [], false]);
 });

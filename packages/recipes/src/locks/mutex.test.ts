@@ -6,6 +6,7 @@ import {
   NodeExistsError,
   RequestTimeoutError,
   SessionExpiredError,
+  worldAcl,
 } from "@vivarium/client";
 import { EvictedError, ForeignNodeError, type LockHandle, Mutex, NotHeldError } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
@@ -358,4 +359,59 @@ recipeTest("a holder receives a revocation even if the connection was lost while
   await advance();
   assert.equal(revocationSignal.aborted, true);
   await lock.release();
+});
+
+for (const [format, isKept] of [
+  ["curator", false],
+  ["go", false],
+  ["kazoo", true],
+  ["zookeeper", true],
+] as const) {
+  recipeTest(
+    `${format}: the server ${isKept ? "keeps" : "deletes"} the parents of an unused lock`,
+    async ({ server, zk, advance }) => {
+      await new Mutex(zk, PATH, { format }).run(() => undefined);
+      await advance(5 * 60_000);
+      assert.deepEqual([server.node("/locks") !== undefined, server.node(PATH) !== undefined], [isKept, isKept]);
+    },
+  );
+}
+
+recipeTest("a lock at the root of a chroot works", async ({ server, zk, assertPending }) => {
+  await zk.create("/app");
+  const mutex = new Mutex(await server.connect({ chroot: "/app" }), "/");
+  const lock = await mutex.acquire();
+  const next = mutex.acquire();
+  await assertPending(next);
+  await lock.release();
+  await (await next).release();
+});
+
+recipeTest("an acquire that times out leaves no watch on the server", async ({ server, zk, advance }) => {
+  const mutex = new Mutex(zk, PATH);
+  const lock = await mutex.acquire();
+  await assert.rejects(server.advanceUntil(mutex.acquire({ timeoutMs: 100 })), RequestTimeoutError);
+  await advance();
+  assert.deepEqual(server.leaks().watches, []);
+  await lock.release();
+});
+
+recipeTest("run returns promptly if the servers fail while its callback runs", async ({ server, zk }) => {
+  const running = new Mutex(zk, PATH).run(() => server.pause());
+  await server.advanceUntil(running, { limitMs: 2000 });
+  server.resume();
+});
+
+recipeTest("a cancelled acquire reports a node that it cannot delete", async ({ server, connect, advance }) => {
+  const zk = await connect();
+  const errors: unknown[] = [];
+  const mutex = new Mutex(zk, PATH, { acl: [worldAcl("cr")], onError: (error) => errors.push(error) });
+  await mutex.acquire();
+  await assert.rejects(server.advanceUntil(mutex.acquire({ timeoutMs: 100 })), RequestTimeoutError);
+  await advance();
+  assert.deepEqual(
+    errors.map((error) => (error as Error).name),
+    ["NoAuthError"],
+  );
+  await zk.close();
 });

@@ -86,3 +86,42 @@ recipeTest("a waiting writer is woken only by the last reader ahead of it", asyn
   await readers[9]?.release();
   await (await writing).release();
 });
+
+recipeTest("kazoo: the parent of an unused lock is kept", async ({ server, zk, advance }) => {
+  await new ReadWriteLock(zk, PATH, { format: "kazoo" }).read.run(() => undefined);
+  await advance(5 * 60_000);
+  assert.ok(server.node(PATH));
+});
+
+recipeTest("a downgrade that times out before it is sent keeps the write lock", async ({ server, zk, advance }) => {
+  const lock = new ReadWriteLock(zk, PATH);
+  const writer = await lock.write.acquire();
+  await server.kill();
+  await advance();
+  const downgrading = lock.downgrade(writer, { timeoutMs: 100 });
+  await assert.rejects(server.advanceUntil(downgrading), { name: "RequestTimeoutError", mayHaveHappened: false });
+  await server.restart();
+  await advance(3000);
+  assert.deepEqual([writer.isHeld, server.leaks().ephemerals], [true, [writer.path]]);
+  await writer.release();
+});
+
+for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
+  recipeTest(`${fault}: a downgrade with an unknown outcome gives up both locks`, async ({ server, zk, advance }) => {
+    const lock = new ReadWriteLock(zk, PATH);
+    const writer = await lock.write.acquire();
+    server[fault]("multi");
+    server.delay(10);
+    const downgrading = lock.downgrade(writer, { timeoutMs: 25 });
+    await assert.rejects(server.advanceUntil(downgrading), { name: "RequestTimeoutError", mayHaveHappened: true });
+    assert.deepEqual([writer.isHeld, writer.signal.aborted], [false, true]);
+    await advance(5000);
+    assert.deepEqual(server.leaks().ephemerals, []);
+  });
+}
+
+recipeTest("a downgrade rejects the write handle of another path", async ({ zk }) => {
+  const writer = await new ReadWriteLock(zk, "/locks/other").write.acquire();
+  await assert.rejects(new ReadWriteLock(zk, PATH).downgrade(writer), TypeError);
+  await writer.release();
+});
