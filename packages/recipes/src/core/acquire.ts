@@ -38,8 +38,8 @@ export function nearestPredecessor<Kind extends string>(blocks: (ahead: Member<K
 /** Describes how to take part in a wait queue. */
 export interface LockMode<Kind extends string> extends Omit<JoinRequest<Kind>, "data"> {
   readonly rule: BlockingRule<Kind>;
-  /** Awaited each time before the queue is joined, also when it is joined again in a new session. */
-  readonly beforeJoin?: (() => Promise<void>) | undefined;
+  /** Awaited each time before the queue is joined, also in a new session. It returns false to give up. */
+  readonly beforeJoin?: (() => Promise<boolean>) | undefined;
   /** Awaited each time the waiter's node has been created. If it throws, the acquisition fails. */
   readonly afterJoin?: (() => void | Promise<void>) | undefined;
 }
@@ -77,7 +77,7 @@ async function joinAndWait<Kind extends string>(
 ): Promise<LockHandle | null> {
   const { beforeJoin, afterJoin } = request;
   for (;;) {
-    if (beforeJoin !== undefined) await beforeJoin();
+    if (beforeJoin !== undefined && !(await beforeJoin())) return null;
     const joined = await queue.join(request, deadline);
     const { ownNode } = joined;
     try {

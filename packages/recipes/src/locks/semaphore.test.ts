@@ -190,3 +190,12 @@ recipeTest("only the leases node stores the limit, and tryAcquire checks it too"
   await assert.rejects(new Semaphore(zk, PATH, { limit: 3 }).tryAcquire(), LimitMismatchError);
   await lease?.release();
 });
+
+recipeTest("a tryAcquire that cannot succeed does not hold up a smaller one", async ({ zk }) => {
+  const pool = new Semaphore(zk, PATH, { limit: 2 });
+  const first = await pool.acquire();
+  const [large, small] = await Promise.all([pool.tryAcquire({ leases: 2 }), pool.tryAcquire()]);
+  assert.equal(large, null);
+  assert.ok(small);
+  await Promise.all([first.release(), small.release()]);
+});

@@ -1,5 +1,5 @@
-import { childPath, NoNodeError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { checkOptions, type Deadline, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { childPath, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { checkOptions, type Deadline, retryIgnoringNoNode, WAIT_OPTIONS } from "@vivarium/client/internal";
 import type { BlockingRule } from "../core/acquire.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { Contender } from "../core/contender.ts";
@@ -95,41 +95,60 @@ export class Semaphore extends Lock<LockHandle, LeaseOptions> {
         `leases is ${describeValue(leases)}; expected an integer from 1 to the limit of ${this.limit}`,
       );
     }
-    const mode = {
-      kind: "lease",
-      count: leases,
-      rule: this.#rule,
-      afterJoin: () => this.#checkLimit(deadline),
-    } as const;
-    if (!waits) return this.#leases.acquire(mode, deadline, false);
+    return waits ? this.#acquire(leases, deadline) : this.#tryAcquire(leases, deadline);
+  }
+
+  async #acquire(count: number, deadline: Deadline): Promise<LockHandle | null> {
+    let lock: LockHandle | null | undefined;
     // Curator's waiter also counts the lease nodes behind its own, so a second waiter there would deadlock with it. A
     // waiter that joins again in a new session therefore needs the mutex again.
-    let lock: LockHandle | null | undefined;
-    const beforeJoin = async (): Promise<void> => {
+    const beforeJoin = async (): Promise<boolean> => {
       lock?.releaseInBackground();
       lock = await this.#mutex.acquire(EXCLUSIVE, deadline);
+      return true;
     };
+    const afterJoin = async (): Promise<void> => void (await this.#checkLimit(deadline));
     try {
-      return await this.#leases.acquire({ ...mode, beforeJoin }, deadline);
+      return await this.#leases.acquire({ kind: "lease", count, rule: this.#rule, beforeJoin, afterJoin }, deadline);
     } finally {
       lock?.releaseInBackground();
     }
+  }
+
+  /**
+   * Counts the leases before it creates any. Otherwise the short-lived nodes of callers that poll a full semaphore could
+   * keep each other from getting a lease that has become free.
+   */
+  #tryAcquire(count: number, deadline: Deadline): Promise<LockHandle | null> {
+    const { queue } = this.#leases;
+    let isLimitChecked = false;
+    const beforeJoin = async (): Promise<boolean> => {
+      await deadline.untilConnected();
+      // The reads are pipelined behind the sync, so they see every release that completed before this call.
+      const [, members, exists] = await Promise.all([
+        deadline.retry((limits) => queue.zk.sync(queue.path, limits)),
+        deadline.retry(() => queue.members()),
+        this.#checkLimit(deadline),
+      ]);
+      isLimitChecked = exists;
+      return members.length + count <= this.limit;
+    };
+    const afterJoin = async (): Promise<void> => {
+      if (!isLimitChecked) await this.#checkLimit(deadline);
+    };
+    return this.#leases.acquire({ kind: "lease", count, rule: this.#rule, beforeJoin, afterJoin }, deadline, false);
   }
 
   /** Grants an acquisition once its last node is among the first `limit`. */
   readonly #rule: BlockingRule<"lease"> = (members, own) =>
     members.filter((member) => compareSequence(member, own) < 0).length < this.limit ? null : "anyChange";
 
-  /** Checks the stored limit. Curator stores none, so an empty node is accepted. */
-  async #checkLimit(deadline: Deadline): Promise<void> {
+  /** Checks the stored limit, and returns false if its node is missing. Curator stores none, so empty data is accepted. */
+  async #checkLimit(deadline: Deadline): Promise<boolean> {
     const { zk, path } = this.#leases.queue;
-    const node = await deadline
-      .retry((limits) => zk.getData(path, limits))
-      .catch((error) => {
-        if (!(error instanceof NoNodeError)) throw error;
-      });
+    const node = await deadline.retry((limits) => retryIgnoringNoNode(() => zk.getData(path, limits)));
     const data = node?.data?.toString() ?? "";
-    if (!/^\d+$/.test(data) || Number(data) === this.limit) return;
+    if (!/^\d+$/.test(data) || Number(data) === this.limit) return node !== null;
     const remedy = `use the same limit everywhere, or write "${this.limit}" into ${path} to change it for all clients`;
     throw new LimitMismatchError(
       path,
