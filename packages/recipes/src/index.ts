@@ -4,12 +4,13 @@
  */
 
 export type { WaitOptions } from "@vivarium/client";
-export { Barrier } from "./barriers/barrier.ts";
-export { CountdownLatch, LatchDeletedError } from "./barriers/countdown-latch.ts";
-export { type BarrierMembership, DoubleBarrier, type DoubleBarrierOptions } from "./barriers/double-barrier.ts";
+export { Barrier, type BarrierOptions } from "./barriers/barrier.ts";
+export type { BarrierMembership } from "./barriers/barrier-membership.ts";
+export { CountdownLatch, type CountdownLatchOptions, LatchDeletedError } from "./barriers/countdown-latch.ts";
+export { DoubleBarrier, type DoubleBarrierOptions } from "./barriers/double-barrier.ts";
 export * from "./caches/index.ts";
 export { Configuration, type ConfigurationOptions, type Rollout } from "./configuration/configuration.ts";
-export { type FeatureFlag, FeatureFlags } from "./configuration/feature-flags.ts";
+export { type FeatureFlag, FeatureFlags, type FeatureFlagsOptions } from "./configuration/feature-flags.ts";
 export type { BackgroundOptions } from "./core/background-errors.ts";
 export type { Contender } from "./core/contender.ts";
 export {

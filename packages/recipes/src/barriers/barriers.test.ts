@@ -7,10 +7,13 @@ import {
   DoubleBarrier,
   EvictedError,
   LatchDeletedError,
+  NotHeldError,
 } from "../index.ts";
 import { recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
 
 const PATH = "/barriers/import";
+/** The time after which the server has deleted an empty container. */
+const REAP_MS = 130_000;
 
 recipeTest("a barrier blocks waiters until it is removed", async ({ zk, connect, assertPending }) => {
   const barrier = new Barrier(zk, PATH);
@@ -25,19 +28,39 @@ recipeTest("a barrier blocks waiters until it is removed", async ({ zk, connect,
   await barrier.remove();
 });
 
-recipeTest(
-  "a barrier that is removed and immediately set again keeps blocking",
-  async ({ server, zk, assertPending }) => {
+for (const when of ["in the same turn", "while it waits", "while it is disconnected"]) {
+  recipeTest(`a waiter passes a barrier that is removed and set again ${when}`, async (context) => {
+    const { server, zk, connect, assertPending } = context;
+    const client = when === "while it is disconnected" ? await connect() : zk;
     const barrier = new Barrier(zk, PATH);
     await barrier.set();
-    const waiting = barrier.wait({ timeoutMs: 1000 });
-    const recreation = Promise.all([zk.delete(PATH), zk.create(PATH)]);
-    await assertPending(waiting);
-    await recreation;
-    await assert.rejects(server.advanceUntil(waiting), /wait \/barriers\/import: still waiting after 1000 ms/);
-    await barrier.remove();
-  },
-);
+    const waiting = new Barrier(client, PATH).wait({ timeoutMs: 5000 });
+    if (when !== "in the same turn") await assertPending(waiting);
+    if (client !== zk) server.disconnect(client);
+    await Promise.all([barrier.remove(), barrier.set()]);
+    await server.advanceUntil(waiting);
+    await assertPending(barrier.wait());
+  });
+}
+
+recipeTest("a retried remove() spares a barrier that was set in the meantime", async ({ server, zk, connect }) => {
+  const barrier = new Barrier(await connect(), PATH);
+  await barrier.set();
+  server.dropNextReply("delete");
+  const removing = barrier.remove();
+  while (server.node(PATH) !== undefined) await zk.exists("/");
+  await zk.create(PATH);
+  await server.advanceUntil(removing);
+  assert.notEqual(server.node(PATH), undefined);
+});
+
+recipeTest("the nodes of a barrier are persistent, as kazoo expects", async ({ server, zk, advance }) => {
+  const barrier = new Barrier(zk, PATH);
+  await barrier.set();
+  await barrier.remove();
+  await advance(REAP_MS);
+  assert.notEqual(server.node("/barriers"), undefined);
+});
 
 recipeTest(
   "a wait survives session expiry if the client renews its session",
@@ -179,4 +202,71 @@ recipeTest("wait() fails if the latch node is deleted or holds invalid data", as
   assert.ok((await waiting) instanceof LatchDeletedError);
   await zk.create(PATH, "soon");
   await assert.rejects(latch.wait(), (error) => error instanceof CodecError && error.path === PATH);
+});
+
+const LATCH_CHANGES: Record<string, { isCounted: boolean; change(zk: ZooKeeper): Promise<unknown> }> = {
+  "deleted and re-created": { isCounted: true, change: (zk) => zk.multi().delete(PATH).create(PATH, "2").commit() },
+  "created and deleted": { isCounted: false, change: (zk) => Promise.all([zk.create(PATH, "1"), zk.delete(PATH)]) },
+};
+
+for (const [name, { isCounted, change }] of Object.entries(LATCH_CHANGES)) {
+  recipeTest(`wait() fails if the latch node is ${name} at once`, async ({ server, zk, assertPending }) => {
+    await zk.create("/barriers");
+    const latch = new CountdownLatch(zk, PATH, { count: 2 });
+    if (isCounted) await server.advanceUntil(latch.countDown());
+    const waiting = latch.wait({ timeoutMs: 1000 });
+    await assertPending(waiting);
+    await change(zk);
+    await assert.rejects(server.advanceUntil(waiting), LatchDeletedError);
+  });
+}
+
+recipeTest("leave() does not wait for members of a re-created barrier", async ({ server, zk, connect, advance }) => {
+  const slowClient = await connect();
+  const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
+  const entering = barrier.enter();
+  await advance();
+  const slow = await new DoubleBarrier(slowClient, PATH, { members: 2 }).enter();
+  const leaving = slow.leave({ timeoutMs: 5000 });
+  await advance();
+  server.disconnect(slowClient);
+  await (await entering).leave();
+  // The server deletes the empty container, so the next member gets sequence number 0 again.
+  await zk.delete(PATH);
+  const nextRound = assert.rejects(barrier.enter({ timeoutMs: 6000 }), RequestTimeoutError);
+  await server.advanceUntil(Promise.all([leaving, nextRound]));
+});
+
+recipeTest("each leave() call has its own timeout", async ({ server, zk, assertPending }) => {
+  const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
+  const [first, second] = await Promise.all([barrier.enter(), barrier.enter()]);
+  const unlimited = first.leave();
+  await assert.rejects(server.advanceUntil(first.leave({ timeoutMs: 100 })), RequestTimeoutError);
+  const repeated = first.leave();
+  await assertPending(Promise.race([unlimited, repeated]));
+  await Promise.all([unlimited, repeated, second.leave()]);
+});
+
+recipeTest("run() rethrows the error of its work without waiting for the others", async ({ server, zk }) => {
+  const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
+  const failing = assert.rejects(
+    barrier.run(() => assert.fail("on purpose")),
+    /on purpose/,
+  );
+  const [other] = await server.advanceUntil(Promise.all([barrier.enter(), failing]));
+  await other.leave();
+});
+
+recipeTest("an outage does not block run() or disposal beyond the session", async ({ server, connect, advance }) => {
+  const barrier = new DoubleBarrier(await connect({ renewSession: true }), PATH, { members: 2 });
+  const running = assert.rejects(
+    barrier.run(() => undefined),
+    NotHeldError,
+  );
+  const membership = await barrier.enter();
+  await advance();
+  server.pause();
+  await server.advanceUntil(Promise.all([running, membership[Symbol.asyncDispose]()]));
+  server.resume();
+  await advance(30_000);
 });

@@ -1,12 +1,28 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
+import {
+  checkOptions,
+  NO_TIMEOUT,
+  type OptionNames,
+  retryOnConnectionLoss,
+  withDeadline,
+} from "@vivarium/client/internal";
+import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { RecipeError } from "../core/errors.ts";
-import { until } from "../core/until.ts";
+import { checkJournalOptions, JOURNAL_OPTIONS, type JournalOptions } from "../core/journal.ts";
+import { until, type WatchingReader } from "../core/until.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
 import { decimal } from "../counters/numbers.ts";
 
+/** Options for {@link CountdownLatch}. */
+export interface CountdownLatchOptions extends JournalOptions {
+  /** The initial count, an integer of 1 or more. The value of the first process that counts down applies to all. */
+  count: number;
+}
+
+const OPTIONS: OptionNames<CountdownLatchOptions> = { count: true, ...JOURNAL_OPTIONS };
+
 /**
- * Thrown by {@link CountdownLatch.wait} when the latch node is deleted, because the count can then never reach zero.
+ * Thrown by {@link CountdownLatch.wait} if the latch node is deleted before the waiter has seen the count reach zero.
  *
  * @example
  * try {
@@ -42,13 +58,19 @@ export class CountdownLatch {
 
   /**
    * Sends no request.
-   * @param count The initial count, at least 1. The value of the first process that counts down applies to all.
-   * @throws TypeError if `count` is not a positive integer
+   * @throws TypeError if an argument is invalid
    */
-  constructor(zk: ZooKeeper, path: string, { count }: { count: number }) {
-    if (!(Number.isSafeInteger(count) && count > 0)) throw new TypeError(`count is ${count}; it must be 1 or more`);
+  constructor(zk: ZooKeeper, path: string, options: CountdownLatchOptions) {
+    checkRecipeArguments("CountdownLatch", zk, path);
+    checkOptions("CountdownLatch", options, OPTIONS);
+    checkJournalOptions("CountdownLatch", options);
+    const { count, ...journalOptions } = options;
+    if (!(Number.isSafeInteger(count) && count > 0)) {
+      const expected = "an integer of 1 or more, as in { count: 3 }";
+      throw new TypeError(`CountdownLatch: count is ${describeValue(count)}; expected ${expected}`);
+    }
     this.#zk = zk;
-    this.#remaining = new AtomicLong(zk, path, { format: "kazoo", initial: count });
+    this.#remaining = new AtomicLong(zk, path, { format: "kazoo", initial: count, ...journalOptions });
   }
 
   /** The path of the latch node. */
@@ -59,33 +81,46 @@ export class CountdownLatch {
   /**
    * Decrements the count exactly once, even if the response is lost.
    * @returns The remaining count, which is never negative.
-   * @throws The same errors as {@link AtomicValue.update}.
+   * @throws NoAuthError, MissingChrootError, or CodecError if the node holds no count
+   * @throws AbortError, RequestTimeoutError or SessionExpiredError; `mayHaveHappened` is set if the write was in flight
    */
   countDown(options?: WaitOptions): Promise<number> {
     return this.#remaining.update((remaining) => Math.max(0, remaining - 1), options);
   }
 
-  /** Returns the remaining count. */
+  /**
+   * Returns the remaining count.
+   * @throws AbortError, RequestTimeoutError, SessionExpiredError, MissingChrootError, CodecError
+   */
   remaining(options?: WaitOptions): Promise<number> {
     return this.#remaining.get(options);
   }
 
   /**
    * Waits until the count is zero.
-   * @throws LatchDeletedError, AbortError, RequestTimeoutError, SessionExpiredError
+   * @throws LatchDeletedError, AbortError, RequestTimeoutError, SessionExpiredError, MissingChrootError, CodecError
    */
   async wait(options: WaitOptions = {}): Promise<void> {
+    const zk = this.#zk;
     const { path } = this;
-    let hasExisted = false;
-    await withDeadline(this.#zk, options, { op: "wait", path }, async (deadline) => {
-      await deadline.wait(retryOnConnectionLoss(() => this.#zk.sync(path, NO_TIMEOUT)));
-      await until(this.#zk, deadline, async (reader) => {
-        // The node does not exist until the first countDown().
-        const node = (await reader.data(path)) ?? ((await reader.stat(path)) === null ? null : await reader.data(path));
-        if (node === null && hasExisted) throw new LatchDeletedError(path);
-        hasExisted = node !== null;
-        return node !== null && (await decimal.decode(node.data, path)) === 0 ? true : undefined;
-      });
-    });
+    /** Identifies the latch, whose node does not exist until the first `countDown`. */
+    let czxid: number | undefined;
+    let previousReader: WatchingReader | undefined;
+    const isOpen = async (reader: WatchingReader): Promise<true | undefined> => {
+      const [, stat, node] = await Promise.all([
+        // The connected server may lag behind and still show an earlier latch at this path.
+        previousReader === undefined ? retryOnConnectionLoss(() => zk.sync(path, NO_TIMEOUT)) : null,
+        czxid === undefined ? reader.stat(path) : null,
+        reader.data(path),
+      ]);
+      czxid ??= (stat ?? node?.stat)?.czxid;
+      const wasCreated = previousReader?.firstEvent === "created";
+      previousReader = reader;
+      if (node?.stat.czxid !== czxid || (node === null && wasCreated)) throw new LatchDeletedError(path);
+      // As in `remaining`, an empty node stands for the initial count.
+      if (!node?.data?.length) return undefined;
+      return (await decimal.decode(node.data, path)) <= 0 ? true : undefined;
+    };
+    await withDeadline(zk, options, { op: "wait", path }, (deadline) => until(zk, deadline, isOpen));
   }
 }

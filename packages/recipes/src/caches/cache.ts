@@ -51,7 +51,7 @@ export abstract class Cache<T> implements AsyncDisposable {
     checkRecipeArguments(recipe, zk, path);
     checkCacheOptions(recipe, options);
     const source: ErrorSource = { zk, recipe, path, onError: options.onError };
-    const mirrorOptions: MirrorOptions<T> = { ...options, depth };
+    const mirrorOptions: MirrorOptions<T> = { ...options, depth, includes: (nodePath) => this.includes(nodePath) };
     this.path = path;
     this.#source = source;
     this.mirror = new Mirror(source, mirrorOptions);
@@ -141,6 +141,11 @@ export abstract class Cache<T> implements AsyncDisposable {
   /** Calls `close`, for use with `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  /** Whether to cache the node at `path`, which lies below the root. A subclass can override it to omit nodes. */
+  protected includes(_path: string): boolean {
+    return true;
   }
 
   #notifyListeners(changes: readonly NodeChange[]): void {

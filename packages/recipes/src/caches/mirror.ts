@@ -15,6 +15,8 @@ import { type ReadResult, type Step, Timeline } from "./timeline.ts";
 export interface MirrorOptions<T> extends CacheOptions<T> {
   /** The number of levels to cache below the path. 0 caches only the node itself. */
   readonly depth: number;
+  /** Whether to cache a node below the path. It must also return false for the descendants of an omitted node. */
+  readonly includes: (path: string) => boolean;
 }
 
 /** Called for each new view. `changes` is empty for the first one. */
@@ -155,6 +157,7 @@ export class Mirror<T> {
 
   #onWatchEvent(event: WatchEvent | LostEvent): void {
     if (event.type === "childrenChanged" || this.#levelOf(event.path) > this.#options.depth) return;
+    if (event.path !== this.#path && !this.#options.includes(event.path)) return;
     this.#markStale();
     if (event.type === "lost") this.#isLost = true;
     else if (event.type === "gap") this.#hasGap = true;
@@ -204,8 +207,11 @@ export class Mirror<T> {
       set(copy, path, this.#reuseValue(path, reading));
       if (reading.stat.numChildren === 0 || this.#levelOf(path) >= this.#options.depth) return undefined;
       return this.#reader.childrenOf(path).then((names) => {
-        // join() creates a flat string. With a template literal, V8 would also retain the parts.
-        for (const name of names) paths.push([path === "/" ? "" : path, name].join("/"));
+        for (const name of names) {
+          // join() creates a flat string. With a template literal, V8 would also retain the parts.
+          const child = [path === "/" ? "" : path, name].join("/");
+          if (this.#options.includes(child)) paths.push(child);
+        }
       });
     };
     const paths = [this.#path];

@@ -1,6 +1,6 @@
 // cspell:ignore chekcout
 import assert from "node:assert/strict";
-import { CodecError, type StandardSchema, schema } from "@vivarium/client";
+import { CodecError, json, type StandardSchema, schema } from "@vivarium/client";
 import { Configuration, FeatureFlags } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
@@ -19,7 +19,7 @@ const limits: StandardSchema<unknown, Limits> = {
         : { issues: [{ message: "must be a whole number", path: ["connections"] }] },
   },
 };
-const options = { codec: schema(limits), initial: { connections: 1 }, unit: "host-1" };
+const options = { codec: schema(limits), initial: { connections: 1 }, unit: "host-1", onError: () => undefined };
 
 recipeTest("a configuration always has a valid value", async ({ zk, connect, advance }) => {
   const config = new Configuration(await connect(), "/config/limits", options);
@@ -70,7 +70,12 @@ recipeTest("a rollout grows monotonically, and set() completes it atomically", a
 recipeTest(
   "feature flags apply defaults, percentages and per-unit overrides, and ignore invalid data",
   async ({ zk, connect, advance }) => {
-    const flags = new FeatureFlags(await connect(), "/flags", { checkout: false, dark: true });
+    const flags = new FeatureFlags(
+      await connect(),
+      "/flags",
+      { checkout: false, dark: true },
+      { onError: () => undefined },
+    );
     assert.deepEqual([flags.isOn("checkout", "a"), flags.isOn("dark")], [false, true]);
     await flags.start();
     await flags.set("checkout", { percent: 50, on: ["a"], off: ["b"] });
@@ -93,3 +98,28 @@ recipeTest(
     await flags.close();
   },
 );
+
+for (const data of ["{", "[]", '{"percentage":100}']) {
+  recipeTest(`the invalid flag ${data} is reported, and set() replaces it`, async ({ server, zk, advance }) => {
+    await server.seed({ flags: { dark: data } });
+    const errors: unknown[] = [];
+    const flags = await new FeatureFlags(
+      zk,
+      "/flags",
+      { dark: true },
+      { onError: (error) => errors.push(error) },
+    ).start();
+    assert.deepEqual([flags.isOn("dark"), errors.length], [true, 1]);
+    await flags.set("dark", false);
+    await advance();
+    assert.deepEqual([flags.isOn("dark"), flags.names, errors.length], [false, ["dark"], 1]);
+    await flags.close();
+  });
+}
+
+recipeTest("a configuration can be null, and ignores unrelated children", async ({ server, zk }) => {
+  await server.seed({ limit: "null", "limit/notes": "not a rollout" });
+  const config = await new Configuration(zk, "/limit", { codec: json<number | null>(), initial: 1 }).start();
+  assert.deepEqual([config.value, config.problems.size], [null, 0]);
+  await config.close();
+});

@@ -1,24 +1,34 @@
 import { hostname } from "node:os";
-import { CodecError, type Data, type DataCodec, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { CodecError, childPath, type Data, type DataCodec, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { checkOptions, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
 import { ValueCache } from "../caches/index.ts";
+import { checkCodec, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import { isInPercentage } from "../core/hash.ts";
-import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
+import { JOURNAL_OPTIONS, type JournalOptions } from "../core/journal.ts";
+import { NodeWriter, put } from "./node-writer.ts";
 
 /** Options for {@link Configuration}. */
-export interface ConfigurationOptions<T> extends BackgroundOptions {
+export interface ConfigurationOptions<T> extends BackgroundOptions, JournalOptions {
   /**
    * Encodes and validates the value: `schema(…)` with any Standard Schema validator, `json()`, `text`, or a custom
    * codec.
    */
   codec: DataCodec<T>;
-  /** The value to use while the node does not exist. */
+  /** The value to use while the node is missing or empty. */
   initial: T;
   /** The key that determines whether a rollout applies to `value` in this process. Default: the host name. */
   unit?: string | undefined;
 }
+
+const OPTIONS: OptionNames<ConfigurationOptions<unknown>> = {
+  codec: true,
+  initial: true,
+  unit: true,
+  onError: true,
+  ...JOURNAL_OPTIONS,
+};
 
 /** A gradual rollout in progress. */
 export interface Rollout<T> {
@@ -48,27 +58,39 @@ export interface Rollout<T> {
  * console.log(limits.value.connections);
  */
 export class Configuration<T> extends ValueCache<Rollout<T>, T> {
-  readonly #zk: ZooKeeper;
   readonly #options: ConfigurationOptions<T>;
+  readonly #unit: string;
+  readonly #writer: NodeWriter;
 
-  /** Sends no request; call `start` to load the value. */
+  /**
+   * Sends no request; call `start` to load the value.
+   * @throws TypeError if an argument is invalid
+   */
   constructor(zk: ZooKeeper, path: string, options: ConfigurationOptions<T>) {
+    checkRecipeArguments("Configuration", zk, path);
+    checkConfigurationOptions(options);
     // Invalid data leaves the value unchanged and is reported in `problems`.
     super(zk, path, 1, { codec: partCodec(path, options.codec), keepLast: true, onError: options.onError });
-    this.#zk = zk;
-    this.#options = options;
+    this.#options = { ...options };
+    this.#unit = options.unit ?? hostname();
+    this.#writer = new NodeWriter("Configuration", zk, path, options);
   }
 
   /** The value for this process. Data that the codec rejects never appears here. */
   get value(): T {
-    return this.valueFor(this.#options.unit ?? hostname());
+    return this.valueFor(this.#unit);
   }
 
-  /** Returns the value for a rollout unit, such as a user id. The result is the same in every process. */
+  /**
+   * Returns the value for a rollout unit, such as a user id. The result is the same in every process.
+   * @throws TypeError if `unit` is not a string
+   */
   valueFor(unit: string): T {
+    if (typeof unit !== "string") throw new TypeError(`valueFor: unit is ${describeValue(unit)}; expected a string`);
     const { rollout } = this;
     if (rollout !== null && isInPercentage(rollout.percent, this.path, unit)) return rollout.value;
-    return this.#part(this.path)?.value ?? this.#options.initial;
+    const main = this.#part(this.path);
+    return main === undefined ? this.#options.initial : main.value;
   }
 
   /** The rollout in progress, or null. */
@@ -80,46 +102,47 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
     return this.mirror.nodes.get(path)?.data;
   }
 
+  protected override includes(path: string): boolean {
+    return path === rolloutOf(this.path);
+  }
+
   protected choose(): T {
     return this.value;
   }
 
   /**
-   * Sets the value for all units and ends any rollout.
-   * @throws CodecError if the codec rejects the value; nothing is written
+   * Sets the value for all units and ends any rollout. It works whether or not the configuration is started.
+   * @throws CodecError if the codec rejects the value, NoAuthError or MissingChrootError; nothing is written
+   * @throws AbortError, RequestTimeoutError or SessionExpiredError; `mayHaveHappened` is set if the write was in flight
    */
-  async set(value: T, options?: WaitOptions): Promise<void> {
+  async set(value: T, options: WaitOptions = {}): Promise<void> {
+    const { path } = this;
     const data = this.#encode(value);
-    await this.#write(async (tx) => {
-      await this.#put(tx, this.path, data);
-      const rollout = rolloutOf(this.path);
+    await this.#writer.write("set", path, options, async (tx) => {
+      if ((await tx.get(path)) === null) return tx.create(path, data);
+      tx.set(path, data);
+      const rollout = rolloutOf(path);
       if ((await tx.get(rollout)) !== null) tx.delete(rollout);
-    }, options);
+    });
   }
 
   /**
    * Rolls out a value to `percent` (0 to 100) of the units, while the others keep the old value. Call it again to raise
    * the percentage, or with 0 to roll back. Call `set` to complete the rollout. Raising the percentage only adds units.
-   * @throws RangeError or CodecError for invalid arguments; nothing is written
+   * @throws TypeError if `percent` is not a number, RangeError if it is out of range, or the same errors as `set`
    */
-  async rollOut(value: T, { percent, ...options }: { percent: number } & WaitOptions): Promise<void> {
-    if (!(percent >= 0 && percent <= 100)) throw new RangeError(`percent is ${percent}; it must be from 0 to 100`);
+  async rollOut(value: T, options: { percent: number } & WaitOptions): Promise<void> {
+    checkOptions("rollOut", options, { percent: true, ...WAIT_OPTIONS });
+    const { percent, ...waitOptions } = options;
+    const problem = `rollOut: percent is ${describeValue(percent)}; expected 0 to 100, as in { percent: 10 }`;
+    if (typeof percent !== "number") throw new TypeError(problem);
+    if (!(percent >= 0 && percent <= 100)) throw new RangeError(problem);
+    const { path } = this;
     const data = Buffer.concat([Buffer.from(`${percent} `), bytesOf(this.#encode(value))]);
-    await this.#write(async (tx) => {
-      if ((await tx.get(this.path)) === null) tx.create(this.path, this.#encode(this.#options.initial));
-      await this.#put(tx, rolloutOf(this.path), data);
-    }, options);
-  }
-
-  async #put(tx: OptimisticTransaction, path: string, data: Data): Promise<void> {
-    if ((await tx.get(path)) === null) tx.create(path, data);
-    else tx.set(path, data);
-  }
-
-  async #write(work: (tx: OptimisticTransaction) => Promise<void>, options?: WaitOptions): Promise<void> {
-    const parent = this.path.slice(0, this.path.lastIndexOf("/"));
-    if (parent !== "") await retryOnConnectionLoss(() => this.#zk.ensurePath(parent, NO_TIMEOUT));
-    await transact(this.#zk, work, options);
+    await this.#writer.write("rollOut", path, waitOptions, async (tx) => {
+      if ((await tx.get(path)) === null) tx.create(path, this.#encode(this.#options.initial));
+      await put(tx, rolloutOf(path), data);
+    });
   }
 
   #encode(value: T): Data {
@@ -127,7 +150,18 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
   }
 }
 
-const rolloutOf = (path: string): string => `${path}/rollout`;
+const rolloutOf = (path: string): string => childPath(path, "rollout");
+
+function checkConfigurationOptions<T>(options: ConfigurationOptions<T>): void {
+  checkOptions("Configuration", options, OPTIONS);
+  checkCodec("Configuration", options.codec);
+  if (!("initial" in options)) {
+    throw new TypeError("Configuration: initial is missing; expected a value, as in { codec: json(), initial: {} }");
+  }
+  if (options.unit !== undefined && typeof options.unit !== "string") {
+    throw new TypeError(`Configuration: unit is ${describeValue(options.unit)}; expected a string`);
+  }
+}
 
 /** Returns the codec for both nodes. The main value is represented as a rollout to 100 percent. */
 function partCodec<T>(main: string, codec: DataCodec<T>): DataCodec<Rollout<T>> {

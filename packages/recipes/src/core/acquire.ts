@@ -151,12 +151,3 @@ function checkNotEvicted(ownNode: OwnNode, members: readonly Member[]): void {
     if (!members.some(({ name }) => name === ownName)) throw new EvictedError(path);
   }
 }
-
-/** Joins the queue; see {@link WaitQueue.join}. */
-export function joinWithDeadline<Kind extends string>(
-  deadline: Deadline,
-  queue: WaitQueue<Kind>,
-  request: JoinRequest<Kind>,
-): Promise<Joined<Kind>> {
-  return queue.join(request, deadline);
-}

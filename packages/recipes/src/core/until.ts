@@ -18,6 +18,8 @@ import { checkChroot } from "./parents.ts";
  * `MissingChrootError` if the client's chroot is missing too.
  */
 export class WatchingReader {
+  /** The type of the first event that the watches have delivered. */
+  firstEvent: string | undefined;
   readonly #zk: ZooKeeper;
   readonly #watch: WatchListener;
   readonly #wake: () => void;
@@ -27,7 +29,10 @@ export class WatchingReader {
   constructor(zk: ZooKeeper, wake: () => void) {
     this.#zk = zk;
     this.#wake = wake;
-    this.#watch = () => wake();
+    this.#watch = ({ type }) => {
+      this.firstEvent ??= type;
+      wake();
+    };
   }
 
   /** Reads a node's data. Returns null and sets no watch if the node does not exist. */

@@ -273,7 +273,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a waiter that gives up stays registered",
         file: "recipes/barriers/double-barrier.ts",
-        from: "queue.leave(ownNode.path).catch(() => undefined); throw error;",
+        from: "queue.cleanUp(queue.remove(ownNode)); throw error;",
         to: "throw error;",
         fails: LEFT_BEHIND,
       },

@@ -1,3 +1,56 @@
-import type { AnyEntry } from "../entry.ts";
+import { json } from "@vivarium/client";
+import { Configuration, FeatureFlags } from "../../index.ts";
+import { type AnyEntry, defineEntry, drain, loop } from "../entry.ts";
+import { cacheMethods } from "./caches.ts";
 
-export const CONFIGURATION: readonly AnyEntry[] = [];
+const configuration = defineEntry<Configuration<number>>({
+  name: "Configuration",
+  create: (zk, path, options) => new Configuration(zk, path, { codec: json<number>(), initial: 0, ...options }),
+  methods: {
+    ...cacheMethods(),
+    set: (config) => (options) => config.set(1, options),
+    rollOut: (config) => (options) => config.rollOut(1, { percent: 10, ...options }),
+    values: loop((config) => (options) => drain(config.values(options))),
+  },
+  async use(config, { wait, nextNumber }) {
+    const written = nextNumber();
+    await config.start(wait);
+    await config.set(written, wait);
+    for await (const value of config.values(wait)) if (value === written) break;
+  },
+  callbacks: {
+    subscribe: async (config, listener) => {
+      config.subscribe(listener);
+      await config.set(1);
+    },
+  },
+  invalidCalls: {
+    "no codec": (_, { create }) => create({ codec: undefined }),
+    "a percentage instead of options": (config) => config.rollOut(1, 10 as never),
+    "a percentage that is a string": (config) => config.rollOut(1, { percent: "10" as never }),
+    "no unit": (config) => config.valueFor(undefined as never),
+  },
+});
+
+const featureFlags = defineEntry<FeatureFlags<"dark">>({
+  name: "FeatureFlags",
+  create: (zk, path, options) => new FeatureFlags(zk, path, { dark: false }, options),
+  methods: {
+    ...cacheMethods(),
+    set: (flags) => (options) => flags.set("dark", true, options),
+  },
+  async use(flags, { wait, nextNumber }) {
+    const user = `user-${nextNumber()}`;
+    await flags.start(wait);
+    await flags.set("dark", { on: [user] }, wait);
+    for await (const isOn of flags.select(() => flags.isOn("dark", user)).values(wait)) if (isOn) break;
+  },
+  invalidCalls: {
+    "no defaults": (_, { zk, path }) => new FeatureFlags(zk, path, undefined as never),
+    "an invalid default": (_, { zk, path }) => new FeatureFlags(zk, path, { dark: "on" as never }),
+    "an unknown flag": (flags) => flags.set("constructor" as never, true),
+    "a unit that is a number": (flags) => flags.isOn("dark", 17 as never),
+  },
+});
+
+export const CONFIGURATION: readonly AnyEntry[] = [configuration, featureFlags];
