@@ -1,4 +1,6 @@
 // A work queue: producers append items and workers take the oldest. If a worker dies, another worker takes its item.
+// This shows the technique with the plain client. In an application, use Queue from @vivarium/recipes, which also
+// handles lost responses, retries, dead letters and shutdown; see docs/recipes/queue.md.
 import { CreateMode, connect, json, NodeExistsError, NoNodeError } from "@vivarium/client";
 import { runIfMain } from "./lib/run-if-main.mjs";
 
@@ -14,16 +16,20 @@ export async function put(zk, queue, work) {
  * session releases any claim whose response was lost, so that another worker can take the item.
  */
 export async function worker(zk, queue, handle) {
-  const watch = await zk.addWatch(`${queue}/items`);
+  // Watch the claims too, because an item becomes available again when the claim of a dead worker disappears.
+  const watch = await zk.addWatch(queue, { recursive: true });
   try {
     for (;;) {
       const { children } = await zk.getChildren(`${queue}/items`);
       let claimed = false;
       for (const name of children.sort()) {
+        const sessionId = zk.session.id;
         if (!(await claim(zk, queue, name))) continue;
         claimed = true;
         const { data } = await zk.getData(`${queue}/items/${name}`, { codec: job });
         const more = await handle(data);
+        // A claim ends with its session, and a node at the same path then belongs to another worker.
+        if (zk.session.id !== sessionId) break;
         // Delete the item and its claim atomically, so that a finished item is never redelivered or left claimed.
         await zk.multi().delete(`${queue}/items/${name}`).delete(`${queue}/claims/${name}`).commit();
         if (more === false) return;

@@ -57,13 +57,15 @@ export type { Lock } from "./locks/lock.ts";
 export { MultiLock, type MultiLockHandle } from "./locks/multi-lock.ts";
 export { Mutex } from "./locks/mutex.ts";
 export { ReadWriteLock } from "./locks/read-write-lock.ts";
-export { type LeaseOptions, LimitMismatchError, Semaphore, type SemaphoreOptions } from "./locks/semaphore.ts";
-export type { QueueOptions } from "./queues/base-queue.ts";
+export { LimitMismatchError, Semaphore, type SemaphoreOptions } from "./locks/semaphore.ts";
+export type { PeekedItem } from "./queues/base-queue.ts";
+export type { DeadLetter, DeadLetterOptions } from "./queues/dead-letters.ts";
 export { type DelayedPutOptions, DelayQueue } from "./queues/delay-queue.ts";
 export type { QueueFormat } from "./queues/entry-names.ts";
-export { PriorityQueue } from "./queues/priority-queue.ts";
+export { type PriorityPutOptions, PriorityQueue } from "./queues/priority-queue.ts";
 export { type PutOptions, Queue } from "./queues/queue.ts";
 export type { QueueItem } from "./queues/queue-item.ts";
+export type { QueueOptions } from "./queues/queue-options.ts";
 export { ShardedQueue, type ShardedQueueOptions } from "./queues/sharded-queue.ts";
 export type { QueueRunOptions } from "./queues/worker.ts";
 export {

@@ -118,12 +118,20 @@ class HeldNode {
     const { zk } = this.queue;
     for (const path of pathsOf(this.ownNode)) {
       retryOnConnectionLoss(() => zk.getData(path, { watch: this.#onWatchEvent, ...NO_TIMEOUT })).then(
-        ({ data }) => {
-          if (isRevocationRequest(data)) this.#signals?.revocation.abort();
+        ({ data, stat }) => {
+          // Another client can create a node at a shared path between the watch event and this read.
+          const isReplaced = this.ownNode.remove !== undefined && stat.czxid !== this.ownNode.token;
+          if (isReplaced) this.#onReplaced(path);
+          else if (isRevocationRequest(data)) this.#signals?.revocation.abort();
         },
         (error) => this.#onWatchFailure(error),
       );
     }
+  }
+
+  #onReplaced(path: string): void {
+    this.queue.zk.unwatch(path, this.#onWatchEvent);
+    if (this.handles > 0 && !this.#isEnded) this.lose("deleted");
   }
 
   #onWatchFailure(error: unknown): void {

@@ -28,6 +28,8 @@ export interface OwnNode<Kind extends string = string> extends Member<Kind> {
   readonly sessionId: bigint;
   /** The nodes that joined together with this one and precede it: the other leases of one semaphore acquisition. */
   readonly otherPaths?: readonly string[];
+  /** Deletes a node whose path other clients also use, so that a plain delete could hit a successor's node. */
+  readonly remove?: () => Promise<void>;
 }
 
 /** Returns the paths of all nodes of an acquisition. */
@@ -239,6 +241,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
 
   /** Deletes all nodes of an acquisition; see `leave`. */
   async remove(ownNode: OwnNode): Promise<void> {
+    if (ownNode.remove !== undefined) return ownNode.remove();
     await Promise.all(pathsOf(ownNode).map((path) => this.leave(path)));
   }
 

@@ -1,20 +1,37 @@
-import { CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { Deadline, NO_TIMEOUT, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
+import { CodecError, type Data, type WaitOptions } from "@vivarium/client";
+import { type Deadline, type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
+import { cleanUpInBackground } from "../core/clean-up.ts";
 import { SingleFlight } from "../core/single-flight.ts";
 import { until, type WatchingReader } from "../core/until.ts";
 import { WriteBatcher } from "../core/write-batcher.ts";
-import { type Entry, type EntryNames, inOrder } from "./entry-names.ts";
-import { EntryStore, type NewEntry, type StoreOptions } from "./entry-store.ts";
-import type { QueueItem } from "./queue-item.ts";
-import { type QueueRunOptions, runWorker } from "./worker.ts";
+import { Claim } from "./claim.ts";
+import {
+  checkDeadLetterName,
+  type DeadLetter,
+  type DeadLetterOptions,
+  listDeadLetters,
+  readDeadLetter,
+  removeDeadLetter,
+} from "./dead-letters.ts";
+import type { Entry, EntryLabel } from "./entry-names.ts";
+import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
+import { type Layout, SingleLayout } from "./layouts.ts";
+import { QueueItem } from "./queue-item.ts";
+import { checkValue, isLimit, type QueueSettings } from "./queue-options.ts";
+import { type QueueRunOptions, Worker } from "./worker.ts";
 
-/** Options common to all queues. */
-export interface QueueOptions<T> extends StoreOptions<T> {
-  /**
-   * The capacity of the queue. `put` waits while it is full (backpressure). Concurrent producers can exceed it by one
-   * batch each. Default 10,000, because `jute.maxbuffer` limits a listing to about 30,000 entries.
-   */
-  maxItems?: number | undefined;
+/** The result of `peek`: an item that is not locked. */
+export type PeekedItem<T> = Pick<QueueItem<T>, "value" | "id" | "path" | "attempt">;
+
+interface NewEntry {
+  readonly label: EntryLabel;
+  readonly body: Data;
+}
+
+/** An entry that was available in a listing. */
+interface Candidate<T> {
+  readonly store: EntryStore<T>;
+  readonly entry: Entry;
 }
 
 /** The size limit of one batch, chosen to stay well below jute.maxbuffer. */
@@ -27,85 +44,127 @@ const MAX_CANDIDATES = 100;
  * contention.
  */
 const SPREAD = 8;
+/** The longest wait for an entry to become due before the leader's clock is consulted again. */
+const MAX_WAIT_MS = 3_600_000;
 
-/** The base class of the queues. It implements taking, processing and the capacity limit. */
+const DEAD_LETTER_OPTIONS: OptionNames<DeadLetterOptions> = { ...WAIT_OPTIONS, limit: true, after: true };
+
+/** The base class of the queues. It implements everything but the arguments of `put`. */
 export abstract class BaseQueue<T> {
   /** The path of the queue. */
   readonly path: string;
-  protected readonly store: EntryStore<T>;
-  readonly #maxItems: number;
+  /** @internal */
+  protected readonly settings: QueueSettings<T>;
+  readonly #layout: Layout<T>;
+  readonly #isStrict: boolean;
   readonly #puts: WriteBatcher<NewEntry, undefined>;
-  /** The entries that were unlocked in the last listing, in order. */
-  #candidates: Entry[] = [];
+  /** The entries that were available in the last listing, in order. */
+  #candidates: Candidate<T>[] = [];
   /**
    * Lists the entries once for all waiting consumers. Otherwise each of them would list all entries after every change.
    */
   readonly #sharedRefresh: SingleFlight<true>;
-  /** Entries that could not be decoded. Each is reported once and then skipped by this instance. */
-  readonly #unreadable = new Set<string>();
+  /** The paths of the entries that `take` could not decode. Each is reported once and then skipped by this instance. */
+  readonly #undecodable = new Set<string>();
 
-  /** Sends no request. @throws TypeError if `maxItems` is not positive */
-  constructor(zk: ZooKeeper, path: string, names: EntryNames, options: QueueOptions<T>) {
-    const { maxItems = 10_000 } = options;
-    if (!(maxItems > 0)) throw new TypeError(`maxItems is ${maxItems}; it must be 1 or more`);
-    this.path = path;
-    this.store = new EntryStore(zk, path, names, options);
-    this.#maxItems = maxItems;
+  /**
+   * @param isStrict Whether to enforce strict rank order, which costs one listing per item.
+   * @internal
+   */
+  constructor(settings: QueueSettings<T>, layout: Layout<T> = new SingleLayout(settings), isStrict = false) {
+    this.path = settings.path;
+    this.settings = settings;
+    this.#layout = layout;
+    this.#isStrict = isStrict;
     this.#sharedRefresh = new SingleFlight((signal) =>
-      withDeadline(zk, { signal }, { op: "take", path }, (deadline) =>
-        until(zk, deadline, async (reader) => ((await this.refreshCandidates(reader)) ? true : undefined)),
+      this.within("take", { signal }, (deadline) =>
+        until(settings.zk, deadline, async (reader) => ((await this.#refresh(reader, deadline)) ? true : undefined)),
       ),
     );
     this.#puts = new WriteBatcher({
-      batchSize: (pending) => this.#batchSize(pending),
-      write: async (entries) => {
-        await this.store.put(entries);
+      batchSize: (pending, signal) => this.within("put", { signal }, (deadline) => this.#batchSize(pending, deadline)),
+      write: async (entries, signal) => {
+        await this.within("put", { signal }, (deadline) => this.#write(entries, deadline));
         return entries.map(() => ({ status: "fulfilled", value: undefined }));
       },
     });
   }
 
-  protected add(value: T, entry: Omit<NewEntry, "body">, options: WaitOptions): Promise<void> {
-    const body = this.store.bodyOf(value);
-    const operation = { op: "put", path: this.path };
-    return withDeadline(this.store.zk, options, operation, (deadline) => this.#puts.add({ ...entry, body }, deadline));
+  /** Runs the body of a public method, after validating its options. @internal */
+  protected within<Result>(
+    op: string,
+    options: WaitOptions,
+    work: (deadline: Deadline) => Promise<Result>,
+    optionNames: Readonly<Record<string, true>> = WAIT_OPTIONS,
+  ): Promise<Result> {
+    return withDeadline(this.settings.zk, options, { op, path: this.path, optionNames }, work);
+  }
+
+  /** Adds an entry exactly once, even if a response is lost. @internal */
+  protected add(value: T, label: EntryLabel, deadline: Deadline): Promise<void> {
+    return this.#puts.add({ label, body: this.settings.encode(value) }, deadline);
   }
 
   /** Waits for free capacity, and returns how many entries fit into both the queue and one transaction. */
-  async #batchSize(pending: () => readonly NewEntry[]): Promise<number> {
-    const { zk, path } = this.store;
-    const capacity = await until(zk, new Deadline(zk, {}, { op: "put", path }), async (reader) => {
-      const capacity = this.#maxItems - ((await reader.stat(path))?.numChildren ?? 0);
-      if (capacity > 0) return capacity;
-      return (await reader.children(path)).length < this.#maxItems ? 1 : undefined;
-    });
+  async #batchSize(pending: () => readonly NewEntry[], deadline: Deadline): Promise<number> {
+    const capacity = await this.#layout.capacity(deadline);
     let sizeBytes = 0;
     const fittingCount = pending().findIndex(({ body }, at) => {
-      sizeBytes += body?.length ?? 0;
+      sizeBytes += Buffer.byteLength(body ?? "");
       return at > 0 && sizeBytes > MAX_BATCH_BYTES;
     });
     return Math.min(capacity, MAX_BATCH_ENTRIES, fittingCount === -1 ? Number.POSITIVE_INFINITY : fittingCount);
   }
 
-  /** Returns the number of entries, including those that are taken but not done. */
-  async size(): Promise<number> {
-    const { zk, path } = this.store;
-    return (await retryOnConnectionLoss(() => zk.exists(path, NO_TIMEOUT)))?.numChildren ?? 0;
+  async #write(entries: readonly NewEntry[], deadline: Deadline): Promise<void> {
+    const { journal, acl } = this.settings;
+    await this.#layout.add(entries.length, deadline, (store) =>
+      journal.commit((tx) => {
+        for (const { label, body } of entries) store.create(tx, label, body, acl);
+        return tx;
+      }, deadline),
+    );
+  }
+
+  /**
+   * Returns the number of items, including those that are taken or not due yet. Dead letters do not count.
+   * @throws AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError, MissingChrootError
+   */
+  size(options: WaitOptions = {}): Promise<number> {
+    return this.within("size", options, (deadline) => this.#layout.size(deadline));
+  }
+
+  /**
+   * Returns the first available item without locking it, or null if there is none. Items that are taken or not due yet
+   * are not available. Another consumer can take the item at any time.
+   * @throws CodecError if that item cannot be decoded
+   * @throws The same errors as `size`.
+   */
+  peek(options: WaitOptions = {}): Promise<PeekedItem<T> | null> {
+    const { zk } = this.settings;
+    return this.within("peek", options, async (deadline) => {
+      for (;;) {
+        const [first] = await until(zk, deadline, (reader) => this.#available(reader, deadline, "read"));
+        if (first === undefined) return null;
+        const { id, failures } = first.entry;
+        const path = first.store.pathOf(first.entry);
+        const node = await readNode(zk, path, deadline);
+        if (node === null) continue;
+        const value = await deadline.wait(this.settings.decode(node.data, path));
+        return { value, id, path, attempt: failures + (Claim.isAbandoned(node.stat) ? 2 : 1) };
+      }
+    });
   }
 
   /**
    * Waits for the next item and locks it. The item stays in the queue until {@link QueueItem.done} is called.
    * @throws CodecError once for each entry that cannot be decoded; later calls skip that entry
-   * @throws ForeignNodeError, AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError
+   * @throws ForeignNodeError, or the same errors as `size`
    */
   take(options: WaitOptions = {}): Promise<QueueItem<T>> {
-    return withDeadline(this.store.zk, options, { op: "take", path: this.path }, async (deadline) => {
-      for (;;) {
-        const item = await this.takeCandidate(deadline);
-        if (item !== null) return item;
-        await this.#sharedRefresh.get(deadline);
-      }
-    });
+    return this.within("take", options, async (deadline) =>
+      this.#toItem(await this.#awaitClaim(this.#claimNext(deadline), deadline), deadline),
+    );
   }
 
   /**
@@ -113,91 +172,177 @@ export abstract class BaseQueue<T> {
    * @throws The same errors as `take`.
    */
   tryTake(options: WaitOptions = {}): Promise<QueueItem<T> | null> {
-    const { zk } = this.store;
-    return withDeadline(zk, options, { op: "take", path: this.path }, async (deadline) => {
-      const item = await this.takeCandidate(deadline);
-      if (item !== null) return item;
-      await until(zk, deadline, (reader) => this.refreshCandidates(reader));
-      return this.takeCandidate(deadline);
+    return this.within("tryTake", options, async (deadline) => {
+      do {
+        const claim = await this.#awaitClaim(this.#claimCandidate(deadline), deadline);
+        if (claim !== null) return this.#toItem(claim, deadline);
+      } while (await until(this.settings.zk, deadline, (reader) => this.#refresh(reader, deadline)));
+      return null;
     });
   }
 
-  /** Lists the available entries. Returns false if there are none. @internal */
-  async refreshCandidates(reader: WatchingReader): Promise<boolean> {
-    this.#candidates = (await this.#availableEntries(reader)).slice(0, MAX_CANDIDATES);
-    return this.#candidates.length > 0;
+  /**
+   * Takes items and runs `work` on each until `signal` is aborted, and then waits for the running jobs.
+   *
+   * An item is removed when `work` succeeds. If `work` throws, or the worker's process crashes, the item is retried with
+   * exponential backoff, and becomes a dead letter after `maxAttempts` failures. An entry that cannot be decoded becomes
+   * a dead letter immediately. The worker reports these errors to `onError` and continues with the next item.
+   * @throws RequestTimeoutError after `timeoutMs`
+   * @throws SessionExpiredError, NoAuthError, ForeignNodeError or MissingChrootError if the queue cannot be used
+   */
+  async run(work: (value: T, item: QueueItem<T>) => unknown, options: QueueRunOptions<T> = {}): Promise<void> {
+    await new Worker(this.settings, (deadline) => this.#claimNext(deadline), work, options).run();
   }
 
-  /** Takes an entry from the last listing. Returns null if none of them is still available. @internal */
-  async takeCandidate(deadline: Deadline): Promise<QueueItem<T> | null> {
-    for (let misses = 0; this.#candidates.length > 0; misses++) {
-      const spread = this.isStrict ? 1 : Math.min(misses + 1, SPREAD, this.#candidates.length);
-      const [entry] = this.#candidates.splice(this.store.zk.environment.random.int(spread), 1);
-      const item = entry === undefined ? null : await this.#takeOne(entry, deadline);
-      // An entry with a higher priority may have arrived since the listing.
-      if (item !== null && this.isStrict) this.#candidates = [];
-      if (item !== null) return item;
-    }
-    return null;
+  /**
+   * Returns the dead letters, oldest first.
+   * @throws The same errors as `size`.
+   */
+  deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<T>[]> {
+    const list = (deadline: Deadline): Promise<DeadLetter<T>[]> => {
+      const { limit = 100, after } = options;
+      checkValue("deadLetters: limit", limit, isLimit(limit), "an integer of 1 or more, as in { limit: 100 }");
+      if (after !== undefined) checkDeadLetterName("deadLetters: after", after);
+      return listDeadLetters(this.settings, limit, after ?? "", deadline);
+    };
+    return this.within("deadLetters", options, list, DEAD_LETTER_OPTIONS);
   }
 
-  async #takeOne(entry: Entry, deadline: Deadline): Promise<QueueItem<T> | null> {
-    const taking = this.store.take(entry);
-    try {
-      return await deadline.wait(taking);
-    } catch (error) {
-      taking
-        .then(
-          (item) => item?.release(),
-          (takeError) => takeError instanceof CodecError && this.#unreadable.add(entry.name),
-        )
-        .catch(() => undefined);
-      throw error;
-    }
+  /**
+   * Atomically moves a dead letter back into the queue, with its id and priority and with no failed attempts. It does
+   * not wait for free capacity.
+   * @param name The `name` of a {@link DeadLetter}.
+   * @returns False if the dead letter does not exist.
+   * @throws The same errors as `size`; see their `mayHaveHappened`.
+   */
+  redrive(name: string, options: WaitOptions = {}): Promise<boolean> {
+    const { settings } = this;
+    return this.within("redrive", options, async (deadline) => {
+      checkDeadLetterName("redrive: name", name);
+      const path = `${settings.deadLetterPath}/${name}`;
+      const letter = await readDeadLetter(settings, path, deadline);
+      if (letter === null) return false;
+      const acl = await aclForMove(settings, path, deadline);
+      return this.#layout.add(1, deadline, (store) =>
+        removeDeadLetter(settings, path, deadline, (tx) => store.create(tx, letter.header, letter.body, acl)),
+      );
+    });
   }
 
-  /** Returns the available entries in order, and sets watches that fire when there may be more. */
-  async #availableEntries(reader: WatchingReader): Promise<Entry[]> {
-    const entries = this.store.entriesOf(await reader.children(this.store.path));
-    if (entries.length === 0) return [];
-    const lockedNames = new Set(await reader.children(this.store.locksPath));
-    const free = entries.filter(({ name }) => !lockedNames.has(name) && !this.#unreadable.has(name));
-    return this.ready(free.sort(inOrder), reader);
+  /**
+   * Deletes a dead letter.
+   * @param name The `name` of a {@link DeadLetter}.
+   * @returns False if the dead letter does not exist.
+   * @throws The same errors as `redrive`.
+   */
+  deleteDeadLetter(name: string, options: WaitOptions = {}): Promise<boolean> {
+    return this.within("deleteDeadLetter", options, (deadline) => {
+      checkDeadLetterName("deleteDeadLetter: name", name);
+      return removeDeadLetter(this.settings, `${this.settings.deadLetterPath}/${name}`, deadline);
+    });
   }
 
-  /** Removes the matching entries that are not taken, and returns their number. */
-  protected async removeAll(matches: (entry: Entry) => boolean): Promise<number> {
-    const { zk } = this.store;
-    const free = await until(zk, new Deadline(zk, {}, { op: "remove", path: this.path }), (reader) =>
-      this.#availableEntries(reader),
-    );
+  /** Removes the matching entries that are not taken, and returns their number. @internal */
+  protected async removeAll(matches: (entry: Entry) => boolean, deadline: Deadline): Promise<number> {
+    const { zk } = this.settings;
     let removed = 0;
-    for (const entry of free.filter(matches)) {
-      const item = await this.store.take(entry);
-      if (item === null) continue;
-      await item.done();
-      removed++;
+    for (const store of await until(zk, deadline, (reader) => this.#layout.stores(reader))) {
+      const { entries } = await until(zk, deadline, (reader) => store.list(reader));
+      for (const entry of entries.filter(matches)) {
+        const claim = await this.#awaitClaim(Claim.acquire(store, entry, deadline), deadline);
+        if (claim === null) continue;
+        try {
+          await claim.done(deadline);
+          removed++;
+        } catch (error) {
+          cleanUpInBackground(this.settings, claim.release());
+          throw error;
+        }
+      }
     }
     return removed;
   }
 
-  /** Whether to enforce strict rank order, which costs one listing per item. */
-  protected get isStrict(): boolean {
-    return false;
+  /** Waits for a claim until the deadline. A claim that arrives later is released. */
+  async #awaitClaim<Result extends Claim<T> | null>(claiming: Promise<Result>, deadline: Deadline): Promise<Result> {
+    try {
+      return await deadline.wait(claiming);
+    } catch (error) {
+      // A rejection leaves nothing to release, and the caller already receives an error.
+      const released = claiming.then(
+        (claim) => claim?.release(),
+        () => undefined,
+      );
+      cleanUpInBackground(this.settings, released);
+      throw error;
+    }
   }
 
-  /** Filters the entries down to those that may be taken now. */
-  protected ready(entries: Entry[], _reader: WatchingReader): Entry[] | Promise<Entry[]> {
-    return entries;
+  async #toItem(claim: Claim<T>, deadline: Deadline): Promise<QueueItem<T>> {
+    const { body, entryPath } = claim.nodes;
+    try {
+      return new QueueItem(await deadline.wait(this.settings.decode(body, entryPath)), claim);
+    } catch (error) {
+      if (error instanceof CodecError) this.#undecodable.add(entryPath);
+      cleanUpInBackground(this.settings, claim.release());
+      throw error;
+    }
+  }
+
+  async #claimNext(deadline: Deadline): Promise<Claim<T>> {
+    for (;;) {
+      const claim = await this.#claimCandidate(deadline);
+      if (claim !== null) return claim;
+      await this.#sharedRefresh.get(deadline);
+    }
+  }
+
+  /** Locks an entry from the last listing. Returns null if none of them is still available. */
+  async #claimCandidate(deadline: Deadline): Promise<Claim<T> | null> {
+    for (let misses = 0; this.#candidates.length > 0; misses++) {
+      deadline.check();
+      const spread = this.#isStrict ? 1 : Math.min(misses + 1, SPREAD, this.#candidates.length);
+      const [candidate] = this.#candidates.splice(this.settings.zk.environment.random.int(spread), 1);
+      const claim = candidate === undefined ? null : await Claim.acquire(candidate.store, candidate.entry, deadline);
+      if (claim === null) continue;
+      // An entry with a higher priority may arrive before the next call.
+      if (this.#isStrict) this.#candidates = [];
+      return claim;
+    }
+    return null;
+  }
+
+  /** Replaces the candidates. Returns false if there are none. */
+  async #refresh(reader: WatchingReader, deadline: Deadline): Promise<boolean> {
+    this.#candidates = await this.#available(reader, deadline, "consume");
+    return this.#candidates.length > 0;
   }
 
   /**
-   * Takes items and runs `work` on each until `signal` is aborted. An item is marked done when `work` succeeds, and is
-   * moved to the end of the queue when `work` throws.
-   * @throws The error of `work`, unless `onError` is set.
-   * @throws The same errors as `take`.
+   * Returns the first available entries of the oldest store that has any, and sets watches and a timer that fire when
+   * there may be more. A consumer also deletes the empty stores that it passes.
    */
-  run(work: (value: T, item: QueueItem<T>) => unknown, options: QueueRunOptions<T> = {}): Promise<void> {
-    return runWorker(this.store.zk, (waiting) => this.take(waiting), work, options);
+  async #available(reader: WatchingReader, deadline: Deadline, purpose: "read" | "consume"): Promise<Candidate<T>[]> {
+    const stores = await this.#layout.stores(reader);
+    const vanished = new Set(this.#undecodable);
+    const candidates: Candidate<T>[] = [];
+    let waitMs = Number.POSITIVE_INFINITY;
+    for (const store of stores) {
+      const { children, entries } = await store.list(reader);
+      if (vanished.size > 0) for (const name of children) vanished.delete(`${store.path}/${name}`);
+      if (children.length === 0 && purpose === "consume" && store !== stores.at(-1)) {
+        await this.#layout.removeIfEmpty?.(store, deadline);
+      }
+      const nowMs = entries.some(({ dueMs }) => dueMs > 0) ? await this.settings.clock.nowMs(deadline) : 0;
+      for (const entry of entries) {
+        if (this.#undecodable.size > 0 && this.#undecodable.has(store.pathOf(entry))) continue;
+        if (entry.dueMs > nowMs) waitMs = Math.min(waitMs, entry.dueMs - nowMs, MAX_WAIT_MS);
+        else if (candidates.length < MAX_CANDIDATES) candidates.push({ store, entry });
+      }
+      if (candidates.length > 0) break;
+    }
+    for (const path of vanished) this.#undecodable.delete(path);
+    if (candidates.length === 0 && waitMs <= MAX_WAIT_MS) reader.wakeAfter(waitMs);
+    return candidates;
   }
 }

@@ -1,17 +1,18 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { Journal } from "../core/journal.ts";
-import { ServerClock } from "../core/server-clock.ts";
-import type { WatchingReader } from "../core/until.ts";
-import { BaseQueue, type QueueOptions } from "./base-queue.ts";
-import { DELAY, type Entry } from "./entry-names.ts";
+import { type Deadline, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { BaseQueue } from "./base-queue.ts";
+import { DELAY } from "./entry-names.ts";
+import { checkValue, type QueueOptions, QueueSettings } from "./queue-options.ts";
 
-/** Options for {@link DelayQueue.put}. */
+/** Options for {@link DelayQueue.put}. Exactly one of `delayMs` and `at` is required. */
 export interface DelayedPutOptions extends WaitOptions {
-  /** The delay in milliseconds after which the item becomes available. */
+  /** The delay in milliseconds (0 or more) after which the item becomes available. */
   delayMs?: number | undefined;
   /** The time at which the item becomes available. */
   at?: Date | undefined;
 }
+
+const PUT_OPTIONS: OptionNames<DelayedPutOptions> = { ...WAIT_OPTIONS, delayMs: true, at: true };
 
 /**
  * A queue whose items become available after a delay, measured on the leader's clock.
@@ -24,33 +25,36 @@ export interface DelayedPutOptions extends WaitOptions {
  * await reminders.run((value) => console.log(value));
  */
 export class DelayQueue<T> extends BaseQueue<T> {
-  readonly #clock: ServerClock;
-
-  /** Sends no request. */
-  constructor(zk: ZooKeeper, path: string, options: Omit<QueueOptions<T>, "format">) {
-    super(zk, path, DELAY, options);
-    this.#clock = new ServerClock(Journal.forRecipe({ zk, recipe: "DelayQueue", path }, options));
+  /**
+   * Sends no request.
+   * @throws TypeError for an invalid argument, and for any format but "curator", because the others have no due times
+   */
+  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> & { format?: "curator" | undefined }) {
+    super(new QueueSettings({ recipe: "DelayQueue", formats: { curator: DELAY } }, zk, path, options));
   }
 
   /**
-   * Adds a value that becomes available after `delay`.
-   * @throws TypeError if `delay` is invalid
+   * Adds a value that becomes available after `delayMs` or at the time `at`, waiting while the queue is full.
+   * @throws TypeError unless exactly one of `delayMs` and `at` is given, and valid
    * @throws The same errors as {@link Queue.put}.
    */
-  async put(value: T, { delayMs = Number.NaN, at, ...options }: DelayedPutOptions): Promise<void> {
-    const dueMs = at instanceof Date ? at.getTime() : (await this.#clock.nowMs()) + delayMs;
-    if (!(dueMs >= 0 && dueMs <= Number.MAX_SAFE_INTEGER)) {
-      throw new TypeError("put: expected either delayMs or at, as in { delayMs: 5000 }");
-    }
-    await this.add(value, { rank: Math.round(dueMs) }, options);
+  put(value: T, options: DelayedPutOptions): Promise<void> {
+    const add = async (deadline: Deadline): Promise<void> =>
+      this.add(value, { rank: await this.#dueMs(options, deadline) }, deadline);
+    return this.within("put", options, add, PUT_OPTIONS);
   }
 
-  protected override async ready(entries: Entry[], reader: WatchingReader): Promise<Entry[]> {
-    const nowMs = await this.#clock.nowMs();
-    const next = entries.findIndex(({ rank }) => rank > nowMs);
-    const first = entries[next];
-    if (first === undefined) return entries;
-    reader.wakeAfter(first.rank - nowMs);
-    return entries.slice(0, next);
+  async #dueMs({ delayMs, at }: DelayedPutOptions, deadline: Deadline): Promise<number> {
+    if ((delayMs === undefined) === (at === undefined)) {
+      throw new TypeError("put: expected exactly one of delayMs and at, as in put(value, { delayMs: 5000 })");
+    }
+    if (delayMs === undefined) {
+      const dueMs = at instanceof Date ? at.getTime() : Number.NaN;
+      checkValue("put: at", at, dueMs >= 0, "a valid Date after 1970, as in { at: new Date(2030, 0, 1) }");
+      return dueMs;
+    }
+    const isValid = typeof delayMs === "number" && delayMs >= 0 && delayMs < 2 ** 52;
+    checkValue("put: delayMs", delayMs, isValid, "0 or more milliseconds, as in { delayMs: 5000 }");
+    return Math.round((await this.settings.clock.nowMs(deadline)) + delayMs);
   }
 }

@@ -10,6 +10,10 @@
  * qn-0000000012                    ZooKeeper's bundled recipes
  * ```
  *
+ * An entry that has failed also carries its number of failures and the time of its next attempt, as in
+ * `queue-retry-2-1798266487000-0000000013`. Curator and kazoo accept such a name, and sort it after the other entries of
+ * the same priority.
+ *
  * @see Curator's DistributedQueue, DistributedIdQueue, DistributedPriorityQueue and DistributedDelayQueue, and
  *   kazoo/recipe/queue.py
  */
@@ -18,23 +22,36 @@ import { compareSequence, type Member } from "../core/node-names.ts";
 /** The node layout of a queue: that of Curator, kazoo's `LockingQueue`, or Apache ZooKeeper's bundled recipes. */
 export type QueueFormat = "curator" | "kazoo" | "zookeeper";
 
-export interface Entry extends Member {
+/** What an entry's name says about it, apart from its sequence number. */
+export interface EntryLabel {
   /** The priority or due time; lower ranks are taken first. All entries of a FIFO queue have the same rank. */
   readonly rank: number;
   readonly id?: string | undefined;
+  /** The number of failed attempts. Default 0. */
+  readonly failures?: number;
+  /** When the entry becomes available, in milliseconds since the Unix epoch. Default 0, which means immediately. */
+  readonly dueMs?: number;
+}
+
+export interface Entry extends Member, EntryLabel {
+  readonly failures: number;
+  readonly dueMs: number;
 }
 
 export interface EntryNames {
-  /** Returns the part of the name before the sequence number. */
-  readonly prefix: (entry: { rank: number; id?: string | undefined }) => string;
-  /** Matches a name, with the named groups `rank`, `id` and `sequence`. */
+  /** Returns the start of the name, which encodes the rank and the id. */
+  readonly prefix: (label: EntryLabel) => string;
+  /** Matches a name, with the named groups `rank`, `id`, `failures`, `dueMs` and `sequence`. */
   readonly pattern: RegExp;
   /** Parses the `rank` group. */
   readonly rankOf?: (text: string) => number;
+  /** Whether the rank is the due time. */
+  readonly isRankedByTime?: boolean;
 }
 
+const RETRY = "(?:retry-(?<failures>\\d+)-(?<dueMs>\\d+)-)?";
 const SEQUENCE = "(?<sequence>\\d{10}|-\\d{9,10})$";
-const named = (pattern: string): RegExp => new RegExp(`^${pattern}${SEQUENCE}`);
+const named = (pattern: string): RegExp => new RegExp(`^${pattern}${RETRY}${SEQUENCE}`);
 
 const curatorPriority: EntryNames = {
   prefix: ({ rank }) => `queue-${rank < 0 ? 0 : 1}${(rank >>> 0).toString(16).toUpperCase().padStart(8, "0")}`,
@@ -66,15 +83,31 @@ export const DELAY: EntryNames = {
   prefix: ({ rank }) => `queue-|${rank.toString(16).toUpperCase().padStart(8, "0")}|`,
   pattern: named("queue-\\|(?<rank>[0-9A-F]+)\\|"),
   rankOf: (text) => Number.parseInt(text, 16),
+  isRankedByTime: true,
 };
 
+/** Returns the name of a new entry without its sequence number. */
+export function namePrefix({ prefix, isRankedByTime }: EntryNames, label: EntryLabel): string {
+  const { failures = 0, dueMs = 0 } = label;
+  if (failures === 0) return prefix(label);
+  return `${prefix(isRankedByTime === true ? { rank: dueMs } : label)}retry-${failures}-${dueMs}-`;
+}
+
 /** Parses an entry name. Returns undefined if it does not match the format. */
-export function parseEntry({ pattern, rankOf }: EntryNames, name: string): Entry | undefined {
+export function parseEntry({ pattern, rankOf, isRankedByTime }: EntryNames, name: string): Entry | undefined {
   const groups = pattern.exec(name)?.groups;
   if (groups === undefined) return undefined;
-  const { rank, id, sequence } = groups;
-  const isRanked = rank !== undefined && rankOf !== undefined;
-  return { name, kind: "entry", sequence: Number(sequence), rank: isRanked ? rankOf(rank) : 0, id };
+  const { rank: rankText, id, failures = 0, dueMs = 0, sequence } = groups;
+  const rank = rankText !== undefined && rankOf !== undefined ? rankOf(rankText) : 0;
+  return {
+    name,
+    kind: "entry",
+    sequence: Number(sequence),
+    rank,
+    id,
+    failures: Number(failures),
+    dueMs: isRankedByTime === true ? rank : Number(dueMs),
+  };
 }
 
 /** Orders entries by rank and then by sequence number, allowing for overflow. */

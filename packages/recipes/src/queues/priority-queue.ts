@@ -1,6 +1,17 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { BaseQueue, type QueueOptions } from "./base-queue.ts";
+import { type Deadline, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { BaseQueue } from "./base-queue.ts";
 import { PRIORITY } from "./entry-names.ts";
+import { SingleLayout } from "./layouts.ts";
+import { checkValue, type QueueOptions, QueueSettings } from "./queue-options.ts";
+
+/** Options for {@link PriorityQueue.put}. */
+export interface PriorityPutOptions extends WaitOptions {
+  /** A 32-bit integer, or 0 to 999 in kazoo's format. Lower numbers are taken first. */
+  priority: number;
+}
+
+const PUT_OPTIONS: OptionNames<PriorityPutOptions> = { ...WAIT_OPTIONS, priority: true };
 
 /**
  * A queue that delivers the item with the lowest priority number first.
@@ -14,36 +25,28 @@ import { PRIORITY } from "./entry-names.ts";
  * await jobs.run((value) => console.log(value));
  */
 export class PriorityQueue<T> extends BaseQueue<T> {
-  readonly #lowest: number;
-  readonly #highest: number;
-
   /**
    * Sends no request.
-   * @throws TypeError for the "zookeeper" format, which has no priorities
+   * @throws TypeError for an invalid argument, and for the "zookeeper" format, which has no priorities
    */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>) {
-    const { format = "curator" } = options;
-    const names = PRIORITY[format];
-    if (names === undefined)
-      throw new TypeError(`format is "${format}", which has no priorities; use "curator" or "kazoo"`);
-    super(zk, path, names, options);
-    this.#lowest = format === "kazoo" ? 0 : -(2 ** 31);
-    this.#highest = format === "kazoo" ? 999 : 2 ** 31 - 1;
+    const settings = new QueueSettings({ recipe: "PriorityQueue", formats: PRIORITY }, zk, path, options);
+    super(settings, new SingleLayout(settings), true);
   }
 
   /**
-   * Adds a value. `priority` is a 32-bit integer, or 0 to 999 in kazoo's format. Lower numbers are taken first.
-   * @throws TypeError if `priority` is out of range
+   * Adds a value with a priority, waiting while the queue is full.
+   * @throws TypeError if `priority` is missing or out of range
    * @throws The same errors as {@link Queue.put}.
    */
-  async put(value: T, { priority, ...options }: WaitOptions & { priority: number }): Promise<void> {
-    if (!(Number.isInteger(priority) && priority >= this.#lowest && priority <= this.#highest)) {
-      throw new TypeError(`priority is ${priority}; it must be an integer from ${this.#lowest} to ${this.#highest}`);
-    }
-    await this.add(value, { rank: priority }, options);
-  }
-
-  protected override get isStrict(): boolean {
-    return true;
+  put(value: T, options: PriorityPutOptions): Promise<void> {
+    const add = (deadline: Deadline): Promise<void> => {
+      const { priority } = options;
+      const [lowest, highest] = this.settings.format === "kazoo" ? [0, 999] : [-(2 ** 31), 2 ** 31 - 1];
+      const isValid = Number.isInteger(priority) && priority >= lowest && priority <= highest;
+      checkValue("put: priority", priority, isValid, `an integer from ${lowest} to ${highest}, as in { priority: 1 }`);
+      return this.add(value, { rank: priority }, deadline);
+    };
+    return this.within("put", options, add, PUT_OPTIONS);
   }
 }

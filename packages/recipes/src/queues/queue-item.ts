@@ -1,23 +1,14 @@
-import { CreateMode, type Data, NoNodeError, SessionExpiredError, type Transaction } from "@vivarium/client";
-import { NotHeldError } from "../core/errors.ts";
-import type { Journal } from "../core/journal.ts";
-import type { LockHandle } from "../core/lock-handle.ts";
-import { withIndex } from "../core/transaction-prefix.ts";
-import type { Entry } from "./entry-names.ts";
-
-export interface ItemSource {
-  readonly journal: Journal;
-  readonly path: string;
-  readonly entry: Entry;
-  /** The raw data of the entry's node. */
-  readonly body: Data;
-  /** The path prefix for a new entry with the same rank and id. */
-  readonly requeuePrefix: string;
-}
+import type { Transaction, WaitOptions } from "@vivarium/client";
+import { type Deadline, withDeadline } from "@vivarium/client/internal";
+import { checkFunction } from "../core/arguments.ts";
+import { awaitCleanUp } from "../core/clean-up.ts";
+import type { Claim } from "./claim.ts";
 
 /**
  * A value taken from a queue, together with its lock. The entry stays in the queue until `done` is called, so it is
  * delivered again if the consumer crashes (at-least-once delivery).
+ *
+ * All methods apply to this delivery only. Calling one late never affects another consumer that has the item by then.
  *
  * @example
  * const item = await new Queue(zk, "/queues/mail", { codec: text }).take();
@@ -28,54 +19,85 @@ export class QueueItem<T> implements AsyncDisposable {
   readonly value: T;
   /** The id given to {@link Queue.put}, if any. */
   readonly id: string | undefined;
-  readonly #source: ItemSource;
-  readonly #lock: LockHandle;
+  /** The path of the entry's node. It changes when the item is requeued or retried. */
+  readonly path: string;
+  /** The number of this attempt, starting at 1. */
+  readonly attempt: number;
+  readonly #claim: Claim<T>;
 
   /** @internal */
-  constructor(value: T, source: ItemSource, lock: LockHandle) {
+  constructor(value: T, claim: Claim<T>) {
     this.value = value;
-    this.id = source.entry.id;
-    this.#source = source;
-    this.#lock = lock;
+    this.id = claim.nodes.entry.id;
+    this.path = claim.nodes.entryPath;
+    this.attempt = claim.attempt;
+    this.#claim = claim;
   }
 
-  /** The path of the entry's node. */
-  get path(): string {
-    return this.#source.path;
-  }
-
-  /** Aborted with a `NotHeldError` when the lock is lost, after which another consumer can take the item. */
+  /**
+   * Aborted when the work on the item should stop, because another consumer can take it: with a `NotHeldError` when the
+   * lock is lost, or with a `RecipeError` when `run` ends before the job.
+   */
   get signal(): AbortSignal {
-    return this.#lock.signal;
+    return this.#claim.signal;
   }
 
-  /** False after `done`, `release` and `requeue`, and when the lock is lost. */
+  /** False after `done`, `fail`, `requeue` and `release`, and when the lock is lost. */
   get isHeld(): boolean {
-    return this.#lock.isHeld;
+    return this.#claim.isHeld;
   }
 
   /**
    * Removes the item from the queue.
-   * @param build Adds writes to the same transaction, so that they are applied exactly once per item.
    * @throws NotHeldError if the lock was lost; nothing is written
-   * @throws The error of the failing operation otherwise.
+   * @throws AbortError, RequestTimeoutError or SessionExpiredError; see their `mayHaveHappened`
    */
-  done(build: (tx: Transaction) => unknown = () => undefined): Promise<void> {
-    return this.#end(build);
+  done(options?: WaitOptions): Promise<void>;
+  /**
+   * Removes the item from the queue, and applies the writes of `build` in the same transaction. They are thus applied
+   * exactly once per item.
+   * @param build Adds the writes synchronously. It is called again if the transaction has to be resent.
+   * @throws NotHeldError if the lock was lost; nothing is written
+   * @throws The error of the failing operation otherwise. The item is then still held.
+   */
+  done(build: ((tx: Transaction) => unknown) | undefined, options?: WaitOptions): Promise<void>;
+  async done(build?: WaitOptions | ((tx: Transaction) => unknown), options?: WaitOptions): Promise<void> {
+    if (build === undefined || (typeof build === "object" && options === undefined)) {
+      return this.#within("done", build === undefined ? options : build, (deadline) => this.#claim.done(deadline));
+    }
+    checkFunction("done: build", build);
+    const addWrites = (tx: Transaction): void => {
+      if ((build as (tx: Transaction) => unknown)(tx) instanceof Promise) {
+        throw new TypeError('done: build must be synchronous, as in item.done((tx) => tx.setData("/result", data))');
+      }
+    };
+    return this.#within("done", options, (deadline) => this.#claim.done(deadline, addWrites));
   }
 
   /**
-   * Moves the item to the end of the queue for another attempt.
-   * @throws NotHeldError
+   * Records a failed attempt. The item becomes available again after a backoff, or becomes a dead letter with this error
+   * if it has failed `maxAttempts` times.
+   * @throws The same errors as `done`.
    */
-  requeue(): Promise<void> {
-    const { requeuePrefix, body } = this.#source;
-    return this.#end((tx) => tx.create(requeuePrefix, body, { mode: CreateMode.PERSISTENT_SEQUENTIAL }));
+  fail(error: unknown, options?: WaitOptions): Promise<void> {
+    return this.#within("fail", options, (deadline) => this.#claim.fail(error, this.attempt, deadline));
   }
 
-  /** Unlocks the item and leaves it at its position in the queue. Does nothing after `done`. */
-  release(): Promise<void> {
-    return this.#lock.release();
+  /**
+   * Moves the item to the end of the queue, without a delay and without counting a failed attempt.
+   * @throws The same errors as `done`.
+   */
+  requeue(options?: WaitOptions): Promise<void> {
+    return this.#within("requeue", options, (deadline) => this.#claim.requeue(deadline));
+  }
+
+  /**
+   * Unlocks the item and leaves it at its position in the queue, without counting a failed attempt. It is safe to call
+   * repeatedly, after `done` and after a loss. During an outage it waits no longer than the session lasts.
+   * @throws AbortError or RequestTimeoutError; the release continues in the background
+   */
+  release(options: WaitOptions = {}): Promise<void> {
+    return awaitCleanUp(this.#claim.nodes.store.settings, "release", options, () => this.#claim.release());
   }
 
   /** Calls `release`, for use with `await using`. */
@@ -83,25 +105,7 @@ export class QueueItem<T> implements AsyncDisposable {
     return this.release();
   }
 
-  #end(build: (tx: Transaction) => unknown): Promise<void> {
-    const { journal, path } = this.#source;
-    const ownPaths = [this.#lock.path, path];
-    return this.#lock.releaseIn(async () => {
-      try {
-        await journal.commit((tx) => {
-          for (const ownPath of ownPaths) tx.delete(ownPath);
-          build(tx);
-          return tx;
-        });
-      } catch (error) {
-        // The lock ended with the session and nothing was written, so report NotHeldError.
-        if (error instanceof SessionExpiredError && !error.mayHaveHappened) this.#lock.assertHeld();
-        if (!(error instanceof NoNodeError) || error.index === undefined) throw error;
-        const lostPath = ownPaths[error.index];
-        throw lostPath === undefined
-          ? withIndex(error, error.index - ownPaths.length)
-          : new NotHeldError(lostPath, "deleted");
-      }
-    });
+  #within(op: string, options: WaitOptions = {}, work: (deadline: Deadline) => Promise<void>): Promise<void> {
+    return withDeadline(this.#claim.nodes.store.settings.zk, options, { op, path: this.path }, work);
   }
 }

@@ -1,6 +1,8 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { BaseQueue, type QueueOptions } from "./base-queue.ts";
+import { type Deadline, type OptionNames, pathProblem, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { BaseQueue } from "./base-queue.ts";
 import { PLAIN } from "./entry-names.ts";
+import { checkValue, type QueueOptions, QueueSettings } from "./queue-options.ts";
 
 /** Options for {@link Queue.put}. */
 export interface PutOptions extends WaitOptions {
@@ -8,6 +10,7 @@ export interface PutOptions extends WaitOptions {
   id?: string | undefined;
 }
 
+const PUT_OPTIONS: OptionNames<PutOptions> = { ...WAIT_OPTIONS, id: true };
 const ID = /^[^/|]{1,64}$/u;
 
 /**
@@ -24,33 +27,47 @@ const ID = /^[^/|]{1,64}$/u;
  * await item.done();
  */
 export class Queue<T> extends BaseQueue<T> {
-  readonly #hasIds: boolean;
-
-  /** Sends no request. */
+  /**
+   * Sends no request.
+   * @throws TypeError for an invalid argument
+   */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>) {
-    const { format = "curator" } = options;
-    super(zk, path, PLAIN[format], options);
-    this.#hasIds = format === "curator";
+    super(new QueueSettings({ recipe: "Queue", formats: PLAIN }, zk, path, options));
   }
 
   /**
    * Appends a value, waiting while the queue is full.
-   * @throws CodecError if the value cannot be encoded
-   * @throws AbortError, RequestTimeoutError or SessionExpiredError; the value may have been added
+   * @throws CodecError if the value cannot be encoded, or takes more than 1,000,000 bytes
+   * @throws AbortError, RequestTimeoutError or SessionExpiredError; `mayHaveHappened` is set if the value may have been
+   *   added
+   * @throws NoAuthError, MissingChrootError
    */
-  async put(value: T, { id, ...options }: PutOptions = {}): Promise<void> {
-    if (id !== undefined) this.#checkId(id);
-    await this.add(value, { rank: 0, id }, options);
+  put(value: T, options: PutOptions = {}): Promise<void> {
+    const add = (deadline: Deadline): Promise<void> => {
+      const { id } = options;
+      if (id !== undefined) this.#checkId("put", id);
+      return this.add(value, { rank: 0, id }, deadline);
+    };
+    return this.within("put", options, add, PUT_OPTIONS);
   }
 
-  #checkId(id: string): void {
-    if (!this.#hasIds) throw new TypeError("only Curator's format supports ids; omit `id` or `format`");
-    if (!ID.test(id)) throw new TypeError(`id is "${id}"; it must have 1 to 64 characters, and neither / nor |`);
+  /**
+   * Removes the items with this id that are not taken, one at a time, and returns their number.
+   * @throws AbortError, RequestTimeoutError or SessionExpiredError; some of the items may have been removed
+   */
+  remove(id: string, options: WaitOptions = {}): Promise<number> {
+    return this.within("remove", options, (deadline) => {
+      this.#checkId("remove", id);
+      return this.removeAll((entry) => entry.id === id, deadline);
+    });
   }
 
-  /** Removes the entries with this id that are not taken, and returns their number. */
-  async remove(id: string): Promise<number> {
-    this.#checkId(id);
-    return this.removeAll((entry) => entry.id === id);
+  #checkId(op: string, id: string): void {
+    if (this.settings.format !== "curator") {
+      throw new TypeError(`${op}: only Curator's format supports ids; omit the id or the format option`);
+    }
+    // An id that is invalid in a path would fail the whole batch of concurrent puts.
+    const isValid = typeof id === "string" && ID.test(id) && pathProblem(`/queue-${id}`) === undefined;
+    checkValue(`${op}: id`, id, isValid, "a string of 1 to 64 characters that are valid in a node name, without |");
   }
 }

@@ -87,7 +87,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
     server[fault]("multi");
     await server.advanceUntil(queue.put("b"));
     assert.equal(await queue.size(), 2);
-    server[fault]("create");
+    server[fault]("multi");
     const item = await server.advanceUntil(queue.take());
     server[fault]("multi");
     await server.advanceUntil(item.done());
@@ -263,32 +263,6 @@ recipeTest("a queue keeps working after its nodes are deleted", async ({ zk, ass
   await (await next).done();
 });
 
-recipeTest("a failed item is retried later and does not block the others", async ({ server, zk }) => {
-  const queue = new Queue(zk, PATH, { codec });
-  for (const value of ["bad", "a", "b"]) await queue.put(value);
-  const done: string[] = [];
-  const errors: string[] = [];
-  const controller = new AbortController();
-  const work = async (value: string): Promise<void> => {
-    if (value === "bad" && errors.length < 3) throw new Error("no");
-    done.push(value);
-    if (done.length === 3) controller.abort();
-  };
-  const onError = (_: unknown, item: QueueItem<string> | null): void => void errors.push(item?.value ?? "");
-  await server.advanceUntil(queue.run(work, { signal: controller.signal, onError }));
-  assert.deepEqual(
-    [done, errors],
-    [
-      ["a", "b", "bad"],
-      ["bad", "bad", "bad"],
-    ],
-  );
-  await queue.put("x");
-  const failing = queue.run(() => Promise.reject(new Error("no")), { concurrency: 3 });
-  await assert.rejects(server.advanceUntil(failing), /^Error: no$/);
-  assert.deepEqual([await queue.size(), remainingEphemerals(server)], [1, []]);
-});
-
 recipeTest("a sharded queue adds shards as it grows and deletes empty ones", async ({ server, zk, connect }) => {
   const clients: ZooKeeper[] = [zk, await connect()];
   const queues = clients.map((client) => new ShardedQueue(client, PATH, { codec, shardItems: 20 }));
@@ -315,7 +289,7 @@ recipeTest("take survives a connection loss while it scans the shards", async ({
   const queue = new ShardedQueue(await connect({ readRetries: 0 }), PATH, { codec, shardItems: 1 });
   for (const value of ["a", "b"]) await queue.put(value);
   await (await queue.take()).done();
-  server.dropNextReply("exists");
+  server.dropNextReply("multi");
   const item = await server.advanceUntil(queue.take());
   assert.equal(item.value, "b");
   await item.done();
@@ -328,10 +302,77 @@ recipeTest("an item is reported lost if its lock is deleted during done()", asyn
   const item = await queue.take();
   assert.equal(item.signal.aborted, false);
   await advance();
-  const [lock = ""] = (await zk.getChildren(`${PATH}-locks`)).children;
-  const deleted = zk.delete(`${PATH}-locks/${lock}`);
+  const deleted = zk.delete(item.path.replace(PATH, `${PATH}-locks`));
   await assert.rejects(server.advanceUntil(item.done()), NotHeldError);
   await deleted;
   await advance();
   assert.deepEqual([item.signal.aborted, item.isHeld], [true, false]);
 });
+
+recipeTest("a deleted shard is not created again by a slow producer", async ({ server, zk, connect }) => {
+  const slowProducer = new ShardedQueue(zk, PATH, { codec, shardItems: 20 });
+  const queue = new ShardedQueue(await connect(), PATH, { codec, shardItems: 1 });
+  await slowProducer.put("a");
+  await queue.put("b");
+  assert.deepEqual(await server.advanceUntil(drain(queue, 2)), ["a", "b"]);
+  await slowProducer.put("c");
+  assert.deepEqual((await zk.getChildren(PATH)).children, ["shard-0000000001"]);
+  assert.deepEqual(await drain(queue, 1), ["c"]);
+});
+
+recipeTest("peek returns the next available item and locks nothing", async ({ server, zk }) => {
+  const queue = new Queue(zk, PATH, { codec });
+  assert.equal(await queue.peek(), null);
+  await queue.put("a", { id: "17" });
+  await queue.put("b");
+  assert.deepEqual(await queue.peek(), { value: "a", id: "17", path: `${PATH}/queue-|17|0000000000`, attempt: 1 });
+  assert.deepEqual(remainingEphemerals(server), []);
+  const item = await queue.take();
+  assert.deepEqual([item.value, (await queue.peek())?.value], ["a", "b"]);
+  await item.release();
+});
+
+recipeTest("a put that times out on a full queue stops watching and is never applied", async (context) => {
+  const { server, zk, advance } = context;
+  const queue = new Queue(zk, PATH, { codec, maxItems: 1 });
+  await queue.put("a");
+  const timedOut = server.advanceUntil(queue.put("b", { timeoutMs: 100 }));
+  await assert.rejects(timedOut, { name: "RequestTimeoutError", mayHaveHappened: false });
+  await advance(5000);
+  assert.deepEqual(server.leaks().watches, []);
+  await drain(queue, 1);
+  await advance(5000);
+  assert.equal(await queue.size(), 0);
+});
+
+recipeTest("a put that is aborted after it was sent says that it may have happened", async ({ server, zk }) => {
+  const queue = new Queue(zk, PATH, { codec });
+  await queue.put("a");
+  server.dropNextReply("multi");
+  const controller = new AbortController();
+  zk.onSessionEvent(() => controller.abort());
+  const aborted = server.advanceUntil(queue.put("b", { signal: controller.signal }));
+  await assert.rejects(aborted, { name: "AbortError", mayHaveHappened: true });
+  assert.equal(await server.advanceUntil(queue.size()), 2);
+});
+
+recipeTest("an invalid id or an oversized value does not fail concurrent puts", async ({ zk }) => {
+  const queue = new Queue(zk, PATH, { codec });
+  const puts = [queue.put("a"), queue.put("b", { id: "\u0000" }), queue.put("c".repeat(1_000_000)), queue.put("d")];
+  const outcomes = await Promise.all(puts.map((put) => put.catch((error) => error.name)));
+  assert.deepEqual(outcomes, [undefined, "TypeError", "CodecError", undefined]);
+});
+
+// kazoo creates the parents only once per instance, so it fails if the server deletes an empty container.
+for (const [format, parents] of [
+  ["curator", ["/queues", PATH, `${PATH}-locks`]],
+  ["kazoo", ["/queues", PATH, `${PATH}/entries`, `${PATH}/taken`]],
+] as const) {
+  recipeTest(`the parents in the ${format} format outlive their last child`, async ({ zk, advance }) => {
+    const queue = new Queue(zk, PATH, { codec, format });
+    await queue.put("a");
+    await drain(queue, 1);
+    await advance(180_000);
+    for (const parent of parents) assert.notEqual(await zk.exists(parent), null, parent);
+  });
+}

@@ -1,61 +1,196 @@
-import { AbortError, CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { isSessionReplaced } from "@vivarium/client/internal";
-import { linkedAbortController, pause } from "../core/abort.ts";
-import { NotHeldError } from "../core/errors.ts";
-import type { QueueItem } from "./queue-item.ts";
+import { AbortError, RequestTimeoutError, type WaitOptions } from "@vivarium/client";
+import {
+  checkWaitOptions,
+  Deadline,
+  isSessionReplaced,
+  type OptionNames,
+  WAIT_OPTIONS,
+  withDeadline,
+} from "@vivarium/client/internal";
+import { isCancellation, linkedAbortController, untilAborted } from "../core/abort.ts";
+import { checkFunction } from "../core/arguments.ts";
+import { reportError } from "../core/background-errors.ts";
+import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
+import { RecipeError } from "../core/errors.ts";
+import type { Claim } from "./claim.ts";
+import { QueueItem } from "./queue-item.ts";
+import { checkValue, type QueueSettings } from "./queue-options.ts";
 
 /** Options for the `run` method of a queue. */
-export interface QueueRunOptions<T> {
-  /** Stops processing. Items in progress finish first. */
+export interface QueueRunOptions<T> extends WaitOptions {
+  /** Starts a graceful shutdown: the worker takes no more items, and `run` resolves when its jobs have finished. */
   signal?: AbortSignal | undefined;
-  /** The number of items to process concurrently. Default 1. */
+  /**
+   * Ends the worker after this many milliseconds (0 or more), without a drain. Running jobs are aborted and their items
+   * released, and `run` rejects with a `RequestTimeoutError`. Default: no limit.
+   */
+  timeoutMs?: number | undefined;
+  /** The number of items to process concurrently, 1 or more. Default 1. */
   concurrency?: number | undefined;
   /**
-   * Receives each error, after which processing continues. `item` is null if it could not be decoded. By default,
-   * `run` rejects.
+   * How long running jobs may take to finish after `signal` is aborted, in milliseconds (0 or more). After that, their
+   * `item.signal` is aborted, their items are released, and `run` resolves. Default 30,000.
+   */
+  drainTimeoutMs?: number | undefined;
+  /**
+   * Receives each error that the worker survives: a failed job, a lost lock, or an entry that could not be decoded.
+   * `item` is null if no job was started. Default: the queue's `onError`.
    */
   onError?: ((error: unknown, item: QueueItem<T> | null) => void) | undefined;
-  /** How long a worker pauses after an error, in milliseconds. Default 1000. */
-  pauseMs?: number | undefined;
 }
 
-/** Runs the consumer loop with `concurrency` workers. A failed item is requeued, so that it cannot block the others. */
-export async function runWorker<T>(
-  zk: ZooKeeper,
-  take: (options: WaitOptions) => Promise<QueueItem<T>>,
-  work: (value: T, item: QueueItem<T>) => unknown,
-  { signal, concurrency = 1, onError, pauseMs = 1000 }: QueueRunOptions<T>,
-): Promise<void> {
-  const stop = linkedAbortController([signal]);
-  const workOn = async (): Promise<void> => {
-    while (!stop.signal.aborted) {
-      let item: QueueItem<T> | null = null;
-      try {
-        item = await take({ signal: stop.signal });
-        await work(item.value, item);
-        // Throws NotHeldError, which is ignored below, if `work` has already completed or released the item.
-        await item.done();
-      } catch (error) {
-        if (error instanceof AbortError && item === null && stop.signal.aborted) return;
-        // The lock is gone, so another consumer may have the item.
-        if (error instanceof NotHeldError || isSessionReplaced(zk, error)) continue;
-        // If requeueing is denied or the lock is lost, only release the item.
-        await item?.requeue().catch(() => item?.release());
-        if (onError === undefined || (item === null && !(error instanceof CodecError))) throw error;
-        onError(error, item);
-        await pause(zk.environment.clock, pauseMs, stop.signal);
-      }
-    }
-  };
+export type Work<T> = (value: T, item: QueueItem<T>) => unknown;
 
-  const workers = Array.from({ length: concurrency }, () =>
-    workOn().catch((error) => {
-      stop.abort(error);
-      throw error;
-    }),
-  );
-  const outcomes = await Promise.allSettled(workers);
-  // Remove the listener from `signal`, which may outlive this call.
-  stop.abort();
-  for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+const RUN_OPTIONS: OptionNames<QueueRunOptions<unknown>> = {
+  ...WAIT_OPTIONS,
+  concurrency: true,
+  drainTimeoutMs: true,
+  onError: true,
+};
+
+/** One call of a queue's `run`: `concurrency` loops that each take an item, run the job and record its outcome. */
+export class Worker<T> {
+  readonly #settings: QueueSettings<T>;
+  readonly #take: (deadline: Deadline) => Promise<Claim<T>>;
+  readonly #work: Work<T>;
+  readonly #options: QueueRunOptions<T>;
+  /** The claims in progress, each with its item once the job has started. */
+  readonly #running = new Map<Claim<T>, QueueItem<T> | null>();
+  /** The error that ended a loop, and thereby the worker. */
+  #failure: { readonly error: unknown } | undefined;
+  #hasEnded = false;
+
+  /** @throws TypeError for an invalid argument */
+  constructor(
+    settings: QueueSettings<T>,
+    take: (deadline: Deadline) => Promise<Claim<T>>,
+    work: Work<T>,
+    options: QueueRunOptions<T>,
+  ) {
+    checkFunction("run: work", work);
+    checkWaitOptions(options, { op: "run", path: settings.path, optionNames: RUN_OPTIONS });
+    const { concurrency = 1, drainTimeoutMs = 0, onError } = options;
+    const isCount = Number.isSafeInteger(concurrency) && concurrency > 0;
+    checkValue("run: concurrency", concurrency, isCount, "an integer of 1 or more, as in { concurrency: 4 }");
+    const isDuration = typeof drainTimeoutMs === "number" && drainTimeoutMs >= 0;
+    checkValue("run: drainTimeoutMs", drainTimeoutMs, isDuration, "0 or more milliseconds");
+    if (onError !== undefined) checkFunction("run: onError", onError);
+    this.#settings = settings;
+    this.#take = take;
+    this.#work = work;
+    this.#options = options;
+  }
+
+  async run(): Promise<void> {
+    const { zk, path } = this.#settings;
+    const { signal, timeoutMs, concurrency = 1 } = this.#options;
+    const timeout = new Deadline(zk, { timeoutMs }, { op: "run", path });
+    const stop = linkedAbortController([signal]);
+    const loops = Promise.all(Array.from({ length: concurrency }, () => this.#loop(stop)));
+    try {
+      await timeout.wait(untilAborted(stop.signal));
+      await this.#drain(loops, timeout);
+    } finally {
+      timeout.stop();
+      stop.abort();
+      this.#hasEnded = true;
+      await this.#cancelJobs();
+    }
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  /** Waits for the running jobs, but not beyond the end of the session, after which they cannot be acknowledged. */
+  async #drain(loops: Promise<unknown>, timeout: Deadline): Promise<void> {
+    const { drainTimeoutMs = 30_000 } = this.#options;
+    try {
+      await awaitCleanUp(this.#settings, "run", { signal: timeout.signal, timeoutMs: drainTimeoutMs }, () => loops);
+    } catch (error) {
+      timeout.check();
+      if (!(error instanceof RequestTimeoutError)) throw error;
+    }
+  }
+
+  async #cancelJobs(): Promise<void> {
+    if (this.#running.size === 0) return;
+    const releases = Array.from(this.#running, ([claim, item]) => {
+      const path = claim.nodes.entryPath;
+      const reason = new RecipeError(path, `the worker stopped before the job for ${path} had finished`);
+      if (!claim.isEnded) this.#report(reason, item);
+      return claim.cancel(reason);
+    });
+    await awaitCleanUpBriefly(this.#settings, Promise.all(releases));
+  }
+
+  /** Processes items until `stop` is aborted. It never rejects: a permanent error stops the whole worker instead. */
+  async #loop(stop: AbortController): Promise<void> {
+    const { zk, path } = this.#settings;
+    try {
+      await withDeadline(zk, { signal: stop.signal }, { op: "run", path }, async (deadline) => {
+        while (!stop.signal.aborted) {
+          const claim = await this.#take(deadline);
+          this.#running.set(claim, null);
+          try {
+            if (!stop.signal.aborted) await this.#process(claim);
+          } finally {
+            this.#running.delete(claim);
+            // A lock that counts as lost may still exist, and would block the item for the rest of the session.
+            if (!claim.isEnded) await awaitCleanUpBriefly(this.#settings, claim.release());
+          }
+        }
+      });
+    } catch (error) {
+      if (error instanceof AbortError && stop.signal.aborted) return;
+      if (this.#hasEnded) this.#report(error, null);
+      this.#failure ??= { error };
+      stop.abort();
+    }
+  }
+
+  /** @throws A permanent error that prevented recording the outcome. */
+  async #process(claim: Claim<T>): Promise<void> {
+    const { zk, path } = this.#settings;
+    try {
+      // The outcome is recorded during the drain too, so the worker's signal does not apply.
+      await this.#attempt(claim, new Deadline(zk, {}, { op: "run", path }));
+    } catch (error) {
+      if (!(claim.isOwnLoss(error) || isSessionReplaced(zk, error))) throw error;
+      if (!this.#hasEnded) this.#report(error, this.#running.get(claim) ?? null);
+    }
+  }
+
+  async #attempt(claim: Claim<T>, deadline: Deadline): Promise<void> {
+    const { body, entryPath, wasAbandoned } = claim.nodes;
+    if (wasAbandoned) {
+      // The failure is stored before the job runs again, because the job itself may be what crashes its workers.
+      const error = new RecipeError(entryPath, `the consumer of ${entryPath} crashed or lost its session or lock`);
+      this.#report(error, null);
+      return claim.fail(error, claim.attempt - 1, deadline);
+    }
+    let item: QueueItem<T>;
+    try {
+      item = new QueueItem(await this.#settings.decode(body, entryPath), claim);
+    } catch (error) {
+      this.#report(error, null);
+      return claim.moveToDeadLetters(error, claim.attempt, deadline);
+    }
+    if (claim.isEnded) return;
+    this.#running.set(claim, item);
+    try {
+      await this.#work(item.value, item);
+    } catch (error) {
+      // A cancelled job was already reported.
+      if (this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath)) return;
+      this.#report(error, item);
+      if (!(claim.isEnded || claim.isOwnLoss(error))) await claim.fail(error, claim.attempt, deadline);
+      return;
+    }
+    if (!claim.isEnded) await claim.done(deadline);
+  }
+
+  #report(error: unknown, item: QueueItem<T> | null): void {
+    const { zk, recipe, path } = this.#settings;
+    const { onError } = this.#options;
+    const source = onError === undefined ? this.#settings : { zk, recipe, path, onError: () => onError(error, item) };
+    reportError(source, item === null ? "an item failed" : `attempt ${item.attempt} of ${item.path} failed`, error);
+  }
 }

@@ -237,9 +237,9 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "an item is deleted before it is processed",
-        file: "recipes/queues/entry-store.ts",
-        from: "return new QueueItem(",
-        to: "await retryIgnoringNoNode(() => zk.delete(path, NO_TIMEOUT)); return new QueueItem(",
+        file: "recipes/queues/claim.ts",
+        from: "const handle = LockHandle.take(",
+        to: "await zk.delete(entryPath, NO_TIMEOUT).catch(() => {}); const handle = LockHandle.take(",
         fails: /a queue loses no item/,
       },
       {
@@ -250,10 +250,10 @@ export const scenarios: readonly Scenario[] = [
         fails: /no item is (enqueued|processed) twice/,
       },
       {
-        bug: "a failed take keeps the item's lock",
-        file: "recipes/queues/entry-store.ts",
-        from: "if (item === null) await lock.release();",
-        to: "",
+        bug: "a cancelled take keeps the item's lock",
+        file: "recipes/queues/base-queue.ts",
+        from: "(claim) => claim?.release()",
+        to: "() => undefined",
         fails: LEFT_BEHIND,
       },
     ],

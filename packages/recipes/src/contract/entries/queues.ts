@@ -1,3 +1,143 @@
-import type { AnyEntry } from "../entry.ts";
+import assert from "node:assert/strict";
+import { text, type WaitOptions } from "@vivarium/client";
+import { DelayQueue, PriorityQueue, Queue, ShardedQueue } from "../../index.ts";
+import type { BaseQueue } from "../../queues/base-queue.ts";
+import { type AnyEntry, type Context, cleanUp, defineEntry, type Entry, loop } from "../entry.ts";
 
-export const QUEUES: readonly AnyEntry[] = [];
+const codec = text;
+
+/** Describes a queue by its constructor and its `put`, because the queues share all other methods. */
+function queueEntry<Recipe extends BaseQueue<string>>(
+  put: (queue: Recipe, options?: WaitOptions) => Promise<void>,
+  entry: Pick<Entry<Recipe>, "name" | "create" | "invalidCalls"> & Partial<Pick<Entry<Recipe>, "methods">>,
+): AnyEntry {
+  const createDeadLetter = async ({ create }: Context<Recipe>): Promise<string> => {
+    const queue = create({ maxAttempts: 1 });
+    await put(queue);
+    await (await queue.take()).fail(new Error("the job failed"));
+    const [letter] = await queue.deadLetters();
+    assert.ok(letter !== undefined);
+    return letter.name;
+  };
+  return defineEntry<Recipe>({
+    ...entry,
+    methods: {
+      put: (queue) => (options) => put(queue, options),
+      size: (queue) => (options) => queue.size(options),
+      peek: (queue) => (options) => queue.peek(options),
+      take: async (queue) => {
+        await put(queue);
+        return (options) => queue.take(options);
+      },
+      "take (empty)": (queue) => (options) => queue.take(options),
+      tryTake: (queue) => (options) => queue.tryTake(options),
+      run: loop((queue) => (options) => queue.run(() => undefined, options)),
+      deadLetters: (queue) => (options) => queue.deadLetters(options),
+      redrive: async (queue, context) => {
+        const name = await createDeadLetter(context);
+        return (options) => queue.redrive(name, options);
+      },
+      deleteDeadLetter: async (queue, context) => {
+        const name = await createDeadLetter(context);
+        return (options) => queue.deleteDeadLetter(name, options);
+      },
+      ...entry.methods,
+    },
+    async use(queue, { wait }) {
+      await put(queue, wait);
+      const item = await queue.take(wait);
+      assert.equal(item.value, "job");
+      await item.done(wait);
+    },
+    async assertEffect({ create, other }) {
+      assert.equal(await create({}, other).size(), 0);
+    },
+    callbacks: {
+      async work(queue, work, { wait }) {
+        await put(queue);
+        await queue.run(work, wait);
+      },
+    },
+  });
+}
+
+async function takeItem(queue: Queue<string>, { own }: Context<Queue<string>>) {
+  await queue.put("job");
+  return own(await queue.take());
+}
+
+const queue = queueEntry<Queue<string>>((queue, options) => queue.put("job", options), {
+  name: "Queue",
+  create: (zk, path, options) => new Queue(zk, path, { codec, ...options }),
+  methods: {
+    "put (full)": async (queue, { create }) => {
+      await queue.put("job");
+      const boundedQueue = create({ maxItems: 1 });
+      return (options) => boundedQueue.put("job", options);
+    },
+    remove: async (queue) => {
+      await queue.put("job", { id: "17" });
+      return (options) => queue.remove("17", options);
+    },
+    "QueueItem.done": async (queue, context) => {
+      const item = await takeItem(queue, context);
+      return (options) => item.done(undefined, options);
+    },
+    "QueueItem.fail": async (queue, context) => {
+      const item = await takeItem(queue, context);
+      return (options) => item.fail(new Error("the job failed"), options);
+    },
+    "QueueItem.requeue": async (queue, context) => {
+      const item = await takeItem(queue, context);
+      return (options) => item.requeue(options);
+    },
+    "QueueItem.release": cleanUp(async (queue, context) => {
+      const item = await takeItem(queue, context);
+      return (options) => item.release(options);
+    }),
+  },
+  invalidCalls: {
+    "no codec": (_, { create }) => create({ codec: undefined }),
+    "an unknown format": (_, { create }) => create({ format: "etcd" }),
+    "no attempts": (_, { create }) => create({ maxAttempts: 0 }),
+    "retries in ZooKeeper's format": (_, { create }) => create({ format: "zookeeper", maxAttempts: 2 }),
+    "a lock path in kazoo's format": (_, { create }) => create({ format: "kazoo", lockPath: "/locks" }),
+    "an id in kazoo's format": (_, { create }) => create({ format: "kazoo" }).put("job", { id: "17" }),
+    "dead letters among the entries": (_, { create, path }) => create({ deadLetterPath: `${path}/dead` }),
+    "no concurrency": (queue) => queue.run(() => undefined, { concurrency: 0 }),
+    "a path as the name of a dead letter": (queue) => queue.redrive("../other"),
+  },
+});
+
+const priorityQueue = queueEntry<PriorityQueue<string>>(
+  (queue, options = {}) => queue.put("job", { priority: 1, ...options }),
+  {
+    name: "PriorityQueue (kazoo)",
+    create: (zk, path, options) => new PriorityQueue(zk, path, { codec, format: "kazoo", ...options }),
+    invalidCalls: {
+      "no priority": (queue) => queue.put("job", {} as never),
+      "a format without priorities": (_, { create }) => create({ format: "zookeeper" }),
+    },
+  },
+);
+
+const delayQueue = queueEntry<DelayQueue<string>>(
+  (queue, options = {}) => queue.put("job", { delayMs: 0, ...options }),
+  {
+    name: "DelayQueue",
+    create: (zk, path, options) => new DelayQueue(zk, path, { codec, ...options }),
+    invalidCalls: {
+      "no delay": (queue) => queue.put("job", {}),
+      "a delay and a time": (queue) => queue.put("job", { delayMs: 1, at: new Date(0) }),
+      "a format without due times": (_, { create }) => create({ format: "kazoo" }),
+    },
+  },
+);
+
+const shardedQueue = queueEntry<ShardedQueue<string>>((queue, options) => queue.put("job", options), {
+  name: "ShardedQueue",
+  create: (zk, path, options) => new ShardedQueue(zk, path, { codec, ...options }),
+  invalidCalls: { "empty shards": (_, { create }) => create({ shardItems: 0 }) },
+});
+
+export const QUEUES: readonly AnyEntry[] = [queue, priorityQueue, delayQueue, shardedQueue];

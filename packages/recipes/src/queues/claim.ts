@@ -1,0 +1,299 @@
+import {
+  type ACL,
+  BadVersionError,
+  ConnectionLossError,
+  CreateMode,
+  NodeExistsError,
+  NoNodeError,
+  RequestError,
+  SessionExpiredError,
+  type Stat,
+  type Transaction,
+} from "@vivarium/client";
+import { Deadline, isSessionReplaced, NO_TIMEOUT } from "@vivarium/client/internal";
+import { cleanUpInBackground } from "../core/clean-up.ts";
+import { NotHeldError } from "../core/errors.ts";
+import { LockHandle } from "../core/lock-handle.ts";
+import { aclOption, createParent, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
+import { withIndex } from "../core/transaction-prefix.ts";
+import { createDeadLetter } from "./dead-letters.ts";
+import type { Entry } from "./entry-names.ts";
+import { aclForMove, type EntryStore, nullIfMissing, readNode } from "./entry-store.ts";
+
+/** The data version of the locks of this library. Curator and kazoo leave theirs at 0. */
+const LOCK_VERSION = 1;
+/** The number of operations that remove the entry, at the start of a transaction. */
+const OWN_OPERATIONS = 3;
+
+/** The nodes of one acquisition. */
+interface ClaimNodes<T> {
+  readonly store: EntryStore<T>;
+  readonly entry: Entry;
+  readonly entryPath: string;
+  readonly lockPath: string;
+  readonly ownerPath: string;
+  readonly body: Buffer | null;
+  /** The data version of the entry during this acquisition. */
+  readonly entryVersion: number;
+  /** Whether the session of the previous consumer ended while it held the entry. */
+  readonly wasAbandoned: boolean;
+}
+
+const isChanged = (error: unknown): error is RequestError =>
+  error instanceof NoNodeError || error instanceof BadVersionError;
+
+/**
+ * One acquisition of a queue entry.
+ *
+ * ```text
+ * /queues/mail            /queues/mail-locks
+ *   queue-0000000007        queue-0000000007             the lock, which Curator and kazoo also use
+ *   queue-0000000008        queue-0000000007.9f2c41d0…   the ownership node, unique to this acquisition
+ * ```
+ *
+ * Every consumer of an entry uses the same lock path, so the path does not identify an acquisition. Each transaction
+ * that ends one therefore has three conditions, which the server checks atomically:
+ *
+ * - The ownership node exists. It is gone after the session ends, and after the transaction was applied once.
+ * - The entry's version is unchanged. It differs if an operator deleted the lock and this library took the entry again.
+ * - The lock's version is 1. It is 0 if an operator deleted the lock and Curator or kazoo took the entry.
+ *
+ * Taking an entry makes its version odd, and releasing it makes the version even. An unlocked entry with an odd version
+ * was thus abandoned by a consumer that crashed.
+ */
+export class Claim<T> {
+  readonly nodes: ClaimNodes<T>;
+  readonly #lock: LockHandle;
+  #isEnded = false;
+  /** Why the work on the entry should stop, apart from a loss that the lock has detected itself. */
+  #cancellation: Error | undefined;
+  #controller: AbortController | undefined;
+
+  private constructor(nodes: ClaimNodes<T>, lock: LockHandle) {
+    this.nodes = nodes;
+    this.#lock = lock;
+  }
+
+  /**
+   * Reads and locks an entry. Returns null if it is locked or gone. Once the lock is requested, this no longer observes
+   * the deadline, so a caller that stops waiting must release the result.
+   */
+  static async acquire<T>(store: EntryStore<T>, entry: Entry, deadline: Deadline): Promise<Claim<T> | null> {
+    const { settings, locks } = store;
+    const { zk } = settings;
+    const entryPath = store.pathOf(entry);
+    const lockPath = `${locks.path}/${entry.name}`;
+    for (let parentCreations = 0; ; ) {
+      const node = await readNode(zk, entryPath, deadline);
+      if (node === null) return null;
+      const wasAbandoned = Claim.isAbandoned(node.stat);
+      const nodes = {
+        store,
+        entry,
+        entryPath,
+        lockPath,
+        ownerPath: `${lockPath}.${Buffer.from(zk.environment.random.bytes(8)).toString("hex")}`,
+        body: node.data,
+        entryVersion: node.stat.version + (wasAbandoned ? 2 : 1),
+        wasAbandoned,
+      };
+      deadline.check();
+      try {
+        const stat = await lock(nodes, node.stat.version);
+        if (stat === null) continue;
+        const { czxid: token, ephemeralOwner: sessionId } = stat;
+        const remove = (): Promise<void> => unlock(nodes, stat);
+        const ownNode = { path: lockPath, name: entry.name, kind: "entry", sequence: 0, token, sessionId, remove };
+        const handle = LockHandle.take(locks, ownNode, settings.lockOptions);
+        if (handle !== null) return new Claim(nodes, handle);
+        await remove();
+      } catch (error) {
+        if (error instanceof NodeExistsError || (isChanged(error) && error.index === 0)) return null;
+        if (!(error instanceof NoNodeError) || parentCreations++ === MAX_PARENT_CREATIONS) throw error;
+        await createParent(zk, locks.path, settings.parentOptions(locks.path));
+      }
+    }
+  }
+
+  /** Whether the last consumer of an entry that is not locked ended without releasing it. */
+  static isAbandoned({ version }: Stat): boolean {
+    return version % 2 !== 0;
+  }
+
+  /** The number of this attempt, starting at 1. An abandoned attempt counts as failed. */
+  get attempt(): number {
+    return this.nodes.entry.failures + (this.nodes.wasAbandoned ? 2 : 1);
+  }
+
+  /** Whether the entry was removed, moved or released. */
+  get isEnded(): boolean {
+    return this.#isEnded;
+  }
+
+  get isHeld(): boolean {
+    return this.#lock.isHeld;
+  }
+
+  /** Aborted when the lock is lost or the claim is cancelled. It is created on first use, because it needs a watch. */
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      const controller = new AbortController();
+      const { signal } = this.#lock;
+      this.#controller = controller;
+      signal.addEventListener("abort", () => controller.abort(signal.reason), { once: true });
+      if (signal.aborted) controller.abort(signal.reason);
+      if (this.#cancellation !== undefined) controller.abort(this.#cancellation);
+    }
+    return this.#controller.signal;
+  }
+
+  /** Whether `error` reports the loss of this claim's lock, as opposed to any other lock. */
+  isOwnLoss(error: unknown): boolean {
+    return error instanceof NotHeldError && error.path === this.nodes.lockPath;
+  }
+
+  /** Aborts `signal` and releases the entry. */
+  cancel(reason: Error): Promise<void> {
+    this.#cancellation ??= reason;
+    this.#controller?.abort(reason);
+    return this.release();
+  }
+
+  /** Unlocks the entry. It resolves only when the lock is gone, so callers must limit their wait. */
+  release(): Promise<void> {
+    this.#isEnded = true;
+    return this.#lock.startRelease();
+  }
+
+  /**
+   * Removes the entry and its lock, together with the writes of `build`.
+   * @throws NotHeldError, or the error of the failing operation
+   */
+  done(deadline: Deadline, build?: (tx: Transaction) => void): Promise<void> {
+    return this.#end(() => this.#commit(deadline, build));
+  }
+
+  /** Moves the entry to the end of the queue without counting a failure. */
+  requeue(deadline: Deadline): Promise<void> {
+    const { store, entry, body } = this.nodes;
+    return this.#move(deadline, (acl) => this.#commit(deadline, (tx) => store.create(tx, entry, body, acl)));
+  }
+
+  /** Records that attempt number `failures` failed: schedules the next attempt, or creates a dead letter. */
+  fail(error: unknown, failures: number, deadline: Deadline): Promise<void> {
+    const { store, entry, body } = this.nodes;
+    const { settings } = store;
+    if (failures >= settings.maxAttempts) return this.moveToDeadLetters(error, failures, deadline);
+    return this.#move(deadline, async (acl) => {
+      const dueMs = (await settings.clock.nowMs(deadline)) + settings.backoffMs(failures);
+      await this.#commit(deadline, (tx) => store.create(tx, { ...entry, failures, dueMs }, body, acl));
+    });
+  }
+
+  moveToDeadLetters(error: unknown, attempts: number, deadline: Deadline): Promise<void> {
+    const { store, entry, body } = this.nodes;
+    const { settings } = store;
+    const { zk, deadLetterPath } = settings;
+    return this.#move(deadline, (acl) =>
+      withParent(zk, deadLetterPath, settings.parentOptions(deadLetterPath), () =>
+        this.#commit(deadline, (tx) => createDeadLetter(tx, deadLetterPath, { entry, body, acl, attempts, error })),
+      ),
+    );
+  }
+
+  #move(deadline: Deadline, write: (acl: ACL[] | undefined) => Promise<void>): Promise<void> {
+    const { store, entryPath } = this.nodes;
+    return this.#end(async () => write(await aclForMove(store.settings, entryPath, deadline)));
+  }
+
+  /** Ends the claim through `write`. If the lock turns out to be lost, whatever remains of it is released. */
+  async #end(write: () => Promise<void>): Promise<void> {
+    try {
+      await this.#lock.releaseIn(write).catch((error) => {
+        // The lock ended with the session and nothing was written, so report NotHeldError.
+        if (error instanceof SessionExpiredError && !error.mayHaveHappened) this.#lock.assertHeld();
+        throw error;
+      });
+      this.#isEnded = true;
+    } catch (error) {
+      if (this.isOwnLoss(error) && !this.#isEnded) {
+        cleanUpInBackground(this.nodes.store.settings, this.cancel(error as NotHeldError));
+      }
+      throw error;
+    }
+  }
+
+  async #commit(deadline: Deadline, build?: (tx: Transaction) => void): Promise<void> {
+    const { store, entryPath, lockPath, ownerPath, entryVersion } = this.nodes;
+    try {
+      await store.settings.journal.commit((tx) => {
+        this.#lock.assertHeld();
+        tx.delete(ownerPath).delete(lockPath, { version: LOCK_VERSION }).delete(entryPath, { version: entryVersion });
+        build?.(tx);
+        return tx;
+      }, deadline);
+    } catch (error) {
+      if (!(error instanceof RequestError) || error.index === undefined) throw error;
+      if (error.index >= OWN_OPERATIONS) throw withIndex(error, error.index - OWN_OPERATIONS);
+      throw isChanged(error) && error.index >= 0 ? new NotHeldError(lockPath, "deleted") : error;
+    }
+  }
+}
+
+/**
+ * Creates the lock and the ownership node, and makes the entry's version odd, in one transaction.
+ * @returns The Stat of the ownership node, or null if the transaction was lost and can be repeated.
+ */
+async function lock<T>(nodes: ClaimNodes<T>, readVersion: number): Promise<Stat | null> {
+  const { store, entryPath, lockPath, ownerPath, body, wasAbandoned } = nodes;
+  const { zk, holder, acl } = store.settings;
+  const ephemeral = { mode: CreateMode.EPHEMERAL, ...aclOption(acl) };
+  const tx = zk
+    .multi()
+    .setData(entryPath, wasAbandoned ? null : body, { version: readVersion })
+    .create(lockPath, null, ephemeral)
+    .setData(lockPath, holder)
+    .create(ownerPath, null, ephemeral);
+  // An odd version takes two writes to become odd again. Only the last one needs to carry the data.
+  if (wasAbandoned) tx.setData(entryPath, body);
+  try {
+    const [, , , { stat }] = await tx.commit(NO_TIMEOUT);
+    return stat;
+  } catch (error) {
+    if (!(error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
+    const [, stat] = await new Deadline(zk, {}, { op: "take", path: entryPath }).retry((limits) =>
+      Promise.all([zk.sync(ownerPath, limits), zk.exists(ownerPath, limits)]),
+    );
+    return stat;
+  }
+}
+
+/** Deletes what remains of an acquisition. Resolves once its nodes are gone or the client has terminated. */
+async function unlock<T>(nodes: ClaimNodes<T>, owner: Stat): Promise<void> {
+  const { store, entryPath, lockPath, ownerPath, body, entryVersion, wasAbandoned } = nodes;
+  const { zk } = store.settings;
+  const tryUnlock = async (): Promise<void> => {
+    const tx = zk.multi().delete(ownerPath).delete(lockPath, { version: LOCK_VERSION });
+    // The version of an abandoned entry stays odd, so that the failed attempt is still counted.
+    if (wasAbandoned) tx.check(entryPath, { version: entryVersion });
+    else tx.setData(entryPath, body, { version: entryVersion });
+    try {
+      await tx.commit(NO_TIMEOUT);
+      return;
+    } catch (error) {
+      if (!isChanged(error)) throw error;
+    }
+    // An operator may have changed only one of the three nodes. The lock is deleted only in the session that owns it,
+    // and this delete is never resent without a new check.
+    await zk.delete(ownerPath, NO_TIMEOUT).catch(nullIfMissing);
+    const stat = await zk.exists(lockPath, NO_TIMEOUT);
+    if (stat?.czxid === owner.czxid && zk.session.id === owner.ephemeralOwner) {
+      await zk.delete(lockPath, { version: stat.version, ...NO_TIMEOUT }).catch(nullIfMissing);
+    }
+  };
+  try {
+    await new Deadline(zk, {}, { op: "release", path: entryPath }).retry(tryUnlock);
+  } catch (error) {
+    if (!(error instanceof SessionExpiredError)) throw error;
+  }
+}

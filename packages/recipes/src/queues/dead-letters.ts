@@ -1,0 +1,144 @@
+/**
+ * The storage of dead letters. Each is a sequential node whose data is one line of JSON, followed by the unchanged data
+ * of the entry:
+ *
+ * ```text
+ * /queues/mail-dead/dead-0000000003    {"rank":0,"id":"order-17","attempts":5,"error":"Error: no route to host"}\n…
+ * ```
+ */
+import { inspect } from "node:util";
+import { type ACL, CodecError, CreateMode, NoNodeError, type Transaction, type WaitOptions } from "@vivarium/client";
+import type { Deadline } from "@vivarium/client/internal";
+import { bytesOf } from "../core/codec.ts";
+import { aclOption, checkChroot } from "../core/parents.ts";
+import type { EntryLabel } from "./entry-names.ts";
+import { nullIfMissing, readNode } from "./entry-store.ts";
+import { checkValue, type QueueSettings } from "./queue-options.ts";
+
+/** An item that was removed from its queue because it failed `maxAttempts` times or could not be decoded. */
+export interface DeadLetter<T> {
+  /** Identifies the dead letter in `redrive` and `deleteDeadLetter`. */
+  readonly name: string;
+  /** The decoded value, or undefined if it cannot be decoded. */
+  readonly value: T | undefined;
+  /** The raw data of the entry. */
+  readonly data: Buffer;
+  /** The id given to {@link Queue.put}, if any. */
+  readonly id: string | undefined;
+  /** The number of attempts that failed. */
+  readonly attempts: number;
+  /** The name and message of the last error, cut to 1000 characters. */
+  readonly error: string;
+  /** When the item became a dead letter, on the leader's clock. */
+  readonly failedAt: Date;
+}
+
+/** Options for the `deadLetters` method of a queue. */
+export interface DeadLetterOptions extends WaitOptions {
+  /** The maximum number of dead letters to return, 1 or more. Default 100. */
+  limit?: number | undefined;
+  /** The name of a dead letter. Only later ones are returned. */
+  after?: string | undefined;
+}
+
+interface Header extends EntryLabel {
+  readonly attempts: number;
+  readonly error: string;
+}
+
+interface Failure {
+  readonly entry: EntryLabel;
+  readonly body: Buffer | null;
+  readonly acl: ACL[] | undefined;
+  readonly attempts: number;
+  readonly error: unknown;
+}
+
+const NAME = /^dead-\d{10}$/;
+const MAX_ERROR_LENGTH = 1000;
+
+/** @throws TypeError unless `name` is the name of a dead letter */
+export function checkDeadLetterName(what: string, name: unknown): void {
+  const isValid = typeof name === "string" && NAME.test(name);
+  checkValue(what, name, isValid, 'the name of a dead letter, such as "dead-0000000003"');
+}
+
+/** Adds the creation of a dead letter to a transaction. */
+export function createDeadLetter(tx: Transaction, parent: string, failure: Failure): void {
+  const { entry, body, acl, attempts, error } = failure;
+  const text = error instanceof Error ? `${error.name}: ${error.message}` : inspect(error);
+  const header: Header = { rank: entry.rank, id: entry.id, attempts, error: text.slice(0, MAX_ERROR_LENGTH) };
+  const data = Buffer.concat([Buffer.from(`${JSON.stringify(header)}\n`), bytesOf(body)]);
+  tx.create(`${parent}/dead-`, data, { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...aclOption(acl) });
+}
+
+/**
+ * Reads and parses a dead letter. Returns null if it does not exist.
+ * @throws CodecError if the node is malformed
+ */
+export async function readDeadLetter<T>(
+  { zk }: QueueSettings<T>,
+  path: string,
+  deadline: Deadline,
+): Promise<{ header: Header; body: Buffer; createdMs: number } | null> {
+  const node = await readNode(zk, path, deadline);
+  if (node === null) {
+    await deadline.wait(checkChroot(zk));
+    return null;
+  }
+  const data = bytesOf(node.data);
+  const headerEnd = data.indexOf("\n");
+  try {
+    const { rank, id, attempts, error } = JSON.parse(data.toString("utf8", 0, headerEnd)) as Header;
+    if (!Number.isInteger(rank)) throw new TypeError("the rank is not an integer");
+    return { header: { rank, id, attempts, error }, body: data.subarray(headerEnd + 1), createdMs: node.stat.ctime };
+  } catch (cause) {
+    throw new CodecError(path, "not a dead letter; remove it with deleteDeadLetter", { cause });
+  }
+}
+
+/** Returns dead letters, oldest first. */
+export async function listDeadLetters<T>(
+  settings: QueueSettings<T>,
+  limit: number,
+  after: string,
+  deadline: Deadline,
+): Promise<DeadLetter<T>[]> {
+  const { zk, deadLetterPath } = settings;
+  const listing = await deadline.retry((limits) => zk.getChildren(deadLetterPath, limits)).catch(nullIfMissing);
+  if (listing === null) await deadline.wait(checkChroot(zk));
+  const names = (listing?.children ?? []).filter((name) => NAME.test(name) && name > after).sort();
+  const letters: DeadLetter<T>[] = [];
+  for (const name of names) {
+    if (letters.length === limit) break;
+    const path = `${deadLetterPath}/${name}`;
+    const stored = await readDeadLetter(settings, path, deadline);
+    if (stored === null) continue;
+    const { header, body, createdMs } = stored;
+    // An undecodable value is one of the reasons for a dead letter, and `error` describes it.
+    const value = await deadline.wait(settings.decode(body, path).catch(() => undefined));
+    const { id, attempts, error } = header;
+    letters.push({ name, value, data: body, id, attempts, error, failedAt: new Date(createdMs) });
+  }
+  return letters;
+}
+
+/** Deletes a dead letter exactly once, together with the writes of `build`. Returns false if it does not exist. */
+export async function removeDeadLetter<T>(
+  { journal }: QueueSettings<T>,
+  path: string,
+  deadline: Deadline,
+  build?: (tx: Transaction) => void,
+): Promise<boolean> {
+  try {
+    await journal.commit((tx) => {
+      tx.delete(path);
+      build?.(tx);
+      return tx;
+    }, deadline);
+    return true;
+  } catch (error) {
+    if (error instanceof NoNodeError && error.index === 0) return false;
+    throw error;
+  }
+}

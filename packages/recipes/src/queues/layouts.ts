@@ -1,0 +1,162 @@
+/** The two ways in which a queue arranges its entries: below one parent, or in shards. */
+import { BadVersionError, NoNodeError, NotEmptyError } from "@vivarium/client";
+import type { Deadline } from "@vivarium/client/internal";
+import { aclOption, checkChroot, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
+import { until, type WatchingReader } from "../core/until.ts";
+import { EntryStore, nullIfMissing } from "./entry-store.ts";
+import type { QueueSettings } from "./queue-options.ts";
+
+export interface Layout<T> {
+  /** Returns the stores, oldest first. */
+  stores(reader: WatchingReader): Promise<EntryStore<T>[]>;
+  /** Returns the number of entries. */
+  size(deadline: Deadline): Promise<number>;
+  /** Waits until entries can be added, and returns how many. */
+  capacity(deadline: Deadline): Promise<number>;
+  /** Runs `write`, which adds `count` entries to the given store. It is repeated if that store does not exist. */
+  add<Result>(count: number, deadline: Deadline, write: (store: EntryStore<T>) => Promise<Result>): Promise<Result>;
+  /** Deletes a store that is not the newest, unless it is in use. */
+  removeIfEmpty?(store: EntryStore<T>, deadline: Deadline): Promise<void>;
+}
+
+/** Keeps all entries below one parent, up to `maxItems`. */
+export class SingleLayout<T> implements Layout<T> {
+  readonly #store: EntryStore<T>;
+
+  constructor(settings: QueueSettings<T>) {
+    const { path, format, lockPath } = settings;
+    this.#store = new EntryStore(settings, format === "kazoo" ? `${path}/entries` : path, lockPath);
+  }
+
+  stores(): Promise<EntryStore<T>[]> {
+    return Promise.resolve([this.#store]);
+  }
+
+  async size(deadline: Deadline): Promise<number> {
+    const size = await this.#store.size(deadline);
+    if (size === null) await deadline.wait(checkChroot(this.#store.settings.zk));
+    return size ?? 0;
+  }
+
+  async capacity(deadline: Deadline): Promise<number> {
+    const { path, settings } = this.#store;
+    const capacity = settings.maxItems - ((await this.#store.size(deadline)) ?? 0);
+    if (capacity > 0) return capacity;
+    return until(settings.zk, deadline, async (reader) => {
+      const freed = settings.maxItems - (await reader.children(path)).length;
+      return freed > 0 ? freed : undefined;
+    });
+  }
+
+  add<Result>(_count: number, _deadline: Deadline, write: (store: EntryStore<T>) => Promise<Result>): Promise<Result> {
+    const { path, settings } = this.#store;
+    return withParent(settings.zk, path, settings.parentOptions(path), () => write(this.#store));
+  }
+}
+
+const SHARD = /^shard-\d{10}$/;
+
+/**
+ * Keeps the entries in shards, each in kazoo's layout.
+ *
+ * Invariant: a deleted shard is never created again, so the path of an entry is never reused. A shard's number is the
+ * data version of the queue's node, which the transaction that creates the shard increments.
+ */
+export class ShardedLayout<T> implements Layout<T> {
+  readonly #settings: QueueSettings<T>;
+  readonly #shardItems: number;
+  /** The shard that receives puts, and the number of puts left before its size is checked again. */
+  #target: { readonly store: EntryStore<T>; left: number } | undefined;
+
+  constructor(settings: QueueSettings<T>, shardItems: number) {
+    this.#settings = settings;
+    this.#shardItems = shardItems;
+  }
+
+  async stores(reader: WatchingReader): Promise<EntryStore<T>[]> {
+    return this.#storesOf(await reader.children(this.#settings.path));
+  }
+
+  #storesOf(children: readonly string[]): EntryStore<T>[] {
+    const { path } = this.#settings;
+    const names = children.filter((name) => SHARD.test(name)).sort();
+    return names.map((name) => new EntryStore(this.#settings, `${path}/${name}/entries`, `${path}/${name}/taken`));
+  }
+
+  async size(deadline: Deadline): Promise<number> {
+    const { zk, path } = this.#settings;
+    const listing = await deadline.retry((limits) => zk.getChildren(path, limits)).catch(nullIfMissing);
+    if (listing === null) await deadline.wait(checkChroot(zk));
+    let size = 0;
+    for (const store of this.#storesOf(listing?.children ?? [])) size += (await store.size(deadline)) ?? 0;
+    return size;
+  }
+
+  async capacity(deadline: Deadline): Promise<number> {
+    return (await this.#findTarget(deadline)).left;
+  }
+
+  async add<Result>(
+    count: number,
+    deadline: Deadline,
+    write: (store: EntryStore<T>) => Promise<Result>,
+  ): Promise<Result> {
+    for (let misses = 0; ; misses++) {
+      const target = await this.#findTarget(deadline);
+      target.left -= count;
+      try {
+        return await write(target.store);
+      } catch (error) {
+        // A consumer has deleted the shard, because it was empty and a newer one exists.
+        if (!(error instanceof NoNodeError) || misses === MAX_PARENT_CREATIONS) throw error;
+        target.left = 0;
+      }
+    }
+  }
+
+  /**
+   * Returns the shard for puts, and creates one if the newest is full. Other producers write to it too, so its size is
+   * checked again once this producer has used a tenth of its free capacity.
+   */
+  async #findTarget(deadline: Deadline): Promise<{ readonly store: EntryStore<T>; left: number }> {
+    const { zk, path } = this.#settings;
+    while (this.#target === undefined || this.#target.left <= 0) {
+      const { children, stat } = await withParent(zk, path, this.#settings.parentOptions(path), () =>
+        deadline.retry((limits) => zk.getChildren(path, limits)),
+      );
+      const store = this.#storesOf(children).at(-1);
+      const capacity = this.#shardItems - ((await store?.size(deadline)) ?? this.#shardItems);
+      if (store !== undefined && capacity > 0) this.#target = { store, left: Math.ceil(capacity / 10) };
+      else await this.#createShard(stat.version, deadline);
+    }
+    return this.#target;
+  }
+
+  async #createShard(number: number, deadline: Deadline): Promise<void> {
+    const { zk, path, acl } = this.#settings;
+    const shard = `${path}/shard-${String(number).padStart(10, "0")}`;
+    try {
+      await deadline.retry((limits) => {
+        const tx = zk.multi().setData(path, null, { version: number });
+        for (const node of [shard, `${shard}/entries`, `${shard}/taken`]) tx.create(node, null, aclOption(acl));
+        return tx.commit(limits);
+      });
+    } catch (error) {
+      // Another producer has created the shard, or an operator has deleted the queue.
+      if (!(error instanceof BadVersionError || error instanceof NoNodeError)) throw error;
+    }
+  }
+
+  async removeIfEmpty(store: EntryStore<T>, deadline: Deadline): Promise<void> {
+    const { zk } = this.#settings;
+    const shard = store.path.slice(0, -"/entries".length);
+    try {
+      await deadline.retry((limits) =>
+        zk.multi().delete(store.locks.path).delete(store.path).delete(shard).commit(limits),
+      );
+    } catch (error) {
+      // Another client has deleted the shard or is still writing to it.
+      if (!(error instanceof NoNodeError || error instanceof NotEmptyError)) throw error;
+    }
+  }
+}
