@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
+import { apiReportProblems } from "./api-report.mjs";
 import { docCommentProblems, docExampleProblems } from "./doc-comments.mjs";
 import { hygieneProblems } from "./repository-hygiene.mjs";
 import { install, root, typeScriptProjects } from "./setup.mjs";
@@ -23,6 +24,7 @@ const steps = {
   types: tool("tsc", "-b"),
   docComments: docCommentProblems,
   docExamples: docExampleProblems,
+  apiReport: apiReportProblems,
   purity: tool("tsc", "-p", "tsconfig.pure.json"),
   layering: tool("depcruise", ...sourceFolders),
   unused: tool("knip", "--no-progress", "--reporter", "compact"),

@@ -1,109 +1,12 @@
 // Checks the doc comments of the public API. It reads the built declaration files, which are what editors show to
 // users, so the build must be up to date: `npm run check -- types docComments docExamples`.
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import process from "node:process";
 import { parseSync } from "oxc-parser";
+import { declaredNames, publicApi } from "./public-api.mjs";
 import { root } from "./setup.mjs";
-
-const PACKAGES = ["client", "recipes", "testkit", "server"];
-
-/** Returns the import specifier and declaration file of each public entry point. */
-function entryPoints() {
-  return PACKAGES.flatMap((folder) => {
-    const directory = join(root, "packages", folder);
-    const { name, exports } = JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
-    return Object.entries(exports)
-      .filter(([subpath, target]) => !subpath.startsWith("./internal") && target.types !== undefined)
-      .map(([subpath, { types }]) => ({ specifier: name + subpath.slice(1), file: join(directory, types) }));
-  });
-}
-
-function resolveDeclarationFile(specifier, importer) {
-  const file = createRequire(importer).resolve(specifier.replace(/\.ts$/, ".js"));
-  return file.replace(/\.js$/, ".d.ts");
-}
-
-/** Returns the names that a statement or binding pattern declares. */
-function declaredNames(node) {
-  if (!node) return [];
-  if (node.type === "Identifier") return [node.name];
-  const parts = node.declarations ?? node.specifiers ?? node.properties ?? node.elements;
-  if (parts !== undefined) return parts.flatMap(declaredNames);
-  if (node.type === "Property") return declaredNames(node.value);
-  if (node.type === "AssignmentPattern") return declaredNames(node.left);
-  if (node.type === "RestElement") return declaredNames(node.argument);
-  return declaredNames(node.id ?? node.local ?? node.declaration);
-}
-
-const exportsByFile = new Map();
-
-/**
- * Returns a module's exports by name, following re-exports. A name has several declarations if it is overloaded, or is
- * both a type and a value.
- */
-function exportsOf(file) {
-  if (exportsByFile.has(file)) return exportsByFile.get(file);
-  const exports = new Map();
-  exportsByFile.set(file, exports);
-  const source = readFileSync(file, "utf8");
-  const { program, comments } = parseSync(file, source);
-  const docOf = ({ start }) => {
-    const comment = comments.findLast(({ end }) => end <= start);
-    const isAttached = comment?.value.startsWith("*") && source.slice(comment.end, start).trim() === "";
-    return isAttached ? comment.value : undefined;
-  };
-  const importedFrom = (statement) => exportsOf(resolveDeclarationFile(statement.source.value, file));
-  const findLocal = (name) =>
-    program.body.flatMap((statement) => {
-      if (statement.type === "ImportDeclaration") {
-        const specifier = statement.specifiers.find(({ local }) => local.name === name);
-        return specifier ? (importedFrom(statement).get(specifier.imported.name)?.declarations ?? []) : [];
-      }
-      const node = statement.declaration ?? statement;
-      if (node.type.startsWith("Export") || !declaredNames(node).includes(name)) return [];
-      return [{ file, node, doc: docOf(statement), members: publicMembers(node, docOf) }];
-    });
-
-  for (const statement of program.body) {
-    const isTypeOnly = statement.exportKind === "type";
-    if (statement.type === "ExportAllDeclaration") {
-      for (const [name, entry] of importedFrom(statement)) {
-        exports.set(name, { ...entry, isTypeOnly: isTypeOnly || entry.isTypeOnly });
-      }
-    } else if (statement.type === "ExportNamedDeclaration") {
-      for (const name of declaredNames(statement.declaration)) {
-        exports.set(name, { declarations: findLocal(name), isTypeOnly: false });
-      }
-      for (const { local, exported, exportKind } of statement.specifiers) {
-        const entry = statement.source ? importedFrom(statement).get(local.name) : undefined;
-        exports.set(exported.name, {
-          declarations: entry?.declarations ?? findLocal(local.name),
-          isTypeOnly: isTypeOnly || exportKind === "type" || entry?.isTypeOnly === true,
-        });
-      }
-    }
-  }
-  return exports;
-}
-
-/** Returns the named public members of a class, interface or object type. Well-known symbols are excluded. */
-function publicMembers(node, docOf) {
-  const members = node.body?.body ?? node.typeAnnotation?.members ?? [];
-  return members
-    .filter(({ key, computed }) => key !== undefined && key.type !== "PrivateIdentifier" && !computed)
-    .filter(({ accessibility }) => accessibility !== "private" && accessibility !== "protected")
-    .map((member) => ({ name: member.key.name ?? member.key.value, kind: member.kind, doc: docOf(member) }));
-}
-
-/** Returns every public export with its import specifier. */
-function publicApi() {
-  return entryPoints().flatMap(({ specifier, file }) =>
-    [...exportsOf(file)].map(([name, entry]) => ({ specifier, name, ...entry })),
-  );
-}
 
 /**
  * Whether users create instances of this declaration. False for error classes and for classes exported only as types.

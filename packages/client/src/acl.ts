@@ -1,7 +1,26 @@
+// biome-ignore-all lint/complexity/noArguments: surplus arguments must be rejected.
 /** Helpers that build ACL entries. For predefined ACLs, see `OPEN_ACL_UNSAFE` and `CREATOR_ALL_ACL`. */
 import { createHash } from "node:crypto";
 import { type ACL, ANYONE, Perms, permsOf } from "@vivarium/core/protocol";
 import { ClientOptionError } from "./errors.ts";
+import { STRING, type ValueType } from "./known-options.ts";
+import { argumentError, callError, signature, throwIfError } from "./signatures.ts";
+
+const PARSE_PERMS = signature('parsePerms("cdrwa")', 1);
+const ACL_CALL = signature('acl("sasl", "alice", "crw")', 3);
+const WORLD_ACL = signature('worldAcl("r")', 1);
+const DIGEST_ACL = signature('digestAcl("alice", "secret", "crw")', 3);
+const IP_ACL = signature('ipAcl("10.0.0.0/8", "r")', 2);
+const DIGEST_ID = signature('digestId("alice", "secret")', 2);
+
+const PERMS: ValueType = {
+  expected: 'a Perms bit mask or letters from "cdrwa"',
+  accepts: (perms) => typeof perms === "string" || Number.isInteger(perms),
+};
+const USER: ValueType = {
+  expected: 'a name without ":"',
+  accepts: (user) => typeof user === "string" && !user.includes(":"),
+};
 
 /**
  * Converts permission letters to a `Perms` bit mask.
@@ -9,6 +28,7 @@ import { ClientOptionError } from "./errors.ts";
  * @throws {@link ClientOptionError} for any other letter.
  */
 export function parsePerms(letters: string): number {
+  throwIfError(argumentError(PARSE_PERMS, "the argument", letters, STRING));
   const perms = permsOf(letters);
   if (perms === undefined)
     throw new ClientOptionError(`invalid permissions "${letters}": use only the letters "cdrwa"`);
@@ -22,6 +42,10 @@ export function parsePerms(letters: string): number {
  * await zk.create("/orders", null, { acl: [acl("sasl", "alice", "crw"), worldAcl("r")] });
  */
 export function acl(scheme: string, id: string, perms: number | string = Perms.ALL): ACL {
+  throwIfError(callError(ACL_CALL, arguments.length));
+  throwIfError(argumentError(ACL_CALL, "the scheme", scheme, STRING));
+  throwIfError(argumentError(ACL_CALL, "the id", id, STRING));
+  throwIfError(argumentError(ACL_CALL, "perms", perms, PERMS));
   return { perms: typeof perms === "number" ? perms : parsePerms(perms), id: { scheme, id } };
 }
 
@@ -30,6 +54,8 @@ export function acl(scheme: string, id: string, perms: number | string = Perms.A
  * @param perms A `Perms` bit mask or letters from "cdrwa".
  */
 export function worldAcl(perms: number | string): ACL {
+  throwIfError(callError(WORLD_ACL, arguments.length));
+  throwIfError(argumentError(WORLD_ACL, "perms", perms, PERMS));
   return acl(ANYONE.scheme ?? "world", ANYONE.id ?? "anyone", perms);
 }
 
@@ -41,6 +67,10 @@ export function worldAcl(perms: number | string): ACL {
  * await zk.create("/private", "data", { acl: [digestAcl("alice", "secret")] });
  */
 export function digestAcl(user: string, password: string, perms: number | string = Perms.ALL): ACL {
+  throwIfError(callError(DIGEST_ACL, arguments.length));
+  throwIfError(argumentError(DIGEST_ACL, "the user", user, USER));
+  throwIfError(argumentError(DIGEST_ACL, "the password", password, STRING));
+  throwIfError(argumentError(DIGEST_ACL, "perms", perms, PERMS));
   return acl("digest", digestId(user, password), perms);
 }
 
@@ -50,10 +80,16 @@ export function digestAcl(user: string, password: string, perms: number | string
  * @param perms A `Perms` bit mask or letters from "cdrwa". Default: all permissions.
  */
 export function ipAcl(address: string, perms: number | string = Perms.ALL): ACL {
+  throwIfError(callError(IP_ACL, arguments.length));
+  throwIfError(argumentError(IP_ACL, "the address", address, STRING));
+  throwIfError(argumentError(IP_ACL, "perms", perms, PERMS));
   return acl("ip", address, perms);
 }
 
 /** Returns the ACL id that the digest scheme uses for a user: "user:base64(sha1(user:password))". */
 export function digestId(user: string, password: string): string {
+  throwIfError(callError(DIGEST_ID, arguments.length));
+  throwIfError(argumentError(DIGEST_ID, "the user", user, STRING));
+  throwIfError(argumentError(DIGEST_ID, "the password", password, STRING));
   return `${user}:${createHash("sha1").update(`${user}:${password}`).digest("base64")}`;
 }

@@ -1,18 +1,11 @@
 /**
- * Validates call arguments before anything is sent. These functions fail an invalid request instead of throwing, so
- * that the error reaches the caller in the same way as a server error. Each `…Problem` function returns a message, or
- * undefined if the value is valid.
+ * Validates the values of call arguments before anything is sent. Their types have been checked; see signatures.ts.
+ *
+ * These functions fail an invalid request instead of throwing, so that the error reaches the caller in the same way as
+ * a server error. Each `…Problem` function returns a message, or undefined if the value is valid.
  */
 import { errorMessage } from "@vivarium/core/base";
-import {
-  type ACL,
-  type CreateMode,
-  ErrorCode,
-  isCreateMode,
-  isTtl,
-  MAX_TTL_MS,
-  pathProblem,
-} from "@vivarium/core/protocol";
+import { type CreateMode, ErrorCode, isCreateMode, isTtl, MAX_TTL_MS, pathProblem } from "@vivarium/core/protocol";
 import type { DataCodec } from "./codec.ts";
 import { requestError } from "./errors.ts";
 import type { Data, Request } from "./request.ts";
@@ -22,8 +15,7 @@ export type MaybeCodec = { codec?: DataCodec<any> };
 
 const MAX_INT = 0x7fffffff;
 
-export function pathArgumentProblem(path: unknown, sequential: boolean): string | undefined {
-  if (typeof path !== "string") return `a path must be a string, not ${typeof path}`;
+export function pathArgumentProblem(path: string, sequential: boolean): string | undefined {
   // The server appends the sequence number, so "/a/" is a valid sequential path.
   return pathProblem(sequential ? `${path}0` : path);
 }
@@ -33,9 +25,9 @@ export function failWithBadArguments(request: Request, detail: string): void {
   request.fail(() => requestError(ErrorCode.BADARGUMENTS, { op: operation.name, path: callerPath, detail }));
 }
 
-export function versionProblem(version: unknown): string | undefined {
-  if (Number.isInteger(version) && (version as number) >= -MAX_INT - 1 && (version as number) <= MAX_INT) return;
-  return `version is ${typeof version === "string" ? `the string "${version}"` : version}; it must be a 32-bit integer, as in a Stat`;
+export function versionProblem(version: number): string | undefined {
+  if (Number.isInteger(version) && version >= -MAX_INT - 1 && version <= MAX_INT) return;
+  return `version is ${version}; it must be a 32-bit integer, as in a Stat`;
 }
 
 export function setRequestVersion(request: Request, version = -1): void {
@@ -44,60 +36,23 @@ export function setRequestVersion(request: Request, version = -1): void {
   else failWithBadArguments(request, problem);
 }
 
-/** The arguments of a create other than path and data. */
-export interface CreateArguments {
-  mode: CreateMode;
-  acl: readonly ACL[];
-  ttlMs: number | undefined;
-}
-
-export function createProblem({ mode, acl, ttlMs }: CreateArguments): string | undefined {
+export function createProblem(mode: CreateMode, ttlMs: number | undefined): string | undefined {
   if (!isCreateMode(mode)) return `mode is ${mode}; expected a CreateMode value`;
   const isTtlValid = isTtl(mode) ? ttlMs !== undefined && ttlMs > 0 && ttlMs <= MAX_TTL_MS : ttlMs === undefined;
-  if (!isTtlValid)
-    return `ttlMs must be set for TTL modes only, from 1 to ${MAX_TTL_MS}; got mode ${mode} and ttlMs ${ttlMs}`;
-  return aclProblem(acl);
-}
-
-export function aclProblem(acl: unknown): string | undefined {
-  if (!Array.isArray(acl))
-    return "acl must be an array of entries, such as OPEN_ACL_UNSAFE or [digestAcl(user, password)]";
-  return acl.every(isAclEntry)
-    ? undefined
-    : "each entry of acl must be { perms: number, id: { scheme, id } }; see acl()";
-}
-
-function isAclEntry(entry: Partial<ACL> | null | undefined): boolean {
-  const { perms, id } = entry ?? {};
-  return Number.isInteger(perms) && isTextOrNull(id?.scheme) && isTextOrNull(id?.id);
-}
-
-const isTextOrNull = (value: unknown): boolean => typeof value === "string" || value === null;
-
-/** Validates the timeout and abort signal of a call. */
-export function limitsProblem({ timeoutMs, signal }: { timeoutMs?: unknown; signal?: unknown }): string | undefined {
-  if (timeoutMs !== undefined && !(typeof timeoutMs === "number" && timeoutMs > 0)) {
-    return `timeoutMs is ${timeoutMs}; it must be more than 0, or Infinity for no deadline`;
-  }
-  if (signal === undefined || typeof (signal as AbortSignal | null)?.addEventListener === "function") return undefined;
-  return "signal must be an AbortSignal";
+  if (isTtlValid) return undefined;
+  return `ttlMs must be set for TTL modes only, from 1 to ${MAX_TTL_MS}; got mode ${mode} and ttlMs ${ttlMs}`;
 }
 
 /** Validates the arguments of `addAuth`. */
-export function credentialProblem({ scheme, auth }: { scheme: unknown; auth: unknown }): string | undefined {
+export function credentialProblem({ scheme, auth }: { scheme?: unknown; auth?: unknown }): string | undefined {
   if (typeof scheme !== "string" || scheme === "") return 'the scheme must be a name, such as "digest"';
   if (typeof auth === "string" || typeof auth === "function" || auth instanceof Uint8Array) return undefined;
   return `the credential must be a string or bytes, or a function that returns them, not ${typeof auth}`;
 }
 
-/** Validates an optional listener. */
-export function listenerProblem(listener: unknown): string | undefined {
-  return listener === undefined || typeof listener === "function" ? undefined : "a listener must be a function";
-}
-
 function dataProblem(data: unknown): string | undefined {
   if (typeof data === "string" || data === null || data instanceof Uint8Array) return undefined;
-  return `data must be bytes, a string or null, not ${typeof data}; pass a codec for other types`;
+  return `the codec returned ${typeof data}; expected bytes, a string or null`;
 }
 
 /** Encodes a value with the codec, if any, and validates the result. */

@@ -1,19 +1,18 @@
 import process from "node:process";
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
 import { AbortListeners } from "./abort-listeners.ts";
-import { failWithBadArguments, limitsProblem } from "./arguments.ts";
 import type { CallOptions } from "./call-options.ts";
 import { type ConnectTarget, formatHost, type Host } from "./connect-string.ts";
 import { type AuthCredential, Credential } from "./credentials.ts";
+import { sessionEventWhere, type WaitOptions, withDeadline } from "./deadline.ts";
 import { traceRequest, tracing } from "./diagnostics.ts";
 import { Driver } from "./driver.ts";
-import { AbortError, type ErrorContext, RequestTimeoutError, requestError } from "./errors.ts";
-import { callOptionsProblem } from "./known-options.ts";
+import { abortError, markMayHaveHappened, RequestError, RequestTimeoutError, requestError } from "./errors.ts";
 import { type GetDataResult, operations } from "./operations.ts";
 import type { Settings } from "./options.ts";
 import { type ErrorSource, Request, rejectInCallersStack } from "./request.ts";
 import { ServerList } from "./server-list.ts";
-import { formatSessionId, type SessionEvent } from "./session-event.ts";
+import { formatSessionId, type SessionEvent, type SessionState } from "./session-event.ts";
 import { beginSpan } from "./spans.ts";
 import type { Watcher } from "./watch-registry.ts";
 
@@ -72,29 +71,28 @@ export class ClientCore {
     return this.driver.machine;
   }
 
+  get state(): SessionState {
+    this.driver.checkExpiry();
+    return this.machine.state;
+  }
+
+  get environment(): Settings {
+    return this.settings;
+  }
+
   // --- requests
 
   submit(request: Request, options: CallOptions | undefined): Promise<unknown> {
     if (request.settled) return request.promise;
-    if (options !== undefined && !this.#applyOptions(options, request)) return request.promise;
+    if (options?.signal !== undefined && !this.#attachSignal(request, options.signal)) return request.promise;
     if (tracing()) traceRequest(request, this.machine);
     if (this.settings.tracer !== undefined) beginSpan(request, this.settings.tracer);
     this.driver.submit(request, options?.timeoutMs ?? this.settings.requestTimeoutMs);
     return request.promise;
   }
 
-  /**
-   * Validates the options and attaches the abort signal. Returns false, with the request failed, if an option is
-   * invalid or the signal is already aborted.
-   */
-  #applyOptions(options: CallOptions, request: Request): boolean {
-    const problem = limitsProblem(options) ?? callOptionsProblem(request.operation.name, options);
-    if (problem !== undefined) {
-      failWithBadArguments(request, problem);
-      return false;
-    }
-    const { signal } = options;
-    if (signal === undefined) return true;
+  /** Returns false, with the request failed, if the signal is already aborted. */
+  #attachSignal(request: Request, signal: AbortSignal): boolean {
     if (signal.aborted) {
       request.fail(() => aborted(request, signal));
       return false;
@@ -103,16 +101,33 @@ export class ClientCore {
     return true;
   }
 
-  /** Adds a credential. If the call is aborted or times out, the credential is not sent on later connections. */
-  addAuth(scheme: string, source: AuthCredential, options: CallOptions): Promise<void> {
-    const credential = new Credential(scheme, source);
-    // Send a static credential synchronously, so that calls made in the same event-loop turn are authenticated.
-    if (!credential.isRenewable) return this.#authenticate(credential, options);
-    return credential.renew().then(() => this.#authenticate(credential, options));
+  /** Resolves when no request is queued. */
+  async drained(options: WaitOptions): Promise<void> {
+    await withDeadline(this, options, { op: "drained" }, async (deadline) => {
+      deadline.check();
+      const { queue } = this.machine.exchange;
+      if (queue.canSendNow) return;
+      let unsubscribe = (): void => undefined;
+      const drained = new Promise<void>((resolve) => {
+        unsubscribe = queue.onceDrained(resolve);
+      });
+      await deadline.wait(drained).finally(unsubscribe);
+    });
   }
 
-  #authenticate(credential: Credential, options: CallOptions): Promise<void> {
+  /** Adds a credential. If the call is aborted or times out, the credential is not sent on later connections. */
+  async addAuth(scheme: string, source: AuthCredential, options: CallOptions): Promise<void> {
     const { signal, timeoutMs = this.settings.requestTimeoutMs } = options;
+    if (signal?.aborted === true) throw abortError({ op: "addAuth" }, signal.reason);
+    const credential = new Credential(scheme, source);
+    // Send a static credential synchronously, so that calls made in the same event-loop turn are authenticated.
+    if (!credential.isRenewable) return await this.#authenticate(credential, signal, timeoutMs);
+    const startedMs = this.driver.nowMs;
+    await withDeadline(this, { signal, timeoutMs }, { op: "addAuth" }, (deadline) => deadline.wait(credential.renew()));
+    await this.#authenticate(credential, signal, Math.max(1, timeoutMs - Math.round(this.driver.nowMs - startedMs)));
+  }
+
+  #authenticate(credential: Credential, signal: AbortSignal | undefined, timeoutMs: number): Promise<void> {
     const withdraw = (source: ErrorSource): void => this.machine.withdrawAuth(credential, source);
     const context = { op: "addAuth", mayHaveHappened: true };
     const onAbort = (): void => withdraw(() => abortError(context, signal?.reason));
@@ -185,8 +200,7 @@ export class ClientCore {
    * connection attempts.
    */
   async connected({ signal, timeoutMs = this.settings.connectTimeoutMs }: CallOptions): Promise<void> {
-    const problem = limitsProblem({ signal, timeoutMs });
-    if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "connect", detail: problem });
+    if (signal?.aborted === true) throw abortError({ op: "connect" }, signal.reason);
     if (this.machine.state === "connected" || this.machine.state === "readOnly") return;
     if (this.machine.isTerminated) throw this.machine.terminatedError({ op: "connect" });
     const { clock } = this.settings;
@@ -212,7 +226,6 @@ export class ClientCore {
         );
         if (signal === undefined) return;
         const onAbort = (): void => reject(() => abortError({ op: "connect" }, signal.reason));
-        if (signal.aborted) onAbort();
         signal.addEventListener("abort", onAbort, { once: true });
         cleanups.push(() => signal.removeEventListener("abort", onAbort));
       });
@@ -232,25 +245,28 @@ export class ClientCore {
     });
   }
 
-  /** Resolves when the session has ended. */
-  close(): Promise<void> {
-    if (this.machine.isTerminated) return Promise.resolve();
-    return new Promise((resolve) => {
-      const stop = this.onSessionEvent(() => {
-        if (!this.machine.isTerminated) return;
-        stop();
-        resolve();
-      });
-      this.driver.close();
-    });
+  /**
+   * Resolves when the session has ended. At the deadline it drops the connection, so that the process can exit. With a
+   * signal that is already aborted it does not wait, but the session is still closed in the background.
+   */
+  async close(options: WaitOptions): Promise<void> {
+    if (this.machine.isTerminated) return;
+    this.driver.close();
+    if (this.machine.isTerminated) return;
+    const [terminated, unsubscribe] = sessionEventWhere(this, () => this.machine.isTerminated);
+    const wasAborted = options.signal?.aborted === true;
+    try {
+      await withDeadline(this, options, { op: "close" }, (deadline) => deadline.wait(terminated));
+    } catch (error) {
+      if (!wasAborted) this.driver.closeNow();
+      throw error instanceof RequestError ? markMayHaveHappened(error) : error;
+    } finally {
+      unsubscribe();
+    }
   }
 }
 
 function aborted(request: Request, signal: AbortSignal): Error {
   const mayHaveHappened = request.xid !== 0 && request.operation.writes;
   return abortError({ op: request.operation.name, path: request.callerPath, mayHaveHappened }, signal.reason);
-}
-
-function abortError(context: ErrorContext, cause: unknown): Error {
-  return new AbortError(ErrorCode.OPERATIONTIMEOUT, { ...context, detail: "aborted by the caller's signal", cause });
 }

@@ -1,6 +1,18 @@
+// biome-ignore-all lint/complexity/noArguments: surplus arguments must be rejected.
 import { gunzipSync, gzipSync } from "node:zlib";
 import { errorMessage } from "@vivarium/core/base";
+import { CODEC, type ValueType } from "./known-options.ts";
 import type { Data } from "./request.ts";
+import { argumentError, callError, signature, throwIfError } from "./signatures.ts";
+
+const JSON_CALL = signature("json(), or schema(validator) for validation", 0);
+const SCHEMA_CALL = signature("schema(z.object({ port: z.number() }))", 1);
+const GZIP_CALL = signature("gzip(json())", 1);
+
+const VALIDATOR: ValueType = {
+  expected: "a Standard Schema validator, such as one from Zod or Valibot",
+  accepts: (value) => typeof (value as Partial<StandardSchema> | undefined)?.["~standard"]?.validate === "function",
+};
 
 /** Converts between values and node data. The built-in codecs are `text`, `json()`, `schema()` and `gzip()`. */
 export interface DataCodec<T> {
@@ -53,6 +65,7 @@ export const text: DataCodec<string> = {
  * const { data } = await zk.getData("/service", { codec });
  */
 export function json<T = unknown>(): DataCodec<T> {
+  throwIfError(callError(JSON_CALL, arguments.length));
   return { encode: encodeJson, decode: (data, path) => parseJson(data, path) as T };
 }
 
@@ -82,6 +95,8 @@ function parseJson(data: Buffer | null, path: string): unknown {
  * const { data } = await zk.getData("/service", { codec: schema(serviceSchema) });
  */
 export function schema<Output>(validator: StandardSchema<unknown, Output>): DataCodec<Output> {
+  throwIfError(callError(SCHEMA_CALL, arguments.length));
+  throwIfError(argumentError(SCHEMA_CALL, "the argument", validator, VALIDATOR));
   return {
     encode: (value) => {
       const encoded = encodeJson(value);
@@ -111,6 +126,8 @@ function formatFirstIssue([first]: readonly SchemaIssue[]): string {
  * await zk.create("/report", { rows: [1, 2, 3] }, { codec: gzip(json()) });
  */
 export function gzip<T>(codec: DataCodec<T>): DataCodec<T> {
+  throwIfError(callError(GZIP_CALL, arguments.length));
+  throwIfError(argumentError(GZIP_CALL, "the argument", codec, CODEC));
   return {
     encode: (value) => {
       const data = codec.encode(value);

@@ -3,6 +3,7 @@
 import { redactUrl } from "@vivarium/core/base";
 import { pathProblem } from "@vivarium/core/protocol";
 import { ClientOptionError } from "./errors.ts";
+import { describeArgument } from "./known-options.ts";
 
 /** The client address of a server. */
 export interface Host {
@@ -33,7 +34,8 @@ const SRV_PREFIX = "dns-srv://";
  */
 export function parseConnectString(text: string): ConnectTarget {
   if (typeof text !== "string" || text.trim() === "") {
-    throw new ClientOptionError('the connect string is empty; write "host:port" or "host:port,host:port/chroot"');
+    const actual = typeof text === "string" ? "empty" : describeArgument(text);
+    throw new ClientOptionError(`the connect string is ${actual}; write "host:port" or "host:port,host:port/chroot"`);
   }
   const srv = text.startsWith(SRV_PREFIX);
   const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(text)?.[0];
@@ -60,7 +62,8 @@ export function parseConnectString(text: string): ConnectTarget {
 }
 
 export function parseHosts(text: string): Host[] {
-  if (typeof text !== "string") throw new ClientOptionError(`the servers are ${text}; write "host:port,host:port"`);
+  if (typeof text !== "string")
+    throw new ClientOptionError(`the servers are ${describeArgument(text)}; write "host:port,host:port"`);
   if (/[;\s]/.test(text.trim().replaceAll(/\s*,\s*/g, ","))) {
     const servers = text.split(/[;,\s]+/).filter((part) => part !== "");
     throw new ClientOptionError(`${text}: servers are separated by commas; write ${servers.join(",")}`);

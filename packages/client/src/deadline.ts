@@ -1,9 +1,9 @@
 import { setMaxListeners } from "node:events";
 import { ErrorCode } from "@vivarium/core/protocol";
-import type { Timer } from "@vivarium/core/runtime";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { CallOptions } from "./call-options.ts";
 import {
-  AbortError,
+  abortError,
   ConnectionLossError,
   markMayHaveHappened,
   RequestError,
@@ -12,7 +12,14 @@ import {
 } from "./errors.ts";
 import { checkOptions, type OptionNames } from "./known-options.ts";
 import { isClientTerminated, isSessionReplaced, NO_TIMEOUT } from "./retry.ts";
-import type { ZooKeeper } from "./zookeeper.ts";
+import type { SessionEvent, SessionState } from "./session-event.ts";
+
+/** The parts of a client that a deadline uses. */
+export interface DeadlineClient {
+  readonly state: SessionState;
+  readonly environment: { readonly clock: Clock };
+  onSessionEvent(listener: (event: SessionEvent) => void): () => void;
+}
 
 /** Limits how long an operation waits. */
 export interface WaitOptions {
@@ -31,7 +38,7 @@ export const WAIT_OPTIONS: OptionNames<WaitOptions> = { signal: true, timeoutMs:
 export interface DeadlineContext {
   /** The method name, such as "acquire". */
   op: string;
-  path: string;
+  path?: string;
   /** All options that the method accepts. Default: `WAIT_OPTIONS`. */
   optionNames?: Readonly<Record<string, true>>;
 }
@@ -54,7 +61,7 @@ export function checkWaitOptions(options: WaitOptions, { op, optionNames = WAIT_
 
 /** Combines an abort signal and a timeout on the client's clock. Call `stop` when done, or use `withDeadline`. */
 export class Deadline {
-  readonly #zk: ZooKeeper;
+  readonly #zk: DeadlineClient;
   /** Rejects each pending `wait`. Undefined if there is neither a signal nor a timeout. */
   readonly #waiters: Set<(error: Error) => void> | undefined;
   #controller: AbortController | undefined;
@@ -62,7 +69,7 @@ export class Deadline {
   #stop: () => void = () => undefined;
 
   /** @throws TypeError if the options are invalid */
-  constructor(zk: ZooKeeper, options: WaitOptions, context: DeadlineContext) {
+  constructor(zk: DeadlineClient, options: WaitOptions, context: DeadlineContext) {
     checkWaitOptions(options, context);
     const { signal, timeoutMs } = options;
     const { op, path } = context;
@@ -70,10 +77,7 @@ export class Deadline {
     const hasTimeout = timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY;
     if (signal === undefined && !hasTimeout) return;
     this.#waiters = new Set();
-    const onAbort = (): void => {
-      const detail = "aborted by the caller's signal";
-      this.#expire(new AbortError(ErrorCode.OPERATIONTIMEOUT, { op, path, detail, cause: signal?.reason }));
-    };
+    const onAbort = (): void => this.#expire(abortError({ op, path }, signal?.reason));
     if (signal?.aborted === true) {
       onAbort();
       return;
@@ -187,7 +191,7 @@ export class Deadline {
 }
 
 /** Returns a promise for the first session event after which `condition` holds, and a function that stops listening. */
-export function sessionEventWhere(zk: ZooKeeper, condition: () => boolean): [Promise<void>, () => void] {
+export function sessionEventWhere(zk: DeadlineClient, condition: () => boolean): [Promise<void>, () => void] {
   let unsubscribe = (): void => undefined;
   const event = new Promise<void>((resolve) => {
     unsubscribe = zk.onSessionEvent(() => {
@@ -203,7 +207,7 @@ export function sessionEventWhere(zk: ZooKeeper, condition: () => boolean): [Pro
  * @throws TypeError if the options are invalid
  */
 export async function withDeadline<T>(
-  zk: ZooKeeper,
+  zk: DeadlineClient,
   options: WaitOptions,
   context: DeadlineContext,
   work: (deadline: Deadline) => Promise<T>,

@@ -108,6 +108,11 @@ export class Driver implements MachineDriver, GuardedSession {
     this.#arm();
   }
 
+  closeNow(): void {
+    this.machine.closeNow();
+    this.#arm();
+  }
+
   // --- called by the session machine
 
   connect(host: Host): void {

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/complexity/noArguments: surplus arguments must be rejected.
 /**
  * Ensemble status. The membership comes from /zookeeper/config, which requires a quorum. Each server's state comes from
  * the four-letter word `srvr`, which also works without a quorum.
@@ -6,8 +7,11 @@ import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 import type { TlsOptions } from "@vivarium/core/runtime";
 import { formatHost, parseConnectString } from "./connect-string.ts";
 import type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
+import { AbortError } from "./errors.ts";
 import { fourLetterWord } from "./four-letter-word.ts";
+import { ARRAY, OBJECT, type OptionTypes, objectWith, POSITIVE, SIGNAL, STRING } from "./known-options.ts";
 import { locateMembers } from "./locate-members.ts";
+import { argumentError, callError, signature, throwIfError } from "./signatures.ts";
 import type { ZooKeeper } from "./zookeeper.ts";
 
 /** The status of one server at the time it was queried. */
@@ -58,12 +62,25 @@ export interface EnsembleViewOptions {
   tls?: TlsOptions | undefined;
   /** Timeout for each server in milliseconds. Default: 5,000. */
   timeoutMs?: number;
+  /** Rejects the call with an `AbortError` when aborted. */
+  signal?: AbortSignal | undefined;
   /** The result of the previous query. It supplies known addresses and the last contact time of unreachable servers. */
   previous?: readonly ServerView[];
 }
 
 type QueryTarget = Pick<ServerView, "id" | "role" | "client"> & { readonly isTls: boolean };
 type QueryResult = Pick<ServerView, "state" | "version" | "zxid" | "responseTimeMs" | "problem">;
+
+const OPTION_TYPES: OptionTypes<EnsembleViewOptions> = {
+  hosts: STRING,
+  tls: OBJECT,
+  timeoutMs: POSITIVE,
+  signal: SIGNAL,
+  previous: ARRAY,
+};
+const VIEW_ENSEMBLE = signature('await viewEnsemble(zk, { hosts: "zk1:2181,zk2:2181" })', 2, OPTION_TYPES);
+const VIEW_MEMBERS = signature('await viewMembers(await zk.members(), { hosts: "zk1:2181" })', 2, OPTION_TYPES);
+const CLIENT = objectWith(["getConfig"], "a ZooKeeper client");
 
 const DEFAULT_TIMEOUT_MS = 5000;
 const SERVING_STATES: readonly string[] = ["leader", "follower", "observer", "standalone"];
@@ -76,8 +93,12 @@ const SERVING_STATES: readonly string[] = ["leader", "follower", "observer", "st
  * for (const { id, state, lag } of servers) console.log(id, state, lag);
  */
 export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions): Promise<EnsembleView> {
-  const { hosts, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
-  const config = await zk.getConfig({ timeoutMs }).catch((error: Error) => error);
+  throwIfError(callError(VIEW_ENSEMBLE, arguments.length, options));
+  throwIfError(argumentError(VIEW_ENSEMBLE, "the first argument", zk, CLIENT));
+  throwIfError(argumentError(VIEW_ENSEMBLE, "hosts", options?.hosts, STRING));
+  const { hosts, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
+  const config = await zk.getConfig({ timeoutMs, ...(signal && { signal }) }).catch((error: Error) => error);
+  if (config instanceof AbortError) throw config;
   const members = config instanceof Error ? [] : config.members;
   const seedTargets = parseConnectString(hosts).hosts.map((host) => ({
     id: null,
@@ -99,9 +120,12 @@ export async function viewMembers(
   members: readonly EnsembleMember[],
   options: EnsembleViewOptions,
 ): Promise<ServerView[]> {
-  const { hosts, tls, timeoutMs = DEFAULT_TIMEOUT_MS, previous = [] } = options;
+  throwIfError(callError(VIEW_MEMBERS, arguments.length, options));
+  throwIfError(argumentError(VIEW_MEMBERS, "the first argument", members, ARRAY));
+  throwIfError(argumentError(VIEW_MEMBERS, "hosts", options?.hosts, STRING));
+  const { hosts, tls, signal, timeoutMs = DEFAULT_TIMEOUT_MS, previous = [] } = options;
   const known = new Map(previous.map(({ id, client }) => [id, client]));
-  const clients = await locateMembers(members, { hosts, tls, timeoutMs, known });
+  const clients = await locateMembers(members, { hosts, tls, signal, timeoutMs, known });
   const targets = members.map(({ id, role, client }, index) => {
     return { id, role, client: clients[index] ?? null, isTls: client === undefined };
   });
@@ -134,7 +158,7 @@ async function viewAll(targets: readonly QueryTarget[], options: EnsembleViewOpt
 
 async function queryServer(
   { client, isTls }: QueryTarget,
-  { timeoutMs = DEFAULT_TIMEOUT_MS, tls }: EnsembleViewOptions,
+  { timeoutMs = DEFAULT_TIMEOUT_MS, signal, tls }: EnsembleViewOptions,
 ): Promise<QueryResult> {
   const unreachable = { state: "no answer", version: null, zxid: null, responseTimeMs: null };
   if (client === null) {
@@ -142,7 +166,7 @@ async function queryServer(
   }
   const startedMs = performance.now();
   try {
-    const response = await fourLetterWord(client, "srvr", { timeoutMs, tls: isTls ? tls : undefined });
+    const response = await fourLetterWord(client, "srvr", { timeoutMs, signal, tls: isTls ? tls : undefined });
     const responseTimeMs = Math.round(performance.now() - startedMs);
     const version = /^Zookeeper version: ([^,\s]+)/.exec(response)?.[1] ?? null;
     const mode = /^Mode: (.+)$/m.exec(response)?.[1];
@@ -156,6 +180,7 @@ async function queryServer(
       problem: null,
     };
   } catch (error) {
+    if (error instanceof AbortError) throw error;
     return { ...unreachable, problem: (error as Error).message };
   }
 }

@@ -86,7 +86,10 @@ export class MarshallingError extends RequestError {}
 export class UnimplementedError extends RequestError {}
 /** OPERATIONTIMEOUT: the operation timed out on the server. */
 export class OperationTimeoutError extends RequestError {}
-/** BADARGUMENTS: a path, option or data value is invalid. The client detects most of these without sending anything. */
+/**
+ * BADARGUMENTS: a path, version, mode or data value has the right type but is invalid. The client detects most of these
+ * without sending anything. An argument of the wrong type is a {@link ClientOptionError}.
+ */
 export class BadArgumentsError extends RequestError {}
 /** UNKNOWNSESSION: the server does not know the session. */
 export class UnknownSessionError extends RequestError {}
@@ -180,13 +183,21 @@ const classes = new Map<number, RequestErrorClass>([
   [ErrorCode.THROTTLEDOP, ThrottledOpError],
 ]);
 
+/** Creates the error for an aborted signal. `cause` is the signal's reason. */
+export function abortError(context: ErrorContext, cause: unknown): AbortError {
+  return new AbortError(ErrorCode.OPERATIONTIMEOUT, { ...context, detail: "aborted by the caller's signal", cause });
+}
+
 /** Creates an error of the class that matches `code`, or a plain {@link RequestError} for an unknown code. */
 export function requestError(code: number, context: ErrorContext & { index?: number }): RequestError {
   const Class = classes.get(code) ?? RequestError;
   return new Class(code, context);
 }
 
-/** The connect string, a client option or an argument is invalid. Nothing was sent. */
+/**
+ * A TypeError for an invalid connect string, an unknown option, or an option or argument of the wrong type. The message
+ * shows the correct call. Nothing was sent.
+ */
 export class ClientOptionError extends TypeError {
   /** Always "ClientOptionError". */
   override readonly name = "ClientOptionError";

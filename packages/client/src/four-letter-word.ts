@@ -1,41 +1,75 @@
-import { type Network, NodeNetwork, NodeTlsNetwork, type TlsOptions } from "@vivarium/core/runtime";
-import { formatHost, parseHosts } from "./connect-string.ts";
+// biome-ignore-all lint/complexity/noArguments: surplus arguments must be rejected.
+import { ErrorCode } from "@vivarium/core/protocol";
+import { type Network, NodeClock, NodeNetwork, NodeTlsNetwork, type TlsOptions } from "@vivarium/core/runtime";
+import { formatHost, type Host, parseHosts } from "./connect-string.ts";
+import { abortError, RequestTimeoutError } from "./errors.ts";
+import { NETWORK, OBJECT, type OptionTypes, POSITIVE, SIGNAL, STRING } from "./known-options.ts";
+import { argumentError, callError, signature, throwIfError } from "./signatures.ts";
 
 /** Options for {@link fourLetterWord}. */
 export interface FourLetterWordOptions {
   /** Timeout in milliseconds. Default: 5,000. */
   timeoutMs?: number;
+  /** Rejects the call with an `AbortError` when aborted. */
+  signal?: AbortSignal | undefined;
   /** Connects with TLS. */
   tls?: TlsOptions | undefined;
   /** A custom transport, for tests. Default: TCP. */
   network?: Pick<Network, "connect">;
 }
 
+const OPTION_TYPES: OptionTypes<FourLetterWordOptions> = {
+  timeoutMs: POSITIVE,
+  signal: SIGNAL,
+  tls: OBJECT,
+  network: NETWORK,
+};
+const SIGNATURE = signature('await fourLetterWord("zk1:2181", "srvr", { timeoutMs })', 3, OPTION_TYPES);
+
 /**
  * Sends a four-letter word to a server's client port and returns the raw response. No session is needed. For a word
  * that is not in `4lw.commands.whitelist`, the response says so.
  * @param server "host:port". If it lists several servers, the first is used.
  * @param word A command such as "srvr", "ruok", "isro" or "mntr".
- * @throws Error if the server is unreachable or does not respond in time.
+ * @throws Error if the server is unreachable, {@link RequestTimeoutError} or {@link AbortError}.
  * @example
  * console.log(await fourLetterWord("127.0.0.1:2181", "srvr"));
  */
-export function fourLetterWord(server: string, word: string, options: FourLetterWordOptions = {}): Promise<string> {
-  const { timeoutMs = 5000, tls } = options;
+export async function fourLetterWord(
+  server: string,
+  word: string,
+  options: FourLetterWordOptions = {},
+): Promise<string> {
+  throwIfError(callError(SIGNATURE, arguments.length, options));
+  throwIfError(argumentError(SIGNATURE, "the word", word, STRING));
+  const { timeoutMs = 5000, signal, tls } = options;
+  const host = parseHosts(server)[0] as Host;
+  if (signal?.aborted === true) throw abortError({ op: word }, signal.reason);
   const network = options.network ?? (tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(tls));
-  const [host] = parseHosts(server);
-  if (host === undefined) return Promise.reject(new TypeError(`"${server}" names no server`));
-  const connection = network.connect({ host: host.host, port: host.port, timeoutMs });
-  return new Promise((resolve, reject) => {
+  const connection = network.connect({ host: host.host, port: host.port });
+  return await new Promise((resolve, reject) => {
     const chunks: Uint8Array[] = [];
-    const timer = setTimeout(() => {
-      reject(new Error(`${formatHost(host)} did not respond to ${word} within ${timeoutMs} ms`));
+    const stopWaiting = (): void => {
+      timer.cancel();
+      signal?.removeEventListener("abort", onAbort);
+    };
+    const abandon = (error: Error): void => {
+      stopWaiting();
+      reject(error);
       connection.destroy();
-    }, timeoutMs);
+    };
+    const onAbort = (): void => abandon(abortError({ op: word }, signal?.reason));
+    const timer = new NodeClock().setTimer(timeoutMs, () => {
+      const error = new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op: word });
+      // Status tables show this message, so it omits the protocol's error name.
+      error.message = `${formatHost(host)} did not respond to ${word} within ${timeoutMs} ms`;
+      abandon(error);
+    });
+    signal?.addEventListener("abort", onAbort, { once: true });
     connection.onConnect = () => connection.write(Buffer.from(word));
     connection.onData = (chunk) => chunks.push(chunk);
     connection.onClose = (error) => {
-      clearTimeout(timer);
+      stopWaiting();
       if (error === null || chunks.length > 0) resolve(Buffer.concat(chunks).toString("utf8"));
       else reject(new Error(`cannot send ${word} to ${formatHost(host)}: ${error.message}`, { cause: error }));
     };

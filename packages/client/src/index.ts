@@ -84,9 +84,10 @@ export {
   UnknownSessionError,
 } from "./errors.ts";
 export { type FourLetterWordOptions, fourLetterWord } from "./four-letter-word.ts";
+export type { ClientLogger } from "./logger.ts";
 export type { KerberosLogin, PasswordLogin, SaslOptions } from "./login.ts";
 export type { CreateResult, GetAclResult, GetChildrenResult, GetDataResult } from "./operations.ts";
-export type { ClientLogger, ClientOptions } from "./options.ts";
+export type { ClientOptions } from "./options.ts";
 export type { Data } from "./request.ts";
 export type { SrvResolver } from "./server-list.ts";
 export type { SessionEvent, SessionInfo, SessionState } from "./session-event.ts";

@@ -1,90 +1,130 @@
-/** Rejects unknown options, so that a misspelled name or one from another client library is not silently ignored. */
-import { inspect } from "node:util";
+/**
+ * Validates options objects at run time, so that a misspelled option, a value of the wrong type or an argument in the
+ * style of another client library is not silently ignored.
+ */
 import { nearestName } from "@vivarium/core/base";
-import type {
-  AddWatchOptions,
-  CallOptions,
-  CreateOptions,
-  DeleteOptions,
-  MultiCreateOptions,
-  ReadOptions,
-  ReconfigOptions,
-  SetDataOptions,
-  VersionOptions,
-} from "./call-options.ts";
+import type { ACL } from "@vivarium/core/protocol";
 
 /** The keys of an options type as a run-time value. Omitting a key is a compile error. */
 export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
 
-const CALL: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
-const READ: OptionNames<ReadOptions> = { ...CALL, watch: true };
-const VERSION: OptionNames<VersionOptions> = { ...CALL, version: true };
-const WRITE_OPTIONS = { idempotent: true, codec: true } as const;
-const CREATE: OptionNames<CreateOptions> = {
-  ...CALL,
-  ...WRITE_OPTIONS,
-  mode: true,
-  acl: true,
-  ttlMs: true,
-  protected: true,
-  makeParents: true,
-  orSet: true,
-};
-
-/** The valid options by operation name. Other operations take CallOptions. */
-const OPTIONS_BY_OPERATION: Readonly<Record<string, Readonly<Record<string, true>>>> = {
-  create: CREATE,
-  createContainer: CREATE,
-  createTTL: CREATE,
-  exists: READ,
-  getData: { ...READ, codec: true },
-  getChildren: READ,
-  delete: { ...VERSION, idempotent: true, guaranteed: true, ifExists: true } satisfies OptionNames<DeleteOptions>,
-  setData: { ...VERSION, ...WRITE_OPTIONS } satisfies OptionNames<SetDataOptions>,
-  setACL: VERSION,
-  "create in a multi": {
-    codec: true,
-    ...({ mode: true, acl: true, ttlMs: true } satisfies OptionNames<MultiCreateOptions>),
-  },
-  "setData in a multi": { version: true, codec: true },
-  addWatch: { ...CALL, recursive: true, listener: true } satisfies OptionNames<AddWatchOptions>,
-  reconfig: {
-    ...CALL,
-    joining: true,
-    leaving: true,
-    newMembers: true,
-    leader: true,
-    fromConfig: true,
-  } satisfies OptionNames<ReconfigOptions>,
-};
-
-/** Option names from other client libraries, and their equivalents here. */
-const SUGGESTIONS: Readonly<Record<string, string>> = {
-  ephemeral: "mode: CreateMode.EPHEMERAL",
-  sequence: "mode: CreateMode.PERSISTENT_SEQUENTIAL or CreateMode.EPHEMERAL_SEQUENTIAL",
-  sequential: "mode: CreateMode.PERSISTENT_SEQUENTIAL or CreateMode.EPHEMERAL_SEQUENTIAL",
-  ttl: "ttlMs, with mode: CreateMode.PERSISTENT_WITH_TTL",
-  makepath: "makeParents",
-  watcher: "watch",
-};
-
-/** Returns a message for the first unknown option. `timeout` is the name to suggest for an option called "timeout". */
-export function unknownOptionProblem(
-  options: object,
-  validNames: Readonly<Record<string, true>>,
-  timeout: string | undefined,
-): string | undefined {
-  for (const name in options) {
-    if (validNames[name] === true || (options as Record<string, unknown>)[name] === undefined) continue;
-    const suggestion = name === "timeout" ? timeout : (SUGGESTIONS[name] ?? nearestName(name, Object.keys(validNames)));
-    return `unknown option ${name}; ${suggestion === undefined ? `valid options are ${Object.keys(validNames).join(", ")}` : `use ${suggestion}`}`;
-  }
-  return undefined;
+/** The run-time type of an option or argument. */
+export interface ValueType {
+  /** Completes the sentence "expected …". */
+  readonly expected: string;
+  accepts(value: unknown): boolean;
 }
 
-/** Returns a message if a call has an unknown option. */
-export function callOptionsProblem(op: string, options: object): string | undefined {
-  return unknownOptionProblem(options, OPTIONS_BY_OPERATION[op] ?? CALL, "timeoutMs");
+/** The type of each option. Omitting a key is a compile error. */
+export type OptionTypes<Options> = Readonly<Record<keyof Options, ValueType>>;
+
+type AnyOptionTypes = Readonly<Record<string, ValueType>>;
+
+const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;
+
+/** Returns the type of objects that have all the given methods. */
+export function objectWith(methods: readonly string[], expected: string): ValueType {
+  return {
+    expected,
+    accepts(value) {
+      if (!isObject(value)) return false;
+      for (const method of methods) if (typeof value[method] !== "function") return false;
+      return true;
+    },
+  };
+}
+
+export const BOOLEAN: ValueType = { expected: "true or false", accepts: (value) => typeof value === "boolean" };
+export const NUMBER: ValueType = { expected: "a number", accepts: (value) => typeof value === "number" };
+export const STRING: ValueType = { expected: "a string", accepts: (value) => typeof value === "string" };
+export const FUNCTION: ValueType = { expected: "a function", accepts: (value) => typeof value === "function" };
+export const ARRAY: ValueType = { expected: "an array", accepts: Array.isArray };
+export const OBJECT: ValueType = { expected: "an object", accepts: isOptionsObject };
+export const POSITIVE: ValueType = {
+  expected: "a number more than 0",
+  accepts: (value) => typeof value === "number" && value > 0,
+};
+export const NON_NEGATIVE: ValueType = {
+  expected: "a number of 0 or more",
+  accepts: (value) => typeof value === "number" && value >= 0,
+};
+export const SIGNAL = objectWith(["addEventListener"], "an AbortSignal, such as controller.signal");
+export const CODEC = objectWith(["encode", "decode"], "a codec, such as text or json()");
+export const NETWORK = objectWith(["connect"], "an object with a connect method");
+export const ACL_LIST: ValueType = {
+  expected: 'an array of { perms, id: { scheme, id } }, such as OPEN_ACL_UNSAFE or [worldAcl("r")]',
+  accepts: (value) => Array.isArray(value) && value.every(isAclEntry),
+};
+
+function isAclEntry(entry: Partial<ACL> | null | undefined): boolean {
+  return Number.isInteger(entry?.perms) && isTextOrNull(entry?.id?.scheme) && isTextOrNull(entry?.id?.id);
+}
+
+const isTextOrNull = (value: unknown): boolean => typeof value === "string" || value === null;
+
+/** False for arrays, buffers, promises, signals and other built-in objects. */
+function isOptionsObject(value: unknown): value is Record<string, unknown> {
+  return Object.prototype.toString.call(value) === "[object Object]";
+}
+
+/** Describes a value for an error message. It omits the content of objects and most strings, which may be secret. */
+export function describeArgument(value: unknown): string {
+  if (typeof value === "string") return /^(true|false|-?[\d.]+)$/.test(value) ? `the string "${value}"` : "a string";
+  if (typeof value === "function") return "a function";
+  if (!isObject(value)) return typeof value === "bigint" ? `${value}n` : String(value);
+  if (Array.isArray(value)) return "an array";
+  const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  return type === "Object" ? "an object" : `${/^[AEIO]/.test(type) ? "an" : "a"} ${type}`;
+}
+
+/** Returns a message if an option or argument does not have the given type. */
+export function typeProblem(name: string, value: unknown, type: ValueType): string | undefined {
+  return type.accepts(value) ? undefined : `${name} is ${describeArgument(value)}; expected ${type.expected}`;
+}
+
+/** Option names from other client libraries, with the equivalent option here and the value to give it. */
+const SUGGESTIONS = new Map<string, [option: string, value?: string]>([
+  ["ephemeral", ["mode", "CreateMode.EPHEMERAL"]],
+  ["sequence", ["mode", "CreateMode.PERSISTENT_SEQUENTIAL or CreateMode.EPHEMERAL_SEQUENTIAL"]],
+  ["sequential", ["mode", "CreateMode.PERSISTENT_SEQUENTIAL or CreateMode.EPHEMERAL_SEQUENTIAL"]],
+  ["flags", ["mode"]],
+  ["acls", ["acl"]],
+  ["makepath", ["makeParents"]],
+  ["watcher", ["watch"]],
+  ["timeout", ["sessionTimeoutMs"]],
+  // The first field of a Stat that was passed as the options.
+  ["czxid", ["version", "stat.version instead of the whole Stat"]],
+]);
+
+function unknownOptionProblem(name: string, validOptions: object): string {
+  const validNames = Object.keys(validOptions);
+  const [option = "", value] = SUGGESTIONS.get(name) ?? [];
+  const equivalent = value === undefined ? option : `${option}: ${value}`;
+  const withUnit = validNames.find((valid) => valid === `${name}Ms`);
+  const suggestion = validNames.includes(option) ? equivalent : (withUnit ?? nearestName(name, validNames));
+  if (suggestion !== undefined) return `unknown option ${name}; use ${suggestion}`;
+  return `unknown option ${name}; valid options are ${validNames.join(", ") || "none"}`;
+}
+
+function notAnObjectProblem(options: unknown, validOptions: object): string {
+  const example = `{ ${Object.keys(validOptions).join(", ")} }`;
+  return `the options are ${describeArgument(options)}; expected an object with any of ${example}`;
+}
+
+/**
+ * Returns a message if `options` is not an object, or has an unknown or wrongly typed option. An option that is
+ * undefined counts as absent. For valid options this allocates nothing.
+ */
+export function optionsProblem(options: unknown, types: AnyOptionTypes): string | undefined {
+  if (!isOptionsObject(options)) return notAnObjectProblem(options, types);
+  for (const name in options) {
+    const value = options[name];
+    if (value === undefined) continue;
+    const type = Object.hasOwn(types, name) ? types[name] : undefined;
+    const problem = type === undefined ? unknownOptionProblem(name, types) : typeProblem(name, value, type);
+    if (problem !== undefined) return problem;
+  }
+  return undefined;
 }
 
 /**
@@ -93,13 +133,11 @@ export function callOptionsProblem(op: string, options: object): string | undefi
  * @throws TypeError if `options` is not an object of options, or has an unknown one
  */
 export function checkOptions(name: string, options: unknown, validNames: Readonly<Record<string, true>>): void {
-  if (typeof options !== "object" || options === null || Array.isArray(options) || options instanceof AbortSignal) {
-    const actual = options instanceof AbortSignal ? "an AbortSignal" : inspect(options, { depth: 0 });
-    const example = `{ ${Object.keys(validNames).join(", ")} }`;
-    throw new TypeError(`${name}: the options are ${actual}; expected an object with any of ${example}`);
-  }
   // An AbortController is a valid `{ signal }`, although its `abort` method is enumerable.
   if (options instanceof AbortController && "signal" in validNames) return;
-  const problem = unknownOptionProblem(options, validNames, "timeoutMs" in validNames ? "timeoutMs" : undefined);
-  if (problem !== undefined) throw new TypeError(`${name}: ${problem}`);
+  if (!isOptionsObject(options)) throw new TypeError(`${name}: ${notAnObjectProblem(options, validNames)}`);
+  for (const option in options) {
+    if (validNames[option] === true || options[option] === undefined) continue;
+    throw new TypeError(`${name}: ${unknownOptionProblem(option, validNames)}`);
+  }
 }

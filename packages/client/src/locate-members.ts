@@ -2,12 +2,14 @@ import type { TlsOptions } from "@vivarium/core/runtime";
 import { formatHost, parseConnectString } from "./connect-string.ts";
 import { memberClientAddress } from "./ensemble-config.ts";
 import type { EnsembleMember } from "./ensemble-members.ts";
+import { AbortError } from "./errors.ts";
 import { connect } from "./zookeeper.ts";
 
 export interface LocateOptions {
   readonly hosts: string;
   readonly tls?: TlsOptions | undefined;
   readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
   /** Addresses found by an earlier call, by server id. */
   readonly known: ReadonlyMap<number | null, string | null>;
 }
@@ -41,13 +43,19 @@ export async function locateMembers(
 
 const SERVER_ID_SHIFT = 56n;
 
-async function readServerId(host: string, { tls, timeoutMs }: LocateOptions): Promise<number | undefined> {
+async function readServerId(host: string, { tls, signal, timeoutMs }: LocateOptions): Promise<number | undefined> {
   try {
-    const zk = await connect(host, { ...(tls && { tls }), connectTimeoutMs: timeoutMs, renewSession: false });
+    const zk = await connect(host, {
+      ...(tls && { tls }),
+      ...(signal && { signal }),
+      connectTimeoutMs: timeoutMs,
+      renewSession: false,
+    });
     const id = zk.session?.id;
-    await zk.close();
+    await zk.close({ signal, timeoutMs });
     return id === undefined ? undefined : Number(BigInt.asUintN(64, id) >> SERVER_ID_SHIFT);
-  } catch {
+  } catch (error) {
+    if (error instanceof AbortError) throw error;
     return undefined;
   }
 }

@@ -14,21 +14,26 @@ import { credentialProblem } from "./arguments.ts";
 import type { BackoffOptions } from "./backoff.ts";
 import type { AuthCredential } from "./credentials.ts";
 import { ClientOptionError } from "./errors.ts";
-import { type OptionNames, unknownOptionProblem } from "./known-options.ts";
+import {
+  ACL_LIST,
+  ARRAY,
+  BOOLEAN,
+  FUNCTION,
+  NETWORK,
+  NON_NEGATIVE,
+  OBJECT,
+  type OptionTypes,
+  objectWith,
+  optionsProblem,
+  POSITIVE,
+  STRING,
+  type ValueType,
+} from "./known-options.ts";
+import { adaptLogger, type ClientLogger } from "./logger.ts";
 import { type SaslOptions, saslProblem } from "./login.ts";
 import type { SrvResolver } from "./server-list.ts";
 import type { SessionEvent, SessionInfo } from "./session-event.ts";
 import type { ClientTracer } from "./spans.ts";
-
-/** The logger interface that the client uses. `console` satisfies it. */
-export interface ClientLogger {
-  /** Logs diagnostic detail. */
-  debug(message: string, fields?: Record<string, unknown>): void;
-  /** Logs a routine session event, such as `connected`. */
-  info(message: string, fields?: Record<string, unknown>): void;
-  /** Logs a session problem, such as `suspended` or `expired`. */
-  warn(message: string, fields?: Record<string, unknown>): void;
-}
 
 /** Options for {@link connect} and the `ZooKeeper` constructor. All are optional. */
 export interface ClientOptions {
@@ -98,7 +103,10 @@ export interface ClientOptions {
    * reports an expired session as a Node.js process warning.
    */
   onSessionEvent?: (event: SessionEvent) => void;
-  /** Logs each session event. Default: no logging. */
+  /**
+   * Logs each session event, and the background errors of recipes: `console`, pino (including Fastify's logger), winston
+   * or bunyan. Default: no logging.
+   */
   logger?: ClientLogger;
   /**
    * Creates an OpenTelemetry span for each call. The trace context is sent only to Vivarium servers that export traces,
@@ -140,45 +148,56 @@ export type Settings = Required<Omit<ClientOptions, WithoutDefault>> & {
   [Name in WithoutDefault]: ClientOptions[Name] | undefined;
 };
 
-const NAMES: OptionNames<ClientOptions> = {
-  sessionTimeoutMs: true,
-  connectTimeoutMs: true,
-  hostTimeoutMs: true,
-  giveUpAfterMs: true,
-  failureDetector: true,
-  requestTimeoutMs: true,
-  chroot: true,
-  readOnly: true,
-  renewSession: true,
-  session: true,
-  auth: true,
-  sasl: true,
-  defaultAcl: true,
-  maxInFlight: true,
-  maxQueuedRequests: true,
-  maxRequestBytes: true,
-  maxReplyBytes: true,
-  readRetries: true,
-  maxQueuedEvents: true,
-  backoff: true,
-  tls: true,
-  trackConfig: true,
-  onSessionEvent: true,
-  logger: true,
-  tracer: true,
-  stallGuard: true,
-  clock: true,
-  network: true,
-  random: true,
-  resolveSrv: true,
+const SESSION: ValueType = {
+  expected: "{ id: bigint, password: Uint8Array }, as returned by zk.session",
+  accepts(value) {
+    const { id, password, lastZxid = 0 } = (value ?? {}) as Partial<SessionInfo>;
+    return typeof id === "bigint" && password instanceof Uint8Array && typeof lastZxid === "number";
+  },
 };
+
+export const CLIENT_OPTION_TYPES: OptionTypes<ClientOptions> = {
+  sessionTimeoutMs: POSITIVE,
+  connectTimeoutMs: POSITIVE,
+  hostTimeoutMs: POSITIVE,
+  giveUpAfterMs: NON_NEGATIVE,
+  failureDetector: { ...OBJECT, expected: 'an object such as { kind: "phi" }' },
+  requestTimeoutMs: POSITIVE,
+  chroot: STRING,
+  readOnly: BOOLEAN,
+  renewSession: BOOLEAN,
+  session: SESSION,
+  auth: { ...ARRAY, expected: 'an array such as [{ scheme: "digest", auth: "user:password" }]' },
+  sasl: { ...OBJECT, expected: "an object such as { user, password }" },
+  defaultAcl: ACL_LIST,
+  maxInFlight: POSITIVE,
+  maxQueuedRequests: POSITIVE,
+  maxRequestBytes: POSITIVE,
+  maxReplyBytes: POSITIVE,
+  readRetries: NON_NEGATIVE,
+  maxQueuedEvents: POSITIVE,
+  backoff: { ...OBJECT, expected: "an object such as { firstMs: 100, maxMs: 10_000 }" },
+  tls: { ...OBJECT, expected: "an object such as {} or { caFile }" },
+  trackConfig: BOOLEAN,
+  onSessionEvent: FUNCTION,
+  logger: objectWith(["info", "warn"], "a logger such as console, pino() or winston.createLogger()"),
+  tracer: objectWith(["startSpan"], "an OpenTelemetry tracer"),
+  stallGuard: BOOLEAN,
+  clock: objectWith(["monotonicMs", "setTimer"], "a Clock"),
+  network: NETWORK,
+  random: objectWith(["int", "bytes"], "a Random"),
+  resolveSrv: FUNCTION,
+};
+
+const BACKOFF_OPTION_TYPES: OptionTypes<BackoffOptions> = { firstMs: POSITIVE, maxMs: POSITIVE };
 
 const DEFAULT_SESSION_TIMEOUT_MS = 30_000;
 
-/** Validates the options and applies defaults. @throws ClientOptionError */
+/**
+ * Applies the defaults to options that match `CLIENT_OPTION_TYPES`, and validates the nested options.
+ * @throws ClientOptionError
+ */
 export function resolveSettings(options: ClientOptions): Settings {
-  const unknown = unknownOptionProblem(options, NAMES, "sessionTimeoutMs");
-  if (unknown !== undefined) throw new ClientOptionError(unknown);
   const sessionTimeoutMs = options.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS;
   const settings: Settings = {
     sessionTimeoutMs,
@@ -205,29 +224,17 @@ export function resolveSettings(options: ClientOptions): Settings {
     trackConfig: options.trackConfig ?? false,
     resolveSrv: options.resolveSrv,
     onSessionEvent: options.onSessionEvent,
-    logger: options.logger,
+    logger: options.logger === undefined ? undefined : adaptLogger(options.logger),
     tracer: options.tracer,
     stallGuard: options.stallGuard ?? false,
     clock: options.clock ?? new NodeClock(),
     network: options.network ?? (options.tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(options.tls)),
     random: options.random ?? new NodeRandom(),
   };
-  const positive = [
-    "sessionTimeoutMs",
-    "connectTimeoutMs",
-    "hostTimeoutMs",
-    "requestTimeoutMs",
-    "maxInFlight",
-    "maxQueuedRequests",
-    "maxRequestBytes",
-    "maxReplyBytes",
-    "maxQueuedEvents",
-  ] as const;
-  for (const name of positive) {
-    if (!(settings[name] > 0)) throw new ClientOptionError(`${name} is ${settings[name]}; it must be more than 0`);
-  }
+  const backoffProblem = optionsProblem(settings.backoff ?? {}, BACKOFF_OPTION_TYPES);
+  if (backoffProblem !== undefined) throw new ClientOptionError(`backoff: ${backoffProblem}`);
   for (const identity of settings.auth) {
-    const problem = credentialProblem(identity);
+    const problem = credentialProblem(identity ?? {});
     if (problem !== undefined) throw new ClientOptionError(`auth: ${problem}`);
   }
   const problem = settings.sasl === undefined ? undefined : saslProblem(settings.sasl);

@@ -2,7 +2,8 @@
 import { ErrorCode, WatcherType } from "@vivarium/core/protocol";
 import type { AddWatchOptions } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
-import { BadArgumentsError, MarshallingError, requestError } from "./errors.ts";
+import { sessionEventWhere, type WaitOptions, withDeadline } from "./deadline.ts";
+import { AbortError, BadArgumentsError, MarshallingError, RequestTimeoutError, requestError } from "./errors.ts";
 import { operations } from "./operations.ts";
 import { Request } from "./request.ts";
 import { PersistentWatch } from "./watch.ts";
@@ -12,13 +13,15 @@ import { addWatchMode, type Watcher } from "./watch-registry.ts";
 export async function setWatch(core: ClientCore, request: Request, options: AddWatchOptions): Promise<PersistentWatch> {
   const { recursive = false, listener, signal } = options;
   const { watches } = core.machine.exchange;
+  const onAbort = (): void => void watch.close();
   const watch = new PersistentWatch({
     fullPath: request.path,
     chrootLength: request.chrootLength,
     recursive,
     listener,
     maxQueuedEvents: core.settings.maxQueuedEvents,
-    remove: (removed) => removeWatch(core, removed),
+    remove: (removed, limits) => removeWatch(core, removed, limits),
+    onEnd: () => signal?.removeEventListener("abort", onAbort),
     lostError: (reason, at) => {
       const code = reason === "authFailed" ? ErrorCode.AUTHFAILED : ErrorCode.SESSIONEXPIRED;
       return requestError(code, { op: "watch", path: at });
@@ -32,10 +35,18 @@ export async function setWatch(core: ClientCore, request: Request, options: AddW
     if (!recursive && !request.settled) recordInitialExistence(core, watch);
     await response;
   } catch (error) {
-    watches.removePending(watch);
+    const isAbandoned = error instanceof AbortError || error instanceof RequestTimeoutError;
+    if (isAbandoned && request.xid !== 0) {
+      // The server will still set the watch, so treat it as set and remove it.
+      watches.addPersistent(watch);
+      void watch.close();
+    } else {
+      watches.removePending(watch);
+    }
     throw error;
   }
-  signal?.addEventListener("abort", () => void watch.close(), { once: true });
+  if (signal?.aborted === true) onAbort();
+  else if (!watch.closed) signal?.addEventListener("abort", onAbort, { once: true });
   return watch;
 }
 
@@ -51,9 +62,20 @@ function recordInitialExistence(core: ClientCore, watch: PersistentWatch): void 
   );
 }
 
-async function removeWatch(core: ClientCore, watch: PersistentWatch): Promise<void> {
+/** A server keeps watches for each connection, so there is nothing to remove, or to wait for, once that is lost. */
+async function removeWatch(core: ClientCore, watch: PersistentWatch, options: WaitOptions): Promise<void> {
+  const { machine } = core;
+  if (!machine.exchange.watches.removePersistent(watch) || !machine.isOpen) return;
+  const removed = removeFromServer(core, watch);
+  const [disconnected, unsubscribe] = sessionEventWhere(core, () => !machine.isOpen);
+  const context = { op: "close", path: watch.path };
+  const done = Promise.race([removed, disconnected]);
+  await withDeadline(core, options, context, (deadline) => deadline.wait(done)).finally(unsubscribe);
+}
+
+/** Never rejects. If the removal fails, the client ignores the watch's events until the connection ends. */
+async function removeFromServer(core: ClientCore, watch: PersistentWatch): Promise<void> {
   const { watches } = core.machine.exchange;
-  if (!watches.removePersistent(watch)) return;
   try {
     await sendRemove(core, watch.fullPath, watch.recursive ? WatcherType.PersistentRecursive : WatcherType.Persistent);
   } catch (error) {

@@ -21,7 +21,7 @@ export class RequestQueue {
   readonly #options: RequestQueueOptions;
   readonly #waiting = new Fifo<Request>();
   readonly #inFlight = new Fifo<Request>();
-  readonly #drainWaiters: (() => void)[] = [];
+  readonly #drainWaiters = new Set<() => void>();
   /** A lower bound for the deadlines of all requests. */
   #earliestDeadlineMs = Number.POSITIVE_INFINITY;
 
@@ -46,14 +46,15 @@ export class RequestQueue {
     return this.#waiting.length === 0 && this.#inFlight.length < this.#options.maxInFlight;
   }
 
-  /** Resolves when no request is waiting and fewer than `maxInFlight` are in flight. */
-  drained(): Promise<void> {
-    if (this.canSendNow) return Promise.resolve();
-    return new Promise((resolve) => this.#drainWaiters.push(resolve));
+  /** Calls `waiter` the next time that `canSendNow` becomes true. Returns a function that cancels this. */
+  onceDrained(waiter: () => void): () => void {
+    this.#drainWaiters.add(waiter);
+    return () => this.#drainWaiters.delete(waiter);
   }
 
   #notifyDrained(): void {
-    for (const resolve of this.#drainWaiters.splice(0)) resolve();
+    for (const waiter of this.#drainWaiters) waiter();
+    this.#drainWaiters.clear();
   }
 
   /** Queues a request, or fails it if the queue is full. */
@@ -114,7 +115,7 @@ export class RequestQueue {
   /** Removes and returns the request that the next response belongs to. */
   takeInFlight(): Request | undefined {
     const request = this.#inFlight.shift();
-    if (this.#drainWaiters.length > 0 && this.canSendNow) this.#notifyDrained();
+    if (this.#drainWaiters.size > 0 && this.canSendNow) this.#notifyDrained();
     return request;
   }
 

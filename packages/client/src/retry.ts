@@ -1,6 +1,12 @@
 /** Helpers that retry a call across connection losses. They stop when the session ends. */
+import type { CallOptions } from "./call-options.ts";
 import { ClosedError, ConnectionLossError, NoNodeError, type RequestError, SessionExpiredError } from "./errors.ts";
-import type { ZooKeeper } from "./zookeeper.ts";
+import type { SessionState } from "./session-event.ts";
+
+/** The part of a client that tells whether it has terminated. */
+interface HasState {
+  readonly state: SessionState;
+}
 
 /** Call options that disable the timeout, so that the call waits for a connection indefinitely. */
 export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY } as const;
@@ -35,7 +41,9 @@ export function retryIgnoringNoNode<T>(call: () => Promise<T>): Promise<T | null
 }
 
 /** Resolves once a server has responded to a `sync`, in this session or a renewed one. */
-export async function untilConnected(zk: ZooKeeper): Promise<void> {
+export async function untilConnected(
+  zk: HasState & { sync(path: string, options: CallOptions): Promise<void> },
+): Promise<void> {
   try {
     await retryOnConnectionLoss(() => zk.sync("/", NO_TIMEOUT));
   } catch (error) {
@@ -50,11 +58,11 @@ export async function untilConnected(zk: ZooKeeper): Promise<void> {
  * Returns false for a ClosedError, although that is a subclass of SessionExpiredError. A closing client still reports
  * its previous state but rejects every call immediately, so a retry would loop forever.
  */
-export function isSessionReplaced(zk: ZooKeeper, error: unknown): boolean {
+export function isSessionReplaced(zk: HasState, error: unknown): boolean {
   return error instanceof SessionExpiredError && !(error instanceof ClosedError) && !isClientTerminated(zk);
 }
 
 /** Whether the client has terminated and will never have another session. */
-export function isClientTerminated({ state }: ZooKeeper): boolean {
+export function isClientTerminated({ state }: HasState): boolean {
   return state === "expired" || state === "closed" || state === "authFailed";
 }

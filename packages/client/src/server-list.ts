@@ -26,6 +26,8 @@ const SRV_RETRY_MS = 1000;
 export class ServerList {
   readonly #options: ServerListOptions;
   #seeds: Host[];
+  /** The SRV record that supplies the seeds. Undefined for a fixed list. */
+  #srvName: string | undefined;
   #configuredHosts: Host[] = [];
   #currentHosts: Host[] = [];
   #resolving = false;
@@ -35,10 +37,11 @@ export class ServerList {
   constructor(options: ServerListOptions) {
     this.#options = options;
     this.#seeds = options.target.hosts;
+    this.#srvName = options.target.srvName;
   }
 
   start(): void {
-    if (this.#options.target.srvName === undefined) this.#publishHosts();
+    if (this.#srvName === undefined) this.#publishHosts();
     else void this.#resolve();
   }
 
@@ -47,8 +50,10 @@ export class ServerList {
     this.#retry?.cancel();
   }
 
-  /** Replaces the user's list and discards the servers learned from the ensemble configuration. */
+  /** Replaces the user's list or SRV record, and discards the servers learned from the ensemble configuration. */
   replace(hosts: Host[]): void {
+    this.#srvName = undefined;
+    this.#retry?.cancel();
     this.#seeds = hosts;
     this.#configuredHosts = [];
     this.#publishHosts();
@@ -62,7 +67,7 @@ export class ServerList {
 
   onSessionEvent(event: SessionEvent): void {
     const isRoundComplete = event.type === "connectFailed" && event.retryInMs > 0;
-    if (this.#options.target.srvName !== undefined && isRoundComplete) void this.#resolve();
+    if (this.#srvName !== undefined && isRoundComplete) void this.#resolve();
   }
 
   #publishHosts(): void {
@@ -73,11 +78,12 @@ export class ServerList {
   }
 
   async #resolve(): Promise<void> {
-    const name = this.#options.target.srvName;
+    const name = this.#srvName;
     if (name === undefined || this.#resolving || this.#stopped) return;
     this.#resolving = true;
     try {
       const records = await (this.#options.resolveSrv ?? resolveSrv)(name);
+      if (this.#srvName === undefined) return;
       if (records.length === 0) throw new Error("the SRV record lists no server");
       this.#seeds = records.map((record) => ({ host: record.name.replace(/\.$/, ""), port: record.port }));
       this.#publishHosts();
@@ -89,7 +95,7 @@ export class ServerList {
   }
 
   #resolveFailed(name: string, error: Error): void {
-    if (this.#stopped) return;
+    if (this.#stopped || this.#srvName === undefined) return;
     this.#options.failed(`dns-srv://${name}`, error, SRV_RETRY_MS);
     // If an earlier lookup found servers, the next failed round triggers the retry.
     if (this.#currentHosts.length > 0) return;

@@ -31,6 +31,19 @@ test("dns-srv: resolves the record at startup and after each failed round", asyn
   assert.equal(harness.zk.chrootPath, "/app");
 });
 
+test("dns-srv: updateServerList replaces the record for good", async () => {
+  const { zk, server, run } = await startHarness({
+    connectString: "dns-srv://zk.example.org",
+    resolveSrv: () => Promise.resolve([{ name: "10.0.0.9", port: 2181 }]),
+  });
+  server.handshake = "closes";
+  zk.updateServerList("10.0.0.1:2181");
+  await run(2000);
+  server.handshake = "grants";
+  await run(20_000);
+  assert.deepEqual([zk.state, zk.server], ["connected", "10.0.0.1:2181"]);
+});
+
 test("dns-srv: reports a failed lookup and retries it", async () => {
   let fails = true;
   const harness = await startHarness({

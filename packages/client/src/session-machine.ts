@@ -136,6 +136,11 @@ export class SessionMachine implements ExchangeOwner {
     return this.#phase === "terminated";
   }
 
+  /** Whether there is a connection on which requests can be sent. */
+  get isOpen(): boolean {
+    return this.#phase === "open";
+  }
+
   /** Whether every call now fails immediately. Retry loops must check this, or they would never end. */
   get rejectsCalls(): boolean {
     return this.#closing || this.isTerminated;
@@ -333,6 +338,11 @@ export class SessionMachine implements ExchangeOwner {
     request.deadlineMs = nowMs + this.#options.hostTimeoutMs;
     this.submit(request, nowMs);
     this.#closing = true;
+  }
+
+  /** Terminates without waiting for the server. If `closeSession` does not reach it, the session expires there. */
+  closeNow(): void {
+    this.#finish("closed");
   }
 
   // --- connecting

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/complexity/noArguments: `arguments.length` finds surplus arguments without allocating an array.
 import {
   type ACL,
   CreateMode,
@@ -13,10 +14,10 @@ import { createProblem, encodeOrThrow, type MaybeCodec, versionProblem } from ".
 import type { CallOptions, MultiCreateOptions } from "./call-options.ts";
 import type { CodecError, DataCodec } from "./codec.ts";
 import { type RequestError, requestError } from "./errors.ts";
-import { callOptionsProblem } from "./known-options.ts";
 import { type CreateResult, type GetDataResult, withoutChroot } from "./operations.ts";
 import type { Data } from "./request.ts";
 import { explainErrorCode } from "./request-failures.ts";
+import { callError, dataError, pathCallError, SIGNATURES, throwIfError } from "./signatures.ts";
 
 /** The parts of the client that a transaction builder needs. */
 export interface TransactionHost {
@@ -29,7 +30,8 @@ export interface TransactionHost {
 
 /**
  * Builds an atomic batch of writes (a multi). Create one with `zk.multi()`. The result is a typed tuple with one entry
- * for each operation. The builder methods throw a {@link BadArgumentsError} for invalid arguments.
+ * for each operation. The builder methods throw a {@link ClientOptionError} (a TypeError) for an argument of the wrong
+ * type, and a {@link BadArgumentsError} for an invalid value.
  * @example
  * const [, created, stat] = await zk
  *   .multi()
@@ -62,10 +64,11 @@ export class Transaction<Results extends readonly unknown[] = []> {
     options: MultiCreateOptions & { codec: DataCodec<T> },
   ): Transaction<[...Results, CreateResult]>;
   create(path: string, data: unknown = null, options: MultiCreateOptions & MaybeCodec = {}): unknown {
+    throwIfError(pathCallError(SIGNATURES.multiCreate, arguments.length, path, options));
+    throwIfError(dataError(SIGNATURES.multiCreate, data, options.codec));
     const { mode = CreateMode.PERSISTENT, acl = this.#host.defaultAcl, ttlMs, codec } = options;
     const fullPath = this.#host.resolve("create", path, isSequential(mode));
-    throwIfInvalid("create", path, callOptionsProblem("create in a multi", options));
-    throwIfInvalid("create", path, createProblem({ mode, acl, ttlMs }));
+    throwIfInvalid("create", path, createProblem(mode, ttlMs));
     const commonFields = {
       path: fullPath,
       data: bytesOf(encodeOrThrow("create", path, data, codec)),
@@ -82,7 +85,9 @@ export class Transaction<Results extends readonly unknown[] = []> {
   }
 
   /** Adds a delete. The node must have no children, and must match `version` if one is given. */
-  delete(path: string, { version = -1 }: { version?: number } = {}): Transaction<[...Results, undefined]> {
+  delete(path: string, options: { version?: number } = {}): Transaction<[...Results, undefined]> {
+    throwIfError(pathCallError(SIGNATURES.multiDelete, arguments.length, path, options));
+    const { version = -1 } = options;
     const fullPath = this.#host.resolve("delete", path, false);
     throwIfInvalid("delete", path, versionProblem(version));
     this.#ops.push({ type: OpCode.delete, path: fullPath, version });
@@ -98,9 +103,10 @@ export class Transaction<Results extends readonly unknown[] = []> {
     options: { version?: number; codec: DataCodec<T> },
   ): Transaction<[...Results, Stat]>;
   setData(path: string, data: unknown, options: { version?: number } & MaybeCodec = {}): unknown {
+    throwIfError(pathCallError(SIGNATURES.multiSetData, arguments.length, path, options));
+    throwIfError(dataError(SIGNATURES.multiSetData, data, options.codec));
     const { version = -1, codec } = options;
     const fullPath = this.#host.resolve("setData", path, false);
-    throwIfInvalid("setData", path, callOptionsProblem("setData in a multi", options));
     throwIfInvalid("setData", path, versionProblem(version));
     this.#ops.push({
       type: OpCode.setData,
@@ -112,7 +118,9 @@ export class Transaction<Results extends readonly unknown[] = []> {
   }
 
   /** Adds a check, which fails the transaction if the node is missing or does not match `version`. */
-  check(path: string, { version = -1 }: { version?: number } = {}): Transaction<[...Results, undefined]> {
+  check(path: string, options: { version?: number } = {}): Transaction<[...Results, undefined]> {
+    throwIfError(pathCallError(SIGNATURES.multiCheck, arguments.length, path, options));
+    const { version = -1 } = options;
     const fullPath = this.#host.resolve("check", path, false);
     throwIfInvalid("check", path, versionProblem(version));
     this.#ops.push({ type: OpCode.check, path: fullPath, version });
@@ -124,6 +132,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
    * @throws {@link RequestError} of the operation that failed, with its `path` and `index`. Nothing is applied.
    */
   async commit(options?: CallOptions): Promise<Results> {
+    throwIfError(callError(SIGNATURES.commit, arguments.length, options));
     if (this.#committed) {
       throw requestError(ErrorCode.BADARGUMENTS, {
         op: "multi",
@@ -174,20 +183,24 @@ export class ReadTransaction<Results extends readonly unknown[] = []> {
     path: string,
     options: { codec: DataCodec<T> },
   ): ReadTransaction<[...Results, ReadResult<{ data: T; stat: Stat }>]>;
-  getData(path: string, { codec }: MaybeCodec = {}): unknown {
-    if (codec !== undefined) this.#codecs.set(this.#ops.length, codec);
-    this.#ops.push({ type: OpCode.getData, path: this.#host.resolve("getData", path, false), watch: false });
+  getData(path: string, options: MaybeCodec = {}): unknown {
+    throwIfError(pathCallError(SIGNATURES.multiGetData, arguments.length, path, options));
+    const fullPath = this.#host.resolve("getData", path, false);
+    if (options.codec !== undefined) this.#codecs.set(this.#ops.length, options.codec);
+    this.#ops.push({ type: OpCode.getData, path: fullPath, watch: false });
     return this;
   }
 
   /** Adds a read of the names of a node's children. */
   getChildren(path: string): ReadTransaction<[...Results, ReadResult<string[]>]> {
+    throwIfError(pathCallError(SIGNATURES.multiGetChildren, arguments.length, path));
     this.#ops.push({ type: OpCode.getChildren, path: this.#host.resolve("getChildren", path, false), watch: false });
     return this as unknown as ReadTransaction<[...Results, ReadResult<string[]>]>;
   }
 
   /** Sends the reads. A failed read yields a "rejected" entry. The call itself rejects only if the request fails. */
   async commit(options?: CallOptions): Promise<Results> {
+    throwIfError(callError(SIGNATURES.commit, arguments.length, options));
     const results = await this.#host.send(false, this.#ops, options);
     return Promise.allSettled(
       results.map((result, index) => this.#read(result, index)),

@@ -6,9 +6,9 @@ import fc from "fast-check";
 import { digestAcl, digestId, parsePerms } from "./acl.ts";
 import { ClientOptionError } from "./errors.ts";
 import { CodecError, gzip, json, type StandardSchema, schema, text } from "./index.ts";
-import { resolveSettings } from "./options.ts";
 import { SessionClock } from "./session-clock.ts";
 import { splitWatchLists, writeSetWatches } from "./set-watches.ts";
+import { ZooKeeper } from "./zookeeper.ts";
 
 test("setWatches is split into chunks below the size limit that contain every path once, in order", () => {
   const paths = fc.array(fc.string({ minLength: 1, maxLength: 30 }), { maxLength: 40 });
@@ -96,6 +96,6 @@ test("codecs: text, JSON, a schema", async () => {
 
 for (const options of [{ sessionTimeoutMs: 0 }, { maxInFlight: -1 }, { requestTimeoutMs: Number.NaN }]) {
   test(`rejects the options ${JSON.stringify(options)}`, () => {
-    assert.throws(() => resolveSettings(options), ClientOptionError);
+    assert.throws(() => new ZooKeeper("a:1", options), ClientOptionError);
   });
 }

@@ -1,6 +1,8 @@
 import { Fifo } from "@vivarium/core/base";
 import type { Stat } from "@vivarium/core/protocol";
+import type { WaitOptions } from "./deadline.ts";
 import { withoutChroot } from "./operations.ts";
+import { callError, SIGNATURES, throwIfError } from "./signatures.ts";
 import type { GapEvent, LostEvent, NodeEvent, WatchEvent, WatchListener } from "./watch-event.ts";
 import type { PersistentWatcher, Watcher } from "./watch-registry.ts";
 
@@ -43,7 +45,9 @@ export interface WatchSettings {
   maxQueuedEvents: number;
   listener: WatchListener | undefined;
   /** Removes the watch from the session. */
-  remove: (watch: PersistentWatch) => Promise<void>;
+  remove: (watch: PersistentWatch, options: WaitOptions) => Promise<void>;
+  /** Called when the watch is closed or lost. */
+  onEnd: () => void;
   /** Creates the error that the iterator throws when the session ends. */
   lostError: (reason: LostEvent["reason"], path: string) => Error;
 }
@@ -77,8 +81,12 @@ export interface Watch extends AsyncIterableIterator<WatchEvent, undefined>, Asy
   next(): Promise<IteratorResult<WatchEvent, undefined>>;
   /** Removes the watch. A `for await` loop calls this when it exits early. */
   return(): Promise<IteratorReturnResult<undefined>>;
-  /** Removes the watch. It never rejects, even if the server no longer has the watch. */
-  close(): Promise<void>;
+  /**
+   * Removes the watch. No event is delivered after the call. It waits for the server only while the client is connected,
+   * and succeeds even if the server no longer has the watch.
+   * @throws {@link AbortError} or {@link RequestTimeoutError} if `options` ends the wait. The watch is still removed.
+   */
+  close(options?: WaitOptions): Promise<void>;
   /** Returns the watch itself. Concurrent loops share one event queue. */
   [Symbol.asyncIterator](): this;
 }
@@ -134,11 +142,13 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     return DONE;
   }
 
-  async close(): Promise<void> {
+  async close(options: WaitOptions = {}): Promise<void> {
+    // biome-ignore lint/complexity/noArguments: surplus arguments must be rejected.
+    throwIfError(callError(SIGNATURES.closeWatch, arguments.length, options));
     if (this.#closed) return;
     this.#end();
     this.#events.drain();
-    await this.#settings.remove(this);
+    await this.#settings.remove(this, options);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -147,6 +157,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
 
   #end(): void {
     this.#closed = true;
+    this.#settings.onEnd();
     for (const consumer of this.#consumers.drain()) {
       if (this.#error === undefined) consumer.resolve(DONE);
       else consumer.reject(this.#error);

@@ -223,6 +223,7 @@ function newWatch(options: {
     recursive: false,
     maxQueuedEvents: options.maxQueuedEvents ?? 10,
     listener: options.listener,
+    onEnd: () => undefined,
     remove: () => Promise.resolve(),
     lostError: () => new Error("lost"),
   });

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/complexity/noArguments: `arguments.length` finds surplus arguments without allocating an array.
 import {
   type ACL,
   type ClientInfo,
@@ -13,13 +14,10 @@ import {
 } from "@vivarium/core/protocol";
 import type { Clock, Random } from "@vivarium/core/runtime";
 import {
-  aclProblem,
   createProblem,
   credentialProblem,
   encodeOrThrow,
   failWithBadArguments,
-  limitsProblem,
-  listenerProblem,
   type MaybeCodec,
   pathArgumentProblem,
   setRequestData,
@@ -40,8 +38,11 @@ import type { DataCodec } from "./codec.ts";
 import { normalizeChroot, parseConnectString, parseHosts } from "./connect-string.ts";
 import type { Counters } from "./counters.ts";
 import type { AuthCredential } from "./credentials.ts";
+import type { WaitOptions } from "./deadline.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
-import { NoNodeError, requestError } from "./errors.ts";
+import { abortError, NoNodeError, requestError } from "./errors.ts";
+import { ACL_LIST, FUNCTION, OBJECT, POSITIVE, SIGNAL, type ValueType } from "./known-options.ts";
+import type { ClientLogger } from "./logger.ts";
 import {
   type CreateDetail,
   type CreateResult,
@@ -52,7 +53,7 @@ import {
   operations,
   type ReconfigDetail,
 } from "./operations.ts";
-import { type ClientLogger, type ClientOptions, resolveSettings } from "./options.ts";
+import { CLIENT_OPTION_TYPES, type ClientOptions, resolveSettings } from "./options.ts";
 import { removeOneShotWatch, setWatch } from "./persistent-watches.ts";
 import { type Data, type Operation, Request } from "./request.ts";
 import {
@@ -65,6 +66,16 @@ import {
 } from "./safe-writes.ts";
 import type { SessionEvent, SessionInfo, SessionState } from "./session-event.ts";
 import { sessionEvents } from "./session-stream.ts";
+import {
+  argumentError,
+  callError,
+  dataError,
+  pathCallError,
+  SIGNATURES,
+  signature,
+  throwIfError,
+  usageError,
+} from "./signatures.ts";
 import { ReadTransaction, Transaction, type TransactionHost } from "./transaction.ts";
 import {
   createWithFallbacks,
@@ -77,11 +88,29 @@ import {
 import { OneShotWatch, type Watch } from "./watch.ts";
 import type { WatchListener } from "./watch-event.ts";
 
+const CONSTRUCTOR = signature(
+  'new ZooKeeper("zk1:2181,zk2:2181", { sessionTimeoutMs: 30_000 })',
+  2,
+  CLIENT_OPTION_TYPES,
+);
+const CONNECT = signature('await connect("zk1:2181,zk2:2181", { sessionTimeoutMs: 30_000 })', 2, {
+  ...CLIENT_OPTION_TYPES,
+  signal: SIGNAL,
+  timeoutMs: POSITIVE,
+});
+
+const WATCHER_TYPES = { data: WatcherType.Data, children: WatcherType.Children, any: WatcherType.Any };
+const WATCH_KIND: ValueType = {
+  expected: '"data", "children" or "any"',
+  accepts: (kind) => typeof kind === "string" && Object.hasOwn(WATCHER_TYPES, kind),
+};
+
 /**
  * A ZooKeeper client with one session. It supports every operation of ZooKeeper 3.9.5 and reconnects automatically.
  *
  * Calls take effect in the order in which they are made, whether or not they are awaited. A failed call rejects with a
- * {@link RequestError}. Use {@link connect} to create a client and wait for its session.
+ * {@link RequestError}, or with a {@link ClientOptionError} (a TypeError) if an argument has the wrong type. Use
+ * {@link connect} to create a client and wait for its session.
  *
  * @example
  * const client = new ZooKeeper("zk1:2181,zk2:2181/app");
@@ -109,6 +138,7 @@ export class ZooKeeper implements AsyncDisposable {
       this.#chroot = optionsOrChroot as string;
       return;
     }
+    throwIfError(callError(CONSTRUCTOR, arguments.length, optionsOrChroot));
     const settings = resolveSettings((optionsOrChroot ?? {}) as ClientOptions);
     const parsed = parseConnectString(target);
     this.#chroot = parsed.chroot + normalizeChroot(settings.chroot);
@@ -134,13 +164,17 @@ export class ZooKeeper implements AsyncDisposable {
    */
   create<T>(path: string, data: T, options: CreateOptions & { codec: DataCodec<T> }): Promise<CreateResult>;
   create(path: string, data: unknown = null, options: CreateOptions & MaybeCodec = {}): Promise<CreateResult> {
+    const misuse =
+      pathCallError(SIGNATURES.create, arguments.length, path, options) ??
+      dataError(SIGNATURES.create, data, options.codec);
+    if (misuse !== undefined) return Promise.reject(misuse);
     const { makeParents = false, orSet = false } = options;
     if (makeParents || orSet) return this.#createWithFallbacks(path, data, options);
     if (options.protected === true || options.idempotent === true) return this.#createSafely(path, data, options);
     const mode = options.mode ?? CreateMode.PERSISTENT;
     const request = this.#request(createOperationOf(mode), path, isSequential(mode));
     const { acl = this.#defaultAcl, ttlMs } = options;
-    const problem = createProblem({ mode, acl, ttlMs });
+    const problem = createProblem(mode, ttlMs);
     if (problem !== undefined) failWithBadArguments(request, problem);
     request.number = mode;
     request.detail = { acl, ttlMs: ttlMs ?? 0 } satisfies CreateDetail;
@@ -205,6 +239,8 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link NoNodeError}, {@link BadVersionError}, {@link NotEmptyError} or {@link NoAuthError}.
    */
   delete(path: string, options?: DeleteOptions): Promise<void> {
+    const misuse = pathCallError(SIGNATURES.delete, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     if (options?.ifExists === true) return this.#deleteIfExists(path, options);
     if (options?.guaranteed === true || options?.idempotent === true) {
       const { guaranteed = false, idempotent: _, ...otherOptions } = options;
@@ -226,6 +262,8 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Returns the node's Stat, or null if it does not exist. A watch is set in both cases. */
   exists(path: string, options?: ReadOptions): Promise<Stat | null> {
+    const misuse = pathCallError(SIGNATURES.exists, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     return this.#read(operations.exists, path, options) as Promise<Stat | null>;
   }
 
@@ -242,6 +280,8 @@ export class ZooKeeper implements AsyncDisposable {
    */
   getData<T>(path: string, options: ReadOptions & { codec: DataCodec<T> }): Promise<{ data: T; stat: Stat }>;
   getData(path: string, options?: ReadOptions & MaybeCodec): Promise<unknown> {
+    const misuse = pathCallError(SIGNATURES.getData, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     const reply = this.#read(operations.getData, path, options) as Promise<GetDataResult>;
     const codec = options?.codec;
     if (codec === undefined) return reply;
@@ -262,6 +302,10 @@ export class ZooKeeper implements AsyncDisposable {
    */
   setData<T>(path: string, data: T, options: SetDataOptions & { codec: DataCodec<T> }): Promise<Stat>;
   setData(path: string, data: unknown, options?: SetDataOptions & MaybeCodec): Promise<Stat> {
+    const misuse =
+      pathCallError(SIGNATURES.setData, arguments.length, path, options) ??
+      dataError(SIGNATURES.setData, data, options?.codec);
+    if (misuse !== undefined) return Promise.reject(misuse);
     if (options?.idempotent === true) return this.#setDataSafely(path, data, options);
     const request = this.#request(operations.setData, path);
     setRequestVersion(request, options?.version);
@@ -280,6 +324,8 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link NoNodeError} or {@link NoAuthError}.
    */
   getChildren(path: string, options?: ReadOptions): Promise<GetChildrenResult> {
+    const misuse = pathCallError(SIGNATURES.getChildren, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     return this.#read(operations.getChildren, path, options) as Promise<GetChildrenResult>;
   }
 
@@ -288,11 +334,15 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link NoNodeError} or {@link NoAuthError}.
    */
   getAllChildrenNumber(path: string, options?: CallOptions): Promise<number> {
+    const misuse = pathCallError(SIGNATURES.getAllChildrenNumber, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     return this.#core.submit(this.#request(operations.getAllChildrenNumber, path), options) as Promise<number>;
   }
 
   /** Returns the paths of this session's ephemeral nodes that start with `prefix`. Requires ZooKeeper 3.6 or later. */
   getEphemerals(prefix = "/", options?: CallOptions): Promise<string[]> {
+    const misuse = pathCallError(SIGNATURES.getEphemerals, arguments.length, prefix, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     return this.#core.submit(this.#request(operations.getEphemerals, prefix), options) as Promise<string[]>;
   }
 
@@ -301,6 +351,8 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link NoNodeError} or {@link NoAuthError}.
    */
   getACL(path: string, options?: CallOptions): Promise<GetAclResult> {
+    const misuse = pathCallError(SIGNATURES.getACL, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     return this.#core.submit(this.#request(operations.getACL, path), options) as Promise<GetAclResult>;
   }
 
@@ -309,9 +361,11 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link NoNodeError}, {@link BadVersionError}, {@link InvalidAclError} or {@link NoAuthError}.
    */
   setACL(path: string, acl: ACL[], options?: VersionOptions): Promise<Stat> {
+    const misuse =
+      pathCallError(SIGNATURES.setACL, arguments.length, path, options) ??
+      argumentError(SIGNATURES.setACL, "the ACL", acl, ACL_LIST);
+    if (misuse !== undefined) return Promise.reject(misuse);
     const request = this.#request(operations.setACL, path);
-    const problem = aclProblem(acl);
-    if (problem !== undefined) failWithBadArguments(request, problem);
     request.detail = acl;
     setRequestVersion(request, options?.version);
     return this.#core.submit(request, options) as Promise<Stat>;
@@ -319,6 +373,8 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Waits until the connected server has caught up with the leader. Later reads see all writes committed before it. */
   sync(path = "/", options?: CallOptions): Promise<void> {
+    const misuse = pathCallError(SIGNATURES.sync, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     return this.#core.submit(this.#request(operations.sync, path), options) as Promise<void>;
   }
 
@@ -332,12 +388,16 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link NoAuthError}, or {@link NoNodeError} if the chroot does not exist and `path` is not "/".
    */
   ensurePath(path: string, options?: EnsurePathOptions): Promise<void> {
+    const misuse = pathCallError(SIGNATURES.ensurePath, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     if (path !== "/") return ensurePath(this.#basicOperations(), path, options);
     return ensureChroot(new ZooKeeper(this.#core, "").#basicOperations(), this.chrootPath, options);
   }
 
   /** Returns `path` and all its descendants, parents first. Not atomic. The timeout covers the entire traversal. */
   listSubtree(path: string, options?: CallOptions): Promise<string[]> {
+    const misuse = pathCallError(SIGNATURES.listSubtree, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     return listSubtree(this.#basicOperations(), path, options);
   }
 
@@ -345,6 +405,8 @@ export class ZooKeeper implements AsyncDisposable {
    * Deletes `path` and all its descendants. A missing node is not an error. Not atomic. The timeout covers all steps.
    */
   deleteSubtree(path: string, options?: CallOptions): Promise<void> {
+    const misuse = pathCallError(SIGNATURES.deleteSubtree, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     const deleteAtomically = (paths: readonly string[], limits: CallOptions): Promise<unknown> => {
       const transaction = this.multi();
       for (const nodePath of paths) transaction.delete(nodePath);
@@ -357,11 +419,13 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Starts building an atomic batch of writes. See {@link Transaction}. */
   multi(): Transaction {
+    throwIfError(callError(SIGNATURES.multi, arguments.length));
     return new Transaction(this.#transactionHost());
   }
 
   /** Starts building a batch of reads from one consistent state. See {@link ReadTransaction}. */
   multiRead(): ReadTransaction {
+    throwIfError(callError(SIGNATURES.multiRead, arguments.length));
     return new ReadTransaction(this.#transactionHost());
   }
 
@@ -392,10 +456,9 @@ export class ZooKeeper implements AsyncDisposable {
    * for await (const event of watch) console.log(event.type, event.path);
    */
   addWatch(path: string, options: AddWatchOptions = {}): Promise<Watch> {
-    const request = this.#request(operations.addWatch, path);
-    const problem = listenerProblem(options.listener);
-    if (problem !== undefined) failWithBadArguments(request, problem);
-    return setWatch(this.#core, request, options);
+    const misuse = pathCallError(SIGNATURES.addWatch, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
+    return setWatch(this.#core, this.#request(operations.addWatch, path), options);
   }
 
   /**
@@ -404,16 +467,18 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link NoWatcherError} if no such watch is set.
    */
   async removeWatches(path: string, kind: "data" | "children" | "any" = "any", options?: CallOptions): Promise<void> {
+    throwIfError(pathCallError(SIGNATURES.removeWatches, arguments.length, path, options));
+    throwIfError(argumentError(SIGNATURES.removeWatches, "the kind", kind, WATCH_KIND));
     const request = this.#request(operations.removeWatches, path);
-    const type = { data: WatcherType.Data, children: WatcherType.Children, any: WatcherType.Any }[kind];
-    if (type === undefined) failWithBadArguments(request, `kind is ${kind}; it must be "data", "children" or "any"`);
-    request.number = type;
+    request.number = WATCHER_TYPES[kind];
     await this.#core.submit(request, options);
     this.#core.machine.exchange.watches.removeAll(request.path, kind);
   }
 
   /** Removes one `watch` listener. If it was the last one, the server's watch is removed in the background. */
   unwatch(path: string, listener: WatchListener): void {
+    throwIfError(pathCallError(SIGNATURES.unwatch, arguments.length, path));
+    throwIfError(argumentError(SIGNATURES.unwatch, "the listener", listener, FUNCTION));
     const watcher = this.#oneShotWatches.get(listener);
     if (watcher === undefined) return;
     const isConnected = this.state === "connected" || this.state === "readOnly";
@@ -432,23 +497,27 @@ export class ZooKeeper implements AsyncDisposable {
    * await zk.addAuth("digest", "alice:secret");
    */
   async addAuth(scheme: string, auth: AuthCredential, options: CallOptions = {}): Promise<void> {
-    const problem = credentialProblem({ scheme, auth }) ?? limitsProblem(options);
-    if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "addAuth", detail: problem });
+    throwIfError(callError(SIGNATURES.addAuth, arguments.length, options));
+    throwIfError(usageError(SIGNATURES.addAuth, credentialProblem({ scheme, auth })));
     await this.#core.addAuth(scheme, auth, options);
   }
 
   /** Returns this connection's authenticated identities, including its IP address. Requires ZooKeeper 3.7 or later. */
   whoAmI(options?: CallOptions): Promise<ClientInfo[]> {
+    const misuse = callError(SIGNATURES.whoAmI, arguments.length, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
     return this.#core.submit(new Request(operations.whoAmI, "", 0), options) as Promise<ClientInfo[]>;
   }
 
   /** Returns the ensemble's members according to the connected server. Use `watch` to be notified of a change. */
   async members(options?: ReadOptions): Promise<readonly EnsembleMember[]> {
+    throwIfError(callError(SIGNATURES.members, arguments.length, options));
     return (await this.getConfig(options)).members;
   }
 
   /** Returns the ensemble configuration from /zookeeper/config. */
   async getConfig(options?: ReadOptions): Promise<EnsembleConfig> {
+    throwIfError(callError(SIGNATURES.getConfig, arguments.length, options));
     const request = new Request(operations.getData, CONFIG_PATH, 0);
     this.#attachWatch(request, options?.watch);
     return ensembleConfig("getConfig", (await this.#core.submit(request, options)) as GetDataResult);
@@ -462,11 +531,11 @@ export class ZooKeeper implements AsyncDisposable {
    * await zk.reconfig({ joining: "server.4=zk4:2888:3888;2181", leaving: "1" });
    */
   async reconfig(options: ReconfigOptions): Promise<EnsembleConfig> {
+    throwIfError(callError(SIGNATURES.reconfig, arguments.length, options));
+    throwIfError(argumentError(SIGNATURES.reconfig, "the argument", options, OBJECT));
     const { joining = "", leaving = "", newMembers = "", leader, fromConfig = -1 } = options;
     const request = new Request(operations.reconfig, CONFIG_PATH, 0);
-    if ([joining, leaving, newMembers].some((part) => typeof part !== "string") || !Number.isSafeInteger(fromConfig)) {
-      failWithBadArguments(request, "joining, leaving and newMembers must be strings, fromConfig a number");
-    }
+    if (!Number.isSafeInteger(fromConfig)) failWithBadArguments(request, "fromConfig must be a configuration version");
     if (leader !== undefined && !Number.isSafeInteger(leader))
       failWithBadArguments(request, "leader must be the id of a server");
     const joiningWithLeader = leader === undefined ? joining : `${joining === "" ? "" : `${joining},`}leader=${leader}`;
@@ -475,11 +544,13 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /**
-   * Replaces the server list. The client may move to another server to balance the load, and keeps its session.
+   * Replaces the server list, or the SRV record, which is then no longer resolved. The client may move to another server
+   * to balance the load, and keeps its session.
    * @param servers "host:port,host:port", without a chroot.
    * @throws {@link ClientOptionError} if the list is invalid.
    */
   updateServerList(servers: string): void {
+    throwIfError(callError(SIGNATURES.updateServerList, arguments.length));
     this.#core.useServers(parseHosts(servers));
   }
 
@@ -487,8 +558,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** The session state. It is checked against the clock, so it is accurate even right after a process pause. */
   get state(): SessionState {
-    this.#core.driver.checkExpiry();
-    return this.#core.machine.state;
+    return this.#core.state;
   }
 
   /** The session's id, password and last zxid, for resuming it elsewhere. Keep the password secret. */
@@ -514,9 +584,14 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#core.machine.safeUntilMs - this.#core.driver.nowMs;
   }
 
-  /** Resolves when no calls are queued. Await it to apply backpressure when making many calls. */
-  drained(): Promise<void> {
-    return this.#core.machine.exchange.queue.drained();
+  /**
+   * Resolves when no calls are queued. Await it to apply backpressure when making many calls.
+   * @throws {@link AbortError} or {@link RequestTimeoutError} if `options` ends the wait.
+   */
+  drained(options: WaitOptions = {}): Promise<void> {
+    const misuse = callError(SIGNATURES.drained, arguments.length, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
+    return this.#core.drained(options);
   }
 
   /** Running totals of requests, bytes and connections. */
@@ -524,7 +599,10 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#core.machine.exchange.counters;
   }
 
-  /** The client's clock, source of randomness and logger. Recipes use these, so that tests can control them. */
+  /**
+   * The client's clock, source of randomness and logger. Recipes use these, so that tests can control them. The logger
+   * wraps the `logger` option: it takes the message first, whatever the library, and never throws.
+   */
   get environment(): { readonly clock: Clock; readonly random: Random; readonly logger: ClientLogger | undefined } {
     return this.#core.settings;
   }
@@ -537,12 +615,18 @@ export class ZooKeeper implements AsyncDisposable {
    * });
    */
   onSessionEvent(listener: (event: SessionEvent) => void): () => void {
+    throwIfError(callError(SIGNATURES.onSessionEvent, arguments.length));
+    throwIfError(argumentError(SIGNATURES.onSessionEvent, "the listener", listener, FUNCTION));
     return this.#core.onSessionEvent(listener);
   }
 
-  /** Iterates over session events from now until the client terminates, the loop exits or `signal` is aborted. */
-  sessionEvents(options: { signal?: AbortSignal } = {}): AsyncGenerator<SessionEvent, void, undefined> {
-    return sessionEvents(this.#core, options.signal);
+  /**
+   * Iterates over session events from now until the client terminates, the loop exits or `signal` is aborted. The loop
+   * throws a {@link RequestTimeoutError} after `timeoutMs`.
+   */
+  sessionEvents(options: WaitOptions = {}): AsyncGenerator<SessionEvent, void, undefined> {
+    throwIfError(callError(SIGNATURES.sessionEvents, arguments.length, options));
+    return sessionEvents(this.#core, options);
   }
 
   /**
@@ -552,6 +636,7 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link AuthFailedError}, {@link SessionExpiredError} or {@link ClosedError} if the client has terminated.
    */
   async connected(options: CallOptions = {}): Promise<this> {
+    throwIfError(callError(SIGNATURES.connected, arguments.length, options));
     await this.#core.connected(options);
     return this;
   }
@@ -566,14 +651,23 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link ClientOptionError} if the path is invalid.
    */
   chroot(path: string): ZooKeeper {
+    throwIfError(pathCallError(SIGNATURES.chroot, arguments.length, path));
     return new ZooKeeper(this.#core, this.#chroot + normalizeChroot(path));
   }
 
   /**
    * Closes the session, including all chroot views, after earlier calls have completed. Deletes its ephemeral nodes.
+   *
+   * Without a connection it resolves immediately. On a silent connection it waits for at most `hostTimeoutMs`. In both
+   * cases the ephemeral nodes remain until the session expires on the server.
+   * @throws {@link AbortError} or {@link RequestTimeoutError} if `options` ends the wait. The client is still closed.
+   * @example
+   * await zk.close({ timeoutMs: 2000 });
    */
-  close(): Promise<void> {
-    return this.#core.close();
+  close(options: WaitOptions = {}): Promise<void> {
+    const misuse = callError(SIGNATURES.close, arguments.length, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
+    return this.#core.close(options);
   }
 
   /** Calls `close`, for `await using`. */
@@ -596,7 +690,7 @@ export class ZooKeeper implements AsyncDisposable {
   #request(operation: Operation, path: string, sequential = false): Request {
     const problem = pathArgumentProblem(path, sequential);
     if (problem === undefined) return new Request(operation, this.#fullPath(path), this.#chroot.length);
-    const request = new Request(operation, String(path), 0);
+    const request = new Request(operation, path, 0);
     failWithBadArguments(request, problem);
     return request;
   }
@@ -609,11 +703,6 @@ export class ZooKeeper implements AsyncDisposable {
 
   #attachWatch(request: Request, listener: WatchListener | undefined): void {
     if (listener === undefined) return;
-    const problem = listenerProblem(listener);
-    if (problem !== undefined) {
-      failWithBadArguments(request, problem);
-      return;
-    }
     let watcher = this.#oneShotWatches.get(listener);
     if (watcher === undefined) {
       watcher = new OneShotWatch(listener, this.#chroot.length);
@@ -635,7 +724,8 @@ function guidOf(bytes: Uint8Array): string {
  * Creates a client and waits until its session is established, for at most `connectTimeoutMs`. On failure the client is
  * closed.
  * @param connectString "host:port,host:port/chroot" or "dns-srv://name/chroot".
- * @param options Client options, and an optional `signal` that cancels the wait.
+ * @param options Client options, and a `signal` and `timeoutMs` that limit the wait. `timeoutMs` overrides
+ *   `connectTimeoutMs`; it is not the session timeout.
  * @throws {@link ConnectionLossError} on timeout, with the reason for each server.
  * @throws {@link AbortError}, {@link AuthFailedError} or {@link ClientOptionError}.
  * @example
@@ -643,14 +733,13 @@ function guidOf(bytes: Uint8Array): string {
  * const { children } = await client.getChildren("/");
  * await client.close();
  */
-export async function connect(
-  connectString: string,
-  options: ClientOptions & { signal?: AbortSignal } = {},
-): Promise<ZooKeeper> {
-  const { signal, ...otherOptions } = options;
+export async function connect(connectString: string, options: ClientOptions & CallOptions = {}): Promise<ZooKeeper> {
+  throwIfError(callError(CONNECT, arguments.length, options));
+  const { signal, timeoutMs, ...otherOptions } = options;
+  if (signal?.aborted === true) throw abortError({ op: "connect" }, signal.reason);
   const zk = new ZooKeeper(connectString, otherOptions);
   try {
-    return await zk.connected(signal === undefined ? {} : { signal });
+    return await zk.connected({ ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) });
   } catch (error) {
     void zk.close();
     throw error;

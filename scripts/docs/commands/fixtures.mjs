@@ -47,7 +47,7 @@ const shownCommands = "tests/integration/src/cli/documented-commands.test.ts";
 
 /** @type {Record<string, Fixture>} */
 export const fixtures = {
-  "CONTRIBUTING.md": { rules: [{ when: /^npm run fix/, skip: "modifies the checkout" }] },
+  "CONTRIBUTING.md": { rules: [{ when: /^npm run (fix|api)/, skip: "modifies the checkout" }] },
   "docs/backup.md": { testedBy: "tests/integration/src/cli/backup-page.test.ts" },
   "docs/bindings.md": { testedBy: "tests/interop/bindings.test.mjs" },
   "docs/compatibility.md": {

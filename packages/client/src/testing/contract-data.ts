@@ -163,16 +163,19 @@ export const dataCases: ContractCase[] = [
         zk.getData("/ends/"),
         zk.create("/../x"),
         zk.getData("/nul\0"),
-        zk.setData("/a", 5 as unknown as string),
         zk.setData("/a", "", { version: 1.5 }),
         zk.create("/a", null, { ttlMs: 5 }),
         zk.create("/a", Buffer.alloc(2_000_000)),
-        zk.getData(undefined as unknown as string),
         zk.create("/a", 1n, { codec: json() }),
         zk.create("/a", 1n, { codec: json(), idempotent: true }),
-        zk.create("/a", 5 as unknown as string, { protected: true }),
       ];
       await Promise.all(invalidCalls.map((call) => assert.rejects(call, BadArgumentsError)));
+      const illTypedCalls = [
+        zk.setData("/a", 5 as unknown as string),
+        zk.getData(undefined as unknown as string),
+        zk.create("/a", 5 as unknown as string, { protected: true }),
+      ];
+      await Promise.all(illTypedCalls.map((call) => assert.rejects(call, TypeError)));
       assert.equal(zk.counters.sentBytes, before);
     },
   },

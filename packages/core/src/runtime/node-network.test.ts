@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { networkInterfaces } from "node:os";
 import { test } from "node:test";
 import { isWildcardAddress } from "./network.ts";
-import { NodeNetwork } from "./node-network.ts";
+import { NodeNetwork, NodeTlsNetwork } from "./node-network.ts";
 
 const addresses = Object.values(networkInterfaces()).flatMap((interfaceAddresses) =>
   (interfaceAddresses ?? []).map(({ address }) => address),
@@ -45,4 +45,26 @@ test("a host name is resolved, and an unknown name is reported as an error", asy
   assert.equal(await outcome("localhost"), "connected");
   assert.match(await outcome("unknown.invalid"), /getaddrinfo (ENOTFOUND|EAI_AGAIN) unknown\.invalid/);
   await listener.close();
+});
+
+test("a TLS connection uses localAddress, and times out if the handshake gets no response", async (t) => {
+  // Only Linux has more than one loopback address by default.
+  const localAddress = process.platform === "linux" ? "127.0.0.2" : "127.0.0.1";
+  let onAccepted: (remoteAddress: string) => void;
+  const accepted = new Promise<string>((resolve) => {
+    onAccepted = resolve;
+  });
+  const listener = await new NodeNetwork().listen({ host: "127.0.0.1", port: 0 }, (connection) =>
+    onAccepted(connection.remoteAddress),
+  );
+  t.after(() => listener.close());
+  const target = { host: "127.0.0.1", port: listener.port, localAddress };
+  const tlsNetwork = new NodeTlsNetwork({});
+  const withoutTimeout = tlsNetwork.connect(target);
+  t.after(() => withoutTimeout.destroy());
+  const error = await new Promise<NodeJS.ErrnoException | null>((resolve) => {
+    tlsNetwork.connect({ ...target, timeoutMs: 20 }).onClose = resolve;
+  });
+  assert.equal(error?.code, "ETIMEDOUT");
+  assert.equal(await accepted, localAddress);
 });

@@ -122,20 +122,21 @@ export class NodeTlsNetwork implements Pick<Network, "connect"> {
   connect(target: ConnectOptions): Connection {
     const connection = new NodeConnection(null);
     this.#loadOptions(target)
-      .then((options) => connection.connectTls(options))
+      .then((options) => connection.connectTls(options, target.timeoutMs))
       .catch((error: Error) =>
         connection.onClose(new Error(`the TLS files cannot be read: ${error.message}`, { cause: error })),
       );
     return connection;
   }
 
-  async #loadOptions({ host, port }: ConnectOptions): Promise<tls.ConnectionOptions> {
+  async #loadOptions({ host, port, localAddress }: ConnectOptions): Promise<tls.ConnectionOptions> {
     const { caFile, certFile, keyFile, serverName, ...otherOptions } = this.#options;
     const isAddress = /^[\d.]+$|:/.test(host);
     const servername = serverName ?? (isAddress ? undefined : host);
     return {
       host,
       port,
+      ...(localAddress === undefined ? {} : { localAddress }),
       ...(servername === undefined ? {} : { servername }),
       ...otherOptions,
       ...(caFile === undefined ? {} : { ca: await readFile(caFile) }),
@@ -248,15 +249,15 @@ class NodeConnection implements Connection {
     this.#forwardEvents(socket);
   }
 
-  /** Opens the socket of an outgoing TLS connection. */
-  connectTls(options: tls.ConnectionOptions): void {
+  /** Opens the socket of an outgoing TLS connection. The timeout includes the handshake. */
+  connectTls(options: tls.ConnectionOptions, timeoutMs: number | undefined): void {
     if (this.#isDestroyed) return this.onClose(null);
     // Loaded on demand, so that a program without TLS starts a few milliseconds sooner.
     const socket = process.getBuiltinModule("node:tls").connect(options);
     socket.setNoDelay(true);
     this.#socket = socket;
     this.#isSecure = true;
-    this.#awaitConnect(socket, "secureConnect");
+    this.#awaitConnect(socket, "secureConnect", timeoutMs);
     this.#forwardEvents(socket);
   }
 

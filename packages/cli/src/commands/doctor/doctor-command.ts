@@ -128,7 +128,7 @@ async function examineServerOf({ file, config }: NamedConfig, plan: Plan): Promi
   if (port === undefined) return files;
   const host = clientAddress?.host ?? address;
   const hosts = formatHostAndPort({ host: host === undefined || isWildcardAddress(host) ? "127.0.0.1" : host, port });
-  const isRunning = await fourLetterWord(hosts, "srvr", plan).then(
+  const isRunning = await fourLetterWord(hosts, "srvr", { timeoutMs: plan.timeoutMs }).then(
     () => true,
     () => false,
   );

@@ -54,7 +54,7 @@ export async function memberCommand({ line, terminal }: Invocation): Promise<Exi
   try {
     const queryOptions = { hosts, timeoutMs, tls: identity.tls };
     const initialView = await viewEnsemble(zk, queryOptions);
-    const view = { ...initialView, queryOptions: { ...queryOptions, before: initialView.servers } };
+    const view = { ...initialView, queryOptions: { ...queryOptions, previous: initialView.servers } };
     return request.action === "list"
       ? list(view, plan, terminal)
       : await change(zk, view, { ...plan, request }, terminal);
