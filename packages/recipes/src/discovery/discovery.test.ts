@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CodecError } from "@vivarium/client";
+import { CodecError, RequestTimeoutError } from "@vivarium/client";
 import {
   NoInstanceError,
+  RecipeClosedError,
   randomInstance,
   roundRobin,
   ServiceDiscovery,
@@ -170,3 +171,31 @@ recipeTest("a STATIC instance stays registered until it is unregistered", async 
   await (await other.register(instance)).close();
   assert.equal(server.node("/services/db/main"), undefined);
 });
+
+for (const serviceType of ["DYNAMIC", "STATIC"] as const) {
+  recipeTest(
+    `concurrent updates of a ${serviceType} instance combine, except a cancelled one`,
+    async ({ server, zk }) => {
+      const discovery = new ServiceDiscovery(zk, "/services");
+      const registration = await discovery.register({ name: "api", serviceType });
+      await server.kill();
+      await server.advance(0);
+      const cancelled = assert.rejects(
+        registration.update({ enabled: false }, { timeoutMs: 100 }),
+        RequestTimeoutError,
+      );
+      const updates = [registration.update({ port: 1 }), registration.update({ sslPort: 2 })];
+      await server.advanceUntil(cancelled);
+      await server.restart();
+      await server.advanceUntil(Promise.all(updates));
+      const { enabled, port, sslPort } = registration.instance;
+      assert.deepEqual([enabled, port, sslPort], [true, 1, 2]);
+      assert.deepEqual(await discovery.instances("api"), [registration.instance]);
+      await registration.close();
+      await assert.rejects(registration.update({ port: 3 }), RecipeClosedError);
+      // As in Curator, the parents are containers.
+      await server.advance(180_000);
+      assert.equal(server.node("/services/api"), undefined);
+    },
+  );
+}

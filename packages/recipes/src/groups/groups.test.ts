@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
-import { NoAuthError, READ_ACL_UNSAFE, SessionExpiredError } from "@vivarium/client";
+import { CreateMode, NoAuthError, READ_ACL_UNSAFE, SessionExpiredError } from "@vivarium/client";
 import {
+  EvictedError,
   Group,
   Mutex,
+  NotHeldError,
   PersistentNode,
   RecipeClosedError,
   SetPartitioner,
@@ -284,3 +287,125 @@ recipeTest("the error names the required setting if the servers do not support T
     (error) => error instanceof TtlDisabledError && /extendedTypesEnabled/.test(error.message),
   );
 });
+
+recipeTest("set resolves only after it has written, even after a version conflict", async ({ server, zk, connect }) => {
+  const node = await new PersistentNode(await connect(), "/n", "1").start();
+  await server.advance(0);
+  server.delay(10);
+  const set = node.set("2");
+  // The node has read the version, but the response is still in flight.
+  await server.advance(5);
+  const conflict = zk.setData("/n", "conflict");
+  await server.advanceUntil(Promise.all([set, conflict]));
+  assert.equal(String(server.node("/n")?.data), "2");
+  await server.advanceUntil(node.close());
+});
+
+recipeTest("a rejected set leaves the node and its data in place", async ({ server, connect, advance }) => {
+  const zk = await connect({ renewSession: true });
+  const node = await new PersistentNode(zk, "/n", "1", { acl: READ_ACL_UNSAFE }).start();
+  await assert.rejects(node.set("2"), NoAuthError);
+  await server.expireSession(zk);
+  await advance(1000);
+  assert.deepEqual([node.exists, String(server.node("/n")?.data)], [true, "1"]);
+  await node.close();
+});
+
+recipeTest("a persistent node that is closed at any step of its start leaves no node", async ({ server, zk }) => {
+  server.delay(10);
+  for (let afterMs = 0; afterMs <= 80; afterMs += 5) {
+    const node = new PersistentNode(zk, `/${afterMs}/n`);
+    const starting = Promise.allSettled([node.start()]);
+    await server.advance(afterMs);
+    await server.advanceUntil(Promise.all([node.close(), starting]));
+    await server.advance(100);
+    assert.equal(server.node(node.path), undefined);
+  }
+});
+
+for (const [format, isDeleted] of [
+  ["curator", true],
+  ["kazoo", false],
+] as const) {
+  recipeTest(`the node of an empty ${format} group is ${isDeleted ? "deleted" : "kept"}`, async ({ server, zk }) => {
+    await (await new Group(zk, "/app/group", { format }).join("a")).close();
+    await server.advance(180_000);
+    assert.equal(server.node("/app/group") === undefined, isDeleted);
+  });
+}
+
+for (const foreignError of [new NotHeldError("/other/lock", "deleted"), new EvictedError("/other/lock")]) {
+  recipeTest(`another lock's ${foreignError.name} stops the partitioner`, async ({ server, zk }) => {
+    let calls = 0;
+    const run = new SetPartitioner(zk, "/shards", ["a"]).run(() => {
+      throw ++calls === 1 ? foreignError : new Error("the task was run again");
+    });
+    await assert.rejects(server.advanceUntil(run), foreignError);
+  });
+}
+
+recipeTest("a partitioner passes on the errors of tasks that fail while it stops", async ({ server, zk, advance }) => {
+  const errors: unknown[] = [];
+  const controller = new AbortController();
+  const partitioner = new SetPartitioner(zk, "/shards", ["a", "b"], { onError: (error) => errors.push(error) });
+  const run = partitioner.run(async (item, _, stop) => {
+    await once(stop, "abort");
+    throw new RangeError(item);
+  }, controller);
+  await advance(100);
+  controller.abort();
+  await server.advanceUntil(run).catch((error) => errors.push(error));
+  assert.deepEqual(errors.map(String).sort(), ["RangeError: a", "RangeError: b"]);
+});
+
+const TTL_NODES = { settings: { extendedTypesEnabled: true } };
+
+recipeTest(
+  "a TTL node expires whenever its process dies during start (Curator issue 1064)",
+  async ({ server, connect, advance }) => {
+    server.delay(10);
+    for (let afterMs = 5; afterMs <= 45; afterMs += 10) {
+      const zk = await server.advanceUntil(connect());
+      const starting = new TtlNode(zk, `/n${afterMs}`, "17", { ttlMs: 1000 }).start();
+      await advance(afterMs);
+      await server.advanceUntil(Promise.allSettled([starting, zk.close()]));
+    }
+    assert.ok(server.node("/n45"));
+    await advance(180_000);
+    assert.deepEqual(
+      Object.keys(server.dump()).filter((path) => path.startsWith("/n")),
+      [],
+    );
+  },
+  TTL_NODES,
+);
+
+recipeTest(
+  "a TTL node adopts a container without children, which then expires",
+  async ({ server, zk, advance }) => {
+    await zk.create("/n", "orphan", { mode: CreateMode.CONTAINER });
+    const node = await new TtlNode(zk, "/n", "17", { ttlMs: 1000 }).start();
+    assert.equal(String(server.node("/n")?.data), "17");
+    node.stopRefreshing();
+    await advance(180_000);
+    assert.equal(server.node("/n"), undefined);
+    await node.close();
+  },
+  TTL_NODES,
+);
+
+recipeTest(
+  "a TTL node reports a late refresh and a failed refresh",
+  async ({ server, zk, advance }) => {
+    const errors: unknown[] = [];
+    const node = await new TtlNode(zk, "/n", "17", { ttlMs: 3000, onError: (error) => errors.push(error) }).start();
+    await zk.deleteSubtree("/n");
+    await advance(1000);
+    assert.equal(String(server.node("/n")?.data), "17");
+    assert.match(String(errors.pop()), /had expired or was deleted/);
+    await zk.setACL("/n/touch", READ_ACL_UNSAFE);
+    await assert.rejects(server.advanceUntil(node.ended), NoAuthError);
+    assert.match(errors.join(), /^NoAuthError/);
+  },
+  TTL_NODES,
+);

@@ -206,7 +206,9 @@ export class PersistentNode implements AsyncDisposable {
       releasePath = await pathMutexOf(zk).acquire(this.path, deadline);
       for (;;) {
         await reconcile(zk, deadline, (limits) => this.#step(deadline, limits));
-        if (this.exists && this.#isWritten) started();
+        // `started` comes first, or the end of the last `set` would count as a cancelled start.
+        if (this.#own?.czxid !== undefined && this.#isWritten) started();
+        this.#lifecycle.notify();
         await deadline.wait(this.#untilChanged());
       }
     } catch (error) {
@@ -290,7 +292,6 @@ export class PersistentNode implements AsyncDisposable {
   #finish(update: Update, outcome: NonNullable<Update["outcome"]>): void {
     update.outcome = outcome;
     this.#updates.delete(update);
-    this.#lifecycle.notify();
   }
 
   /** Deletes this instance's node. If that belongs to an earlier session, waits until the servers have deleted it. */

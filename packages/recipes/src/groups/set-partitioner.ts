@@ -1,4 +1,4 @@
-import { type ACL, childPath, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { type ACL, childPath, SessionExpiredError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { ChildrenCache } from "../caches/index.ts";
 import { isCancellation, linkedAbortController, pause, untilAborted } from "../core/abort.ts";
 import { type LockMode, nearestPredecessor } from "../core/acquire.ts";
@@ -122,8 +122,10 @@ export class SetPartitioner {
     const tasks = new Map<string, Task>();
     let failure: { error: unknown } | undefined;
     const fail = (error: unknown): void => {
-      if (failure === undefined) failure = { error };
-      else if (error !== failure.error) reportError(source, "another error occurred while stopping", error);
+      // The end of the session fails every task alike, so it is passed on only once.
+      const isRepeated = error instanceof SessionExpiredError && failure?.error instanceof SessionExpiredError;
+      failure ??= { error };
+      if (error !== failure.error && !isRepeated) reportError(source, "another error occurred while stopping", error);
       shutdown.abort(error);
     };
     const { onError } = source;

@@ -11,7 +11,7 @@ import {
 import { Deadline, isClientTerminated } from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
-import type { BackgroundOptions } from "../core/background-errors.ts";
+import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
 import { RecipeError } from "../core/errors.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
 import { aclOption, parentOf, withParent } from "../core/parents.ts";
@@ -85,6 +85,7 @@ export class TtlNode implements AsyncDisposable {
    */
   readonly ended: Promise<void>;
   readonly #zk: ZooKeeper;
+  readonly #source: ErrorSource;
   readonly #data: Data;
   readonly #ttlMs: number;
   readonly #acl: ACL[] | undefined;
@@ -118,8 +119,8 @@ export class TtlNode implements AsyncDisposable {
     this.#data = data;
     this.#ttlMs = ttlMs;
     this.#acl = acl;
-    const source = { zk, recipe: "TtlNode", path, onError };
-    this.#lifecycle = new Lifecycle(source, (stop, started) => this.#run(stop, started));
+    this.#source = { zk, recipe: "TtlNode", path, onError };
+    this.#lifecycle = new Lifecycle(this.#source, (stop, started) => this.#run(stop, started));
     this.ended = this.#lifecycle.ended;
   }
 
@@ -199,7 +200,10 @@ export class TtlNode implements AsyncDisposable {
     if (!this.#isRefreshing) return;
     if ((await nullIfMissing(this.#zk.setData(this.#touchPath, null, limits))) !== null) return;
     const snapshot = await this.#read(limits);
-    if (snapshot.touch === null) await this.#claim(snapshot, limits);
+    if (snapshot.touch !== null) return;
+    await this.#claim(snapshot, limits);
+    const message = `${this.path} had expired or was deleted, and has been restored; raise ttlMs to outlast outages`;
+    reportError(this.#source, "a refresh came too late", new RecipeError(this.path, message));
   }
 
   /** Reads the node and its child. If a claim lost its response, it is recognized by its data. */

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { AbortError, SessionExpiredError } from "@vivarium/client";
 import { ClusterJob } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
@@ -53,3 +54,20 @@ recipeTest(
     await assert.rejects(server.advanceUntil(stuck), /the schedule returned/);
   },
 );
+
+recipeTest("a job reports the end of its session without waiting for the next tick", async ({ server, zk }) => {
+  const run = new ClusterJob(zk, PATH, { everyMs: 86_400_000 }).run(() => undefined);
+  const rejected = assert.rejects(run, SessionExpiredError);
+  await server.advance(0);
+  await server.expireSession(zk);
+  await server.advanceUntil(rejected, { limitMs: 5000 });
+});
+
+recipeTest("another operation's AbortError is a failure of the job, even while it stops", async ({ server, zk }) => {
+  const controller = new AbortController();
+  const run = new ClusterJob(zk, PATH, { everyMs: 100 }).run(() => {
+    controller.abort();
+    return zk.exists("/", { signal: AbortSignal.abort() });
+  }, controller);
+  await assert.rejects(server.advanceUntil(run), AbortError);
+});

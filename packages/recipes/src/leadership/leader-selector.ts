@@ -2,6 +2,7 @@ import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { checkOptions, type OptionNames } from "@vivarium/client/internal";
 import { isCancellation, linkedAbortController, pause } from "../core/abort.ts";
 import { checkFunction, checkRecipeArguments } from "../core/arguments.ts";
+import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { EvictedError } from "../core/errors.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
 import { LOCK_OPTIONS, type LockOptions } from "../core/lock-internals.ts";
@@ -80,7 +81,11 @@ export class LeaderSelector extends Election {
     checkFunction("run: work", work);
     const participant: Participant = { lead: work, resign: (leadership) => leadership.releaseBriefly() };
     const context = { op: "run", path: this.path };
-    await runUntilStopped(this.internals.queue.zk, options, context, (stop) => this.participate(participant, stop));
+    const { queue } = this.internals;
+    await runUntilStopped(queue.zk, options, context, async (stop) => {
+      await this.participate(participant, stop);
+      await awaitCleanUpBriefly(queue, queue.cleanedUp());
+    });
   }
 
   /** Takes part in the election until `stop` is aborted. @internal */

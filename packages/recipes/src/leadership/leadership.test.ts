@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SessionExpiredError } from "@vivarium/client";
-import { LeaderLatch, LeaderSelector, type LockHandle } from "../index.ts";
+import { EvictedError, LeaderLatch, LeaderSelector, type LockHandle, NotHeldError } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/leader/report";
@@ -140,4 +140,99 @@ recipeTest("a selector runs its task in each term and propagates its errors", as
     }),
     /a bug/,
   );
+});
+
+recipeTest("a listener that throws is reported, and the candidacy continues", async ({ zk, advance }) => {
+  const errors: unknown[] = [];
+  const latch = new LeaderLatch(zk, PATH, { onError: (error) => errors.push(error) });
+  const changes: boolean[] = [];
+  latch.onChange(() => assert.fail("a bug"));
+  latch.onChange((leadership) => void changes.push(leadership !== null));
+  await latch.start();
+  await latch.election.requestHandOver();
+  await advance();
+  assert.deepEqual([latch.isLeader, changes, errors.length], [true, [true, false, true], 3]);
+  await latch.close();
+});
+
+const FAILING_CHECKS = {
+  "returns false": { check: () => false, report: undefined },
+  throws: { check: () => assert.fail("no database"), report: /no database/ },
+  hangs: { check: () => new Promise<boolean>(() => undefined), report: /health check .* after 100 ms/ },
+};
+
+for (const [failure, { check, report }] of Object.entries(FAILING_CHECKS)) {
+  for (const role of ["leader", "waiting candidate"]) {
+    recipeTest(`a ${role} whose health check ${failure} leaves the election`, async ({ zk, connect, advance }) => {
+      let healthy: () => boolean | Promise<boolean> = () => true;
+      const errors: unknown[] = [];
+      const options = { holder: "checked", healthy: () => healthy(), healthCheckMs: 100 };
+      const checked = new LeaderLatch(zk, PATH, { ...options, onError: (error) => errors.push(error) });
+      const other = new LeaderLatch(await connect(), PATH, { holder: "other" });
+      for (const latch of role === "leader" ? [checked, other] : [other, checked]) await latch.start();
+      const holders = async (): Promise<string[]> => (await other.election.candidates()).map(({ holder }) => holder);
+      healthy = check;
+      await advance(200);
+      assert.deepEqual([await holders(), checked.isLeader], [["other"], false]);
+      if (report === undefined) assert.deepEqual(errors, []);
+      else assert.match(String(errors[0]), report);
+      healthy = () => true;
+      await advance(200);
+      assert.deepEqual(await holders(), ["other", "checked"]);
+      await Promise.all([checked.close(), other.close()]);
+    });
+  }
+}
+
+recipeTest("health is checked again right before leading", async ({ zk, connect, advance }) => {
+  const first = await new LeaderLatch(await connect(), PATH).start();
+  let isHealthy = true;
+  const second = await new LeaderLatch(zk, PATH, { healthy: () => isHealthy, healthCheckMs: 60_000 }).start();
+  let changes = 0;
+  second.onChange(() => void changes++);
+  isHealthy = false;
+  await first.close();
+  await advance();
+  assert.deepEqual([changes, await second.election.candidates()], [0, []]);
+  await second.close();
+});
+
+recipeTest("an unhealthy latch reports the end of its session", async ({ server, zk }) => {
+  const errors: unknown[] = [];
+  const latch = await new LeaderLatch(zk, PATH, {
+    healthy: () => false,
+    onError: (error) => errors.push(error),
+  }).start();
+  await server.expireSession(zk);
+  await assert.rejects(server.advanceUntil(latch.ended), SessionExpiredError);
+  assert.equal(errors.length, 1);
+});
+
+for (const error of [
+  new NotHeldError("/other/lock", "deleted"),
+  new EvictedError("/other/lock"),
+  new RangeError("a bug"),
+]) {
+  for (const isStopping of [false, true]) {
+    recipeTest(
+      `a selector rethrows an unrelated ${error.name}${isStopping ? " while it stops" : ""}`,
+      async ({ zk }) => {
+        const controller = new AbortController();
+        let terms = 0;
+        const running = new LeaderSelector(zk, PATH).run(() => {
+          if (isStopping || ++terms > 1) controller.abort();
+          if (terms < 2) throw error;
+        }, controller);
+        await assert.rejects(running, error);
+      },
+    );
+  }
+}
+
+recipeTest("a selector's task may throw the reason of the caller's signal", async ({ zk }) => {
+  const controller = new AbortController();
+  await new LeaderSelector(zk, PATH).run(() => {
+    controller.abort();
+    controller.signal.throwIfAborted();
+  }, controller);
 });
