@@ -164,3 +164,47 @@ recipeTest("ids are unique, and most need no request", async ({ server, connect 
   const requests = clients.map(({ counters }, at) => counters.requests - (before[at] ?? 0));
   assert.ok(Math.max(...requests) < 30, `${requests} requests`);
 });
+
+recipeTest("values() yields a node that is created between its two reads", async ({ server, zk }) => {
+  const values = new AtomicValue(zk, "/value", { codec: text, initial: "missing" }).values();
+  const first = values.next();
+  // The server answers the requests of one session in order, so the create follows the first read.
+  const before = zk.counters.requests;
+  for (let turns = 0; turns < 100 && zk.counters.requests === before; turns++) await null;
+  await zk.create("/value", "created");
+  assert.equal((await server.advanceUntil(first)).value, "created");
+  await values.return();
+});
+
+recipeTest("values() does not retain the values that it has yielded", async ({ server, zk }) => {
+  setFlagsFromString("--expose-gc");
+  const collectGarbage = runInNewContext("gc") as () => void;
+  const value = new AtomicValue(zk, PATH, { codec: json<object>(), initial: {} });
+  const values = value.values({ signal: new AbortController().signal });
+  const references: WeakRef<object>[] = [];
+  for (let count = 0; count < 10; count++) {
+    await server.advanceUntil(value.set({ count }));
+    references.push(new WeakRef((await server.advanceUntil(values.next())).value as object));
+  }
+  collectGarbage();
+  assert.equal(references.slice(0, 5).filter((reference) => reference.deref() !== undefined).length, 0);
+  await values.return();
+});
+
+recipeTest("an update that gives up while its batch is retried is left out of the retry", async (context) => {
+  const { server, zk } = context;
+  const counter = new AtomicLong(zk, PATH);
+  await server.advanceUntil(counter.increment());
+  const controller = new AbortController();
+  zk.onSessionEvent(() => controller.abort());
+  server.dropNextRequest("multi");
+  const abandoned = assert.rejects(counter.add(100, { signal: controller.signal }), { name: "AbortError", mayHaveHappened: true });
+  const [value] = await server.advanceUntil(Promise.all([counter.increment(), abandoned]));
+  assert.equal(value, 2);
+});
+
+recipeTest("an asynchronous change is rejected instead of being encoded", async ({ server, zk }) => {
+  const value = new AtomicValue<unknown>(zk, PATH, { codec: json(), initial: 0 });
+  await assert.rejects(server.advanceUntil(value.update(async () => 1)), /change returned a promise/);
+  assert.equal(server.node(PATH), undefined);
+});

@@ -34,3 +34,16 @@ recipeTest("a caller that cannot get permits in time consumes none", async ({ se
   assert.deepEqual([await tryAcquire(), await tryAcquire()], [true, false]);
   assert.throws(() => new RateLimiter(zk, PATH, { limit: 0 }), /limit is 0; it must be more than 0/);
 });
+
+recipeTest("calls that waited for an outage to end share one burst with later calls", async (context) => {
+  const { server, zk, advance } = context;
+  const limiter = new RateLimiter(zk, PATH, { limit: 2 });
+  await server.advanceUntil(limiter.tryAcquire());
+  await advance(1000);
+  server.pause();
+  const early = [limiter.tryAcquire(), limiter.tryAcquire()];
+  await advance(3000);
+  server.resume();
+  assert.deepEqual(await server.advanceUntil(Promise.all(early)), [true, true]);
+  assert.equal(await server.advanceUntil(limiter.tryAcquire()), false);
+});

@@ -170,7 +170,11 @@ export class TransactionAttempt implements OptimisticTransaction {
     const createdOrDeleted = new Set(this.#writes.flatMap(({ type, path }) => (type === "set" ? [] : [path])));
     const lasting = (path: string): string =>
       path !== "/" && createdOrDeleted.has(path) ? lasting(parentOf(path)) : path;
-    const parents = this.#writes.map(({ path }) => lasting(parentOf(path)));
+    const parents = this.#writes.flatMap(({ type, path }) => {
+      const parent = lasting(parentOf(path));
+      // The parent of sequential nodes may be a queue, whose consumers would take a marker for an entry.
+      return type === "createSequential" ? [lasting(parentOf(parent)), parent] : [parent];
+    });
     const updated = this.#writes.flatMap(({ path }) => (createdOrDeleted.has(path) ? [] : [path]));
     return [...new Set([...parents, ...updated])];
   }

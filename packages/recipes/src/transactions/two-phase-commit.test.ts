@@ -58,3 +58,27 @@ recipeTest("votes by non-participants and invalid proposals are rejected", async
   await zk.create("/other", "text");
   await assert.rejects(new TwoPhaseCommit(zk, "/other").vote("stock"), CodecError);
 });
+
+recipeTest("a vote that times out during an outage rejects, and aborts after the outage", async (context) => {
+  const { server, zk, advance } = context;
+  const decided = new TwoPhaseCommit(zk, PATH).propose(SITES, null);
+  const site = new TwoPhaseCommit(await context.connect(), PATH);
+  await site.proposal();
+  const vote = site.vote("billing", { timeoutMs: 500 });
+  await advance();
+  server.pause();
+  await assert.rejects(server.advanceUntil(vote), { name: "RequestTimeoutError", mayHaveHappened: true });
+  server.resume();
+  assert.equal(await server.advanceUntil(decided), "abort");
+});
+
+recipeTest("an abort that races with forget cannot contradict the decision", async ({ server, zk, connect }) => {
+  const commit = new TwoPhaseCommit(zk, PATH);
+  await Promise.all([commit.propose(["billing"], null), commit.proposal().then(() => commit.vote("billing"))]);
+  const site = new TwoPhaseCommit(await connect(), PATH);
+  const abortUntilForgotten = async (): Promise<void> => {
+    for (;;) assert.equal(await site.abort(), "commit");
+  };
+  await server.advanceUntil(Promise.all([assert.rejects(abortUntilForgotten(), NotParticipantError), commit.forget()]));
+  assert.equal(server.node(PATH), undefined);
+});

@@ -1,21 +1,48 @@
+import { inspect } from "node:util";
 import {
   AbortError,
+  type ACL,
+  type CallOptions,
   CodecError,
+  childPath,
+  type GetDataResult,
   json,
   NodeExistsError,
+  NoNodeError,
+  NotEmptyError,
   RequestTimeoutError,
+  SessionExpiredError,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
 import {
-  NO_TIMEOUT,
-  retryIgnoring,
-  retryIgnoringNoNode,
-  retryOnConnectionLoss,
+  checkOptions,
+  Deadline,
+  markMayHaveHappened,
+  type OptionNames,
+  pathProblem,
   withDeadline,
 } from "@vivarium/client/internal";
+import { checkAcl, checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { RecipeError } from "../core/errors.ts";
+import { aclOption, checkChroot, parentOf, withParent } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
+import { nullIfMissing, ReadSet } from "./read-set.ts";
+
+/** Options for {@link TwoPhaseCommit}. */
+export interface TwoPhaseCommitOptions {
+  /**
+   * The ACL of the proposal, the votes and the decision. All participants need READ and CREATE. Default: the client's
+   * `defaultAcl`.
+   */
+  acl?: ACL[] | undefined;
+}
+
+const OPTIONS: OptionNames<TwoPhaseCommitOptions> = { acl: true };
+
+/** How often `forget` lists and deletes the nodes if other clients keep changing them. */
+const MAX_FORGET_ATTEMPTS = 10;
 
 /** The outcome of a {@link TwoPhaseCommit}. */
 export type CommitDecision = "commit" | "abort";
@@ -67,122 +94,221 @@ export class TwoPhaseCommit<T = unknown> {
   /** The path of the transaction's node. */
   readonly path: string;
   readonly #zk: ZooKeeper;
+  readonly #acl: { acl?: ACL[] };
 
   /**
    * Sends no request.
    * @param path Identifies this transaction and must never be reused. `forget` deletes it.
+   * @throws TypeError if an argument is invalid
    */
-  constructor(zk: ZooKeeper, path: string) {
+  constructor(zk: ZooKeeper, path: string, options: TwoPhaseCommitOptions = {}) {
+    checkRecipeArguments("TwoPhaseCommit", zk, path);
+    checkOptions("TwoPhaseCommit", options, OPTIONS);
+    checkAcl("TwoPhaseCommit", options.acl);
     this.#zk = zk;
     this.path = path;
+    this.#acl = aclOption(options.acl);
   }
 
   /**
-   * Publishes the proposal as the coordinator and waits for the decision. On a timeout or abort signal, it decides
-   * "abort" unless a decision exists. Repeating the call after a crash returns the same decision.
+   * Publishes the proposal as the coordinator and waits for the decision. Repeating the call, for example after a
+   * crash, returns the same decision.
+   *
+   * If the timeout or the signal ends the wait for votes, it decides "abort" unless a decision exists, and returns the
+   * final decision. If that takes more than a second or the client is disconnected, it continues in the background and
+   * the call rejects.
+   *
    * @param sites The names of the participants, which must not contain `/`.
+   * @param data Any value that can be serialized as JSON.
+   * @throws AbortError or RequestTimeoutError if the decision is unknown; repeat the call to learn it
    * @throws NodeExistsError if a different proposal exists at the path
-   * @throws SessionExpiredError, NoAuthError
+   * @throws SessionExpiredError, NoAuthError, MissingChrootError
    */
-  async propose(sites: readonly string[], data: T, options: WaitOptions = {}): Promise<CommitDecision> {
-    const participants = [...new Set(sites)];
-    if (participants.length === 0 || participants.some((site) => !/^[^/]+$/.test(site))) {
-      throw new TypeError(`sites are ${JSON.stringify(sites)}; name at least one, without /`);
-    }
-    const proposal = JSON.stringify({ sites: participants, data } satisfies Proposal);
-    try {
-      await retryOnConnectionLoss(() => this.#zk.create(this.path, proposal, { makeParents: true, ...NO_TIMEOUT }));
-    } catch (error) {
-      if (!(error instanceof NodeExistsError)) throw error;
-      const { data: existing } = await retryOnConnectionLoss(() => this.#zk.getData(this.path, NO_TIMEOUT));
-      if (existing?.toString() !== proposal) throw error;
-    }
-    return this.#decide(options);
+  propose(sites: readonly string[], data: T, options: WaitOptions = {}): Promise<CommitDecision> {
+    const { path } = this;
+    const zk = this.#zk;
+    return withDeadline(zk, options, { op: "propose", path }, async (deadline) => {
+      if (!Array.isArray(sites) || sites.length === 0 || !sites.every(isSiteName)) {
+        const expected = 'at least one name without "/", as in propose(["billing", "stock"], data)';
+        throw new TypeError(`propose: sites is ${inspect(sites)}; expected ${expected}`);
+      }
+      const proposal = JSON.stringify({ sites: [...new Set(sites)], data } satisfies Proposal);
+      try {
+        await this.#write(deadline, (limits) =>
+          withParent(zk, parentOf(path), {}, () => zk.create(path, proposal, { ...this.#acl, ...limits })),
+        );
+      } catch (error) {
+        if (!(error instanceof NodeExistsError)) throw error;
+        const existing = await this.#write(deadline, (limits) => zk.getData(path, limits));
+        if (existing.data?.toString() !== proposal) throw error;
+      }
+      return this.#decide(deadline);
+    });
   }
 
   /**
    * Waits for the proposal and returns its data. Called by the sites.
-   * @throws CodecError, AbortError, RequestTimeoutError
+   * @throws CodecError, MissingChrootError, AbortError, RequestTimeoutError
    */
-  async proposal(options: WaitOptions = {}): Promise<T> {
-    const { data } = await withDeadline(this.#zk, options, { op: "proposal", path: this.path }, (deadline) =>
-      until(this.#zk, deadline, async (reader) =>
-        (await reader.stat(this.path)) === null ? undefined : ((await this.#read(reader)) ?? undefined),
-      ),
-    );
-    return data as T;
+  proposal(options: WaitOptions = {}): Promise<T> {
+    const { path } = this;
+    return withDeadline(this.#zk, options, { op: "proposal", path }, async (deadline) => {
+      const node = await until(this.#zk, deadline, async (reader) =>
+        (await reader.stat(path)) === null ? undefined : ((await reader.data(path)) ?? undefined),
+      );
+      return (await this.#parse(node)).data as T;
+    });
   }
 
   /**
-   * Votes yes and returns the decision, which the site must follow. On a timeout or abort signal, it decides "abort"
-   * unless a decision exists. Repeating the call after a crash returns the same decision.
-   * @throws NotParticipantError, SessionExpiredError, NoAuthError
+   * Votes yes and returns the decision, which the site must follow. Repeating the call, for example after a crash,
+   * returns the same decision. A timeout or an abort has the same effect as in {@link TwoPhaseCommit.propose}.
+   * @throws AbortError or RequestTimeoutError if the decision is unknown. The site must stay prepared, and repeat the
+   *   call or call `abort` to learn the decision.
+   * @throws NotParticipantError, SessionExpiredError, NoAuthError, MissingChrootError
    */
-  async vote(site: string, options: WaitOptions = {}): Promise<CommitDecision> {
-    const proposal = await this.#read({
-      data: (path) => retryIgnoringNoNode(() => this.#zk.getData(path, NO_TIMEOUT)),
+  vote(site: string, options: WaitOptions = {}): Promise<CommitDecision> {
+    const { path } = this;
+    return withDeadline(this.#zk, options, { op: "vote", path }, async (deadline) => {
+      if (!isSiteName(site)) {
+        const expected = 'a name without "/", as in vote("billing")';
+        throw new TypeError(`vote: site is ${describeValue(site)}; expected ${expected}`);
+      }
+      const node = await new ReadSet(this.#zk, deadline, undefined).get(path);
+      const sites = node === null ? undefined : (await this.#parse(node)).sites;
+      if (sites?.includes(site) !== true) {
+        const problem =
+          sites === undefined
+            ? "nothing is proposed there: wait for `proposal()`"
+            : `the participants are ${sites.join(", ")}`;
+        throw new NotParticipantError(path, `${site} cannot vote on ${path}: ${problem}`);
+      }
+      await this.#createOnce(`yes-${site}`, null, deadline);
+      return this.#decide(deadline);
     });
-    if (proposal?.sites.includes(site) !== true) {
-      const problem =
-        proposal === null
-          ? "nothing is proposed there: wait for `proposal()`"
-          : `the participants are ${proposal.sites.join(", ")}`;
-      throw new NotParticipantError(this.path, `${site} cannot vote on ${this.path}: ${problem}`);
-    }
-    await this.#createOnce(`yes-${site}`, null);
-    return this.#decide(options);
   }
 
-  /** Votes no, which aborts the transaction unless it is already decided. Returns the final decision. */
-  async abort(): Promise<CommitDecision> {
-    return this.#recordDecision("abort");
+  /**
+   * Votes no, which aborts the transaction unless it is already decided. Returns the final decision.
+   * @throws NotParticipantError if there is no proposal
+   * @throws AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError, MissingChrootError
+   */
+  abort(options: WaitOptions = {}): Promise<CommitDecision> {
+    return withDeadline(this.#zk, options, { op: "abort", path: this.path }, (deadline) =>
+      this.#recordDecision("abort", deadline),
+    );
   }
 
-  /** Deletes the transaction's nodes. Call it after every site has applied the decision. */
-  forget(): Promise<void> {
-    return this.#zk.deleteSubtree(this.path, NO_TIMEOUT);
+  /**
+   * Deletes the transaction's nodes, if they exist. Call it after every site has applied the decision.
+   * @throws AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError, MissingChrootError
+   */
+  forget(options: WaitOptions = {}): Promise<void> {
+    const { path } = this;
+    const zk = this.#zk;
+    // The nodes are deleted atomically. A proposal without its decision could otherwise be decided a second time.
+    const deleteAll = async (limits: CallOptions): Promise<void> => {
+      const [, node] = await Promise.all([zk.sync(path, limits), zk.getChildren(path, limits).catch(nullIfMissing)]);
+      if (node === null) return checkChroot(zk);
+      const deletion = zk.multi();
+      for (const name of node.children) deletion.delete(childPath(path, name));
+      await deletion.delete(path).commit(limits);
+    };
+    return withDeadline(zk, options, { op: "forget", path }, async (deadline) => {
+      for (let attempts = 1; ; attempts++) {
+        try {
+          return await this.#write(deadline, deleteAll);
+        } catch (error) {
+          const hasChanged = error instanceof NoNodeError || error instanceof NotEmptyError;
+          if (!hasChanged || attempts === MAX_FORGET_ATTEMPTS) throw error;
+        }
+      }
+    });
   }
 
-  async #read(reader: Pick<WatchingReader, "data">): Promise<Proposal | null> {
-    const existing = await reader.data(this.path);
-    if (existing === null) return null;
-    const proposal = (await json<Proposal>().decode(existing.data, this.path)) as Partial<Proposal> | null;
-    if (!Array.isArray(proposal?.sites))
+  async #parse({ data }: GetDataResult): Promise<Proposal> {
+    const proposal = (await json<Proposal>().decode(data, this.path)) as Partial<Proposal> | null;
+    if (!Array.isArray(proposal?.sites)) {
       throw new CodecError(this.path, "not a proposal: the list of sites is missing; check the path");
+    }
     return proposal as Proposal;
   }
 
-  async #decide(options: WaitOptions): Promise<CommitDecision> {
+  /** Waits until all sites have voted or a decision exists, and returns the final decision. */
+  async #decide(deadline: Deadline): Promise<CommitDecision> {
     const evaluate = async (reader: WatchingReader): Promise<CommitDecision | undefined> => {
-      const proposal = await this.#read(reader);
-      if (proposal === null)
-        throw new NotParticipantError(
-          this.path,
-          `${this.path} was deleted before all participants learned the decision`,
-        );
+      const node = await reader.data(this.path);
+      if (node === null) throw this.#noProposalError();
+      const proposal = await this.#parse(node);
       const children = new Set(await reader.children(this.path));
+      // Recording "abort" then has no effect, and returns the existing decision.
       if (children.has("decision")) return "abort";
       return proposal.sites.every((site) => children.has(`yes-${site}`)) ? "commit" : undefined;
     };
-    const operation = { op: "decide", path: this.path };
-    const decision = await withDeadline(this.#zk, options, operation, (deadline) =>
-      until(this.#zk, deadline, evaluate),
-    ).catch((error): CommitDecision => {
-      if (error instanceof AbortError || error instanceof RequestTimeoutError) return "abort";
-      throw error;
+    try {
+      return await this.#recordDecision(await until(this.#zk, deadline, evaluate), deadline);
+    } catch (error) {
+      if (error instanceof SessionExpiredError) throw markMayHaveHappened(error);
+      if (!(error instanceof AbortError || error instanceof RequestTimeoutError)) throw error;
+      const decision = await this.#abortBriefly();
+      if (decision === undefined) throw markMayHaveHappened(error);
+      return decision;
+    }
+  }
+
+  /** Aborts the transaction. Returns the final decision if it is known promptly, and otherwise continues alone. */
+  async #abortBriefly(): Promise<CommitDecision | undefined> {
+    const { path } = this;
+    const zk = this.#zk;
+    let decision: CommitDecision | undefined;
+    const aborting = this.#recordDecision("abort", new Deadline(zk, {}, { op: "abort", path })).then((recorded) => {
+      decision = recorded;
     });
-    return this.#recordDecision(decision);
+    await awaitCleanUpBriefly({ zk, recipe: "TwoPhaseCommit", path }, aborting);
+    return decision;
   }
 
   /** Records the decision unless one exists, and returns the final decision. */
-  async #recordDecision(decision: CommitDecision): Promise<CommitDecision> {
-    await this.#createOnce("decision", decision);
-    const { data } = await retryOnConnectionLoss(() => this.#zk.getData(`${this.path}/decision`, NO_TIMEOUT));
-    return data?.toString() === "commit" ? "commit" : "abort";
+  async #recordDecision(decision: CommitDecision, deadline: Deadline): Promise<CommitDecision> {
+    if (await this.#createOnce("decision", decision, deadline)) return decision;
+    const path = childPath(this.path, "decision");
+    const node = await this.#write(deadline, (limits) => this.#zk.getData(path, limits).catch(nullIfMissing));
+    if (node === null) throw this.#noProposalError();
+    return node.data?.toString() === "commit" ? "commit" : "abort";
   }
 
-  /** Creates a child unless it exists. The first create wins, so a retry after a lost response is safe. */
-  async #createOnce(name: string, data: string | null): Promise<void> {
-    await retryIgnoring([NodeExistsError], () => this.#zk.create(`${this.path}/${name}`, data, NO_TIMEOUT));
+  /** Creates a child, or returns false if it exists. The first create wins, so a retry after a lost response is safe. */
+  async #createOnce(name: string, data: string | null, deadline: Deadline): Promise<boolean> {
+    const zk = this.#zk;
+    try {
+      await this.#write(deadline, (limits) => zk.create(childPath(this.path, name), data, { ...this.#acl, ...limits }));
+      return true;
+    } catch (error) {
+      if (error instanceof NodeExistsError) return false;
+      if (!(error instanceof NoNodeError)) throw error;
+      await deadline.retry(() => checkChroot(zk));
+      throw this.#noProposalError();
+    }
   }
+
+  /** Runs idempotent requests. Once they may have been sent, an error that interrupts them has `mayHaveHappened`. */
+  async #write<Result>(deadline: Deadline, call: (limits: CallOptions) => Promise<Result>): Promise<Result> {
+    await deadline.untilConnected();
+    try {
+      return await deadline.retry(call);
+    } catch (error) {
+      const isInterrupted =
+        error instanceof AbortError || error instanceof RequestTimeoutError || error instanceof SessionExpiredError;
+      throw isInterrupted ? markMayHaveHappened(error) : error;
+    }
+  }
+
+  #noProposalError(): NotParticipantError {
+    const problem = "it was never proposed, or was deleted before all participants learned the decision";
+    return new NotParticipantError(this.path, `there is no proposal at ${this.path}: ${problem}`);
+  }
+}
+
+function isSiteName(site: unknown): boolean {
+  return typeof site === "string" && /^[^/]+$/.test(site) && pathProblem(`/yes-${site}`) === undefined;
 }

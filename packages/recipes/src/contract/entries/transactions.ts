@@ -1,3 +1,84 @@
-import type { AnyEntry } from "../entry.ts";
+import assert from "node:assert/strict";
+import { json, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { type OptimisticTransaction, type TransactOptions, TwoPhaseCommit, transact } from "../../index.ts";
+import { type AnyEntry, type Context, defineEntry } from "../entry.ts";
 
-export const TRANSACTIONS: readonly AnyEntry[] = [];
+interface TransactArguments {
+  readonly zk: ZooKeeper;
+  readonly path: string;
+  readonly options: TransactOptions;
+}
+
+const codec = json<number>();
+
+async function increment(tx: OptimisticTransaction, path: string): Promise<void> {
+  const node = await tx.get(path, { codec });
+  if (node === null) tx.create(path, 1, { codec });
+  else tx.set(path, node.data + 1, { codec });
+}
+
+/** Adds the wait options to the entry's options, unless a check passes something other than an object of options. */
+function merge({ options }: TransactArguments, wait: WaitOptions): TransactOptions {
+  return wait?.constructor === Object ? { ...options, ...wait } : wait;
+}
+
+const transactEntry = defineEntry<TransactArguments>({
+  name: "transact",
+  create: (zk, path, options) => ({ zk, path, options }),
+  methods: {
+    transact: (args) => (wait) => transact(args.zk, (tx) => increment(tx, args.path), merge(args, wait)),
+    "transact (read only)": (args) => (wait) => transact(args.zk, (tx) => tx.get(args.path), merge(args, wait)),
+  },
+  use: (args, { wait }) => transact(args.zk, (tx) => increment(tx, args.path), merge(args, wait)),
+  async assertEffect({ other, path }, uses) {
+    assert.equal((await other.getData(path, { codec })).data, uses);
+  },
+  callbacks: { work: ({ zk }, work) => transact(zk, work) },
+  invalidCalls: {
+    "maxAttempts of 0": ({ zk }) => transact(zk, () => undefined, { maxAttempts: 0 }),
+    "an object without a codec": ({ zk, path }) => transact(zk, (tx) => tx.create(path, {} as never)),
+    "a version for set": ({ zk, path }) => transact(zk, (tx) => tx.set(path, "", { version: 1 } as never)),
+    "a version for delete": ({ zk, path }) => transact(zk, (tx) => Reflect.apply(tx.delete, tx, [path, 1])),
+  },
+});
+
+/** Publishes a proposal without waiting for its decision. */
+async function publish({ other, path }: Context<TwoPhaseCommit>, sites: string[]): Promise<void> {
+  await other.create(path, JSON.stringify({ sites, data: null }));
+}
+
+const twoPhaseCommit = defineEntry<TwoPhaseCommit>({
+  name: "TwoPhaseCommit",
+  create: (zk, path, options) => new TwoPhaseCommit(zk, path, options),
+  methods: {
+    propose: (commit) => (options) => commit.propose(["billing"], null, options),
+    proposal: (commit) => (options) => commit.proposal(options),
+    vote: async (commit, context) => {
+      await publish(context, ["billing"]);
+      return (options) => commit.vote("billing", options);
+    },
+    "vote (other votes pending)": async (commit, context) => {
+      await publish(context, ["billing", "stock"]);
+      return (options) => commit.vote("billing", options);
+    },
+    abort: async (commit, context) => {
+      await publish(context, ["billing"]);
+      return (options) => commit.abort(options);
+    },
+    forget: async (commit, context) => {
+      await publish(context, ["billing"]);
+      return (options) => commit.forget(options);
+    },
+  },
+  async use(commit, { wait }) {
+    const vote = commit.proposal(wait).then(() => commit.vote("billing", wait));
+    assert.deepEqual(await Promise.all([commit.propose(["billing"], null, wait), vote]), ["commit", "commit"]);
+    await commit.forget(wait);
+  },
+  invalidCalls: {
+    "sites that are a string": (commit) => commit.propose("billing" as never, null),
+    "a site with a slash": (commit) => commit.vote("a/b"),
+  },
+});
+
+export const TRANSACTIONS: readonly AnyEntry[] = [transactEntry, twoPhaseCommit];
