@@ -74,4 +74,9 @@ export {
   type TransactOptions,
   transact,
 } from "./transactions/transact.ts";
-export { type CommitDecision, NotParticipantError, TwoPhaseCommit, type TwoPhaseCommitOptions } from "./transactions/two-phase-commit.ts";
+export {
+  type CommitDecision,
+  NotParticipantError,
+  TwoPhaseCommit,
+  type TwoPhaseCommitOptions,
+} from "./transactions/two-phase-commit.ts";

@@ -21,7 +21,10 @@ for (const [name, write] of Object.entries(writers)) {
   recipeTest(`${name}: users with private ACLs coexist, and leave only their own nodes`, async (context) => {
     const { server, advance } = context;
     for (const user of ["a", "b"]) {
-      await write(await context.connect({ auth: [{ scheme: "digest", auth: `${user}:x` }], defaultAcl: PRIVATE }), `/${user}`);
+      await write(
+        await context.connect({ auth: [{ scheme: "digest", auth: `${user}:x` }], defaultAcl: PRIVATE }),
+        `/${user}`,
+      );
     }
     await advance(1000);
     assert.deepEqual(Object.keys(server.dump()), ["/a", "/b"]);
@@ -55,7 +58,7 @@ for (const { parent, own, markers } of placements) {
     const incremented = server.advanceUntil(counter.increment());
     if (markers.length > 0) assert.equal(await incremented, 2);
     else await assert.rejects(incremented, { name: "ConnectionLossError", mayHaveHappened: true });
-    assert.equal(await counter.get(), 2);
+    assert.equal(await server.advanceUntil(counter.get()), 2);
   });
 }
 
@@ -78,7 +81,7 @@ recipeTest("a marker that cannot be deleted is reported once and reused", async 
   const warnings: string[] = [];
   const ignore = (): void => undefined;
   const warn = (message: string): unknown => warnings.push(message);
-  const zk = await connect({ logger: { debug: ignore, info: ignore, warn, error: ignore } });
+  const zk = await connect({ logger: { debug: ignore, info: ignore, warn } });
   await zk.create("/app", null, { acl: [worldAcl("crw")] });
   for (let count = 0; count < 3; count++) {
     await server.advanceUntil(new AtomicLong(zk, "/app/count").increment());

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import {
   CodecError,
   json,
@@ -198,7 +200,10 @@ recipeTest("an update that gives up while its batch is retried is left out of th
   const controller = new AbortController();
   zk.onSessionEvent(() => controller.abort());
   server.dropNextRequest("multi");
-  const abandoned = assert.rejects(counter.add(100, { signal: controller.signal }), { name: "AbortError", mayHaveHappened: true });
+  const abandoned = assert.rejects(counter.add(100, { signal: controller.signal }), {
+    name: "AbortError",
+    mayHaveHappened: true,
+  });
   const [value] = await server.advanceUntil(Promise.all([counter.increment(), abandoned]));
   assert.equal(value, 2);
 });

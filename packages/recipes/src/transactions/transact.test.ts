@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { CodecError, CreateMode, json, NodeExistsError, NotEmptyError, RequestTimeoutError, worldAcl, type ZooKeeper } from "@vivarium/client";
+import {
+  CodecError,
+  CreateMode,
+  json,
+  NodeExistsError,
+  NotEmptyError,
+  RequestTimeoutError,
+  worldAcl,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { AtomicLong, type OptimisticTransaction, TooManyConflictsError, transact } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
@@ -252,7 +261,9 @@ recipeTest("markers neither prevent the deletion of a subtree nor remain in list
 
 recipeTest("a marker does not use up a sequence number of a queue", async ({ server, zk }) => {
   await zk.create("/queue");
-  await server.advanceUntil(transact(zk, (tx) => tx.create("/queue/", "a", { mode: CreateMode.PERSISTENT_SEQUENTIAL })));
+  await server.advanceUntil(
+    transact(zk, (tx) => tx.create("/queue/", "a", { mode: CreateMode.PERSISTENT_SEQUENTIAL })),
+  );
   assert.deepEqual((await zk.getChildren("/queue")).children, ["0000000000"]);
 });
 
