@@ -1,9 +1,11 @@
 /** The checks that run for each public asynchronous method. */
+
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { AbortError, RequestError, RequestTimeoutError, SessionExpiredError } from "@vivarium/client";
 import type { TestServer } from "@vivarium/testkit";
 import { MissingChrootError, NotHeldError } from "../../core/errors.ts";
+import { isMarker } from "../../core/journal.ts";
 import { remainingEphemerals } from "../../testing/recipe-test.ts";
 import { type AnyEntry, type Call, type Method, methodsOf } from "../entry.ts";
 import {
@@ -137,7 +139,8 @@ async function checkLimits(scenario: Scenario, method: AnyMethod, outage: Outage
     const path = `${PATH}-${index}`;
     cases.push({ limit, path, ...(await prepare(scenario, clients, method, path)), stored: storedData(server, path) });
   }
-  const before = server.dump();
+  // An idle marker of the preparation disappears in the meantime.
+  const before = Object.fromEntries(Object.entries(server.dump()).filter(([path]) => !isMarker(path)));
   if (outage === "server down") await server.kill();
   else server.pause();
   await server.advance(0);
