@@ -9,6 +9,7 @@ import { javaArgs } from "./lib/apache.mjs";
 import { must, run } from "./lib/command.mjs";
 import { superProperties } from "./lib/dump-tree.mjs";
 import { repoDir } from "./lib/paths.mjs";
+import { RawClient } from "./lib/raw-client.mjs";
 import { against, servers } from "./lib/suite.mjs";
 import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
 
@@ -55,12 +56,6 @@ async function transactionsOf(log) {
   ];
 }
 
-/**
- * Apache recounts quota usage when it loads a snapshot, while `vivarium snapshot` prints what the file holds. The two
- * differ when a write arrived while the snapshot was being taken.
- */
-const comparableData = (path, data) => (path.endsWith("/zookeeper_stats") ? "(quota usage)" : data);
-
 async function nodes(snapshot) {
   const expected = (await apache("SnapshotFormatter", "-d", snapshot))
     .split(/^----$/m)
@@ -73,14 +68,14 @@ async function nodes(snapshot) {
       const zxids = ["cZxid", "mZxid", "pZxid", "ephemeralOwner"].map((name) => BigInt(field(name)));
       const times = ["ctime", "mtime"].map((name) => Date.parse(field(name)) / 1000);
       const versions = ["cversion", "dataVersion", "aclVersion"].map(field);
-      return [path, ...zxids, ...times, ...versions, comparableData(path, field("data"))].join(" ");
+      return [path, ...zxids, ...times, ...versions, field("data")].join(" ");
     }),
     actual.map(({ path, data, encoding, ...stat }) => {
       const zxids = [stat.czxid, stat.mzxid, stat.pzxid, stat.ephemeralOwner].map(BigInt);
       const times = [stat.ctime, stat.mtime].map((ms) => Math.floor(ms / 1000));
       const base64 = encoding ? data : Buffer.from(data ?? "").toString("base64");
       const versions = [stat.cversion, stat.version, stat.aversion];
-      return [path, ...zxids, ...times, ...versions, comparableData(path, base64)].join(" ");
+      return [path, ...zxids, ...times, ...versions, base64].join(" ");
     }),
   ];
 }
@@ -109,19 +104,40 @@ async function summaries(snapshot) {
   ];
 }
 
+const zxidOf = (file) => BigInt(`0x${file.split(".").at(-1)}`);
+
+/** Returns the paths of the server's logs or snapshots, oldest first. */
+function filesOf({ dataDir }, kind) {
+  const directory = join(dataDir, "version-2");
+  return readdirSync(directory)
+    .filter((file) => new RegExp(`^${kind}\\.[0-9a-f]+$`).test(file))
+    .sort((a, b) => Number(zxidOf(a) - zxidOf(b)))
+    .map((file) => join(directory, file));
+}
+
+/**
+ * Writes outside any quota until the server has taken a snapshot that includes all earlier writes. Apache's tools
+ * recount quota usage when they load a snapshot, so they disagree with one that was taken while the usage changed.
+ */
+async function snapshotAfterWrites(server) {
+  const client = await RawClient.connect({ port: server.port, timeOut: 30_000 });
+  const { stat } = await client.request("create2", { path: "/padding", data: "x" });
+  while (zxidOf(filesOf(server, "snapshot").at(-1)) < stat.czxid) {
+    await client.request("setData", { path: "/padding", data: "x" });
+  }
+  client.destroy();
+}
+
 async function compareOn(t, name) {
   const properties = { ...superProperties, ...everythingProperties, "zookeeper.snapCount": 20 };
   const server = await servers[name]({ config: { tickTime: 500 }, properties });
   try {
     await writeEverything(server);
+    await snapshotAfterWrites(server);
     await server.stop();
-    const directory = join(server.dataDir, "version-2");
-    const files = (kind) =>
-      readdirSync(directory)
-        .filter((file) => file.startsWith(`${kind}.`))
-        .sort((a, b) => Number.parseInt(a.split(".")[1], 16) - Number.parseInt(b.split(".")[1], 16))
-        .map((file) => join(directory, file));
-    const [logs, snapshots] = [files("log"), files("snapshot")];
+    // Stopping Apache can truncate a snapshot in progress. It writes a complete one when it starts.
+    if (name === "apache") await (await servers.apache({ dataDir: server.dataDir, properties })).stop();
+    const [logs, snapshots] = [filesOf(server, "log"), filesOf(server, "snapshot")];
     const newest = snapshots.at(-1);
     const comparisons = {
       transactions: () => transactions(logs),
