@@ -10,7 +10,7 @@ import { root, setup } from "./setup.mjs";
 
 /** The files in docs/ and examples/ that each package includes. */
 const owners = {
-  "@vivarium/client": /^(docs\/(client|guide|errors)\.md|examples\/(?!testing-|bindings|tutorial))/,
+  "@vivarium/client": /^(docs\/(client|guide|errors)\.md|examples\/(?!testing-|bindings|tutorial|fastify-))/,
   "@vivarium/testkit": /^(docs\/testkit|examples\/testing-)/,
   "@vivarium/recipes": /^docs\/recipes/,
   vivarium:

@@ -53,6 +53,7 @@ const files = typeScriptProjects
     join("tests", "interop", "lib", "data-dir.test.mjs"),
   )
   .concat(join("scripts", "docs", "pages.test.mjs"), join("scripts", "docs", "tutorial.test.mjs"))
+  .concat(join("examples", "fastify-service", "app.test.mjs"))
   .filter(isSelected)
   .sort();
 // Every filter must match, so that a moved test cannot silently drop out of CI.
