@@ -74,7 +74,7 @@ export function describeArgument(value: unknown): string {
   if (!isObject(value)) return typeof value === "bigint" ? `${value}n` : String(value);
   if (Array.isArray(value)) return "an array";
   const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
-  return type === "Object" ? "an object" : `${/^[AEIO]/.test(type) ? "an" : "a"} ${type}`;
+  return type === "Object" ? "an object" : `${/^(A|E|I|O)/.test(type) ? "an" : "a"} ${type}`;
 }
 
 /** Returns a message if an option or argument does not have the given type. */
