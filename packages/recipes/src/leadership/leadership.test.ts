@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { SessionExpiredError } from "@vivarium/client";
 import { EvictedError, LeaderLatch, LeaderSelector, type LockHandle, NotHeldError } from "../index.ts";
+import { collectGarbage } from "../testing/collect-garbage.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/leader/report";
@@ -235,4 +236,18 @@ recipeTest("a selector's task may throw the reason of the caller's signal", asyn
     controller.abort();
     controller.signal.throwIfAborted();
   }, controller);
+});
+
+recipeTest("leaders() does not retain the leaders that it has yielded", async ({ zk }) => {
+  const selector = new LeaderSelector(zk, PATH);
+  const leaders = selector.leaders({ signal: new AbortController().signal });
+  const yielded: WeakRef<object>[] = [];
+  for (let term = 0; term < 10; term++) {
+    const leadership = await selector.campaign();
+    yielded.push(new WeakRef((await leaders.next()).value ?? assert.fail()));
+    await leadership.release();
+  }
+  collectGarbage();
+  assert.ok(yielded.slice(0, -2).every((leader) => leader.deref() === undefined));
+  await leaders.return();
 });
