@@ -70,3 +70,13 @@ recipeTest("a missing chroot is reported and never created", async ({ server, co
   }
   assert.deepEqual(server.dump(), {});
 });
+
+recipeTest("createParent continues in the next session", async ({ server, connect }) => {
+  const zk = await connect({ renewSession: true });
+  server.pause();
+  const creating = createParent(zk, "/a/b", {});
+  await server.advance(30_000);
+  server.resume();
+  await server.advanceUntil(creating);
+  assert.deepEqual(Object.keys(server.dump()), ["/a", "/a/b"]);
+});

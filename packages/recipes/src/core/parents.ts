@@ -1,6 +1,7 @@
 /** Creates the parent nodes of recipes. */
 import {
   type ACL,
+  type CallOptions,
   CreateMode,
   type Data,
   NoAuthError,
@@ -9,7 +10,7 @@ import {
   UnimplementedError,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { Deadline } from "@vivarium/client/internal";
 import { MissingChrootError } from "./errors.ts";
 
 /**
@@ -79,7 +80,7 @@ export async function createParent(zk: ZooKeeper, path: string, options: ParentO
 export async function checkChroot(zk: ZooKeeper): Promise<void> {
   if (zk.chrootPath === "/") return;
   try {
-    const stat = await retryOnConnectionLoss(() => zk.exists("/", NO_TIMEOUT));
+    const stat = await retry(zk, "/", (limits) => zk.exists("/", limits));
     if (stat === null) throw new MissingChrootError(zk.chrootPath);
   } catch (error) {
     // Only an existing node has an ACL.
@@ -93,7 +94,7 @@ async function tryCreate(zk: ZooKeeper, path: string, root: string, options: Par
   const mode = isContainer ? CreateMode.CONTAINER : CreateMode.PERSISTENT;
   const acl = path.length >= root.length ? options.acl : undefined;
   try {
-    await retryOnConnectionLoss(() => zk.create(path, data, { mode, ...aclOption(acl), ...NO_TIMEOUT }));
+    await retry(zk, path, (limits) => zk.create(path, data, { mode, ...aclOption(acl), ...limits }));
   } catch (error) {
     // Servers before 3.5.1 have no containers.
     if (isContainer && error instanceof UnimplementedError) {
@@ -103,4 +104,9 @@ async function tryCreate(zk: ZooKeeper, path: string, root: string, options: Par
     if (!(error instanceof NodeExistsError)) throw error;
   }
   return true;
+}
+
+/** Retries an idempotent request after a connection loss, and in the next session if the client renews it. */
+function retry<T>(zk: ZooKeeper, path: string, call: (limits: CallOptions) => Promise<T>): Promise<T> {
+  return new Deadline(zk, {}, { op: "create", path }).retry(call);
 }
