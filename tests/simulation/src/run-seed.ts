@@ -30,6 +30,7 @@ import { Nemesis } from "./faults/nemesis.ts";
 import {
   describeSwarm,
   drawSwarm,
+  forRecipes,
   type MembersChoice,
   type RunSizeChoice,
   type SwarmOptions,
@@ -37,7 +38,7 @@ import {
 } from "./faults/swarm.ts";
 import { type BackupSet, Backups } from "./operations/backups.ts";
 import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/disaster-recovery.ts";
-import { RecipeWorkload } from "./recipes/recipe-workload.ts";
+import { RecipeWorkload, recipeServerConfig } from "./recipes/recipe-workload.ts";
 import { CallsWorkload } from "./workload/calls.ts";
 import { ReaderClient } from "./workload/reader-client.ts";
 import type { Workload, WorkloadChoice, WorkloadClient, WorkloadOptions } from "./workload/workload.ts";
@@ -122,7 +123,7 @@ const HEAL_MS = 60_000;
  * 5. Check the history, then stop all servers cleanly.
  *
  * After the power failure and after the clean stop, each member is recovered from a copy of its files, without help
- * from its peers.
+ * from its peers. Most recipe runs check the history after phase 2 and end there.
  */
 export async function runSeed(options: SeedOptions): Promise<SeedReport> {
   const run = new SeedRun(options);
@@ -164,11 +165,12 @@ class SeedRun {
       print,
     } = options;
     this.#options = { seed, servers, runSize, workload, members, detectors, ...(fault && { fault }) };
-    this.#config = config;
     this.#rules = rules;
     this.#sim = new Simulation(seed, print);
+    this.#config = workload === "calls" ? config : [...recipeServerConfig(this.#sim), ...config];
     this.#timeline = new Timeline(this.#sim, MAX_EVENTS);
-    const swarm = drawSwarm(this.#sim, { servers, runSize, forcedFaults, members });
+    const drawn = drawSwarm(this.#sim, { servers, runSize, forcedFaults, members });
+    const swarm = workload === "calls" ? drawn : forRecipes(this.#sim, drawn);
     this.#swarm = fault === undefined ? swarm : withSingleFault(fault, swarm);
     this.#detectors = new Detectors(this.#sim, detectors, this.#swarm);
     this.#sim.loop.onError = (error, owner) => {
@@ -334,6 +336,10 @@ class SeedRun {
     await this.#timeline.until("every client gets its replies", HEAL_MS, () =>
       this.#clients.every((client) => client.finished),
     );
+    if (this.#swarm.ending === "early") {
+      await this.#awaitCleanup();
+      return this.#checkHistory();
+    }
     await this.#stopClientsAndCheck();
     if (oldDataCopy !== null) await this.#restoreOldDataDirectory(oldDataCopy);
     if (this.#swarm.ending === "mistake") await this.#wipeAllButOne();
@@ -372,6 +378,10 @@ class SeedRun {
     await this.#stopClients();
     await this.#finishBackups();
     await this.#powerFailure();
+    this.#checkHistory();
+  }
+
+  #checkHistory(): void {
     this.#workload.check();
     checkDuplicateSessions(this.#nemesis.duplicates.splice(0), this.#committedHistory);
     this.#timeline.throwIfViolated();

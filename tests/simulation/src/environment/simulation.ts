@@ -36,13 +36,15 @@ export class Simulation {
   readonly loop = new EventLoop();
   readonly trace: Trace;
   readonly network: SimNetwork;
-  readonly #seed: SeededRandom;
+  readonly seed: number;
+  readonly #root: SeededRandom;
   readonly #streams = new Map<StreamName, SeededRandom>();
 
   constructor(seed: number, print?: (line: string) => void) {
     // Poison freed buffers so that use-after-free fails the tests.
     poisonFreedMemory(true);
-    this.#seed = new SeededRandom(seed);
+    this.seed = seed;
+    this.#root = new SeededRandom(seed);
     this.trace = new Trace(this.loop, print);
     this.network = new SimNetwork(this.loop, new Rng(this.stream("network")), this.trace);
   }
@@ -50,7 +52,7 @@ export class Simulation {
   stream(name: StreamName): SeededRandom {
     let stream = this.#streams.get(name);
     if (stream === undefined) {
-      stream = this.#seed.fork(name);
+      stream = this.#root.fork(name);
       this.#streams.set(name, stream);
     }
     return stream;

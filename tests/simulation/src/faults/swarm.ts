@@ -19,12 +19,14 @@ export type MembersChoice = (typeof MEMBERS)[number];
 /**
  * What an operator does at the end of a run.
  *
+ * - `plain`: nothing.
+ * - `early`: nothing, and the run ends as soon as the clients' history has been checked.
  * - `oldData`: replaces one server's data directory with an earlier copy.
  * - `mistake`: empties all data directories but one. That server restarts late with the old data.
  * - `restore`: restores all members from a backup.
  * - `recover`: forces one member to form a new single-server cluster.
  */
-export type Ending = "plain" | "oldData" | "mistake" | "restore" | "recover";
+export type Ending = "plain" | "early" | "oldData" | "mistake" | "restore" | "recover";
 
 export interface SwarmOptions {
   readonly size: RunSize;
@@ -78,6 +80,8 @@ const LONG_SHARE = 1 / 64;
 const PROGRAM_FAULT_SHARE = 0.25;
 /** The share of ensemble runs with membership changes, when the seed chooses. */
 const CHANGING_SHARE = 1 / 4;
+/** The share of recipe runs that also go through the phases that test the servers' storage. */
+const COMPLETE_RECIPE_RUN_SHARE = 1 / 32;
 /** The share of runs that have each file fault. */
 const FILE_FAULT_SHARES = { slowFile: 1 / 2, purge: 1 / 4, damagedFile: 1 / 3, backup: 1 / 3 } as const;
 
@@ -138,6 +142,18 @@ function drawEnding(rng: Rng, servers: number, faults: SwarmOptions["faults"]): 
 export function withSingleFault(fault: FaultKind, swarm: SwarmOptions): SwarmOptions {
   const faults = { [fault]: swarm.chaosMs };
   return { ...swarm, faults, pace: 1, observers: 0, ending: "plain", knobs: NO_KNOBS };
+}
+
+/**
+ * Adapts a configuration to a recipe workload, which needs at least two clients to contend. Most recipe runs end early,
+ * because the later phases would take most of the time and involve no recipe. The others show that container and TTL
+ * nodes survive those phases.
+ */
+export function forRecipes(sim: Simulation, swarm: SwarmOptions): SwarmOptions {
+  const clients = Math.max(2, swarm.clients);
+  if (sim.rng("modes").chance(COMPLETE_RECIPE_RUN_SHARE)) return { ...swarm, clients };
+  const { backup: _backup, ...faults } = swarm.faults;
+  return { ...swarm, clients, faults, readers: 0, ending: "early" };
 }
 
 function drawFileFaults(rng: Rng, chaosMs: number): SwarmOptions["faults"] {

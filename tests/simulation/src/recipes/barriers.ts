@@ -2,8 +2,8 @@
 import { Barrier, CountdownLatch, DoubleBarrier } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import { drawTimeout } from "./lock-holders.ts";
 import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
+import { withinDeadline } from "./waiting.ts";
 
 /** Draws a finite timeout, because the other participants may never arrive. */
 const drawWaitMs = ({ rng }: RecipeTestContext): number => rng.ms(0, rng.pick([50, 500, 3000]));
@@ -19,7 +19,7 @@ export const barrier: RecipeTest = {
     if (rng.chance(0.3)) return gate.set();
     if (rng.chance(0.4)) return gate.remove();
     const { mzxid } = await zk.setData(STAMP, "");
-    await gate.wait({ timeoutMs: drawWaitMs(context) });
+    await withinDeadline(context, (options) => gate.wait(options), drawWaitMs(context));
     recordResult(`gate ${mzxid} ${zk.session.lastZxid}`);
   },
   /** Checks that the barrier node was absent at some point in the zxid range of each successful wait. */
@@ -47,10 +47,11 @@ const MEMBERS = 2;
 export const doubleBarrier: RecipeTest = {
   run: async (context) => {
     const rounds = new DoubleBarrier(context.zk, ROUNDS, { members: MEMBERS, holder: context.name });
-    const participation = await rounds.enter({ timeoutMs: drawWaitMs(context) });
+    const participation = await withinDeadline(context, (options) => rounds.enter(options), drawWaitMs(context));
     context.recordResult(`inside ${participation.path}`);
     await context.sleep(context.rng.ms(0, 20));
-    await participation.leave({ timeoutMs: drawTimeout(context) });
+    await context.maybeStall();
+    await withinDeadline(context, (options) => participation.leave(options));
   },
   check: (committedHistory, results) => {
     const admitted = admittedMembers(committedHistory);
@@ -100,10 +101,10 @@ export const countdownLatch: RecipeTest = {
   run: async (context) => {
     const latch = new CountdownLatch(context.zk, LATCH, { count: COUNT });
     if (context.rng.chance(0.3)) {
-      await latch.countDown({ timeoutMs: drawTimeout(context) });
+      await withinDeadline(context, (options) => latch.countDown(options));
       return;
     }
-    await latch.wait({ timeoutMs: drawWaitMs(context) });
+    await withinDeadline(context, (options) => latch.wait(options), drawWaitMs(context));
     context.recordResult("open latch");
   },
   check: (committedHistory, results) => {

@@ -4,35 +4,47 @@ import { zxidHex } from "@vivarium/core/protocol";
 import { Configuration, ServiceDiscovery } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import { drawTimeout } from "./lock-holders.ts";
-import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
+import { createCacheTest, dataAt } from "./cache-test.ts";
+import { checkClosed, expectOwnedAfterHealing } from "./groups.ts";
+import { type RecipeTest, type RecipeTestContext, uniqueName } from "./recipe-test-types.ts";
+import { withinDeadline } from "./waiting.ts";
 
 const SERVICES = "/play/services";
-const CLOSED_PREFIX = "gone ";
+
+/** Registers an instance of a service, updates it a few times, and closes it. */
+async function register(context: RecipeTestContext, name: string): Promise<void> {
+  const { zk, rng, recordResult, sleep } = context;
+  const id = uniqueName(context);
+  const path = `${SERVICES}/${name}/${id}`;
+  const discovery = new ServiceDiscovery<number>(zk, SERVICES);
+  const registration = await withinDeadline(context, (options) =>
+    discovery.register({ name, id, payload: 0 }, options),
+  );
+  try {
+    for (let left = rng.between(0, 3); left > 0; left--) {
+      await sleep(rng.ms(0, 200));
+      const payload = (registration.instance.payload ?? 0) + 1;
+      await withinDeadline(context, (options) => registration.update({ payload }, options));
+    }
+    await context.maybeStall();
+    if (rng.chance(0.2)) {
+      // Delete the node and wait, so that the registration can recreate it. It does so at most once per second.
+      await context.evict(path);
+      await sleep(rng.ms(0, 1500));
+    }
+  } finally {
+    await withinDeadline(context, (options) => registration.close(options));
+    recordResult(`closed ${path}`);
+  }
+}
 
 export const discovery: RecipeTest = {
-  run: async (context) => {
-    const { zk, rng, name, recordResult, sleep } = context;
-    const id = `${name}-${rng.int(2 ** 31)}`;
-    const options = { timeoutMs: drawTimeout(context) };
-    const registration = await new ServiceDiscovery<number>(zk, SERVICES).register(
-      { name: "api", id, payload: 0 },
-      options,
-    );
-    try {
-      for (let payload = rng.between(0, 3); payload > 0; payload--) {
-        await sleep(rng.ms(0, 200));
-        await registration.update({ payload: (registration.instance.payload ?? 0) + 1 }, options);
-      }
-      if (rng.chance(0.2)) {
-        // Delete the node and wait, so that the registration can recreate it. It does so at most once per second.
-        await zk.delete(`${SERVICES}/api/${id}`);
-        await sleep(rng.ms(0, 1500));
-      }
-    } finally {
-      await registration.close();
-      if (zk.state === "connected") recordResult(`${CLOSED_PREFIX}${SERVICES}/api/${id}`);
-    }
+  run: (context) => register(context, "api"),
+  serve: async (context) => {
+    const id = uniqueName(context);
+    const registration = await new ServiceDiscovery(context.zk, SERVICES).register({ name: "api", id, payload: 0 });
+    await expectOwnedAfterHealing(context, `${SERVICES}/api/${id}`);
+    await registration.close();
   },
   check: (committedHistory, results) => {
     const last = new Map<string, number>();
@@ -47,13 +59,22 @@ export const discovery: RecipeTest = {
         last.set(effect.path, payload);
       }
     }
-    for (const entry of results) {
-      const path = entry.slice(CLOSED_PREFIX.length);
-      if (!entry.startsWith(CLOSED_PREFIX) || !committedHistory.model.nodes.has(path)) continue;
-      committedHistory.report(violation("a closed node stays deleted", `${path} exists again`, path));
-    }
+    checkClosed(committedHistory, results);
   },
 };
+
+const PROVIDED = `${SERVICES}/provided`;
+
+export const serviceProvider = createCacheTest({
+  path: PROVIDED,
+  make: ({ zk }) => new ServiceDiscovery<number>(zk, SERVICES).service("provided"),
+  write: (context) => register(context, "provided"),
+  viewOf: ({ instances }) => instances.map(({ id, payload }) => `${id}=${payload}`),
+  expectedAt: (model, zxid) =>
+    model
+      .childrenAt(PROVIDED, zxid)
+      .map((id) => `${id}=${JSON.parse(dataAt(model, `${PROVIDED}/${id}`, zxid) ?? "").payload}`),
+});
 
 const CONFIG = "/play/config";
 const OBSERVED = "configured ";
@@ -77,9 +98,8 @@ async function follow(
 
 /** The expected value at a zxid. Rollouts are to 0% or 100% of the clients, so all clients must have the same value. */
 function configuredAt({ model }: CommittedHistory, zxid: number): number {
-  const dataOf = (path: string) => model.states(path).findLast(({ from }) => from <= zxid)?.node?.data;
-  const [percent, value] = dataOf(`${CONFIG}/rollout`)?.split(" ") ?? [];
-  return Number(percent === "100" ? value : (dataOf(CONFIG) ?? 0));
+  const [percent, value] = dataAt(model, `${CONFIG}/rollout`, zxid)?.split(" ") ?? [];
+  return Number(percent === "100" ? value : (dataAt(model, CONFIG, zxid) ?? 0));
 }
 
 export const configuration: RecipeTest = {
@@ -87,12 +107,13 @@ export const configuration: RecipeTest = {
     const { zk, rng, recordResult } = context;
     const config = new Configuration<number>(zk, CONFIG, { codec: json<number>(), initial: 0, unit: "any" });
     if (rng.chance(0.4)) return follow(context, config);
-    const timeoutMs = drawTimeout(context);
     // Use a value that is unique within the run.
     const value = 1 + rng.int(2 ** 31);
     const percent = rng.pick([0, 100]);
     const isForAll = rng.chance(0.5);
-    await (isForAll ? config.set(value, { timeoutMs }) : config.rollOut(value, { percent, timeoutMs }));
+    await withinDeadline(context, (options) =>
+      isForAll ? config.set(value, options) : config.rollOut(value, { percent, ...options }),
+    );
     if (isForAll || percent === 100) recordResult(`${SET_PREFIX}${value}`);
   },
   check: (committedHistory, results) => {

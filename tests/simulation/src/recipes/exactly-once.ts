@@ -1,8 +1,9 @@
 /** Workloads for decisions that are made exactly once: two-phase commit, scheduled jobs and rate limiter permits. */
+import type { WaitOptions } from "@vivarium/client";
 import { ClusterJob, RateLimiter, TwoPhaseCommit } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import { drawTimeout } from "./lock-holders.ts";
-import type { RecipeTest } from "./recipe-test-types.ts";
+import { type RecipeTest, uniqueName } from "./recipe-test-types.ts";
+import { drawTimeout, runForAWhile, withinDeadline } from "./waiting.ts";
 
 const COMMITS = "/play/commits";
 const SITES = ["a", "b"];
@@ -15,11 +16,13 @@ export const twoPhaseCommit: RecipeTest = {
     const { zk, rng, recordResult } = context;
     const path = `${COMMITS}/${rng.int(MAX_COMMITS)}`;
     const commit = new TwoPhaseCommit(zk, path);
-    const timeoutMs = rng.ms(0, rng.pick([50, 2000]));
+    const limited = <T>(call: (options: WaitOptions) => Promise<T>): Promise<T> =>
+      withinDeadline(context, call, rng.ms(0, rng.pick([50, 2000])));
     const act = async (): Promise<string> => {
-      if (rng.chance(0.4)) return commit.propose(SITES, null, { timeoutMs });
-      await commit.proposal({ timeoutMs });
-      return rng.chance(0.1) ? commit.abort() : commit.vote(rng.pick(SITES), { timeoutMs });
+      if (rng.chance(0.4)) return limited((options) => commit.propose(SITES, null, options));
+      await limited((options) => commit.proposal(options));
+      await context.maybeStall();
+      return rng.chance(0.1) ? commit.abort() : limited((options) => commit.vote(rng.pick(SITES), options));
     };
     recordResult(`decided ${path} ${await act()}`);
   },
@@ -51,14 +54,10 @@ const JOB = "/play/job";
 const EVERY_MS = 50;
 
 export const clusterJob: RecipeTest = {
-  run: async (context) => {
-    const { zk, rng, name, recordResult, sleep } = context;
-    const controller = new AbortController();
-    const job = (tick: Date): void => recordResult(`ran ${tick.getTime()} by ${name}-${rng.int(2 ** 31)}`);
-    const running = new ClusterJob(zk, JOB, { everyMs: EVERY_MS }).run(job, controller);
-    await Promise.race([running, sleep(rng.ms(0, 1000))]);
-    controller.abort();
-    return running;
+  run: (context) => {
+    const job = (tick: Date): void => context.recordResult(`ran ${tick.getTime()} by ${uniqueName(context)}`);
+    const clusterJob = new ClusterJob(context.zk, JOB, { everyMs: EVERY_MS });
+    return runForAWhile(context, 1000, (options) => clusterJob.run(job, options));
   },
   check: (committedHistory, results) => {
     const executedTicks = [...results].flatMap((entry) => /^ran (\d+) /.exec(entry)?.[1] ?? []);
@@ -73,8 +72,8 @@ const RATE = "/play/rate";
 export const rateLimiter: RecipeTest = {
   run: async (context) => {
     const limiter = new RateLimiter(context.zk, RATE, { limit: 10, perMs: 100, burst: 1 });
-    await limiter.acquire(1, { timeoutMs: Math.min(drawTimeout(context), 2000) });
-    context.recordResult(`permit ${context.name}-${context.rng.int(2 ** 31)}`);
+    await withinDeadline(context, (options) => limiter.acquire(1, options), Math.min(drawTimeout(context), 2000));
+    context.recordResult(`permit ${uniqueName(context)}`);
   },
   /**
    * Checks that no more permits were granted than the rate allows. Every permit advances the timestamp in the rate

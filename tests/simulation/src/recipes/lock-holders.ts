@@ -2,40 +2,60 @@
  * Helpers for lock workloads. Each holder writes its fencing token and lock mode with `guard()`, which fails once the
  * lock is lost. The committed history must show no write by a holder after a write by a later, conflicting holder.
  */
-import type { ZooKeeper } from "@vivarium/client";
+import type { WaitOptions } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import type { Contender, LockHandle } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
 import type { RecipeTestContext } from "./recipe-test-types.ts";
+import { withinDeadline } from "./waiting.ts";
 
 /**
  * Writes the holder's fencing token and mode to `paths` several times, so that a concurrent holder's writes would
- * interleave.
+ * interleave. It may stall between two writes or after the last, which makes the next write or the release late.
  */
 export async function writeAsHolder(
   handle: Pick<LockHandle, "guard" | "token">,
   paths: readonly string[],
-  { rng, sleep }: RecipeTestContext,
+  { rng, sleep, maybeStall }: RecipeTestContext,
   mode = "alone",
 ): Promise<void> {
-  for (let left = rng.between(1, 5); left > 0; left--) {
+  const count = rng.between(1, 5);
+  const stallAfter = rng.between(1, count);
+  for (let written = 1; written <= count; written++) {
     await handle.guard((tx) => {
       for (const path of paths) tx.setData(path, `${handle.token} ${mode}`);
       return tx;
     });
     await sleep(rng.ms(0, 20));
+    if (written === stallAfter) await maybeStall();
   }
 }
 
 /** Forcibly deletes the node of the first contender. */
-export async function evict(zk: ZooKeeper, [first]: readonly Contender[]): Promise<void> {
-  if (first !== undefined) await zk.delete(first.path);
+export async function evictFirst({ evict }: RecipeTestContext, [first]: readonly Contender[]): Promise<void> {
+  if (first !== undefined) await evict(first.path);
 }
 
-/** Draws a timeout: usually short enough to expire, and sometimes infinite. */
-export function drawTimeout({ rng }: RecipeTestContext): number {
-  return rng.chance(0.3) ? Number.POSITIVE_INFINITY : rng.ms(0, rng.pick([5, 50, 2000]));
+interface Releasable {
+  release(options?: WaitOptions): Promise<void>;
+}
+
+/** Acquires with a deadline, runs `work`, and releases with a deadline. Sometimes it releases again much later. */
+export async function hold<Handle extends Releasable>(
+  context: RecipeTestContext,
+  acquire: (options: WaitOptions) => Promise<Handle>,
+  work: (handle: Handle) => Promise<unknown>,
+): Promise<void> {
+  const handle = await withinDeadline(context, acquire);
+  try {
+    await work(handle);
+  } finally {
+    await withinDeadline(context, (options) => handle.release(options));
+  }
+  if (context.rng.chance(0.8)) return;
+  await context.maybeStall();
+  await handle.release();
 }
 
 interface HolderWrite {
@@ -68,17 +88,21 @@ export function checkHolders(committedHistory: CommittedHistory, path: string): 
   }
 }
 
-/** Checks that at most `limit` holders are between their first and last write at any time. */
+/**
+ * Checks that the holders that are between their first and last write never have more than `limit` leases. Each holder
+ * writes its number of leases as its mode.
+ */
 export function checkLimit(committedHistory: CommittedHistory, path: string, limit: number): void {
   const writes = writesTo(committedHistory, path);
   const last = new Map(writes.map(({ token }, at) => [token, at]));
-  const active = new Set<number>();
-  for (const [at, { token, at: zxid }] of writes.entries()) {
-    active.add(token);
-    if (active.size > limit) {
-      const message = `at ${zxid} there are ${active.size} holders of ${limit} leases: ${[...active].join(" ")}`;
+  const leasesByToken = new Map<number, number>();
+  for (const [at, { token, mode, at: zxid }] of writes.entries()) {
+    leasesByToken.set(token, Number(mode));
+    const leases = [...leasesByToken.values()].reduce((sum, count) => sum + count);
+    if (leases > limit) {
+      const message = `at ${zxid} the holders ${[...leasesByToken.keys()].join(" ")} have ${leases} of ${limit} leases`;
       committedHistory.report(violation("no more holders than leases", message, path));
     }
-    if (last.get(token) === at) active.delete(token);
+    if (last.get(token) === at) leasesByToken.delete(token);
   }
 }

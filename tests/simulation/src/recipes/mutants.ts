@@ -196,6 +196,27 @@ export const scenarios: readonly Scenario[] = [
     ],
   },
   {
+    about: ["torn reads and re-created nodes"],
+    title: "transact hides torn reads and resends no stale commit under faults",
+    run: runSeeds("recipes:transactThrowing,transactRecreated", 10),
+    mutants: [
+      {
+        bug: "a callback that throws after a torn read is not run again",
+        file: "recipes/transactions/transact.ts",
+        from: "if (await tx.isConsistent())",
+        to: "if (true)",
+        fails: /a callback that had a torn read/,
+      },
+      {
+        bug: "a lost commit is resent without reading the nodes again",
+        file: "recipes/transactions/transaction-attempt.ts",
+        from: "if (results === NOT_APPLIED) return false;",
+        to: "if (results === NOT_APPLIED) return this.commit();",
+        fails: /a resent commit overwrites no re-created node/,
+      },
+    ],
+  },
+  {
     about: ["CURATOR-164"],
     title: "a closed persistent node stays deleted under faults",
     run: runSeeds("recipes:persistentNode", 30),
@@ -255,6 +276,20 @@ export const scenarios: readonly Scenario[] = [
         from: "(claim) => claim?.release()",
         to: "() => undefined",
         fails: LEFT_BEHIND,
+      },
+      {
+        bug: "a late release deletes the lock by its path",
+        file: "recipes/queues/claim.ts",
+        from: "() => unlock(nodes, stat)",
+        to: "() => zk.session.id === sessionId ? unlock(nodes, stat) : zk.delete(lockPath).catch(() => {})",
+        fails: /no session changes another session's node/,
+      },
+      {
+        bug: "a worker keeps a lock that counts as lost",
+        file: "recipes/queues/worker.ts",
+        from: "await awaitCleanUpBriefly(this.#settings, claim.release());",
+        to: ";",
+        fails: /no progress after the faults ended/,
       },
     ],
   },

@@ -1,19 +1,30 @@
 import { RequestError, ZooKeeper } from "@vivarium/client";
+import { createLogger, type LogRecord } from "@vivarium/core/runtime";
 import { RecipeError } from "@vivarium/recipes";
 import { Machine } from "../environment/machine.ts";
 import type { ClientIdentity, WorkloadClient, WorkloadOptions } from "../workload/workload.ts";
-import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
+import type { OwnershipChecker } from "./ownership.ts";
+import { PlannedError, type RecipeTest, type RecipeTestContext } from "./recipe-test-types.ts";
 
 export interface RecipeClientOptions extends ClientIdentity, WorkloadOptions {
   readonly recipeTests: readonly RecipeTest[];
   /** Called after each run of a recipe test. */
   readonly onRecipeTestEnd: (succeeded: boolean) => void;
-  readonly recordResult: RecipeTestContext["recordResult"];
+  readonly ownership: OwnershipChecker;
+  readonly recordResult: (recipeTest: RecipeTest, entry: string) => void;
   readonly fail: RecipeTestContext["fail"];
 }
 
 const REOPEN_DELAY_MS = 200;
-const SYNC_RETRY_MS = 100;
+const POLL_MS = 100;
+/** The share of clients that renew their sessions. The others create a new `ZooKeeper` instance after an expiry. */
+const RENEWAL_SHARE = 2 / 3;
+/** The probability that a client that renews its sessions runs the `serve` function of a recipe test. */
+const SERVICE_SHARE = 1 / 2;
+/** The share of `maybeStall` calls that stall, and the share of those that pause the whole process. */
+const STALL_SHARE = 1 / 8;
+const PAUSE_SHARE = 3 / 4;
+const LONGEST_STALL_MS = 20_000;
 
 /**
  * A client machine that runs recipe tests, up to three at a time. It opens a new session when the current one expires.
@@ -68,13 +79,14 @@ export class RecipeClient implements WorkloadClient {
 
   async #drive(): Promise<void> {
     while (!this.finished) {
-      const zk = this.#open();
+      const rng = this.#options.sim.rng("workload");
+      const renewSession = rng.chance(RENEWAL_SHARE);
+      const zk = this.#open(renewSession);
       try {
         await zk.connected();
         if (this.#isPreparing) await this.#prepare(zk);
-        const { thinkMs } = this.#options.swarm;
-        const concurrency = this.#options.sim.rng("workload").between(1, 3);
-        await Promise.all(Array.from({ length: concurrency }, () => this.#runRecipeTests(zk, thinkMs)));
+        const loops = Array.from({ length: rng.between(1, 3) }, () => this.#runRecipeTests(zk));
+        await Promise.all(renewSession ? [...loops, this.#serve(zk)] : loops);
         if (this.#isFinishing) this.finished = await this.#finalSync(zk);
       } catch (error) {
         if (!isExpected(error)) throw error;
@@ -86,21 +98,26 @@ export class RecipeClient implements WorkloadClient {
     }
   }
 
-  #open(): ZooKeeper {
-    const { sim, connectString, swarm } = this.#options;
+  #open(renewSession: boolean): ZooKeeper {
+    const { sim, connectString, swarm, ownership } = this.#options;
+    const sessionIds: bigint[] = [];
     const name = `${this.name}.${++this.#sessions}`;
     const zk = new ZooKeeper(connectString, {
       sessionTimeoutMs: swarm.sessionTimeoutMs,
       connectTimeoutMs: swarm.sessionTimeoutMs * 2,
       ...this.#options.detectors.ofClient(this.name),
       backoff: { maxMs: 2000 },
-      renewSession: sim.rng("workload").chance(0.5),
+      renewSession,
+      logger: createLogger({ level: "warn", now: () => 0, write: (record) => this.#onWarning(record) }),
       clock: this.machine.clock,
       network: this.machine.network,
       random: sim.stream("programs").fork(name),
       onSessionEvent: (event) => {
         const id = "sessionId" in event ? ` 0x${event.sessionId.toString(16)}` : "";
         sim.trace.add(name, "session", `${event.type}${id}`);
+        if (event.type !== "connected" || sessionIds.includes(event.sessionId)) return;
+        ownership.recordSession(event.sessionId, sessionIds);
+        sessionIds.push(event.sessionId);
       },
     });
     this.#zk = zk;
@@ -115,21 +132,78 @@ export class RecipeClient implements WorkloadClient {
     this.#isPreparing = false;
   }
 
-  async #runRecipeTests(zk: ZooKeeper, thinkMs: number): Promise<void> {
-    const { sim, recipeTests, onRecipeTestEnd, recordResult, fail } = this.#options;
+  #contextOf(zk: ZooKeeper, recipeTest: RecipeTest): RecipeTestContext {
+    const { sim, swarm, committedHistory, ownership, recordResult, fail } = this.#options;
+    return {
+      zk,
+      name: this.name,
+      rng: sim.rng("workload"),
+      committedHistory,
+      doClocksJump: swarm.faults.wallJump !== undefined,
+      sleep: (ms) => this.#sleep(ms),
+      maybeStall: () => this.#maybeStall(zk),
+      untilHealed: async () => {
+        while (!this.#isFinishing) await this.#sleep(POLL_MS);
+      },
+      evict: async (path) => {
+        ownership.recordEviction(path);
+        await zk.delete(path);
+      },
+      recordResult: (entry) => recordResult(recipeTest, entry),
+      fail,
+    };
+  }
+
+  async #runRecipeTests(zk: ZooKeeper): Promise<void> {
+    const { sim, swarm, recipeTests, onRecipeTestEnd } = this.#options;
     const rng = sim.rng("workload");
-    const context: RecipeTestContext = { zk, name: this.name, rng, sleep: (ms) => this.#sleep(ms), recordResult, fail };
     while (!this.#isFinishing && !isSessionEnded(zk)) {
       try {
-        await rng.pick(recipeTests).run(context);
+        const recipeTest = rng.pick(recipeTests);
+        await recipeTest.run(this.#contextOf(zk, recipeTest));
         onRecipeTestEnd(true);
       } catch (error) {
         if (!isExpected(error)) throw error;
         sim.trace.add(this.name, "reply", `${(error as Error).message}`);
         onRecipeTestEnd(false);
       }
-      await this.#sleep(rng.waitMs(thinkMs));
+      await this.#sleep(rng.waitMs(swarm.thinkMs));
     }
+  }
+
+  /** Runs the long-lived part of some of the recipe tests. It must not fail, even with an expected error. */
+  async #serve(zk: ZooKeeper): Promise<void> {
+    const { sim, recipeTests, onUncaughtError } = this.#options;
+    const chosen = recipeTests.filter(() => sim.rng("workload").chance(SERVICE_SHARE));
+    try {
+      await Promise.all(chosen.map((recipeTest) => recipeTest.serve?.(this.#contextOf(zk, recipeTest))));
+    } catch (error) {
+      onUncaughtError(error, this.name);
+    }
+  }
+
+  async #maybeStall(zk: ZooKeeper): Promise<void> {
+    const { sim, swarm } = this.#options;
+    const rng = sim.rng("workload");
+    if (this.#isFinishing || !rng.chance(STALL_SHARE)) return;
+    const stallMs = rng.ms(swarm.sessionTimeoutMs / 2, Math.min(2 * swarm.sessionTimeoutMs, LONGEST_STALL_MS));
+    if (rng.chance(PAUSE_SHARE)) {
+      sim.trace.add(this.name, "fault", `is paused for ${stallMs} ms while it holds a recipe`);
+      this.machine.freeze();
+      sim.loop.after(stallMs, null, () => this.machine.thaw());
+    }
+    await this.#sleep(stallMs);
+    if (rng.chance(0.5)) return;
+    // Let the client notice an expiry and open its next session.
+    do await this.#sleep(rng.ms(1, POLL_MS));
+    while (zk.state !== "connected" && !isSessionEnded(zk));
+  }
+
+  /** Receives the client's log warnings, which include the errors of recipes that work in the background. */
+  #onWarning({ message, fields: { recipe, error } }: LogRecord): void {
+    if (recipe === undefined) return;
+    this.#options.sim.trace.add(this.name, "log", message);
+    if (!isExpected(error)) this.#options.onUncaughtError(error, this.name);
   }
 
   /** Waits until the servers have replied to all earlier requests. Returns false if the session ends first. */
@@ -140,7 +214,7 @@ export class RecipeClient implements WorkloadClient {
         return true;
       } catch (error) {
         if (!isExpected(error)) throw error;
-        await this.#sleep(SYNC_RETRY_MS);
+        await this.#sleep(POLL_MS);
       }
     }
     return false;
@@ -156,5 +230,5 @@ function isSessionEnded({ state }: ZooKeeper): boolean {
 }
 
 function isExpected(error: unknown): boolean {
-  return error instanceof RequestError || error instanceof RecipeError;
+  return error instanceof RequestError || error instanceof RecipeError || error instanceof PlannedError;
 }

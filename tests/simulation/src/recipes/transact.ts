@@ -1,47 +1,118 @@
-/** Optimistic transaction workload: no concurrent increment is lost or applied twice. */
+/** Optimistic transaction workloads: no update is lost or applied twice, and no callback's torn read has an effect. */
 import { zxidHex } from "@vivarium/core/protocol";
-import { transact as transactOn } from "@vivarium/recipes";
+import { type OptimisticTransaction, transact as transactOn } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import { drawTimeout } from "./lock-holders.ts";
-import type { RecipeTest } from "./recipe-test-types.ts";
+import { dataAt } from "./cache-test.ts";
+import { checkOutcomes, recordOutcome } from "./outcomes.ts";
+import { PlannedError, type RecipeTest, uniqueName } from "./recipe-test-types.ts";
+import { drawTimeout } from "./waiting.ts";
 
-const PATH = "/play/count";
+const readNumber = async (tx: OptimisticTransaction, path: string): Promise<number> =>
+  Number.parseInt(String((await tx.get(path))?.data), 10) || 0;
+
+const COUNT = "/play/count";
 
 export const transact: RecipeTest = {
-  setupPaths: [PATH],
-  run: async (context) => {
-    const { zk, rng, recordResult } = context;
-    const id = `${context.name}-${rng.int(2 ** 31)}`;
-    await transactOn(
-      zk,
-      async (tx) => {
-        const node = await tx.get(PATH);
-        tx.set(PATH, `${(Number.parseInt(String(node?.data ?? "0"), 10) || 0) + 1} ${id}`);
-      },
-      { timeoutMs: drawTimeout(context) },
-    );
-    recordResult(id);
+  setupPaths: [COUNT],
+  run: (context) => {
+    const id = uniqueName(context);
+    const increment = async (tx: OptimisticTransaction): Promise<void> => {
+      tx.set(COUNT, `${(await readNumber(tx, COUNT)) + 1} ${id}`);
+    };
+    return recordOutcome(context, id, (options) => transactOn(context.zk, increment, options));
   },
   check: (committedHistory, results) => {
     const applied = new Set<string>();
     let last = 0;
     for (const { zxid, effects } of committedHistory.transactions) {
       for (const effect of effects) {
-        if (effect.kind !== "setData" || effect.path !== PATH) continue;
+        if (effect.kind !== "setData" || effect.path !== COUNT) continue;
         const [count = "", id = ""] = effect.data.split(" ");
         const message = `0x${zxidHex(zxid)} counts ${count} for ${id}, after ${last}`;
-        if (Number(count) !== last + 1) committedHistory.report(violation("no count is lost", message, PATH));
-        if (applied.has(id)) committedHistory.report(violation("nothing is counted twice", message, PATH));
+        if (Number(count) !== last + 1) committedHistory.report(violation("no count is lost", message, COUNT));
+        if (applied.has(id)) committedHistory.report(violation("nothing is counted twice", message, COUNT));
         applied.add(id);
         last = Number(count);
       }
     }
-    for (const id of results) {
-      // Skip the results of other recipe tests, which do not start with a client name.
-      if (!/^c\d/.test(id) || applied.has(id)) continue;
-      committedHistory.report(
-        violation("no count is lost", `increment ${id} succeeded, but is not in the history`, PATH),
-      );
+    checkOutcomes(committedHistory, results, { path: COUNT, applied });
+  },
+};
+
+const DEBIT = "/play/debit";
+const CREDIT = "/play/credit";
+
+/** Two accounts always add up to zero. The callback throws if they do not, or on purpose after it has written. */
+export const transactThrowing: RecipeTest = {
+  setupPaths: [DEBIT, CREDIT],
+  run: async (context) => {
+    const { zk, rng, sleep, fail } = context;
+    const tornRead = new Error("the accounts do not add up");
+    const transfer = async (tx: OptimisticTransaction): Promise<void> => {
+      const debit = await readNumber(tx, DEBIT);
+      await sleep(rng.ms(0, 30));
+      const credit = await readNumber(tx, CREDIT);
+      if (debit + credit !== 0) throw tornRead;
+      tx.set(DEBIT, `${debit - 1}`);
+      if (rng.chance(0.1)) throw new PlannedError("a transaction's callback fails after its first write");
+      tx.set(CREDIT, `${credit + 1}`);
+      if ((await readNumber(tx, CREDIT)) !== credit + 1) fail("a transaction does not read its own write");
+    };
+    try {
+      await transactOn(zk, transfer, { timeoutMs: drawTimeout(context) });
+    } catch (error) {
+      if (error !== tornRead) throw error;
+      fail("transact rejected with the error of a callback that had a torn read");
+    }
+  },
+  check: ({ transactions, model, report }) => {
+    for (const { zxid } of transactions) {
+      const [debit, credit] = [DEBIT, CREDIT].map((path) => Number(dataAt(model, path, zxid) ?? 0));
+      const message = `at 0x${zxidHex(zxid)} the accounts hold ${debit} and ${credit}`;
+      if (Number(debit) + Number(credit) !== 0) report(violation("a transaction is atomic", message, DEBIT, CREDIT));
+    }
+  },
+};
+
+const RECREATED = "/play/recreated";
+
+/**
+ * Clients delete and re-create the node that transactions write, so that its version is usually 0 again.
+ *
+ * The servers check only versions, so a commit that is already in flight can overwrite the new node. A commit that is
+ * sent after a reconnection must not overwrite a node that was re-created before that reconnection.
+ */
+export const transactRecreated: RecipeTest = {
+  setupPaths: [RECREATED],
+  run: async (context) => {
+    const { zk, rng, committedHistory, recordResult } = context;
+    if (rng.chance(0.6)) return zk.multi().delete(RECREATED).create(RECREATED).commit();
+    const id = uniqueName(context);
+    const unsubscribe = zk.onSessionEvent(({ type }) => {
+      if (type === "connected") recordResult(`${id} ${committedHistory.lastZxid}`);
+    });
+    const overwrite = async (tx: OptimisticTransaction): Promise<void> => {
+      const node = await tx.get(RECREATED);
+      await context.maybeStall();
+      tx.set(RECREATED, `${id} ${node?.stat.czxid}`);
+    };
+    return transactOn(zk, overwrite).finally(unsubscribe);
+  },
+  check: ({ transactions, report }, results) => {
+    const reconnections = [...results].map((entry) => entry.split(" "));
+    let createdAt = 0;
+    for (const { zxid, effects } of transactions) {
+      for (const effect of effects) {
+        if (effect.path === RECREATED && effect.kind === "create") createdAt = zxid;
+        if (effect.path !== RECREATED || effect.kind !== "setData") continue;
+        const [id, readCzxid] = effect.data.split(" ");
+        if (Number(readCzxid) === createdAt) continue;
+        const isAfterReconnection = reconnections.some(
+          ([reconnectedId, at]) => reconnectedId === id && createdAt <= Number(at) && Number(at) < zxid,
+        );
+        const message = `0x${zxidHex(zxid)} overwrites the node of 0x${zxidHex(createdAt)}, which ${id} did not read`;
+        if (isAfterReconnection) report(violation("a resent commit overwrites no re-created node", message, RECREATED));
+      }
     }
   },
 };
