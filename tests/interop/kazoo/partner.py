@@ -2,64 +2,77 @@
 prints `given`. `see <recipe> <path>` prints `seen` and the member names.
 
 `put <recipe> <path> <value>` writes to a queue or counter and prints `done`, and `get <recipe> <path>` prints the value.
+
+Each recipe instance is kept and used again, as in a long-running process. kazoo's instances create their paths only once.
 """
 
+import functools
 import sys
 
 from kazoo.client import KazooClient
 
 zk = KazooClient(hosts=sys.argv[1], timeout=8.0)
 zk.start()
-recipes = {"mutex": zk.Lock, "read": zk.ReadLock, "write": zk.WriteLock}
-held = None
+locks = {"mutex": zk.Lock, "read": zk.ReadLock, "write": zk.WriteLock}
+
+
+@functools.cache
+def instance(recipe, path):
+    if recipe in locks:
+        return locks[recipe](path, "partner")
+    if recipe in ("barrier", "passage"):
+        return zk.Barrier(path)
+    if recipe == "member":
+        return zk.Party(path, "theirs")
+    return zk.Counter(path) if recipe == "long" else zk.LockingQueue(path)
+
+
+def take(recipe, path):
+    """Acquires a recipe, and returns the function that releases it."""
+    held = instance(recipe, path)
+    if recipe == "member":
+        held.join()
+        return held.leave
+    if recipe == "barrier":
+        held.create()
+        return held.remove
+    if recipe == "passage":
+        held.wait()
+        return lambda: None
+    held.acquire()
+    return held.release
 
 
 def put(recipe, path, value):
+    target = instance(recipe, path)
     if recipe == "long":
-        counter = zk.Counter(path)
-        counter += int(value)
+        target += int(value)
     else:
-        zk.LockingQueue(path).put(value.encode(), 7 if recipe == "priority" else 100)
+        target.put(value.encode(), 7 if recipe == "priority" else 100)
 
 
 def get(recipe, path):
+    source = instance(recipe, path)
     if recipe == "long":
-        return zk.Counter(path).value
-    queue = zk.LockingQueue(path)
-    value = queue.get(10)
-    queue.consume()
+        return source.value
+    value = source.get(10)
+    source.consume()
     return value.decode()
 
 
 for line in sys.stdin:
-    parts = line.split()
-    if parts[0] == "take" and parts[1] == "member":
-        held = zk.Party(parts[2], "theirs")
-        held.join()
-        held.release = held.leave
+    command, *arguments = line.split()
+    if command == "take":
+        release = take(*arguments)
         print("taken", flush=True)
-    elif parts[0] == "see":
-        print("seen", *sorted(held), flush=True)
-    elif parts[0] == "take" and parts[1] == "barrier":
-        held = zk.Barrier(parts[2])
-        held.create()
-        held.release = held.remove
-        print("taken", flush=True)
-    elif parts[0] == "take" and parts[1] == "passage":
-        held = zk.Barrier(parts[2])
-        held.wait()
-        held.release = lambda: None
-        print("taken", flush=True)
-    elif parts[0] == "take":
-        held = recipes[parts[1]](parts[2], "partner")
-        held.acquire()
-        print("taken", flush=True)
-    elif parts[0] == "put":
-        put(*parts[1:])
+    elif command == "see":
+        print("seen", *sorted(instance(*arguments)), flush=True)
+    elif command == "put":
+        put(*arguments)
         print("done", flush=True)
-    elif parts[0] == "get":
-        print(get(*parts[1:]), flush=True)
+    elif command == "get":
+        print(get(*arguments), flush=True)
     else:
-        held.release()
+        release()
         print("given", flush=True)
 zk.stop()

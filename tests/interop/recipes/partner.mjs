@@ -5,8 +5,7 @@ const TIMEOUT_MS = 30_000;
 
 /**
  * Controls a child process that runs Curator, kazoo or go-zookeeper recipes. Commands go to its stdin, and responses
- * come
- * from its stdout.
+ * come from its stdout.
  */
 export class Partner {
   #child;

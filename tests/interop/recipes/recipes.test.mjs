@@ -1,51 +1,53 @@
 // Runs Vivarium's recipes and those of Curator, kazoo and go-zookeeper on the same paths. Locks must exclude each other
-// in both orders, and each side must see the other's group members and services.
+// in both orders, and each side must see the other's group members and services. The servers reap containers
+// quickly, and every recipe is used again after an idle period.
 
 import { rmSync } from "node:fs";
 import { test } from "node:test";
-import { connect, text } from "../../../packages/client/dist/index.js";
+import { connect } from "../../../packages/client/dist/index.js";
 import * as recipes from "../../../packages/recipes/dist/index.js";
 import { recipePartners } from "../clients.mjs";
-import { sleep } from "../lib/net.mjs";
+import { sleep, until } from "../lib/net.mjs";
 import { against, servers, step } from "../lib/suite.mjs";
 import { Partner } from "./partner.mjs";
-import { passValues } from "./values.mjs";
+import { reapingProperties, untilReaped } from "./reaping.mjs";
+import { testCounters, testQueues } from "./values.mjs";
 
 /** How long the second contender is observed, to confirm that it is blocked. */
 const WAIT_MS = 300;
 
-const toReleaseFunction = async (acquisition) => {
-  const lock = await acquisition;
-  return () => lock.release();
+/** Turns a lock into a function that acquires it and resolves with a release function. */
+const acquirerOf = (lock, options) => async () => {
+  const handle = await lock.acquire(options);
+  return () => handle.release();
 };
 
-/**
- * Returns a function per Vivarium recipe that acquires it and resolves with a release function.
- * @param {typeof import("@vivarium/recipes")} recipes
- */
-function vivariumRecipes({ Barrier, LeaderLatch, LeaderSelector, Mutex, ReadWriteLock, Semaphore }) {
-  return {
-    mutex: (zk, path, format) => toReleaseFunction(new Mutex(zk, path, { format }).acquire()),
-    read: (zk, path, format) => toReleaseFunction(new ReadWriteLock(zk, path, { format }).read.acquire()),
-    write: (zk, path, format) => toReleaseFunction(new ReadWriteLock(zk, path, { format }).write.acquire()),
-    semaphore: (zk, path) => toReleaseFunction(new Semaphore(zk, path, { limit: 1 }).acquire()),
-    selector: (zk, path, format) => toReleaseFunction(new LeaderSelector(zk, path, { format }).campaign()),
-    latch: async (zk, path) => {
-      const latch = new LeaderLatch(zk, path);
-      await latch.waitForLeadership();
-      return () => latch.close();
-    },
-    barrier: async (zk, path) => {
-      const barrier = new Barrier(zk, path);
-      await barrier.set();
-      return () => barrier.remove();
-    },
-    passage: async (zk, path) => {
-      await new Barrier(zk, path).wait();
-      return () => {};
-    },
-  };
-}
+/** For each Vivarium recipe, creates a function that acquires it and resolves with a release function. */
+const vivariumRecipes = {
+  mutex: (zk, path, format) => acquirerOf(new recipes.Mutex(zk, path, { format })),
+  read: (zk, path, format) => acquirerOf(new recipes.ReadWriteLock(zk, path, { format }).read),
+  write: (zk, path, format) => acquirerOf(new recipes.ReadWriteLock(zk, path, { format }).write),
+  semaphore: (zk, path) => acquirerOf(new recipes.Semaphore(zk, path, { limit: 1 })),
+  leases: (zk, path) => acquirerOf(new recipes.Semaphore(zk, path, { limit: 3 }), { leases: 2 }),
+  selector: (zk, path, format) => {
+    const selector = new recipes.LeaderSelector(zk, path, { format });
+    return acquirerOf({ acquire: () => selector.campaign() });
+  },
+  latch: (zk, path) => async () => {
+    const latch = new recipes.LeaderLatch(zk, path);
+    await latch.waitForLeadership();
+    return () => latch.close();
+  },
+  barrier: (zk, path) => async () => {
+    const barrier = new recipes.Barrier(zk, path);
+    await barrier.set();
+    return () => barrier.remove();
+  },
+  passage: (zk, path) => async () => {
+    await new recipes.Barrier(zk, path).wait();
+    return () => {};
+  },
+};
 
 /** By node format, the pairs of a Vivarium recipe and a partner recipe that must exclude each other. */
 const exclusivePairs = {
@@ -55,6 +57,7 @@ const exclusivePairs = {
     ["write", "read"],
     ["write", "write"],
     ["semaphore", "semaphore"],
+    ["leases", "leases"],
     ["latch", "latch"],
     ["selector", "selector"],
     ["barrier", "passage"],
@@ -107,7 +110,7 @@ async function assertMutuallyVisible(recipe, { format, partner, zk }) {
   await partner.take(recipe, path);
   const cache = isMember ? group : discovery.service("api");
   await cache.start({ timeoutMs: 10_000 });
-  for (let left = 100; left > 0 && cache.names.length < 2; left--) await sleep(100);
+  await until("Vivarium sees both registrations", () => cache.names.length === 2);
   // Identify services by their payload, which checks that it is decoded too.
   const seenByVivarium = isMember ? [...cache.members.keys()] : cache.instances.map(({ payload: { zone } }) => zone);
   const seenByPartner = await partner.see(recipe, path);
@@ -118,39 +121,50 @@ async function assertMutuallyVisible(recipe, { format, partner, zk }) {
   }
 }
 
+async function testGroups(t, sides) {
+  for (const recipe of groupRecipes[sides.format]) {
+    await step(t, `each side sees the other's ${recipe}`, () => assertMutuallyVisible(recipe, sides));
+    await step(t, `${sides.format}'s ${recipe} registers again after reaping`, async () => {
+      await untilReaped(sides.zk);
+      await sides.partner.take(recipe, `/${sides.format}/${recipe}`);
+      await sides.partner.release();
+      await assertMutuallyVisible(recipe, sides);
+    });
+  }
+}
+
+/**
+ * Vivarium goes first, so that it creates the parent nodes. After an idle period the partner goes first, with a recipe
+ * instance that may assume that those nodes still exist.
+ */
 async function testExclusion(t, { format, partner, zk }) {
-  const take = vivariumRecipes(recipes);
-  for (const [vivariumRecipe, partnerRecipe] of exclusivePairs[format]) {
+  const pairs = exclusivePairs[format].map(([vivariumRecipe, partnerRecipe]) => {
     const path = `/${format}/${vivariumRecipe}-${partnerRecipe}`;
-    const acquireInVivarium = () => take[vivariumRecipe](zk, path, format);
-    const acquireInPartner = async () => {
+    const inPartner = async () => {
       await partner.take(partnerRecipe, path);
       return () => partner.release();
     };
-    // "passage" waits at a barrier. It cannot go first, because it does not block until the barrier is set.
+    const inVivarium = vivariumRecipes[vivariumRecipe](zk, path, format);
     const title = `${vivariumRecipe} and ${format}'s ${partnerRecipe}`;
-    if (vivariumRecipe !== "passage")
-      await step(t, `${title}, Vivarium first`, () => assertExclusion(acquireInVivarium, acquireInPartner));
-    if (partnerRecipe !== "passage")
-      await step(t, `${title}, ${format} first`, () => assertExclusion(acquireInPartner, acquireInVivarium));
-  }
+    return { vivariumRecipe, partnerRecipe, title, inVivarium, inPartner };
+  });
+  // "passage" waits at a barrier. It cannot go first, because it does not block until the barrier is set.
+  for (const { title, inVivarium, inPartner } of pairs.filter(({ vivariumRecipe }) => vivariumRecipe !== "passage"))
+    await step(t, `${title}, Vivarium first`, () => assertExclusion(inVivarium, inPartner));
+  await untilReaped(zk);
+  for (const { title, inVivarium, inPartner } of pairs.filter(({ partnerRecipe }) => partnerRecipe !== "passage"))
+    await step(t, `${title}, ${format} first, after reaping`, () => assertExclusion(inPartner, inVivarium));
 }
 
 for (const [format, { prepare, command }] of Object.entries(recipePartners)) {
   for (const kind of against) {
     test(`recipes interoperate with ${format}'s against ${kind}`, async (t) => {
       await prepare();
-      const server = await servers[kind]({ config: { tickTime: 500 } });
+      const server = await servers[kind]({ config: { tickTime: 500 }, properties: reapingProperties });
       const partner = new Partner(await command(server.hostPort));
       const zk = await connect(server.hostPort, { sessionTimeoutMs: 8000, renewSession: false });
       try {
-        for (const recipe of groupRecipes[format]) {
-          await step(t, `each side sees the other's ${recipe}`, () =>
-            assertMutuallyVisible(recipe, { format, partner, zk }),
-          );
-        }
-        await testExclusion(t, { format, partner, zk });
-        await passValues(t, { format, partner, zk, recipes, codec: text });
+        for (const run of [testGroups, testExclusion, testQueues, testCounters]) await run(t, { format, partner, zk });
       } finally {
         await partner.stop();
         await zk.close();

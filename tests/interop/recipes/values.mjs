@@ -1,58 +1,123 @@
 // Passes values in both directions between Vivarium's recipes and a partner process (Curator or kazoo), through shared
-// queues and counters.
+// queues and counters. Both sides keep their recipe instances across an idle period with container reaping.
 
 import assert from "node:assert/strict";
+import { text } from "../../../packages/client/dist/index.js";
+import { AtomicLong, DelayQueue, PriorityQueue, Queue, SharedCount } from "../../../packages/recipes/dist/index.js";
 import { step } from "../lib/suite.mjs";
+import { untilReaped } from "./reaping.mjs";
 
 /** How long to wait for a value. */
-const TIMEOUT_MS = 10_000;
+const WAIT = { timeoutMs: 10_000 };
 
-const queue = (queue, options) => ({
-  put: (value) => queue.put(value, options),
-  get: async () => {
-    const item = await queue.take({ timeoutMs: TIMEOUT_MS });
-    await item.done();
-    return item.value;
-  },
-});
-
-const counter = (counter) => ({
-  put: (value) => counter.update((count) => count + Number(value)),
-  get: async () => String(await counter.get()),
-});
-
-/**
- * Vivarium's queues and counters.
- * @type {Record<string, (it: {zk: any, path: string, options: object, recipes: any}) => {put: (value: string) =>
- *   Promise<unknown>, get: () => Promise<string>}>}
- */
-const vivariumRecipes = {
-  queue: ({ zk, path, options, recipes }) => queue(new recipes.Queue(zk, path, options)),
-  ids: ({ zk, path, options, recipes }) => queue(new recipes.Queue(zk, path, options), { id: "id-17" }),
-  priority: ({ zk, path, options, recipes }) => queue(new recipes.PriorityQueue(zk, path, options), { priority: 7 }),
-  delay: ({ zk, path, options, recipes }) => queue(new recipes.DelayQueue(zk, path, options), { delayMs: 200 }),
-  long: ({ zk, path, options, recipes }) => counter(new recipes.AtomicLong(zk, path, options)),
-  count: ({ zk, path, recipes }) => counter(new recipes.SharedCount(zk, path)),
+/** Vivarium's queues, with the options of their `put`, and the formats in which a partner supports them. */
+const QUEUES = {
+  queue: { Recipe: Queue, formats: ["curator", "kazoo"] },
+  ids: { Recipe: Queue, putOptions: { id: "id-17" }, formats: ["curator"] },
+  priority: { Recipe: PriorityQueue, putOptions: { priority: 7 }, formats: ["curator", "kazoo"] },
+  delay: { Recipe: DelayQueue, putOptions: { delayMs: 50 }, formats: ["curator"] },
 };
 
-/** The queues and counters that each partner supports. */
-const supported = {
-  curator: ["queue", "ids", "priority", "delay", "long", "count"],
-  kazoo: ["queue", "priority", "long"],
-  go: [],
-};
-
-/** Runs one subtest per queue or counter that the partner supports. */
-export async function passValues(t, { format, partner, zk, recipes, codec }) {
-  for (const name of supported[format]) {
+/** Returns both sides of each queue that the partner supports. */
+function sharedQueues({ format, partner, zk }) {
+  const supported = Object.entries(QUEUES).filter(([, { formats }]) => formats.includes(format));
+  return supported.map(([name, { Recipe, putOptions }]) => {
     const path = `/${format}-values/${name}`;
-    const recipe = vivariumRecipes[name]({ zk, path, options: { format, codec }, recipes });
-    const isCounter = name === "long" || name === "count";
-    await step(t, `${name} values pass to and from ${format}`, async () => {
-      await recipe.put("5");
+    const options = { codec: text, maxAttempts: 2, retryDelayMs: 1, ...(format === "kazoo" && { format }) };
+    const queue = new Recipe(zk, path, options);
+    return {
+      name,
+      queue,
+      put: (value) => queue.put(value, putOptions),
+      partnerPut: (value) => partner.put(name, path, value),
+      partnerGet: () => partner.get(name, path),
+      directories: format === "kazoo" ? [`${path}/entries`, `${path}/taken`] : [path, `${path}-locks`],
+    };
+  });
+}
+
+/** Vivarium creates the queue's nodes, and keeps them in use while the partner starts. */
+async function assertTakenItemIsSkipped({ queue, put, partnerPut, partnerGet }) {
+  await put("taken");
+  const item = await queue.take(WAIT);
+  await partnerPut("free");
+  assert.equal(await partnerGet(), "free");
+  await item.done();
+}
+
+async function assertValuesPass(zk, { queue, put, partnerPut, partnerGet, directories }) {
+  // The partners' consumers create these nodes only when they start.
+  for (const path of directories) assert.notEqual(await zk.exists(path), null, `${path} was reaped`);
+  await partnerPut("theirs");
+  const item = await queue.take(WAIT);
+  assert.equal(item.value, "theirs");
+  await item.done();
+  await put("ours");
+  assert.equal(await partnerGet(), "ours");
+}
+
+async function assertRetriesAndDeadLettersPass({ queue, put, partnerPut, partnerGet }) {
+  const failNext = async () => (await queue.take(WAIT)).fail(new Error("the job failed"));
+  await partnerPut("retried");
+  await failNext();
+  assert.equal(await partnerGet(), "retried");
+
+  await partnerPut("poison");
+  await failNext();
+  await failNext();
+  await put("healthy");
+  assert.equal(await partnerGet(), "healthy");
+
+  const [deadLetter] = await queue.deadLetters();
+  assert.equal(deadLetter.value, "poison");
+  await queue.redrive(deadLetter.name);
+  assert.equal(await partnerGet(), "poison");
+}
+
+/** Runs the subtests for each queue that the partner supports. */
+export async function testQueues(t, sides) {
+  const { format, zk } = sides;
+  const queues = sharedQueues(sides);
+  for (const shared of queues)
+    await step(t, `${format}'s ${shared.name} skips an item that Vivarium has taken`, () =>
+      assertTakenItemIsSkipped(shared),
+    );
+  await untilReaped(zk);
+  for (const shared of queues) {
+    const { name } = shared;
+    await step(t, `${name} values pass to and from ${format} after reaping`, () => assertValuesPass(zk, shared));
+    await step(t, `${format}'s ${name} receives retried and redriven items, but no dead letter`, () =>
+      assertRetriesAndDeadLettersPass(shared),
+    );
+  }
+}
+
+/** By format, the counters that the partner supports. */
+const COUNTERS = {
+  curator: { long: (zk, path) => new AtomicLong(zk, path), count: (zk, path) => new SharedCount(zk, path) },
+  kazoo: { long: (zk, path) => new AtomicLong(zk, path, { format: "kazoo" }) },
+  go: {},
+};
+const INCREMENTS = 5;
+
+/** Runs the subtests for each counter that the partner supports. */
+export async function testCounters(t, { format, partner, zk }) {
+  for (const [name, make] of Object.entries(COUNTERS[format])) {
+    const path = `/${format}-counters/${name}`;
+    const counter = make(zk, path);
+    const add = (amount) => counter.update((count) => count + amount);
+    await step(t, `${name} values pass to and from ${format}, also after reaping`, async () => {
+      await add(5);
       assert.equal(await partner.get(name, path), "5");
+      await untilReaped(zk);
       await partner.put(name, path, "3");
-      assert.equal(await recipe.get(), isCounter ? "8" : "3");
+      assert.equal(await counter.get(), 8);
+    });
+    // Vivarium's exactly-once markers exist while it writes, and must not disturb the partner.
+    await step(t, `no concurrent increment of ${format}'s ${name} is lost`, async () => {
+      for (let left = INCREMENTS; left > 0; left--) await Promise.all([partner.put(name, path, "1"), add(1)]);
+      assert.equal(await partner.get(name, path), String(8 + 2 * INCREMENTS));
+      assert.deepEqual((await zk.getChildren(path)).children, []);
     });
   }
 }

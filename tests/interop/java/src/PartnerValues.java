@@ -1,3 +1,5 @@
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
@@ -12,6 +14,7 @@ import org.apache.curator.framework.recipes.queue.QueueBuilder;
 import org.apache.curator.framework.recipes.queue.QueueConsumer;
 import org.apache.curator.framework.recipes.queue.QueueSerializer;
 import org.apache.curator.framework.recipes.shared.SharedCount;
+import org.apache.curator.framework.recipes.shared.VersionedValue;
 import org.apache.curator.framework.state.ConnectionState;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 
@@ -29,6 +32,9 @@ final class PartnerValues {
         }
     };
 
+    /** The producers by path. They stay open across idle periods, and create their paths only when they start. */
+    private static final Map<String, QueueBase<String>> PRODUCERS = new HashMap<>();
+
     private static QueueBuilder<String> builder(CuratorFramework curator, String path, QueueConsumer<String> consumer) {
         return QueueBuilder.builder(curator, consumer, TEXT, path).lockPath(path + "-locks");
     }
@@ -41,20 +47,26 @@ final class PartnerValues {
         if (recipe.equals("count")) {
             try (SharedCount count = new SharedCount(curator, path, 0)) {
                 count.start();
-                count.setCount(count.getCount() + Integer.parseInt(value));
+                VersionedValue<Integer> before;
+                do {
+                    before = count.getVersionedValue();
+                } while (!count.trySetCount(before, before.getValue() + Integer.parseInt(value)));
             }
             return;
         }
-        QueueBase<String> queue = queue(recipe, builder(curator, path, null));
-        queue.start();
+        QueueBase<String> queue = PRODUCERS.get(path);
+        if (queue == null) {
+            queue = queue(recipe, builder(curator, path, null));
+            queue.start();
+            PRODUCERS.put(path, queue);
+        }
         switch (recipe) {
             case "ids" -> ((DistributedIdQueue<String>) queue).put(value, "id-17");
             case "priority" -> ((DistributedPriorityQueue<String>) queue).put(value, -3);
-            case "delay" -> ((DistributedDelayQueue<String>) queue).put(value, System.currentTimeMillis() + 200);
+            case "delay" -> ((DistributedDelayQueue<String>) queue).put(value, System.currentTimeMillis() + 50);
             default -> ((DistributedQueue<String>) queue).put(value);
         }
         queue.flushPuts(10, TimeUnit.SECONDS);
-        queue.close();
     }
 
     private static QueueBase<String> queue(String recipe, QueueBuilder<String> builder) {
@@ -86,10 +98,11 @@ final class PartnerValues {
             @Override
             public void stateChanged(CuratorFramework client, ConnectionState state) {}
         }));
+        int entries = curator.checkExists().forPath(path).getNumChildren();
         queue.start();
         String value = found.poll(10, TimeUnit.SECONDS);
         // Curator deletes the entry only after the value has been consumed.
-        while (curator.checkExists().forPath(path).getNumChildren() > 0) Thread.sleep(20);
+        while (value != null && curator.checkExists().forPath(path).getNumChildren() >= entries) Thread.sleep(5);
         queue.close();
         return value;
     }

@@ -1,5 +1,7 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.util.Collection;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.TreeSet;
 import java.util.concurrent.CountDownLatch;
@@ -33,15 +35,21 @@ public final class RecipePartner {
 
     private static CuratorFramework curator;
 
-    private static Held lock(InterProcessLock lock) throws Exception {
+    /** The recipe instances by path. They are used again after idle periods, as in a long-running process. */
+    private static final Map<String, InterProcessLock> LOCKS = new HashMap<>();
+    private static final Map<String, InterProcessSemaphoreV2> SEMAPHORES = new HashMap<>();
+
+    private static Held lock(String path, InterProcessLock fresh) throws Exception {
+        InterProcessLock lock = LOCKS.computeIfAbsent(path, unused -> fresh);
         lock.acquire();
         return lock::release;
     }
 
-    private static Held semaphore(String path) throws Exception {
-        InterProcessSemaphoreV2 semaphore = new InterProcessSemaphoreV2(curator, path, 1);
-        Lease lease = semaphore.acquire();
-        return () -> semaphore.returnLease(lease);
+    private static Held semaphore(String path, int count, int limit) throws Exception {
+        InterProcessSemaphoreV2 semaphore =
+            SEMAPHORES.computeIfAbsent(path, unused -> new InterProcessSemaphoreV2(curator, path, limit));
+        Collection<Lease> leases = semaphore.acquire(count);
+        return () -> semaphore.returnAll(leases);
     }
 
     private static Held latch(String path) throws Exception {
@@ -116,13 +124,15 @@ public final class RecipePartner {
     private static Held take(String recipe, String path) throws Exception {
         switch (recipe) {
             case "mutex":
-                return lock(new InterProcessMutex(curator, path));
+                return lock(path, new InterProcessMutex(curator, path));
             case "read":
-                return lock(new InterProcessReadWriteLock(curator, path).readLock());
+                return lock(path, new InterProcessReadWriteLock(curator, path).readLock());
             case "write":
-                return lock(new InterProcessReadWriteLock(curator, path).writeLock());
+                return lock(path, new InterProcessReadWriteLock(curator, path).writeLock());
             case "semaphore":
-                return semaphore(path);
+                return semaphore(path, 1, 1);
+            case "leases":
+                return semaphore(path, 2, 3);
             case "latch":
                 return latch(path);
             case "selector":
