@@ -173,6 +173,27 @@ export class Claim<T> {
     return this.#end(() => this.#commit(deadline, build));
   }
 
+  /**
+   * Like `done`, but without a deadline and without the journal, which makes it cheaper. The ownership node makes a resend
+   * harmless. If that node is gone after a lost response, the first send is assumed to have deleted it.
+   */
+  acknowledge(): Promise<void> {
+    const { store, lockPath } = this.nodes;
+    return this.#end(async () => {
+      for (let isResent = false; ; isResent = true) {
+        try {
+          await this.#addRemoval(store.settings.zk.multi()).commit(NO_TIMEOUT);
+          return;
+        } catch (error) {
+          if (error instanceof ConnectionLossError) continue;
+          if (!isChanged(error)) throw error;
+          if (isResent && error.index === 0) return;
+          throw new NotHeldError(lockPath, "deleted");
+        }
+      }
+    });
+  }
+
   /** Moves the entry to the end of the queue without counting a failure. */
   requeue(deadline: Deadline): Promise<void> {
     const { store, entry, body } = this.nodes;
@@ -223,12 +244,18 @@ export class Claim<T> {
     }
   }
 
+  #addRemoval(tx: Transaction): Transaction {
+    const { entryPath, lockPath, ownerPath, entryVersion } = this.nodes;
+    tx.delete(ownerPath).delete(lockPath, { version: LOCK_VERSION }).delete(entryPath, { version: entryVersion });
+    return tx;
+  }
+
   async #commit(deadline: Deadline, build?: (tx: Transaction) => void): Promise<void> {
-    const { store, entryPath, lockPath, ownerPath, entryVersion } = this.nodes;
+    const { store, lockPath } = this.nodes;
     try {
       await store.settings.journal.commit((tx) => {
         this.#lock.assertHeld();
-        tx.delete(ownerPath).delete(lockPath, { version: LOCK_VERSION }).delete(entryPath, { version: entryVersion });
+        this.#addRemoval(tx);
         build?.(tx);
         return tx;
       }, deadline);

@@ -229,3 +229,22 @@ recipeTest("a worker that may not record a failure releases the item and rejects
   await assert.rejects(server.advanceUntil(worker.ended), NoAuthError);
   assert.deepEqual([worker.jobs, await queue.size(), remainingEphemerals(server)], [["a 1"], 1, []]);
 });
+
+for (const fault of ["dropNextReply", "dropNextRequest", "a deleted lock"] as const) {
+  recipeTest(`${fault}: a worker acknowledges each job that it still holds`, async (context) => {
+    const { zk, server, advance } = context;
+    const queue = new Queue(zk, PATH, { codec });
+    for (const value of ["a", "b", "c"]) await queue.put(value);
+    const finish = new AbortController();
+    const worker = startWorker(queue, () => untilAborted(finish.signal), { concurrency: 3 });
+    await advance(2000);
+    if (fault === "a deleted lock") await zk.delete(`${PATH}-locks/queue-0000000001`);
+    else server[fault]("multi");
+    await advance();
+    const stopped = worker.stop();
+    finish.abort();
+    await server.advanceUntil(stopped);
+    const lostItems = fault === "a deleted lock" ? 1 : 0;
+    assert.deepEqual([worker.jobs.length, worker.errors.length, await queue.size()], [3, lostItems, lostItems]);
+  });
+}

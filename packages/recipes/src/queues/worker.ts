@@ -184,7 +184,7 @@ export class Worker<T> {
       if (!(claim.isEnded || claim.isOwnLoss(error))) await claim.fail(error, claim.attempt, deadline);
       return;
     }
-    if (!claim.isEnded) await claim.done(deadline);
+    if (!claim.isEnded) await claim.acknowledge();
   }
 
   #report(error: unknown, item: QueueItem<T> | null): void {
