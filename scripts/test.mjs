@@ -21,7 +21,7 @@ const { values, positionals: filters } = parseArgs({
 });
 if (values.help) {
   console.log(`usage: npm test [-- FILTER ...]                  Run the unit tests
-       npm run test:integration [-- FILTER ...]  Run the slow tests under tests/ and benchmarks/
+       npm run test:integration [-- FILTER ...]  Run the slow tests: tests/, benchmarks/ and *.slow.test.ts
        npm run coverage [-- FILTER ...]          Also report code coverage, as text and in coverage/index.html
        npm run test:watch [-- FILTER ...]        Rebuild and rerun the affected tests when a source file changes
 
@@ -40,7 +40,8 @@ function testsOf(name) {
 }
 
 function isSelected(path) {
-  const isSlow = path.startsWith(`tests${sep}`) || path.startsWith(`benchmarks${sep}`);
+  const isSlow =
+    path.startsWith(`tests${sep}`) || path.startsWith(`benchmarks${sep}`) || path.endsWith(".slow.test.js");
   if (filters.length === 0) return isSlow === values.integration;
   return (isSlow || !values.integration) && filters.some((filter) => path.includes(filter.replaceAll("/", sep)));
 }

@@ -21,6 +21,9 @@ export const RECOVERY_MS = 3000;
 const FLOOD_REPLIES = 2000;
 const POLL_MS = 10;
 
+const ignore = (): void => undefined;
+const silentLogger = { debug: ignore, info: ignore, warn: ignore };
+
 /** One test of one entry. */
 export interface Check {
   /** The key for `Entry.notApplicable`. */
@@ -115,7 +118,12 @@ export class Scenario {
     const shared = { sessionTimeoutMs: SESSION_TIMEOUT_MS, backoff: { maxMs: 1000 }, ...options };
     const observed = new ObservedClient(this.maxReplies);
     await observed.connect(this.server, { renewSession: false, ...shared });
-    const other = await this.server.connect({ ...shared, renewSession: true, ...otherOptions });
+    const other = await this.server.connect({
+      ...shared,
+      renewSession: true,
+      logger: silentLogger,
+      ...otherOptions,
+    });
     this.#clients.push({ observed, idleTimers: observed.timers });
     return { observed, other };
   }

@@ -57,6 +57,10 @@ function queueEntry<Recipe extends BaseQueue<string>>(
         await put(queue);
         await queue.run(work, wait);
       },
+      async onError(queue, onError, { wait }) {
+        await put(queue);
+        await queue.run(() => assert.fail("the job fails"), { ...wait, onError });
+      },
     },
   });
 }

@@ -29,7 +29,8 @@ const transactEntry = defineEntry<TransactArguments>({
   create: (zk, path, options) => ({ zk, path, options }),
   methods: {
     transact: (args) => (wait) => transact(args.zk, (tx) => increment(tx, args.path), merge(args, wait)),
-    "transact (read only)": (args) => (wait) => transact(args.zk, (tx) => tx.get(args.path), merge(args, wait)),
+    // A read has no limits of its own. Those of its transaction apply.
+    "OptimisticTransaction.get": (args) => (wait) => transact(args.zk, (tx) => tx.get(args.path), merge(args, wait)),
   },
   use: (args, { wait }) => transact(args.zk, (tx) => increment(tx, args.path), merge(args, wait)),
   async assertEffect({ other, path }, uses) {
@@ -76,6 +77,9 @@ const twoPhaseCommit = defineEntry<TwoPhaseCommit>({
     const vote = commit.proposal(wait).then(() => commit.vote("billing", wait));
     assert.deepEqual(await Promise.all([commit.propose(["billing"], null, wait), vote]), ["commit", "commit"]);
     await commit.forget(wait);
+  },
+  async assertEffect({ other, path }) {
+    assert.equal(await other.exists(path), null);
   },
   invalidCalls: {
     "sites that are a string": (commit) => commit.propose("billing" as never, null),

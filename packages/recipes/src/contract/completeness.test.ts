@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import * as recipes from "../index.ts";
+import { ENTRIES } from "./entries/index.ts";
+import { findOmissions, readDeclarations } from "./public-api.ts";
+
+const declarations = readDeclarations();
+
+test("every recipe has an entry that lists its asynchronous methods and those of its handles", () => {
+  const omissions = findOmissions(recipes, declarations, ENTRIES);
+  assert.equal(omissions.length, 0, `add these to src/contract/entries:\n${omissions.join("\n")}`);
+});
+
+test("a recipe or function without an entry is detected", () => {
+  for (const name of ["Semaphore", "transact"]) {
+    const entries = ENTRIES.filter((entry) => !entry.name.startsWith(name));
+    assert.ok(findOmissions(recipes, declarations, entries).includes(`${name} has no entry`));
+  }
+});
+
+const NEW_MEMBERS: [className: string, member: string, omission: string | undefined][] = [
+  ["Semaphore", "added(options?: WaitOptions): Promise<void>;", "Semaphore.added"],
+  ["Semaphore", "added<T>(work: () => Promise<T>): AsyncGenerator<T>;", "Semaphore.added"],
+  ["Semaphore", "readonly added: () => Promise<void>;", "Semaphore.added"],
+  ["Lock", "added(): Promise<void>;", "Mutex.added"],
+  ["QueueItem", "added(): Promise<void>;", "QueueItem.added"],
+  ["OptimisticTransaction", "added(): Promise<void>;", "OptimisticTransaction.added"],
+  ["Semaphore", "added(work: () => Promise<void>): void;", undefined],
+  ["Semaphore", "protected added(): Promise<void>;", undefined],
+];
+
+for (const [className, member, omission] of NEW_MEMBERS) {
+  test(`a new member of ${className} ${omission === undefined ? "need not" : "must"} be listed: ${member}`, () => {
+    const changed = declarations.replace(
+      new RegExp(`(class|interface) ${className}\\b.*?^(?=\\}$)`, "ms"),
+      `$&    ${member}\n`,
+    );
+    assert.notEqual(changed, declarations);
+    const omissions = findOmissions(recipes, changed, ENTRIES).filter((text) => text.includes(".added"));
+    if (omission === undefined) assert.deepEqual(omissions, []);
+    else assert.ok(omissions.includes(`${omission} is not listed`), omissions.join());
+  });
+}

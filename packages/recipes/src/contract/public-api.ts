@@ -1,0 +1,101 @@
+/**
+ * Finds the public classes, functions and asynchronous methods that the suite must cover. It reads the compiled
+ * declarations, because only they say whether a method is public and whether it returns a promise.
+ */
+import { readdirSync, readFileSync } from "node:fs";
+import type { AnyEntry } from "./entry.ts";
+
+/** A class or an interface. */
+interface DeclaredType {
+  readonly base: string | undefined;
+  /** The declarations of its public members, except the constructor. */
+  readonly members: readonly string[];
+}
+
+const TYPE = /^export (?:declare )?(?:abstract )?(?:class|interface) (\w+)(.*?)^\}$/gms;
+const FUNCTION = /^export declare function (\w+)(.*(?:\n[ }].*)*)/gm;
+
+/** Returns the text of the package's declaration files, without those of tests. */
+export function readDeclarations(): string {
+  const dist = new URL("../", import.meta.url);
+  return readdirSync(dist, { recursive: true, encoding: "utf8" })
+    .filter((file) => file.endsWith(".d.ts") && !/\.test\.|^contract|testing/.test(file))
+    .map((file) => readFileSync(new URL(file, dist), "utf8"))
+    .join("\n");
+}
+
+/** Repeatedly removes the matches of `pattern`, so that nested brackets are removed too. */
+function removeNested(text: string, pattern: RegExp): string {
+  const rest = text.replace(pattern, "");
+  return rest === text ? text : removeNested(rest, pattern);
+}
+
+function parseTypes(declarations: string): Map<string, DeclaredType> {
+  const types = new Map<string, DeclaredType>();
+  for (const [, name = "", rest = ""] of declarations.matchAll(TYPE)) {
+    // The heading ends at the last unindented line, because a type parameter can span lines.
+    const [, heading = "", body = ""] = /^(.*\n\}[^\n]*|[^\n]*)\n(.*)$/s.exec(rest) ?? [];
+    const base = /extends (\w+)/.exec(removeNested(heading, /<[^<>]*>/g))?.[1];
+    const members = body.split(/^ {4}(?=[\w#[])/m).filter((text) => !/^(protected|private|constructor)\b/.test(text));
+    types.set(name, { base, members });
+  }
+  return types;
+}
+
+/** Returns the name of a method, or of a read-only function property, that returns a promise or an async iterator. */
+function asynchronousName(member: string): string | undefined {
+  const withoutParameters = removeNested(member.replaceAll("=>", "→"), /\([^()]*\)/g);
+  const method = /^(?:abstract |static )?(\w+)(?:<.*?>)?: (?:Promise|Async\w+)</s;
+  const property = /^readonly (\w+): (?:<.*?>)? ?→ (?:Promise|Async\w+)</s;
+  return (method.exec(withoutParameters) ?? property.exec(withoutParameters))?.[1];
+}
+
+/**
+ * Returns what the entries do not cover. Every exported class except errors and base classes needs an entry, and so does
+ * every function that takes a client. The asynchronous methods of these classes, and of every type that their members
+ * mention, must be listed.
+ */
+export function findOmissions(exports: object, declarationText: string, entries: readonly AnyEntry[]): string[] {
+  const declarations = declarationText.replace(/\/\*\*.*?\*\//gs, "");
+  const types = parseTypes(declarations);
+  const functions = new Map([...declarations.matchAll(FUNCTION)].map(([, name, signature = ""]) => [name, signature]));
+  const firstWord = (text: string): string => text.split(" ")[0] ?? "";
+  const lineage = (name: string | undefined): string[] =>
+    name !== undefined && types.has(name) ? [name, ...lineage(types.get(name)?.base)] : [];
+  const membersOf = (name: string): string[] => lineage(name).flatMap((each) => types.get(each)?.members ?? []);
+  const bases = new Set(entries.flatMap(({ name }) => lineage(firstWord(name)).slice(1)));
+
+  const omissions: string[] = [];
+  const reachable = new Set<string>();
+  const addMentionedTypes = (text: string): void => {
+    for (const word of text.match(/\b[A-Z]\w+/g) ?? []) if (types.has(word)) reachable.add(word);
+  };
+  for (const [name, value] of Object.entries(exports)) {
+    if (typeof value !== "function" || value.prototype instanceof Error) continue;
+    const signature = functions.get(name);
+    if (signature === undefined && !types.has(name)) omissions.push(`${name} has no declaration`);
+    if (signature !== undefined && !signature.includes("ZooKeeper")) continue;
+    addMentionedTypes(signature ?? name);
+    const hasEntry = entries.some((entry) => firstWord(entry.name) === name);
+    const isAbstract = new RegExp(`abstract class ${name}\\b`).test(declarations);
+    if (!hasEntry && !isAbstract) omissions.push(`${name} has no entry`);
+  }
+
+  const listed = new Set(
+    entries.flatMap(({ name, methods }) =>
+      Object.keys(methods)
+        .map(firstWord)
+        .map((method) => (/^[A-Z]/.test(method) ? method : `${firstWord(name)}.${method}`)),
+    ),
+  );
+  // The loop also visits the types that it adds.
+  for (const name of reachable) {
+    for (const member of membersOf(name)) addMentionedTypes(member);
+    // The entries of its subclasses list the methods of a base class that has no entry of its own.
+    if (bases.has(name) && !entries.some((entry) => firstWord(entry.name) === name)) continue;
+    for (const method of new Set(membersOf(name).map(asynchronousName))) {
+      if (method !== undefined && !listed.has(`${name}.${method}`)) omissions.push(`${name}.${method} is not listed`);
+    }
+  }
+  return omissions;
+}
