@@ -1,5 +1,11 @@
 import { CodecError, type Data, type WaitOptions } from "@vivarium/client";
-import { type Deadline, type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
+import {
+  type Deadline,
+  isSessionReplaced,
+  type OptionNames,
+  WAIT_OPTIONS,
+  withDeadline,
+} from "@vivarium/client/internal";
 import { cleanUpInBackground } from "../core/clean-up.ts";
 import { SingleFlight } from "../core/single-flight.ts";
 import { until, type WatchingReader } from "../core/until.ts";
@@ -162,9 +168,12 @@ export abstract class BaseQueue<T> {
    * @throws ForeignNodeError, or the same errors as `size`
    */
   take(options: WaitOptions = {}): Promise<QueueItem<T>> {
-    return this.within("take", options, async (deadline) =>
-      this.#toItem(await this.#awaitClaim(this.#claimNext(deadline), deadline), deadline),
-    );
+    return this.within("take", options, async (deadline) => {
+      for (;;) {
+        const item = await this.#toItem(await this.#awaitClaim(this.#claimNext(deadline), deadline), deadline);
+        if (item !== null) return item;
+      }
+    });
   }
 
   /**
@@ -175,7 +184,8 @@ export abstract class BaseQueue<T> {
     return this.within("tryTake", options, async (deadline) => {
       do {
         const claim = await this.#awaitClaim(this.#claimCandidate(deadline), deadline);
-        if (claim !== null) return this.#toItem(claim, deadline);
+        const item = claim === null ? null : await this.#toItem(claim, deadline);
+        if (item !== null) return item;
       } while (await until(this.settings.zk, deadline, (reader) => this.#refresh(reader, deadline)));
       return null;
     });
@@ -278,13 +288,21 @@ export abstract class BaseQueue<T> {
     }
   }
 
-  async #toItem(claim: Claim<T>, deadline: Deadline): Promise<QueueItem<T>> {
-    const { body, entryPath } = claim.nodes;
+  /** Decodes a claimed entry. Returns null if its last allowed attempt was abandoned, which makes it a dead letter. */
+  async #toItem(claim: Claim<T>, deadline: Deadline): Promise<QueueItem<T> | null> {
+    const { body, entryPath, wasAbandoned } = claim.nodes;
+    const { zk, format, maxAttempts } = this.settings;
     try {
+      // The "zookeeper" format has no retries, so there a crash would otherwise prevent any redelivery.
+      if (wasAbandoned && claim.attempt > maxAttempts && format !== "zookeeper") {
+        await claim.fail(claim.abandonmentError(), claim.attempt - 1, deadline);
+        return null;
+      }
       return new QueueItem(await deadline.wait(this.settings.decode(body, entryPath)), claim);
     } catch (error) {
       if (error instanceof CodecError) this.#undecodable.add(entryPath);
       cleanUpInBackground(this.settings, claim.release());
+      if (claim.isOwnLoss(error) || isSessionReplaced(zk, error)) return null;
       throw error;
     }
   }

@@ -12,7 +12,7 @@ import {
 } from "@vivarium/client";
 import { Deadline, isSessionReplaced, NO_TIMEOUT } from "@vivarium/client/internal";
 import { cleanUpInBackground } from "../core/clean-up.ts";
-import { NotHeldError } from "../core/errors.ts";
+import { NotHeldError, RecipeError } from "../core/errors.ts";
 import { LockHandle } from "../core/lock-handle.ts";
 import { aclOption, createParent, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
 import { withIndex } from "../core/transaction-prefix.ts";
@@ -145,6 +145,12 @@ export class Claim<T> {
       if (this.#cancellation !== undefined) controller.abort(this.#cancellation);
     }
     return this.#controller.signal;
+  }
+
+  /** Returns the error that stands for the abandoned previous attempt. */
+  abandonmentError(): RecipeError {
+    const { entryPath } = this.nodes;
+    return new RecipeError(entryPath, `the consumer of ${entryPath} crashed or lost its session or lock`);
   }
 
   /** Whether `error` reports the loss of this claim's lock, as opposed to any other lock. */

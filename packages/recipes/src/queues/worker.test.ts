@@ -248,3 +248,16 @@ for (const fault of ["dropNextReply", "dropNextRequest", "a deleted lock"] as co
     assert.deepEqual([worker.jobs.length, worker.errors.length, await queue.size()], [3, lostItems, lostItems]);
   });
 }
+
+recipeTest("take does not deliver an item whose last attempt crashed", async ({ server, zk, connect }) => {
+  const options = { codec, maxAttempts: 1 };
+  const queue = new Queue(zk, PATH, options);
+  for (const value of ["poison", "a"]) await queue.put(value);
+  const crashingClient = await connect();
+  await new Queue(crashingClient, PATH, options).take();
+  await server.expireSession(crashingClient);
+  const item = await queue.take();
+  const [letter] = await queue.deadLetters();
+  assert.deepEqual([item.value, letter?.value, letter?.attempts], ["a", "poison", 1]);
+  await item.done();
+});

@@ -162,7 +162,7 @@ export class Worker<T> {
     const { body, entryPath, wasAbandoned } = claim.nodes;
     if (wasAbandoned) {
       // The failure is stored before the job runs again, because the job itself may be what crashes its workers.
-      const error = new RecipeError(entryPath, `the consumer of ${entryPath} crashed or lost its session or lock`);
+      const error = claim.abandonmentError();
       this.#report(error, null);
       return claim.fail(error, claim.attempt - 1, deadline);
     }
