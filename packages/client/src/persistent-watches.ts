@@ -75,13 +75,13 @@ async function removeWatch(core: ClientCore, watch: PersistentWatch, options: Wa
 
 /** Never rejects. If the removal fails, the client ignores the watch's events until the connection ends. */
 async function removeFromServer(core: ClientCore, watch: PersistentWatch): Promise<void> {
-  const { watches } = core.machine.exchange;
+  const { watches, queue } = core.machine.exchange;
   try {
     await sendRemove(core, watch.fullPath, watch.recursive ? WatcherType.PersistentRecursive : WatcherType.Persistent);
   } catch (error) {
-    // Older servers support only the type "any", which is safe to send if no other watch is set on the path.
+    // Older servers support only the type "any", which is safe to send if no other watch needs the path.
     const unknownType = error instanceof MarshallingError || error instanceof BadArgumentsError;
-    if (!unknownType || watches.hasWatch(watch.fullPath)) return;
+    if (!unknownType || watches.hasWatch(watch.fullPath) || queue.willWatch(watch.fullPath)) return;
     await sendRemove(core, watch.fullPath, WatcherType.Any).catch(() => undefined);
   }
 }

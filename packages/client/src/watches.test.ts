@@ -268,6 +268,21 @@ test("removal falls back to the type any on servers that reject persistent watch
   assert.deepEqual(types, [4, 3]);
 });
 
+test("the fallback to the type any does not remove a watch that is being added", async () => {
+  const { zk, server, run } = await startHarness();
+  server.on("removeWatches", ({ xid }, connection) => connection.reply(xid, -5));
+  const first = zk.addWatch("/a", { recursive: true });
+  await run(1);
+  server.responds = false;
+  const closed = (await first).close();
+  const second = zk.addWatch("/a", { recursive: true });
+  await run(1);
+  assert.deepEqual(server.ops, ["addWatch", "removeWatches", "addWatch"]);
+  server.last.reply(last(server.received).xid);
+  await run(1);
+  await Promise.all([closed, second]);
+});
+
 test("every watch is notified when the session expires", async () => {
   const { zk, server, run } = await startHarness();
   const delivered: string[] = [];

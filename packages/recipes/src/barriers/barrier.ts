@@ -1,15 +1,17 @@
 import {
   type ACL,
   type CallOptions,
+  NoAuthError,
   NodeExistsError,
-  NoNodeError,
   type Stat,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
 import { checkOptions, type OptionNames, withDeadline } from "@vivarium/client/internal";
 import { checkAcl, checkRecipeArguments } from "../core/arguments.ts";
+import { KeyedMutex } from "../core/keyed-mutex.ts";
 import { aclOption, checkChroot, parentOf, withParent } from "../core/parents.ts";
+import { perClient } from "../core/per-client.ts";
 import { until } from "../core/until.ts";
 
 /** Options for {@link Barrier}. */
@@ -19,6 +21,9 @@ export interface BarrierOptions {
 }
 
 const OPTIONS: OptionNames<BarrierOptions> = { acl: true };
+
+/** Keeps the calls of one client in order, although a write can take several requests. */
+const writeMutexOf = perClient(() => new KeyedMutex());
 
 /**
  * A distributed barrier. Callers of {@link Barrier.wait} block until the barrier node is deleted.
@@ -66,9 +71,7 @@ export class Barrier {
         if (!(error instanceof NodeExistsError)) throw error;
       }
     };
-    return withDeadline(this.#zk, options, { op: "set", path }, (deadline) =>
-      deadline.retry((limits) => withParent(this.#zk, parentOf(path), {}, () => create(limits))),
-    );
+    return this.#write("set", options, (limits) => withParent(this.#zk, parentOf(path), {}, () => create(limits)));
   }
 
   /**
@@ -80,18 +83,18 @@ export class Barrier {
     const zk = this.#zk;
     const { path } = this;
     /** The barrier that this call removes. A retry must not remove one that was set after the first attempt. */
-    let target: Stat | null | undefined;
-    return withDeadline(zk, options, { op: "remove", path }, (deadline) =>
-      deadline.retry(async (limits) => {
-        if (target !== undefined && (await this.#read(limits))?.czxid !== target?.czxid) return;
-        // The read is pipelined with the delete. If it fails, the delete reports the error that matters.
-        const [read, deleted] = await Promise.allSettled([this.#read(limits), zk.delete(path, limits)]);
-        if (read.status === "fulfilled") target = read.value;
-        if (deleted.status === "fulfilled") return;
-        if (!(deleted.reason instanceof NoNodeError)) throw deleted.reason;
-        await checkChroot(zk);
-      }),
-    );
+    let czxid: number | undefined;
+    return this.#write("remove", options, async (limits) => {
+      // Not pipelined with the delete: a read that is resent after a connection loss could see the next barrier.
+      const barrier = await this.#read(limits).catch((error) => {
+        // Deleting requires no permission on the node itself.
+        if (!(error instanceof NoAuthError)) throw error;
+        return undefined;
+      });
+      if (barrier === null) return checkChroot(zk);
+      czxid ??= barrier?.czxid;
+      if (barrier?.czxid === czxid) await zk.delete(path, { ifExists: true, ...limits });
+    });
   }
 
   /**
@@ -102,11 +105,23 @@ export class Barrier {
     const zk = this.#zk;
     const { path } = this;
     return withDeadline(zk, options, { op: "wait", path }, async (deadline) => {
+      // Wait for this client's earlier writes, but do not delay later calls.
+      const release = await writeMutexOf(zk).acquire(path, deadline);
+      release();
       const barrier = await deadline.retry((limits) => this.#read(limits));
       if (barrier === null) return deadline.retry(() => checkChroot(zk));
       await until(zk, deadline, async (reader) =>
         (await reader.data(path))?.stat.czxid === barrier.czxid ? undefined : true,
       );
+    });
+  }
+
+  /** Runs an idempotent write after this client's earlier writes to the barrier. */
+  #write(op: string, options: WaitOptions, attempt: (limits: CallOptions) => Promise<void>): Promise<void> {
+    const { path } = this;
+    return withDeadline(this.#zk, options, { op, path }, async (deadline) => {
+      const release = await writeMutexOf(this.#zk).acquire(path, deadline);
+      await deadline.retry(attempt).finally(release);
     });
   }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CodecError, RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
+import { CodecError, RequestTimeoutError, worldAcl, type ZooKeeper } from "@vivarium/client";
 import {
   Barrier,
   type BarrierMembership,
@@ -52,6 +52,38 @@ recipeTest("a retried remove() spares a barrier that was set in the meantime", a
   await zk.create(PATH);
   await server.advanceUntil(removing);
   assert.notEqual(server.node(PATH), undefined);
+});
+
+for (const isDeleteApplied of [true, false]) {
+  const outcome = isDeleteApplied ? "spares the next barrier" : "removes the barrier";
+  recipeTest(`remove() ${outcome} if all responses in flight are lost`, async ({ server, zk, connect, advance }) => {
+    const client = await connect();
+    await new Barrier(zk, PATH).set();
+    server.delay(100);
+    const removing = new Barrier(client, PATH).remove();
+    if (isDeleteApplied) while (server.node(PATH) !== undefined) await advance(10);
+    server.disconnect(client);
+    server.delay(0);
+    const setting = isDeleteApplied ? zk.create(PATH) : undefined;
+    await server.advanceUntil(Promise.all([removing, setting]));
+    assert.equal(server.node(PATH) !== undefined, isDeleteApplied);
+  });
+}
+
+recipeTest("the calls of one client on a barrier take effect in order", async ({ server, zk, assertPending }) => {
+  const barrier = new Barrier(zk, PATH);
+  await Promise.all([barrier.set(), new Barrier(zk, PATH).remove()]);
+  assert.equal(server.node(PATH), undefined);
+  const calls = [barrier.set(), barrier.wait()];
+  await assertPending(Promise.all(calls));
+  await Promise.all([...calls, barrier.remove()]);
+});
+
+recipeTest("remove() needs no permission to read the barrier", async ({ server, zk }) => {
+  const barrier = new Barrier(zk, PATH, { acl: [worldAcl("w")] });
+  await barrier.set();
+  await barrier.remove();
+  assert.equal(server.node(PATH), undefined);
 });
 
 recipeTest("the nodes of a barrier are persistent, as kazoo expects", async ({ server, zk, advance }) => {

@@ -8,6 +8,8 @@ export interface ClusterClientOptions {
   readonly connectString: string;
   /** A session to resume. */
   readonly session?: ZooKeeper["session"];
+  /** Whether to accept a server in read-only mode. Default: false. */
+  readonly readOnly?: boolean;
 }
 
 /** The session timeout. It is longer than any scenario, so that the session never expires. */
@@ -18,12 +20,13 @@ export class ClusterClient {
   readonly machine: Machine;
   readonly zk: ZooKeeper;
 
-  constructor(sim: Simulation, { name, address, connectString, session }: ClusterClientOptions) {
+  constructor(sim: Simulation, { name, address, connectString, session, readOnly = false }: ClusterClientOptions) {
     this.machine = new Machine(sim, { name, address, clockRate: 1 });
     this.machine.boot();
     this.zk = new ZooKeeper(connectString, {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       renewSession: false,
+      readOnly,
       backoff: { maxMs: 20 },
       clock: this.machine.clock,
       network: this.machine.network,

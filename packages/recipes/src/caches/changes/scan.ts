@@ -1,5 +1,5 @@
-import { type CallOptions, childPath, type ZooKeeper } from "@vivarium/client";
-import { retryIgnoringNoNode, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { type CallOptions, childPath, NotReadOnlyError, type ZooKeeper } from "@vivarium/client";
+import { retryIgnoring, retryIgnoringNoNode } from "@vivarium/client/internal";
 import { checkChroot, parentOf } from "../../core/parents.ts";
 import type { NodeZxids } from "./change-tracker.ts";
 
@@ -23,8 +23,8 @@ export async function scanSubtree(zk: ZooKeeper, root: string, limits: CallOptio
     scan.set(path, { czxid, mzxid, pzxid });
     return node.children.map((name) => childPath(path, name));
   };
-  // The connected server may lag behind the zxid from which the caller resumes.
-  await retryOnConnectionLoss(() => zk.sync(root, limits));
+  // The connected server may lag behind the zxid from which the caller resumes. A read-only server cannot catch up.
+  await retryIgnoring([NotReadOnlyError], () => zk.sync(root, limits));
   for (let level = [root]; level.length > 0; ) {
     const children: string[][] = [];
     for (let at = 0; at < level.length; at += MAX_IN_FLIGHT) {
