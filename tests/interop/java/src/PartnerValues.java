@@ -63,7 +63,8 @@ final class PartnerValues {
         switch (recipe) {
             case "ids" -> ((DistributedIdQueue<String>) queue).put(value, "id-17");
             case "priority" -> ((DistributedPriorityQueue<String>) queue).put(value, -3);
-            case "delay" -> ((DistributedDelayQueue<String>) queue).put(value, System.currentTimeMillis() + 50);
+            // Due at once: Curator's consumer sets no timer for an item that is queued behind a locked one.
+            case "delay" -> ((DistributedDelayQueue<String>) queue).put(value, System.currentTimeMillis());
             default -> ((DistributedQueue<String>) queue).put(value);
         }
         queue.flushPuts(10, TimeUnit.SECONDS);
