@@ -104,9 +104,12 @@ export const ttlNode: RecipeTest = {
     const data = uniqueName(context);
     const path = `${LEASED}/${isRestart ? name : data}`;
     const node = new TtlNode(zk, path, data, { ttlMs: rng.between(100, 1000) });
+    const { model, lastZxid: calledAt } = context.committedHistory;
     try {
       await withinDeadline(context, (options) => node.start(options));
-      assertWritten(context, path, data);
+      // An instance that claimed the node during the call may have superseded this one.
+      const isClaimedMeanwhile = model.states(`${path}/touch`).some(({ node }) => (node?.czxid ?? 0) > calledAt);
+      if (!(isRestart && isClaimedMeanwhile)) assertWritten(context, path, data);
       await sleep(rng.ms(0, 500));
       await context.maybeStall();
     } finally {
