@@ -78,6 +78,7 @@ async function assertRetriesAndDeadLettersPass({ queue, put, partnerPut, partner
 export async function testQueues(t, sides) {
   const { format, zk } = sides;
   const queues = sharedQueues(sides);
+  if (queues.length === 0) return;
   for (const shared of queues)
     await step(t, `${format}'s ${shared.name} skips an item that Vivarium has taken`, () =>
       assertTakenItemIsSkipped(shared),

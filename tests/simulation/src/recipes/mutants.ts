@@ -344,7 +344,7 @@ export const scenarios: readonly Scenario[] = [
         bug: "members use separate locks for the same item",
         file: "recipes/groups/set-partitioner.ts",
         from: "encodeURIComponent(item)",
-        to: "encodeURIComponent(this.name + item)",
+        to: "encodeURIComponent(name + item)",
         fails: /no two holders write/,
       },
     ],
