@@ -133,6 +133,11 @@ testRejections(ClientOptionError, [
   [() => api.connect("a:1", { auth: "alice:secret" }), /^(?!.*secret).*auth is a string;/],
   [() => api.connect("a:1", { auth: [{ scheme: "", auth: "x" }] }), /the scheme must be a name/],
   [() => api.connect("a:1", { backoff: { max: 5 } }), /backoff: unknown option max; use maxMs/],
+  [
+    () => api.connect("a:1", { sasl: { mechanism: "GSSAPI", keytab: "/k" } }),
+    /sasl: unknown option keytab; use keyTab/,
+  ],
+  [() => api.connect("a:1", { sasl: { user: "a", password: "b", mech: "SCRAM-SHA-256" } }), /unknown option mech;/],
   [() => api.connect("a:1", { session: { id: 5 } }), /session is an object;/],
   [() => api.connect("a:1", { tls: true }), /tls is true;/],
   [() => api.connect("a:1", { logger: console.log }), /logger is a function;/],

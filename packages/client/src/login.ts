@@ -4,6 +4,7 @@
  */
 import type { Random } from "@vivarium/core/runtime";
 import { DigestMd5Client, Kerberos, type SaslClient, SaslError, ScramClient } from "@vivarium/core/sasl";
+import { type OptionTypes, optionsProblem, STRING } from "./known-options.ts";
 
 /** The SASL mechanism and its credentials. */
 export type SaslOptions = PasswordLogin | KerberosLogin;
@@ -43,15 +44,24 @@ const HOST = "zk-sasl-md5";
 
 const MECHANISMS = { "DIGEST-MD5": DigestMd5Client, "SCRAM-SHA-256": ScramClient } as const;
 
+const PASSWORD_OPTION_TYPES: OptionTypes<PasswordLogin> = { mechanism: STRING, user: STRING, password: STRING };
+const KERBEROS_OPTION_TYPES: OptionTypes<KerberosLogin> = {
+  mechanism: STRING,
+  user: STRING,
+  keyTab: STRING,
+  ticketCache: STRING,
+  server: STRING,
+};
+
 /** Returns a message if the options are invalid. */
 export function saslProblem(options: SaslOptions): string | undefined {
-  if (options.mechanism === "GSSAPI") return undefined;
+  if (options.mechanism === "GSSAPI") return optionsProblem(options, KERBEROS_OPTION_TYPES);
   const { mechanism = "DIGEST-MD5", user, password } = options;
   if (!Object.hasOwn(MECHANISMS, mechanism)) {
     return `unknown mechanism ${mechanism}; use one of ${Object.keys(MECHANISMS).join(", ")}, GSSAPI`;
   }
   if (typeof user !== "string" || user === "") return "user must be a non-empty string";
-  return typeof password === "string" ? undefined : "password must be a string";
+  return typeof password === "string" ? optionsProblem(options, PASSWORD_OPTION_TYPES) : "password must be a string";
 }
 
 /** The SASL exchange on one connection. */
