@@ -93,6 +93,11 @@ export class Accounts {
     this.#anonymousAt(options.inProcess === undefined ? UNKNOWN_ADDRESS : "127.0.0.1");
   }
 
+  /** How long a ZooKeeper request may take. */
+  get requestTimeoutMs(): number | undefined {
+    return this.#options.client.requestTimeoutMs;
+  }
+
   /**
    * Returns the account for these credentials. It is not evicted as idle while it has requests in flight.
    * @throws Problem 401 or 503

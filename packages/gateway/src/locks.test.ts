@@ -88,3 +88,18 @@ test("a lock stays with its session when the server restarts", async (t) => {
   await fixture.send("GET", "/v1/nodes/", { headers });
   assert.deepEqual(await acquire(), acquiredLock);
 });
+
+test("lock requests time out while ZooKeeper does not respond", async (t) => {
+  const fixture = await startGateway(t, { client: { requestTimeoutMs: 200 } });
+  const headers = await sessionOf(fixture);
+  fixture.server.pause();
+  const responses = await Promise.all([
+    fixture.send("GET", "/v1/locks/a", { headers, signal: t.signal }),
+    fixture.send("POST", "/v1/locks/a", { headers, signal: t.signal }),
+  ]);
+  fixture.server.resume();
+  assert.deepEqual(
+    responses.map(({ status }) => status),
+    [504, 504],
+  );
+});

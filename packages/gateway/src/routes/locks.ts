@@ -1,6 +1,6 @@
 /** Routes that acquire, release and inspect distributed locks, with deadlock detection. */
 
-import { RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
+import { RequestTimeoutError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { ForeignNodeError, inspectLocks, type LockHandle, type LockReport, Mutex } from "@vivarium/recipes";
 import { z } from "zod";
 import { sessionText } from "../node-json.ts";
@@ -47,11 +47,13 @@ const read = route({
   summary: "Get the holders and waiters of a lock",
   query: z.strictObject({ recursive: flag.default(false).describe("Report all locks in the subtree.") }),
   responses: { 200: { doc: "Covers every lock format that the recipes support.", schema: Report } },
-  run: ({ zk, path, query, walks, exchange }) =>
+  run: ({ zk, path, query, walks, exchange, accounts }) =>
     walks.run(exchange, async () => {
-      if (!query.recursive) return jsonReply({ ...reportJson(await inspectLocks(zk, [path])), isComplete: true });
+      const limit = { timeoutMs: accounts.requestTimeoutMs };
+      if (!query.recursive)
+        return jsonReply({ ...reportJson(await inspectLocks(zk, [path], limit)), isComplete: true });
       const { paths, isComplete } = await locksBelow(zk, path, (bytes) => exchange.reserveMemory(bytes));
-      return jsonReply({ ...reportJson(await inspectAll(zk, new Set(paths))), isComplete });
+      return jsonReply({ ...reportJson(await inspectAll(zk, new Set(paths), limit)), isComplete });
     }),
 });
 
@@ -74,16 +76,21 @@ const acquire = route({
   responses: {
     200: { doc: "Acquired. If the lock is not available in time, the status is 409.", schema: AcquiredLock },
   },
-  async run({ zk, path, query, session, exchange, caller }) {
+  async run({ zk, path, query, session, exchange, caller, accounts }) {
     const { locks } = requireSession(session);
     const held = locks.get(path);
     if (held?.isHeld === true) return jsonReply({ path: held.path, token: held.token });
+    const limit = { timeoutMs: accounts.requestTimeoutMs };
+    // A lock that was lost during a disconnection may still have its node, which would block this acquisition.
+    await held?.release(limit);
     const mutex = new Mutex(zk, path, { holder: query.holder ?? `${caller.address} via HTTP` });
     const disconnected = new AbortController();
     exchange.onFinished(() => disconnected.abort());
-    const handle = await tryAcquire(mutex, query.wait * 1000, disconnected.signal);
+    const handle = await (query.wait === 0
+      ? mutex.tryAcquire(limit)
+      : acquireWithin(mutex, query.wait * 1000, disconnected.signal));
     if (handle === null) {
-      const [first] = await mutex.contenders();
+      const [first] = await mutex.contenders(limit);
       throw new Problem(409, `The lock is held by ${first?.holder ?? "another client"}.`, {
         members: { code: "LOCKED", path },
       });
@@ -94,8 +101,7 @@ const acquire = route({
 });
 
 /** Acquires the mutex. Returns null on timeout or abort. */
-async function tryAcquire(mutex: Mutex, timeoutMs: number, signal: AbortSignal): Promise<LockHandle | null> {
-  if (timeoutMs === 0) return mutex.tryAcquire();
+async function acquireWithin(mutex: Mutex, timeoutMs: number, signal: AbortSignal): Promise<LockHandle | null> {
   try {
     return await mutex.acquire({ timeoutMs, signal });
   } catch (error) {
@@ -111,11 +117,11 @@ const release = route({
   summary: "Release a lock",
   headers: { "Zookeeper-Session": { doc: "The session that holds the lock.", required: true } },
   responses: { 204: { doc: "Released." } },
-  async run({ path, session }) {
+  async run({ path, session, accounts }) {
     const { locks } = requireSession(session);
     const handle = locks.get(path);
     if (handle === undefined) throw new Problem(409, `This session does not hold ${path}.`, { members: { path } });
-    await handle.release();
+    await handle.release({ timeoutMs: accounts.requestTimeoutMs });
     locks.delete(path);
     return { status: 204 };
   },
@@ -130,10 +136,10 @@ function requireSession(session: GatewaySession | undefined): GatewaySession {
 }
 
 /** Inspects the candidate paths, dropping those whose sequential children turn out not to be lock nodes. */
-async function inspectAll(zk: ZooKeeper, paths: Set<string>): Promise<LockReport> {
+async function inspectAll(zk: ZooKeeper, paths: Set<string>, limit: WaitOptions): Promise<LockReport> {
   for (;;) {
     try {
-      return await inspectLocks(zk, [...paths]);
+      return await inspectLocks(zk, [...paths], limit);
     } catch (error) {
       if (!(error instanceof ForeignNodeError) || !paths.delete(parentOf(error.path))) throw error;
     }

@@ -1,6 +1,7 @@
 /** AbortSignal helpers for long-running tasks. */
 import { setMaxListeners } from "node:events";
-import type { Clock } from "@vivarium/client";
+import type { Clock, ZooKeeper } from "@vivarium/client";
+import { isClientTerminated } from "@vivarium/client/internal";
 import { NotHeldError } from "./errors.ts";
 
 /**
@@ -43,6 +44,18 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal | undefined)
     signal?.addEventListener("abort", end, { once: true });
     if (signal?.aborted === true) end();
   });
+}
+
+/** Like `pause`, but also resolves when the client terminates, so that its timer does not keep the process alive. */
+export async function pauseUnlessTerminated(zk: ZooKeeper, ms: number, signal: AbortSignal | undefined): Promise<void> {
+  if (isClientTerminated(zk)) return;
+  const interrupt = linkedAbortController([signal]);
+  const unsubscribe = zk.onSessionEvent(() => {
+    if (isClientTerminated(zk)) interrupt.abort();
+  });
+  await pause(zk.environment.clock, ms, interrupt.signal);
+  unsubscribe();
+  interrupt.abort();
 }
 
 /**

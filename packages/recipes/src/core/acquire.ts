@@ -11,6 +11,7 @@ import { EvictedError } from "./errors.ts";
 import { LockHandle, type LockHandleOptions } from "./lock-handle.ts";
 import { traceLock } from "./lock-trace.ts";
 import { compareSequence, type Member } from "./node-names.ts";
+import { retryWhileRefused } from "./retry-delay.ts";
 import { until, type WatchingReader } from "./until.ts";
 import { type Joined, type JoinRequest, type OwnNode, pathsOf, type WaitQueue } from "./wait-queue.ts";
 
@@ -78,8 +79,14 @@ async function joinAndWait<Kind extends string>(
   const { beforeJoin, afterJoin } = request;
   for (;;) {
     if (beforeJoin !== undefined && !(await beforeJoin())) return null;
+    const sessionId = queue.zk.session.id;
     const joined = await queue.join(request, deadline);
     const { ownNode } = joined;
+    if (beforeJoin !== undefined && ownNode.sessionId !== sessionId) {
+      // The session was replaced after `beforeJoin`.
+      queue.cleanUp(queue.remove(ownNode));
+      continue;
+    }
     try {
       if (afterJoin !== undefined) await afterJoin();
       const outcome = await waitInQueue(queue, joined, request, deadline);
@@ -108,7 +115,7 @@ export async function takeOwnNode(
   while (ownNode.sessionId === zk.session.id) {
     const handle = LockHandle.take(queue, ownNode, options);
     if (handle !== null) return handle;
-    await deadline.wait(untilConnected(zk));
+    await retryWhileRefused(deadline, () => deadline.wait(untilConnected(zk)));
   }
   return null;
 }
@@ -123,7 +130,7 @@ function waitInQueue<Kind extends string>(
 ): Promise<Outcome> {
   const { zk } = queue;
   let first = children;
-  return until(zk, deadline, async (reader: WatchingReader): Promise<Outcome | undefined> => {
+  const evaluate = async (reader: WatchingReader): Promise<Outcome | undefined> => {
     let members = first === null ? await queue.members() : queue.membersOf(first);
     first = null;
     for (let isWatched = false; ; ) {
@@ -142,7 +149,8 @@ function waitInQueue<Kind extends string>(
       } else if (await reader.watchIfExists(queue.pathOf(blocker))) return undefined;
       else members = await queue.members();
     }
-  });
+  };
+  return retryWhileRefused(deadline, () => until(zk, deadline, evaluate));
 }
 
 function checkNotEvicted(ownNode: OwnNode, members: readonly Member[]): void {

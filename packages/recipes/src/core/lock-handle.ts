@@ -50,6 +50,8 @@ class HeldNode {
   readonly #sinceMs: number;
   #isEnded = false;
   #signals: Signals | undefined;
+  /** Called when the last handle is released. */
+  onRelease: (() => void) | undefined;
 
   constructor(queue: WaitQueue, ownNode: OwnNode, options: LockHandleOptions) {
     this.#sinceMs = queue.zk.environment.clock.monotonicMs();
@@ -173,6 +175,7 @@ class HeldNode {
     this.#stopListening();
     const { queue, ownNode } = this;
     traceLock(event, { queue, kind: ownNode.kind, node: ownNode.path, sinceMs: this.#sinceMs, error });
+    if (event === "released") this.onRelease?.();
   }
 }
 
@@ -280,6 +283,11 @@ export class LockHandle implements AsyncDisposable {
   share(): LockHandle {
     this.assertHeld();
     return new LockHandle(this.#node);
+  }
+
+  /** Sets the function that is called when the last handle on the node is released. @internal */
+  onRelease(listener: () => void): void {
+    this.#node.onRelease = listener;
   }
 
   /** The number of unreleased handles on the node. @internal */

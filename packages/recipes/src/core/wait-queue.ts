@@ -9,7 +9,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import {
-  type Deadline,
+  Deadline,
   isSessionReplaced,
   NO_TIMEOUT,
   retryIgnoringNoNode,
@@ -19,6 +19,7 @@ import { type BackgroundOptions, type ErrorSource, reportError } from "./backgro
 import { ForeignNodeError } from "./errors.ts";
 import { compareSequence, type Member, NodeNames } from "./node-names.ts";
 import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, type ParentOptions } from "./parents.ts";
+import { retryWhileRefused } from "./retry-delay.ts";
 
 /** This client's node in a wait queue. */
 export interface OwnNode<Kind extends string = string> extends Member<Kind> {
@@ -110,7 +111,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, MissingChrootError, NoAuthError
    */
   async join(request: JoinRequest<Kind>, deadline: Deadline): Promise<Joined<Kind>> {
-    const joining = this.#join(request, deadline);
+    const joining = retryWhileRefused(deadline, () => this.#join(request, deadline));
     try {
       return await deadline.wait(joining);
     } catch (error) {
@@ -175,12 +176,12 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
   async #find(marker: string, { kind, count = 1 }: JoinRequest<Kind>): Promise<Joined<Kind> | undefined> {
     for (;;) {
       try {
-        const children = await retryOnConnectionLoss(() => this.#childrenAfterSync());
+        const children = await this.#retry(() => this.#childrenAfterSync());
         const members = this.membersOf(children.filter((child) => child.startsWith(marker)));
         const paths = members.sort(compareSequence).map((member) => this.pathOf(member));
         const path = paths.at(-1);
         if (path === undefined) return undefined;
-        const stat = await retryOnConnectionLoss(() => this.zk.exists(path, NO_TIMEOUT));
+        const stat = await this.#retry(() => this.zk.exists(path, NO_TIMEOUT));
         if (stat?.ephemeralOwner === this.zk.session.id && paths.length === count) {
           return { ownNode: { ...this.#toOwnNode(path, stat, kind), otherPaths: paths.slice(0, -1) }, children };
         }
@@ -192,6 +193,12 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
         if (!isSessionReplaced(this.zk, error)) throw error;
       }
     }
+  }
+
+  /** Repeats a request after a connection loss or a refusal. Giving up would leave a node that blocks the queue. */
+  #retry<T>(request: () => Promise<T>): Promise<T> {
+    const unlimited = new Deadline(this.zk, {}, { op: "retry", path: this.path });
+    return retryWhileRefused(unlimited, () => retryOnConnectionLoss(request));
   }
 
   async #childrenAfterSync(): Promise<string[]> {
@@ -252,7 +259,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
   async leave(path: string): Promise<void> {
     for (;;) {
       try {
-        await retryOnConnectionLoss(() => this.zk.delete(path, NO_TIMEOUT));
+        await this.#retry(() => this.zk.delete(path, NO_TIMEOUT));
         return;
       } catch (error) {
         if (error instanceof NoNodeError) return;

@@ -409,3 +409,41 @@ recipeTest(
   },
   TTL_NODES,
 );
+
+recipeTest("nodes at one path take turns, even through different chroot views", async (context) => {
+  const { server, zk, assertPending } = context;
+  await zk.create("/app");
+  const first = await new PersistentNode(zk, "/app/n", "first").start();
+  const starting = new PersistentNode(zk.chroot("/app"), "/n", "second").start();
+  await assertPending(starting);
+  await first.close();
+  const second = await starting;
+  assert.equal(String(server.node("/app/n")?.data), "second");
+  await second.close();
+});
+
+recipeTest("a persistent node reports once that a node without a session blocks its path", async (context) => {
+  const { zk, assertPending } = context;
+  await zk.create("/n");
+  const errors: unknown[] = [];
+  const starting = new PersistentNode(zk, "/n", "1", { onError: (error) => errors.push(error) }).start();
+  await assertPending(starting);
+  await zk.setData("/n", "changed");
+  await assertPending(starting);
+  assert.equal(errors.length, 1);
+  assert.match(String(errors[0]), /is not ephemeral/);
+  await zk.delete("/n");
+  await (await starting).close();
+});
+
+recipeTest(
+  "a TTL node whose close is denied leaves no child that would keep it from expiring",
+  async ({ server, zk, advance }) => {
+    const node = await new TtlNode(zk, "/jobs/last", "1", { ttlMs: 1000 }).start();
+    await zk.setACL("/jobs", READ_ACL_UNSAFE);
+    await assert.rejects(node.close(), NoAuthError);
+    await advance();
+    assert.deepEqual(server.node("/jobs/last")?.children, ["touch"]);
+  },
+  { settings: { extendedTypesEnabled: true } },
+);

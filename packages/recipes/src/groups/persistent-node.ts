@@ -11,12 +11,12 @@ import {
 } from "@vivarium/client";
 import { Deadline, isClientTerminated, markMayHaveHappened, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments } from "../core/arguments.ts";
-import type { BackgroundOptions, ErrorSource } from "../core/background-errors.ts";
+import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
 import { cleanUpInBackground } from "../core/clean-up.ts";
+import { RecipeError } from "../core/errors.ts";
 import { KeyedMutex } from "../core/keyed-mutex.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
 import { aclOption, createParent, type ParentOptions, parentOf } from "../core/parents.ts";
-import { perClient } from "../core/per-client.ts";
 import { checkNodeData, checkNodeOptions } from "./node-options.ts";
 import { isTransient, nullIfMissing, readAfterSync, reconcile } from "./reconcile.ts";
 
@@ -44,7 +44,14 @@ interface Update {
 const RECREATE_INTERVAL_MS = 1000;
 
 /** The servers cannot tell two instances in one session apart, so those with the same path take turns. */
-const pathMutexOf = perClient(() => new KeyedMutex());
+const pathMutexes = new WeakMap<ZooKeeper["environment"], KeyedMutex>();
+
+/** Waits for the turn at a path. The chroot views of a client share its session and its `environment`. */
+function acquirePath({ environment, chrootPath }: ZooKeeper, path: string, deadline: Deadline): Promise<() => void> {
+  const mutex = pathMutexes.get(environment) ?? new KeyedMutex();
+  pathMutexes.set(environment, mutex);
+  return mutex.acquire(chrootPath === "/" ? path : chrootPath + path, deadline);
+}
 
 /**
  * An ephemeral node that is re-created after session renewal or deletion, until it is closed. Corresponds to Curator's
@@ -85,6 +92,8 @@ export class PersistentNode implements AsyncDisposable {
   #lastCreation: { readonly sessionId: bigint; readonly atMs: number } | undefined;
   /** Set after a reconnection, because the new server may lag behind. */
   #needsSync = false;
+  /** The czxid of the latest node that was reported to block the path. */
+  #reportedCzxid: number | undefined;
   #hasChanged = false;
   #resume: () => void = () => undefined;
 
@@ -203,7 +212,7 @@ export class PersistentNode implements AsyncDisposable {
       }
     };
     try {
-      releasePath = await pathMutexOf(zk).acquire(this.path, deadline);
+      releasePath = await acquirePath(zk, this.path, deadline);
       for (;;) {
         await reconcile(zk, deadline, (limits) => this.#step(deadline, limits));
         // `started` comes first, or the end of the last `set` would count as a cancelled start.
@@ -235,6 +244,7 @@ export class PersistentNode implements AsyncDisposable {
     const { ephemeralOwner, czxid } = node.stat;
     if (ephemeralOwner !== zk.session.id || ephemeralOwner === 0n) {
       if (ephemeralOwner !== this.#own?.sessionId) this.#own = undefined;
+      if (ephemeralOwner === 0n) this.#reportBlocker(czxid);
       return;
     }
     // The node may be from a create whose response was lost, or from a process whose session this client has resumed.
@@ -243,6 +253,14 @@ export class PersistentNode implements AsyncDisposable {
     if (this.#isWritten && this.#updates.size === 0) return;
     await this.#writeNext(node.stat, limits);
     this.#wake();
+  }
+
+  /** Reports a node that no session expiry will delete, because the wait for it may never end. */
+  #reportBlocker(czxid: number): void {
+    if (czxid === this.#reportedCzxid) return;
+    this.#reportedCzxid = czxid;
+    const message = `${this.path} exists and is not ephemeral; delete it, or use another path`;
+    reportError(this.#source, "waiting until the path is free", new RecipeError(this.path, message));
   }
 
   async #create(deadline: Deadline, limits: CallOptions): Promise<void> {

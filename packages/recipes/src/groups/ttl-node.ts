@@ -12,6 +12,7 @@ import { Deadline, isClientTerminated } from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
+import { cleanUpInBackground } from "../core/clean-up.ts";
 import { RecipeError } from "../core/errors.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
 import { aclOption, parentOf, withParent } from "../core/parents.ts";
@@ -252,22 +253,27 @@ export class TtlNode implements AsyncDisposable {
     const zk = this.#zk;
     if (this.#claimZxid === undefined && this.#replacedCzxid === undefined) return;
     const guard = `${this.path}/closing-${Buffer.from(zk.environment.random.bytes(8)).toString("hex")}`;
+    const deleteGuard = (limits: CallOptions): Promise<void> => zk.delete(guard, { ifExists: true, ...limits });
     const deleteOwn = async (limits: CallOptions): Promise<void> => {
       const options = { mode: CreateMode.EPHEMERAL, orSet: true, ...aclOption(this.#acl), ...limits };
       if ((await nullIfMissing(zk.create(guard, null, options))) === null) return;
       const { node, isOwn } = await this.#read(limits);
-      if (node === undefined || !isOwn) return zk.delete(guard, { ifExists: true, ...limits });
+      if (node === undefined || !isOwn) return deleteGuard(limits);
       const descendants = (await zk.listSubtree(this.path, limits)).filter((path) => path !== this.path);
       const transaction = zk.multi().check(guard);
       // A child's path is longer than its parent's.
       for (const path of descendants.sort((a, b) => b.length - a.length)) transaction.delete(path);
       await transaction.delete(this.path, { version: node.version }).commit(limits);
     };
+    const unlimited = new Deadline(zk, {}, { op: "close", path: this.path });
     try {
-      await reconcile(zk, new Deadline(zk, {}, { op: "close", path: this.path }), deleteOwn);
+      await reconcile(zk, unlimited, deleteOwn);
     } catch (error) {
       // The node of a terminated client expires after its TTL.
-      if (!isClientTerminated(zk)) throw error;
+      if (isClientTerminated(zk)) return;
+      // The guard would keep the node from expiring for as long as the session lasts.
+      cleanUpInBackground(this.#source, reconcile(zk, unlimited, deleteGuard));
+      throw error;
     }
     this.#claimZxid = undefined;
     this.#replacedCzxid = undefined;

@@ -8,10 +8,11 @@ import {
   type OptionNames,
   WAIT_OPTIONS,
 } from "@vivarium/client/internal";
-import { isCancellation, linkedAbortController, pause } from "../core/abort.ts";
+import { isCancellation, pauseUnlessTerminated } from "../core/abort.ts";
 import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { reportError } from "../core/background-errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
+import { retryWhileRefused } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { ServerClock } from "../core/server-clock.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
@@ -99,9 +100,13 @@ export class ClusterJob {
     await runUntilStopped(zk, options, context, async (stop) => {
       const deadline = new Deadline(zk, { signal: stop }, context);
       try {
-        for (let tickMs = 0; ; ) {
+        let tickMs = 0;
+        const claimNextTick = async (): Promise<boolean> => {
           tickMs = await this.#nextTick(tickMs, deadline);
-          if (await this.#claim(tickMs, stop)) await runJob(new Date(tickMs), stop);
+          return this.#claim(tickMs, stop);
+        };
+        for (;;) {
+          if (await retryWhileRefused(deadline, claimNextTick)) await runJob(new Date(tickMs), stop);
         }
       } catch (error) {
         if (!isCancellation(error, stop, undefined)) throw error;
@@ -115,21 +120,12 @@ export class ClusterJob {
   async #nextTick(lastMs: number, deadline: Deadline): Promise<number> {
     const zk = this.#zk;
     const tickMs = this.#next(Math.max(await this.#clock.nowMs(deadline), lastMs));
-    const interrupt = linkedAbortController([deadline.signal]);
-    const unsubscribe = zk.onSessionEvent(() => {
-      if (isClientTerminated(zk)) interrupt.abort();
-    });
-    try {
-      while (!isClientTerminated(zk)) {
-        const leftMs = tickMs - (await this.#clock.nowMs(deadline));
-        if (leftMs <= 0) break;
-        await pause(zk.environment.clock, Math.min(leftMs, MAX_SLEEP_MS), interrupt.signal);
-      }
-      return tickMs;
-    } finally {
-      unsubscribe();
-      interrupt.abort();
+    while (!isClientTerminated(zk)) {
+      const leftMs = tickMs - (await this.#clock.nowMs(deadline));
+      if (leftMs <= 0) break;
+      await pauseUnlessTerminated(zk, Math.min(leftMs, MAX_SLEEP_MS), deadline.signal);
     }
+    return tickMs;
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { Timer } from "@vivarium/client";
 import { Deadline, isClientTerminated } from "@vivarium/client/internal";
-import { pause } from "../core/abort.ts";
+import { pauseUnlessTerminated } from "../core/abort.ts";
 import { checkFunction, describeValue } from "../core/arguments.ts";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 
@@ -59,7 +59,7 @@ export class HealthGate {
   /** Waits one interval, and repeats the check until it passes, `stop` is aborted or the client terminates. */
   async untilRecovered(stop: AbortSignal): Promise<void> {
     const { zk } = this.#source;
-    do await pause(zk.environment.clock, this.#everyMs, stop);
+    do await pauseUnlessTerminated(zk, this.#everyMs, stop);
     while (!(stop.aborted || isClientTerminated(zk) || (await this.isHealthy(stop))));
   }
 

@@ -3,7 +3,7 @@ import { checkOptions, type OptionNames } from "@vivarium/client/internal";
 import { isCancellation, linkedAbortController, pause } from "../core/abort.ts";
 import { checkFunction, checkRecipeArguments } from "../core/arguments.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
-import { EvictedError } from "../core/errors.ts";
+import { EvictedError, NotHeldError } from "../core/errors.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
 import { LOCK_OPTIONS, type LockOptions } from "../core/lock-internals.ts";
 import { retryDelayMs } from "../core/retry-delay.ts";
@@ -27,8 +27,8 @@ const LEADER_OPTIONS: OptionNames<LeaderOptions> = {
 };
 
 /**
- * The task that a leader runs. `stop` is aborted when leadership is lost, a handover is requested, the health check
- * fails, or `run` is aborted or times out.
+ * The task that a leader runs. `stop` is aborted when leadership is lost or released, a handover is requested, the health
+ * check fails, or `run` is aborted or times out.
  */
 export type LeaderTask = (leadership: LockHandle, stop: AbortSignal) => void | Promise<void>;
 
@@ -150,6 +150,9 @@ export class LeaderSelector extends Election {
 
 async function lead(leadership: LockHandle, work: LeaderTask, candidacy: AbortSignal): Promise<void> {
   const stop = linkedAbortController([leadership.signal, leadership.revocationSignal, candidacy]);
+  leadership.onRelease(() => {
+    if (!stop.signal.aborted) stop.abort(new NotHeldError(leadership.path, "released"));
+  });
   try {
     // The term may have ended during the health check.
     if (!stop.signal.aborted) await work(leadership, stop.signal);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { SessionExpiredError } from "@vivarium/client";
+import { ClosedError, SessionExpiredError } from "@vivarium/client";
 import { EvictedError, LeaderLatch, LeaderSelector, type LockHandle, NotHeldError } from "../index.ts";
 import { collectGarbage } from "../testing/collect-garbage.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
@@ -250,4 +250,25 @@ recipeTest("leaders() does not retain the leaders that it has yielded", async ({
   collectGarbage();
   assert.ok(yielded.slice(0, -2).every((leader) => leader.deref() === undefined));
   await leaders.return();
+});
+
+recipeTest("a latch whose handle is released resigns and rejoins", async ({ zk, connect, advance }) => {
+  const first = new LeaderLatch(zk, PATH);
+  const changes: boolean[] = [];
+  first.onChange((leadership) => void changes.push(leadership !== null));
+  const leadership = await first.waitForLeadership();
+  const second = await new LeaderLatch(await connect(), PATH).start();
+  await leadership.release();
+  await advance();
+  assert.deepEqual([changes, second.isLeader], [[true, false], true]);
+  await second.close();
+  await advance();
+  assert.equal(first.isLeader, true);
+  await first.close();
+});
+
+recipeTest("an unhealthy latch ends as soon as its client is closed", async ({ server, zk }) => {
+  const latch = await new LeaderLatch(zk, PATH, { healthy: () => false, healthCheckMs: 60_000 }).start();
+  await zk.close();
+  await assert.rejects(server.advanceUntil(latch.ended, { limitMs: 100 }), ClosedError);
 });

@@ -1,7 +1,7 @@
 import type { WaitOptions } from "@vivarium/client";
 import { type Deadline, type OptionNames, withDeadline } from "@vivarium/client/internal";
 import { checkFunction } from "../core/arguments.ts";
-import type { ErrorSource } from "../core/background-errors.ts";
+import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
 
@@ -55,11 +55,16 @@ export abstract class Lock<
   async run<T>(work: (lock: Held) => T | Promise<T>, options?: Options): Promise<T> {
     checkFunction("run: work", work);
     const lock = (await this.#take("run", true, options)) as Held;
+    const release = (): Promise<void> => awaitCleanUpBriefly(this.#source, lock.release());
+    let result: T;
     try {
-      return await work(lock);
-    } finally {
-      await awaitCleanUpBriefly(this.#source, lock.release());
+      result = await work(lock);
+    } catch (error) {
+      await release().catch((releaseError) => reportError(this.#source, "the release failed", releaseError));
+      throw error;
     }
+    await release();
+    return result;
   }
 
   #take(op: string, waits: boolean, options: Partial<Options> = {}): Promise<Held | null> {

@@ -4,6 +4,7 @@ import {
   ClosedError,
   CreateMode,
   NodeExistsError,
+  READ_ACL_UNSAFE,
   RequestTimeoutError,
   SessionExpiredError,
   worldAcl,
@@ -413,5 +414,26 @@ recipeTest("a cancelled acquire reports a node that it cannot delete", async ({ 
     errors.map((error) => (error as Error).name),
     ["NoAuthError"],
   );
+  await zk.close();
+});
+
+recipeTest("a release is retried if the client's request queue is full", async ({ server, connect, advance }) => {
+  const client = await connect({ maxInFlight: 1, maxQueuedRequests: 1 });
+  const lock = await new Mutex(client, PATH).acquire();
+  server.delay(100);
+  const reads = Promise.all([client.exists("/"), client.exists("/")]);
+  await server.advanceUntil(Promise.all([lock.release(), reads]));
+  await advance();
+  assert.deepEqual(server.leaks().ephemerals, []);
+});
+
+recipeTest("run rejects with its callback's error and reports a failed release", async ({ zk }) => {
+  const errors: unknown[] = [];
+  const running = new Mutex(zk, PATH, { onError: (error) => errors.push(error) }).run(async () => {
+    await zk.setACL(PATH, READ_ACL_UNSAFE);
+    throw new RangeError("a bug");
+  });
+  await assert.rejects(running, RangeError);
+  assert.match(String(errors), /NoAuth/);
   await zk.close();
 });

@@ -7,6 +7,7 @@ import { RecipeError } from "../core/errors.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
 import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import { compareSequence, type RecipeNames } from "../core/node-names.ts";
+import { retryWhileRefused } from "../core/retry-delay.ts";
 import { Lock } from "./lock.ts";
 import { EXCLUSIVE, MUTEX_NAMES } from "./mutex.ts";
 
@@ -122,7 +123,7 @@ export class Semaphore extends Lock<LockHandle, LeaseOptions> {
   #tryAcquire(count: number, deadline: Deadline): Promise<LockHandle | null> {
     const { queue } = this.#leases;
     let isLimitChecked = false;
-    const beforeJoin = async (): Promise<boolean> => {
+    const hasFreeLeases = async (): Promise<boolean> => {
       await deadline.untilConnected();
       // The reads are pipelined behind the sync, so they see every release that completed before this call.
       const [, members, exists] = await Promise.all([
@@ -133,6 +134,7 @@ export class Semaphore extends Lock<LockHandle, LeaseOptions> {
       isLimitChecked = exists;
       return members.length + count <= this.limit;
     };
+    const beforeJoin = (): Promise<boolean> => retryWhileRefused(deadline, hasFreeLeases);
     const afterJoin = async (): Promise<void> => {
       if (!isLimitChecked) await this.#checkLimit(deadline);
     };
