@@ -2,6 +2,7 @@ import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { checkFunction, checkRecipeArguments } from "../core/arguments.ts";
 import { callListener, type ErrorSource } from "../core/background-errors.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
+import { isMarker } from "../core/markers.ts";
 import { type CacheOptions, checkCacheOptions } from "./cache-options.ts";
 import type { NodeChange } from "./changes/differences.ts";
 import { Mirror, type MirrorOptions } from "./mirror.ts";
@@ -143,9 +144,9 @@ export abstract class Cache<T> implements AsyncDisposable {
     return this.close();
   }
 
-  /** Whether to cache the node at `path`, which lies below the root. A subclass can override it to omit nodes. */
-  protected includes(_path: string): boolean {
-    return true;
+  /** Whether to cache the node at `path`, which lies below the root. By default, only other recipes' markers are omitted. */
+  protected includes(path: string): boolean {
+    return !isMarker(path);
   }
 
   #notifyListeners(changes: readonly NodeChange[]): void {

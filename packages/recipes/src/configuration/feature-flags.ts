@@ -5,7 +5,7 @@ import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
 import { encodeFor } from "../core/codec.ts";
 import { isInPercentage } from "../core/hash.ts";
-import { isMarker, JOURNAL_OPTIONS, type JournalOptions } from "../core/journal.ts";
+import { JOURNAL_OPTIONS, type JournalOptions } from "../core/journal.ts";
 import { NodeWriter, put } from "./node-writer.ts";
 
 /** Options for {@link FeatureFlags}. */
@@ -125,10 +125,6 @@ export class FeatureFlags<Name extends string = string> extends ChildrenCache<Fe
     const path = childPath(this.path, name);
     const data = encodeFor(path, codec, flag);
     await this.#writer.write("set", path, options, (tx) => put(tx, path, data));
-  }
-
-  protected override includes(path: string): boolean {
-    return !isMarker(path);
   }
 
   #checkName(name: Name): void {

@@ -2,7 +2,7 @@
  * Errors that recipes throw in addition to the client's. As in the client, an aborted wait rejects with `AbortError`
  * and a timed-out wait with `RequestTimeoutError`.
  */
-import { NoAuthError } from "@vivarium/client";
+import { NoAuthError, NoNodeError } from "@vivarium/client";
 
 /**
  * The base class of all recipe errors.
@@ -44,6 +44,12 @@ const LOSS_MESSAGES: Readonly<Record<LossReason, string>> = {
   deleted: "its node was deleted",
   released: "it was released",
 };
+
+/** Converts a `NoNodeError` to null and throws any other error, for use with `Promise.catch`. */
+export function nullIfMissing(error: unknown): null {
+  if (error instanceof NoNodeError) return null;
+  throw error;
+}
 
 /** Whether an ACL denied a delete. The node then blocks other clients until its session ends. */
 export function isDeleteDenied(error: unknown): boolean {

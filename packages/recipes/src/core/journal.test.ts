@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { acl, NoAuthError, worldAcl, type ZooKeeper } from "@vivarium/client";
 import type { TestServer } from "@vivarium/testkit";
-import { AtomicLong, type JournalOptions, RateLimiter, transact } from "../index.ts";
+import { AtomicLong, changes, type JournalOptions, RateLimiter, TreeCache, transact } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 import { isMarker } from "./journal.ts";
 import { parentOf } from "./parents.ts";
@@ -88,4 +88,25 @@ recipeTest("a marker that cannot be deleted is reported once and reused", async 
     await advance(2000);
   }
   assert.deepEqual([markerParents(server), warnings.length], [["/app"], 1]);
+});
+
+recipeTest("caches and changes() do not show markers, even unreadable ones", async ({ zk, connect, advance }) => {
+  await zk.create("/app");
+  const owner = await connect({ auth: [{ scheme: "digest", auth: "owner:secret" }], defaultAcl: PRIVATE });
+  await zk.create("/app/count");
+  await new AtomicLong(owner, "/app/count").increment();
+  const cache = await new TreeCache(zk, "/app").start();
+  const paths = new Set<string | undefined>();
+  cache.onChange((nodeChanges) => nodeChanges.map(({ path }) => paths.add(path)));
+  const stop = new AbortController();
+  const following = (async () => {
+    for await (const { path } of changes(zk, "/app", { signal: stop.signal })) paths.add(path);
+  })();
+  await advance();
+  assert.deepEqual([...cache.problems.keys()], []);
+  await transact(zk, (tx) => tx.create("/app/a"));
+  await advance(2000);
+  stop.abort();
+  await Promise.all([following, cache.close()]);
+  assert.deepEqual([...paths], [undefined, "/app/a"]);
 });

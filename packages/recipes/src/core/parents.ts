@@ -28,6 +28,8 @@ export interface ParentOptions {
   root?: string | undefined;
   /** The data of the parent, if this client creates it. */
   data?: Data | undefined;
+  /** Limits how long `withParent` waits for the parent. Its creation continues in the background. Default: no limit. */
+  deadline?: Deadline | undefined;
 }
 
 /** Returns the parent of a path other than the root. */
@@ -55,7 +57,8 @@ export async function withParent<T>(
       return await write();
     } catch (error) {
       if (!(error instanceof NoNodeError) || parentCreations === MAX_PARENT_CREATIONS) throw error;
-      await createParent(zk, parent, options);
+      const creating = createParent(zk, parent, options);
+      await (options.deadline?.wait(creating) ?? creating);
     }
   }
 }

@@ -1,4 +1,4 @@
-import { CodecError, type Data, type WaitOptions } from "@vivarium/client";
+import { CodecError, type Data, NoAuthError, type WaitOptions } from "@vivarium/client";
 import {
   type Deadline,
   isSessionReplaced,
@@ -24,7 +24,7 @@ import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
 import { type Layout, SingleLayout } from "./layouts.ts";
 import { QueueItem } from "./queue-item.ts";
 import { checkValue, isLimit, type QueueSettings } from "./queue-options.ts";
-import { type QueueRunOptions, Worker } from "./worker.ts";
+import { type DenialListener, type QueueRunOptions, Worker } from "./worker.ts";
 
 /** The result of `peek`: an item that is not locked. */
 export type PeekedItem<T> = Pick<QueueItem<T>, "value" | "id" | "path" | "attempt">;
@@ -70,8 +70,11 @@ export abstract class BaseQueue<T> {
    * Lists the entries once for all waiting consumers. Otherwise each of them would list all entries after every change.
    */
   readonly #sharedRefresh: SingleFlight<true>;
-  /** The paths of the entries that `take` could not decode. Each is reported once and then skipped by this instance. */
-  readonly #undecodable = new Set<string>();
+  /**
+   * The paths of the entries that `take` could not decode, or whose ACL excludes a worker. Each is reported once and then
+   * skipped by this instance.
+   */
+  readonly #skipped = new Set<string>();
 
   /**
    * @param isStrict Whether to enforce strict rank order, which costs one listing per item.
@@ -114,12 +117,14 @@ export abstract class BaseQueue<T> {
   /** Waits for free capacity, and returns how many entries fit into both the queue and one transaction. */
   async #batchSize(pending: () => readonly NewEntry[], deadline: Deadline): Promise<number> {
     const capacity = await this.#layout.capacity(deadline);
+    const entries = pending();
     let sizeBytes = 0;
-    const fittingCount = pending().findIndex(({ body }, at) => {
+    const fittingCount = entries.findIndex(({ body }, at) => {
       sizeBytes += Buffer.byteLength(body ?? "");
       return at > 0 && sizeBytes > MAX_BATCH_BYTES;
     });
-    return Math.min(capacity, MAX_BATCH_ENTRIES, fittingCount === -1 ? Number.POSITIVE_INFINITY : fittingCount);
+    // Entries that arrive after this check must wait for the next batch.
+    return Math.min(capacity, MAX_BATCH_ENTRIES, fittingCount === -1 ? entries.length : fittingCount);
   }
 
   async #write(entries: readonly NewEntry[], deadline: Deadline): Promise<void> {
@@ -201,7 +206,7 @@ export abstract class BaseQueue<T> {
    * @throws SessionExpiredError, NoAuthError, ForeignNodeError or MissingChrootError if the queue cannot be used
    */
   async run(work: (value: T, item: QueueItem<T>) => unknown, options: QueueRunOptions<T> = {}): Promise<void> {
-    await new Worker(this.settings, (deadline) => this.#claimNext(deadline), work, options).run();
+    await new Worker(this.settings, (deadline, onDenied) => this.#claimNext(deadline, onDenied), work, options).run();
   }
 
   /**
@@ -300,34 +305,51 @@ export abstract class BaseQueue<T> {
       }
       return new QueueItem(await deadline.wait(this.settings.decode(body, entryPath)), claim);
     } catch (error) {
-      if (error instanceof CodecError) this.#undecodable.add(entryPath);
+      if (error instanceof CodecError) this.#skipped.add(entryPath);
       cleanUpInBackground(this.settings, claim.release());
       if (claim.isOwnLoss(error) || isSessionReplaced(zk, error)) return null;
       throw error;
     }
   }
 
-  async #claimNext(deadline: Deadline): Promise<Claim<T>> {
+  async #claimNext(deadline: Deadline, onDenied?: DenialListener): Promise<Claim<T>> {
     for (;;) {
-      const claim = await this.#claimCandidate(deadline);
+      const claim = await this.#claimCandidate(deadline, onDenied);
       if (claim !== null) return claim;
       await this.#sharedRefresh.get(deadline);
     }
   }
 
   /** Locks an entry from the last listing. Returns null if none of them is still available. */
-  async #claimCandidate(deadline: Deadline): Promise<Claim<T> | null> {
+  async #claimCandidate(deadline: Deadline, onDenied?: DenialListener): Promise<Claim<T> | null> {
     for (let misses = 0; this.#candidates.length > 0; misses++) {
       deadline.check();
       const spread = this.#isStrict ? 1 : Math.min(misses + 1, SPREAD, this.#candidates.length);
       const [candidate] = this.#candidates.splice(this.settings.zk.environment.random.int(spread), 1);
-      const claim = candidate === undefined ? null : await Claim.acquire(candidate.store, candidate.entry, deadline);
+      const claim = candidate === undefined ? null : await this.#claim(candidate, deadline, onDenied);
       if (claim === null) continue;
       // An entry with a higher priority may arrive before the next call.
       if (this.#isStrict) this.#candidates = [];
       return claim;
     }
     return null;
+  }
+
+  /** Locks one entry. With `onDenied`, an entry whose own ACL excludes this client is reported and skipped. */
+  async #claim(
+    { store, entry }: Candidate<T>,
+    deadline: Deadline,
+    onDenied?: DenialListener,
+  ): Promise<Claim<T> | null> {
+    try {
+      return await Claim.acquire(store, entry, deadline);
+    } catch (error) {
+      const path = store.pathOf(entry);
+      if (onDenied === undefined || !(error instanceof NoAuthError) || error.path !== path) throw error;
+      if (!this.#skipped.has(path)) onDenied(error);
+      this.#skipped.add(path);
+      return null;
+    }
   }
 
   /** Replaces the candidates. Returns false if there are none. */
@@ -342,7 +364,7 @@ export abstract class BaseQueue<T> {
    */
   async #available(reader: WatchingReader, deadline: Deadline, purpose: "read" | "consume"): Promise<Candidate<T>[]> {
     const stores = await this.#layout.stores(reader);
-    const vanished = new Set(this.#undecodable);
+    const vanished = new Set(this.#skipped);
     const candidates: Candidate<T>[] = [];
     let waitMs = Number.POSITIVE_INFINITY;
     for (const store of stores) {
@@ -353,13 +375,13 @@ export abstract class BaseQueue<T> {
       }
       const nowMs = entries.some(({ dueMs }) => dueMs > 0) ? await this.settings.clock.nowMs(deadline) : 0;
       for (const entry of entries) {
-        if (this.#undecodable.size > 0 && this.#undecodable.has(store.pathOf(entry))) continue;
+        if (this.#skipped.size > 0 && this.#skipped.has(store.pathOf(entry))) continue;
         if (entry.dueMs > nowMs) waitMs = Math.min(waitMs, entry.dueMs - nowMs, MAX_WAIT_MS);
         else if (candidates.length < MAX_CANDIDATES) candidates.push({ store, entry });
       }
       if (candidates.length > 0) break;
     }
-    for (const path of vanished) this.#undecodable.delete(path);
+    for (const path of vanished) this.#skipped.delete(path);
     if (candidates.length === 0 && waitMs <= MAX_WAIT_MS) reader.wakeAfter(waitMs);
     return candidates;
   }

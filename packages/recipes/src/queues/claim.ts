@@ -12,13 +12,14 @@ import {
 } from "@vivarium/client";
 import { Deadline, isSessionReplaced, NO_TIMEOUT } from "@vivarium/client/internal";
 import { cleanUpInBackground } from "../core/clean-up.ts";
-import { NotHeldError, RecipeError } from "../core/errors.ts";
+import { NotHeldError, nullIfMissing, RecipeError } from "../core/errors.ts";
 import { LockHandle } from "../core/lock-handle.ts";
 import { aclOption, createParent, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
+import { retryWhileRefused } from "../core/retry-delay.ts";
 import { withIndex } from "../core/transaction-prefix.ts";
 import { createDeadLetter } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
-import { aclForMove, type EntryStore, nullIfMissing, readNode } from "./entry-store.ts";
+import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
 
 /** The data version of the locks of this library. Curator and kazoo leave theirs at 0. */
 const LOCK_VERSION = 1;
@@ -110,7 +111,7 @@ export class Claim<T> {
       } catch (error) {
         if (error instanceof NodeExistsError || (isChanged(error) && error.index === 0)) return null;
         if (!(error instanceof NoNodeError) || parentCreations++ === MAX_PARENT_CREATIONS) throw error;
-        await createParent(zk, locks.path, settings.parentOptions(locks.path));
+        await createParent(zk, locks.path, await store.sharedParentOptions(locks.path, deadline));
       }
     }
   }
@@ -203,7 +204,14 @@ export class Claim<T> {
   /** Moves the entry to the end of the queue without counting a failure. */
   requeue(deadline: Deadline): Promise<void> {
     const { store, entry, body } = this.nodes;
-    return this.#move(deadline, (acl) => this.#commit(deadline, (tx) => store.create(tx, entry, body, acl)));
+    const { format, names, clock } = store.settings;
+    // An abandoned attempt is recorded only in the old entry's version, so the new name must count it.
+    const failures = format === "zookeeper" ? 0 : this.attempt - 1;
+    return this.#move(deadline, async (acl) => {
+      const rank = names.isRankedByTime === true ? await clock.nowMs(deadline) : entry.rank;
+      const dueMs = names.isRankedByTime === true ? rank : entry.dueMs;
+      await this.#commit(deadline, (tx) => store.create(tx, { id: entry.id, rank, dueMs, failures }, body, acl));
+    });
   }
 
   /** Records that attempt number `failures` failed: schedules the next attempt, or creates a dead letter. */
@@ -221,8 +229,8 @@ export class Claim<T> {
     const { store, entry, body } = this.nodes;
     const { settings } = store;
     const { zk, deadLetterPath } = settings;
-    return this.#move(deadline, (acl) =>
-      withParent(zk, deadLetterPath, settings.parentOptions(deadLetterPath), () =>
+    return this.#move(deadline, async (acl) =>
+      withParent(zk, deadLetterPath, await store.sharedParentOptions(deadLetterPath, deadline), () =>
         this.#commit(deadline, (tx) => createDeadLetter(tx, deadLetterPath, { entry, body, acl, attempts, error })),
       ),
     );
@@ -294,8 +302,9 @@ async function lock<T>(nodes: ClaimNodes<T>, readVersion: number): Promise<Stat 
     return stat;
   } catch (error) {
     if (!(error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
-    const [, stat] = await new Deadline(zk, {}, { op: "take", path: entryPath }).retry((limits) =>
-      Promise.all([zk.sync(ownerPath, limits), zk.exists(ownerPath, limits)]),
+    const unlimited = new Deadline(zk, {}, { op: "take", path: entryPath });
+    const [, stat] = await retryWhileRefused(unlimited, () =>
+      unlimited.retry((limits) => Promise.all([zk.sync(ownerPath, limits), zk.exists(ownerPath, limits)])),
     );
     return stat;
   }
@@ -324,8 +333,9 @@ async function unlock<T>(nodes: ClaimNodes<T>, owner: Stat): Promise<void> {
       await zk.delete(lockPath, { version: stat.version, ...NO_TIMEOUT }).catch(nullIfMissing);
     }
   };
+  const unlimited = new Deadline(zk, {}, { op: "release", path: entryPath });
   try {
-    await new Deadline(zk, {}, { op: "release", path: entryPath }).retry(tryUnlock);
+    await retryWhileRefused(unlimited, () => unlimited.retry(tryUnlock));
   } catch (error) {
     if (!(error instanceof SessionExpiredError)) throw error;
   }

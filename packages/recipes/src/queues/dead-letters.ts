@@ -10,9 +10,10 @@ import { inspect } from "node:util";
 import { type ACL, CodecError, CreateMode, NoNodeError, type Transaction, type WaitOptions } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
 import { bytesOf } from "../core/codec.ts";
+import { nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot } from "../core/parents.ts";
 import type { EntryLabel } from "./entry-names.ts";
-import { nullIfMissing, readNode } from "./entry-store.ts";
+import { readNode } from "./entry-store.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
 
 /** An item that was removed from its queue because it failed `maxAttempts` times or could not be decoded. */

@@ -3,14 +3,14 @@ import {
   CreateMode,
   type Data,
   type GetDataResult,
-  NoNodeError,
+  Perms,
   type Transaction,
   type ZooKeeper,
 } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
-import { ForeignNodeError, RecipeError } from "../core/errors.ts";
+import { ForeignNodeError, nullIfMissing, RecipeError } from "../core/errors.ts";
 import { NodeNames } from "../core/node-names.ts";
-import { aclOption } from "../core/parents.ts";
+import { aclOption, type ParentOptions } from "../core/parents.ts";
 import type { WatchingReader } from "../core/until.ts";
 import { WaitQueue } from "../core/wait-queue.ts";
 import { type Entry, type EntryLabel, inOrder, namePrefix, parseEntry } from "./entry-names.ts";
@@ -42,6 +42,24 @@ export class EntryStore<T> {
     tx.create(path, body, { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...aclOption(acl) });
   }
 
+  /**
+   * Returns the options for creating the parent of the locks or of the dead letters. All consumers share these nodes, so
+   * without the `acl` option they get the ACL of the entries' parent, not the default of the first consumer. An identity
+   * that may list the entries and add or delete them gets both CREATE and DELETE, so that it can always release a lock.
+   */
+  async sharedParentOptions(parent: string, deadline: Deadline): Promise<ParentOptions> {
+    const options = { ...this.settings.parentOptions(parent), deadline };
+    if (options.acl !== undefined) return options;
+    const queueAcl = await readAcl(this.settings.zk, this.path, deadline);
+    if (queueAcl === undefined || isMasked(queueAcl)) return options;
+    const change = Perms.CREATE | Perms.DELETE;
+    const acl = queueAcl.map(({ id, perms }) => ({
+      id,
+      perms: (perms & Perms.READ) !== 0 && (perms & change) !== 0 ? perms | change : perms,
+    }));
+    return { ...options, acl, root: parent };
+  }
+
   /** Returns the number of entries, or null if their parent does not exist. */
   async size(deadline: Deadline): Promise<number | null> {
     const stat = await deadline.retry((limits) => this.settings.zk.exists(this.path, limits));
@@ -68,12 +86,6 @@ export class EntryStore<T> {
   }
 }
 
-/** Converts a `NoNodeError` to null, for use with `Promise.catch`. */
-export function nullIfMissing(error: unknown): null {
-  if (error instanceof NoNodeError) return null;
-  throw error;
-}
-
 /** Reads a node. Returns null if it does not exist. */
 export function readNode(zk: ZooKeeper, path: string, deadline: Deadline): Promise<GetDataResult | null> {
   return deadline.retry((limits) => zk.getData(path, limits)).catch(nullIfMissing);
@@ -90,10 +102,20 @@ export async function aclForMove<T>(
   deadline: Deadline,
 ): Promise<ACL[] | undefined> {
   if (acl !== undefined) return acl;
-  const result = await deadline.retry((limits) => zk.getACL(path, limits)).catch(nullIfMissing);
-  // The server replaces password hashes with "x" for a client without the ADMIN permission.
-  if (result?.acl.some(({ id }) => id.scheme === "digest" && id.id?.endsWith(":x")) === true) {
+  const nodeAcl = await readAcl(zk, path, deadline);
+  if (nodeAcl !== undefined && isMasked(nodeAcl)) {
     throw new RecipeError(path, `cannot copy the ACL of ${path} without the ADMIN permission; set the acl option`);
   }
+  return nodeAcl;
+}
+
+/** Reads the ACL of a node. Returns undefined if the node does not exist. */
+async function readAcl(zk: ZooKeeper, path: string, deadline: Deadline): Promise<ACL[] | undefined> {
+  const result = await deadline.retry((limits) => zk.getACL(path, limits)).catch(nullIfMissing);
   return result?.acl;
+}
+
+/** Whether the server has replaced password hashes with "x", as it does for a client without the ADMIN permission. */
+function isMasked(acl: readonly ACL[]): boolean {
+  return acl.some(({ id }) => id.scheme === "digest" && id.id?.endsWith(":x"));
 }

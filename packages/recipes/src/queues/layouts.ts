@@ -1,9 +1,10 @@
 /** The two ways in which a queue arranges its entries: below one parent, or in shards. */
 import { BadVersionError, NoNodeError, NotEmptyError } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
+import { nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
-import { EntryStore, nullIfMissing } from "./entry-store.ts";
+import { EntryStore } from "./entry-store.ts";
 import type { QueueSettings } from "./queue-options.ts";
 
 export interface Layout<T> {
@@ -48,9 +49,9 @@ export class SingleLayout<T> implements Layout<T> {
     });
   }
 
-  add<Result>(_count: number, _deadline: Deadline, write: (store: EntryStore<T>) => Promise<Result>): Promise<Result> {
+  add<Result>(_count: number, deadline: Deadline, write: (store: EntryStore<T>) => Promise<Result>): Promise<Result> {
     const { path, settings } = this.#store;
-    return withParent(settings.zk, path, settings.parentOptions(path), () => write(this.#store));
+    return withParent(settings.zk, path, { ...settings.parentOptions(path), deadline }, () => write(this.#store));
   }
 }
 
@@ -121,7 +122,7 @@ export class ShardedLayout<T> implements Layout<T> {
   async #findTarget(deadline: Deadline): Promise<{ readonly store: EntryStore<T>; left: number }> {
     const { zk, path } = this.#settings;
     while (this.#target === undefined || this.#target.left <= 0) {
-      const { children, stat } = await withParent(zk, path, this.#settings.parentOptions(path), () =>
+      const { children, stat } = await withParent(zk, path, { ...this.#settings.parentOptions(path), deadline }, () =>
         deadline.retry((limits) => zk.getChildren(path, limits)),
       );
       const store = this.#storesOf(children).at(-1);

@@ -44,7 +44,8 @@ export interface QueueOptions<T> extends LockHandleOptions, JournalOptions, Back
   holder?: string | undefined;
   /**
    * The ACL of the entries, locks and dead letters that this client creates, and of their parents. Consumers need the
-   * READ, WRITE, CREATE and DELETE permissions. Default: the client's ACL, but an entry that is moved keeps its own.
+   * READ, WRITE, CREATE and DELETE permissions. Default: the client's ACL, but an entry that is moved keeps its own,
+   * and the parents of the locks and dead letters get that of the queue.
    */
   acl?: ACL[] | undefined;
 }

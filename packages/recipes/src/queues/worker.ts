@@ -1,4 +1,4 @@
-import { AbortError, RequestTimeoutError, type WaitOptions } from "@vivarium/client";
+import { AbortError, type NoAuthError, RequestTimeoutError, type WaitOptions } from "@vivarium/client";
 import {
   checkWaitOptions,
   Deadline,
@@ -12,6 +12,7 @@ import { checkFunction } from "../core/arguments.ts";
 import { reportError } from "../core/background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { RecipeError } from "../core/errors.ts";
+import { retryWhileRefused } from "../core/retry-delay.ts";
 import type { Claim } from "./claim.ts";
 import { QueueItem } from "./queue-item.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
@@ -33,13 +34,18 @@ export interface QueueRunOptions<T> extends WaitOptions {
    */
   drainTimeoutMs?: number | undefined;
   /**
-   * Receives each error that the worker survives: a failed job, a lost lock, or an entry that could not be decoded.
+   * Receives each error that the worker survives: a failed job, a lost lock, or an entry that it cannot decode or access.
    * `item` is null if no job was started. Default: the queue's `onError`.
    */
   onError?: ((error: unknown, item: QueueItem<T> | null) => void) | undefined;
 }
 
 export type Work<T> = (value: T, item: QueueItem<T>) => unknown;
+
+/** Receives the error for an entry whose ACL excludes the worker. */
+export type DenialListener = (error: NoAuthError) => void;
+
+type Take<T> = (deadline: Deadline, onDenied: DenialListener) => Promise<Claim<T>>;
 
 const RUN_OPTIONS: OptionNames<QueueRunOptions<unknown>> = {
   ...WAIT_OPTIONS,
@@ -51,7 +57,7 @@ const RUN_OPTIONS: OptionNames<QueueRunOptions<unknown>> = {
 /** One call of a queue's `run`: `concurrency` loops that each take an item, run the job and record its outcome. */
 export class Worker<T> {
   readonly #settings: QueueSettings<T>;
-  readonly #take: (deadline: Deadline) => Promise<Claim<T>>;
+  readonly #take: Take<T>;
   readonly #work: Work<T>;
   readonly #options: QueueRunOptions<T>;
   /** The claims in progress, each with its item once the job has started. */
@@ -61,12 +67,7 @@ export class Worker<T> {
   #hasEnded = false;
 
   /** @throws TypeError for an invalid argument */
-  constructor(
-    settings: QueueSettings<T>,
-    take: (deadline: Deadline) => Promise<Claim<T>>,
-    work: Work<T>,
-    options: QueueRunOptions<T>,
-  ) {
+  constructor(settings: QueueSettings<T>, take: Take<T>, work: Work<T>, options: QueueRunOptions<T>) {
     checkFunction("run: work", work);
     checkWaitOptions(options, { op: "run", path: settings.path, optionNames: RUN_OPTIONS });
     const { concurrency = 1, drainTimeoutMs = 0, onError } = options;
@@ -124,10 +125,11 @@ export class Worker<T> {
   /** Processes items until `stop` is aborted. It never rejects: a permanent error stops the whole worker instead. */
   async #loop(stop: AbortController): Promise<void> {
     const { zk, path } = this.#settings;
+    const onDenied = (error: unknown): void => this.#report(error, null);
     try {
       await withDeadline(zk, { signal: stop.signal }, { op: "run", path }, async (deadline) => {
         while (!stop.signal.aborted) {
-          const claim = await this.#take(deadline);
+          const claim = await retryWhileRefused(deadline, () => this.#take(deadline, onDenied));
           this.#running.set(claim, null);
           try {
             if (!stop.signal.aborted) await this.#process(claim);
@@ -151,40 +153,42 @@ export class Worker<T> {
     const { zk, path } = this.#settings;
     try {
       // The outcome is recorded during the drain too, so the worker's signal does not apply.
-      await this.#attempt(claim, new Deadline(zk, {}, { op: "run", path }));
+      const unlimited = new Deadline(zk, {}, { op: "run", path });
+      const recordOutcome = await this.#attempt(claim, unlimited);
+      if (recordOutcome !== null) await retryWhileRefused(unlimited, recordOutcome);
     } catch (error) {
       if (!(claim.isOwnLoss(error) || isSessionReplaced(zk, error))) throw error;
       if (!this.#hasEnded) this.#report(error, this.#running.get(claim) ?? null);
     }
   }
 
-  async #attempt(claim: Claim<T>, deadline: Deadline): Promise<void> {
+  /** Runs the job, if the entry allows it. Returns the write that records the outcome, or null if none is needed. */
+  async #attempt(claim: Claim<T>, deadline: Deadline): Promise<(() => Promise<void>) | null> {
     const { body, entryPath, wasAbandoned } = claim.nodes;
     if (wasAbandoned) {
       // The failure is stored before the job runs again, because the job itself may be what crashes its workers.
       const error = claim.abandonmentError();
       this.#report(error, null);
-      return claim.fail(error, claim.attempt - 1, deadline);
+      return () => claim.fail(error, claim.attempt - 1, deadline);
     }
     let item: QueueItem<T>;
     try {
       item = new QueueItem(await this.#settings.decode(body, entryPath), claim);
     } catch (error) {
       this.#report(error, null);
-      return claim.moveToDeadLetters(error, claim.attempt, deadline);
+      return () => claim.moveToDeadLetters(error, claim.attempt, deadline);
     }
-    if (claim.isEnded) return;
+    if (claim.isEnded) return null;
     this.#running.set(claim, item);
     try {
       await this.#work(item.value, item);
     } catch (error) {
       // A cancelled job was already reported.
-      if (this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath)) return;
+      if (this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath)) return null;
       this.#report(error, item);
-      if (!(claim.isEnded || claim.isOwnLoss(error))) await claim.fail(error, claim.attempt, deadline);
-      return;
+      return claim.isEnded || claim.isOwnLoss(error) ? null : () => claim.fail(error, claim.attempt, deadline);
     }
-    if (!claim.isEnded) await claim.acknowledge();
+    return claim.isEnded ? null : () => claim.acknowledge();
   }
 
   #report(error: unknown, item: QueueItem<T> | null): void {

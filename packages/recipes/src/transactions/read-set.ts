@@ -1,5 +1,6 @@
 import { type Clock, type GetDataResult, NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
+import { nullIfMissing } from "../core/errors.ts";
 import { checkChroot } from "../core/parents.ts";
 
 /** The longest time after a response for which it is fresh, if synchronous code blocks the event loop. */
@@ -126,12 +127,6 @@ export class ReadSet {
     this.#freshness = new Freshness(clock, sentAtMs);
     return results.every(Boolean);
   }
-}
-
-/** Handles the rejection of a read: returns null if the node does not exist, and throws any other error. */
-export function nullIfMissing(error: unknown): null {
-  if (error instanceof NoNodeError) return null;
-  throw error;
 }
 
 /** A node that could be read before and cannot be read now has changed. */

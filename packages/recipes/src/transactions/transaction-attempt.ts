@@ -18,11 +18,11 @@ import { checkOptions, type Deadline, pathProblem } from "@vivarium/client/inter
 import { checkAcl, checkCodec, describeValue } from "../core/arguments.ts";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
-import { RecipeError } from "../core/errors.ts";
+import { nullIfMissing, RecipeError } from "../core/errors.ts";
 import { isMarker, Journal, type JournalAttempt, type JournalOptions, NOT_APPLIED } from "../core/journal.ts";
 import { aclOption, parentOf } from "../core/parents.ts";
 import type { OptimisticTransaction } from "./optimistic-transaction.ts";
-import { Freshness, nullIfMissing, ReadSet, type WrittenNode } from "./read-set.ts";
+import { Freshness, ReadSet, type WrittenNode } from "./read-set.ts";
 
 type Write = { readonly path: string } & (
   | { readonly type: "create" | "createSequential"; readonly data: Buffer | null; options: MultiCreateOptions }

@@ -25,10 +25,10 @@ import {
 } from "@vivarium/client/internal";
 import { checkAcl, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
-import { RecipeError } from "../core/errors.ts";
+import { nullIfMissing, RecipeError } from "../core/errors.ts";
 import { aclOption, checkChroot, parentOf, withParent } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
-import { nullIfMissing, ReadSet } from "./read-set.ts";
+import { ReadSet } from "./read-set.ts";
 
 /** Options for {@link TwoPhaseCommit}. */
 export interface TwoPhaseCommitOptions {

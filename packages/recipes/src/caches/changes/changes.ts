@@ -9,6 +9,7 @@ import {
 import { Deadline, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../../core/arguments.ts";
 import { awaitCleanUpBriefly } from "../../core/clean-up.ts";
+import { isMarker } from "../../core/markers.ts";
 import { addPersistentWatch, throwWatchLost } from "../persistent-watch.ts";
 import { type ChangeGap, ChangeTracker } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
@@ -116,7 +117,7 @@ async function* follow(
       next = nextEvent(watch);
       if (!hasZxid(event.value)) break;
       zxid = Math.max(zxid, event.value.zxid);
-      yield* tracker.observe(event.value);
+      if (!isMarker(event.value.path)) yield* tracker.observe(event.value);
     }
   }
 }

@@ -1,5 +1,6 @@
 import { type CallOptions, childPath, NotReadOnlyError, type ZooKeeper } from "@vivarium/client";
 import { retryIgnoring, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { isMarker } from "../../core/markers.ts";
 import { checkChroot, parentOf } from "../../core/parents.ts";
 import type { NodeZxids } from "./change-tracker.ts";
 
@@ -21,7 +22,7 @@ export async function scanSubtree(zk: ZooKeeper, root: string, limits: CallOptio
     if (node === null) return [];
     const { czxid, mzxid, pzxid } = node.stat;
     scan.set(path, { czxid, mzxid, pzxid });
-    return node.children.map((name) => childPath(path, name));
+    return node.children.filter((name) => !isMarker(name)).map((name) => childPath(path, name));
   };
   // The connected server may lag behind the zxid from which the caller resumes. A read-only server cannot catch up.
   await retryIgnoring([NotReadOnlyError], () => zk.sync(root, limits));
