@@ -1,4 +1,4 @@
-import { CodecError, type Data, NoAuthError, type WaitOptions } from "@vivarium/client";
+import { CodecError, type Data, NoAuthError, NotReadOnlyError, type WaitOptions } from "@vivarium/client";
 import {
   type Deadline,
   isSessionReplaced,
@@ -373,7 +373,7 @@ export abstract class BaseQueue<T> {
       if (children.length === 0 && purpose === "consume" && store !== stores.at(-1)) {
         await this.#layout.removeIfEmpty?.(store, deadline);
       }
-      const nowMs = entries.some(({ dueMs }) => dueMs > 0) ? await this.settings.clock.nowMs(deadline) : 0;
+      const nowMs = entries.some(({ dueMs }) => dueMs > 0) ? await this.#nowMs(deadline, purpose) : 0;
       for (const entry of entries) {
         if (this.#skipped.size > 0 && this.#skipped.has(store.pathOf(entry))) continue;
         if (entry.dueMs > nowMs) waitMs = Math.min(waitMs, entry.dueMs - nowMs, MAX_WAIT_MS);
@@ -384,5 +384,16 @@ export abstract class BaseQueue<T> {
     for (const path of vanished) this.#skipped.delete(path);
     if (candidates.length === 0 && waitMs <= MAX_WAIT_MS) reader.wakeAfter(waitMs);
     return candidates;
+  }
+
+  /** Returns the leader's time. Measuring it takes a write, so a reader that cannot write uses its own clock. */
+  async #nowMs(deadline: Deadline, purpose: "read" | "consume"): Promise<number> {
+    const { zk, clock } = this.settings;
+    try {
+      return await clock.nowMs(deadline);
+    } catch (error) {
+      if (purpose === "consume" || !(error instanceof NoAuthError || error instanceof NotReadOnlyError)) throw error;
+      return zk.environment.clock.wallMs();
+    }
   }
 }

@@ -164,3 +164,28 @@ recipeTest("DelayQueue: requeue moves an item behind the others that are due", a
   await (await queue.take()).requeue();
   assert.equal((await queue.peek())?.value, "b");
 });
+
+recipeTest("peek needs only the READ permission, also if an item waits for a retry", async ({ zk, connect }) => {
+  const readable = [CREATOR, worldAcl("r")];
+  const owner = await connect({ auth, defaultAcl: readable });
+  await owner.create("/app");
+  const queue = new Queue(owner, "/app/mail", { codec });
+  for (const value of ["a", "b"]) await queue.put(value);
+  await (await queue.take()).fail("no");
+  assert.equal((await new Queue(zk, queue.path, { codec }).peek())?.value, "b");
+});
+
+recipeTest("the NotHeldError of an earlier delivery counts as a failure of the job", async ({ zk, advance }) => {
+  const queue = new Queue(zk, PATH, { codec, maxAttempts: 1 });
+  await queue.put("a");
+  const earlier = await queue.take();
+  await earlier.release();
+  const stop = new AbortController();
+  const work = (): Promise<void> => {
+    stop.abort();
+    return earlier.done();
+  };
+  await queue.run(work, { signal: stop.signal, onError: () => undefined });
+  await advance();
+  assert.equal((await queue.deadLetters()).length, 1);
+});

@@ -186,7 +186,9 @@ export class Worker<T> {
       // A cancelled job was already reported.
       if (this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath)) return null;
       this.#report(error, item);
-      return claim.isEnded || claim.isOwnLoss(error) ? null : () => claim.fail(error, claim.attempt, deadline);
+      // An earlier delivery of this entry had the same lock path, so the error alone does not prove a loss.
+      const isLost = claim.isOwnLoss(error) && !claim.isHeld;
+      return claim.isEnded || isLost ? null : () => claim.fail(error, claim.attempt, deadline);
     }
     return claim.isEnded ? null : () => claim.acknowledge();
   }
