@@ -13,7 +13,7 @@ export function retryDelayMs(failures: number): number {
 }
 
 /** Errors that mean that a request cannot be served at present: the server has no quorum, or either side is overloaded. */
-const REFUSALS = [NotReadOnlyError, SessionMovedError, ThrottledOpError];
+export const REFUSALS = [NotReadOnlyError, SessionMovedError, ThrottledOpError];
 
 /** Repeats `call` with backoff while it is refused. Use it for background work, which has no caller that could retry. */
 export async function retryWhileRefused<T>(deadline: Deadline, call: () => Promise<T>): Promise<T> {

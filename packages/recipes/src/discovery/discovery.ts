@@ -3,10 +3,10 @@ import { withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
 import { cleanUpInBackground } from "../core/clean-up.ts";
+import { nullIfMissing } from "../core/errors.ts";
 import { checkChroot } from "../core/parents.ts";
 import { checkNodeOptions } from "../groups/node-options.ts";
 import { PersistentNode } from "../groups/persistent-node.ts";
-import { nullIfMissing } from "../groups/reconcile.ts";
 import { checkedFields } from "./instance-fields.ts";
 import { type InstanceCodec, instanceCodec, type ServiceInstance } from "./service-instance.ts";
 import { ServiceProvider, type ServiceProviderOptions } from "./service-provider.ts";
@@ -117,7 +117,7 @@ export class ServiceDiscovery<T = unknown> {
     const zk = this.#zk;
     return withDeadline(zk, options, { op: "names", path: this.path }, (deadline) =>
       deadline.retry(async (limits) => {
-        const result = await nullIfMissing(zk.getChildren(this.path, limits));
+        const result = await zk.getChildren(this.path, limits).catch(nullIfMissing);
         if (result === null) await checkChroot(zk);
         return result?.children.sort() ?? [];
       }),

@@ -13,12 +13,12 @@ import { Deadline, isClientTerminated, markMayHaveHappened, withDeadline } from 
 import { checkRecipeArguments } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
 import { cleanUpInBackground } from "../core/clean-up.ts";
-import { RecipeError } from "../core/errors.ts";
+import { nullIfMissing, RecipeError } from "../core/errors.ts";
 import { KeyedMutex } from "../core/keyed-mutex.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
 import { aclOption, createParent, type ParentOptions, parentOf } from "../core/parents.ts";
 import { checkNodeData, checkNodeOptions } from "./node-options.ts";
-import { isTransient, nullIfMissing, readAfterSync, reconcile } from "./reconcile.ts";
+import { isTransient, readAfterSync, reconcile } from "./reconcile.ts";
 
 /** Options for {@link PersistentNode}. */
 export interface PersistentNodeOptions extends BackgroundOptions {
@@ -233,7 +233,10 @@ export class PersistentNode implements AsyncDisposable {
     this.#hasChanged = false;
     const sync = this.#needsSync ? zk.sync(this.path, limits) : undefined;
     this.#needsSync = false;
-    const [, node] = await Promise.all([sync, nullIfMissing(zk.getData(this.path, { watch: this.#wake, ...limits }))]);
+    const [, node] = await Promise.all([
+      sync,
+      zk.getData(this.path, { watch: this.#wake, ...limits }).catch(nullIfMissing),
+    ]);
     deadline.check();
     if (node === null) {
       this.#own = undefined;

@@ -6,10 +6,7 @@ import {
   NodeExistsError,
   NoNodeError,
   NotEmptyError,
-  NotReadOnlyError,
   type ReadOptions,
-  SessionMovedError,
-  ThrottledOpError,
   type ZooKeeper,
 } from "@vivarium/client";
 import {
@@ -19,14 +16,13 @@ import {
   NO_TIMEOUT,
   sessionEventWhere,
 } from "@vivarium/client/internal";
-import { retryDelayMs } from "../core/retry-delay.ts";
+import { nullIfMissing } from "../core/errors.ts";
+import { REFUSALS, retryDelayMs } from "../core/retry-delay.ts";
 
 /** Errors of the connection, and conflicts with another client's write. All other errors are permanent. */
 const TRANSIENT_ERRORS = [
   ConnectionLossError,
-  SessionMovedError,
-  NotReadOnlyError,
-  ThrottledOpError,
+  ...REFUSALS,
   NodeExistsError,
   NoNodeError,
   NotEmptyError,
@@ -80,16 +76,6 @@ async function untilWritable(zk: ZooKeeper, deadline: Deadline): Promise<void> {
  */
 export async function readAfterSync(zk: ZooKeeper, path: string, options: ReadOptions): Promise<GetDataResult | null> {
   const { watch: _, ...limits } = options;
-  const [, node] = await Promise.all([zk.sync(path, limits), nullIfMissing(zk.getData(path, options))]);
+  const [, node] = await Promise.all([zk.sync(path, limits), zk.getData(path, options).catch(nullIfMissing)]);
   return node;
-}
-
-/** Returns the result of a request, or null if its node does not exist. */
-export async function nullIfMissing<T>(request: Promise<T>): Promise<T | null> {
-  try {
-    return await request;
-  } catch (error) {
-    if (error instanceof NoNodeError) return null;
-    throw error;
-  }
 }

@@ -13,11 +13,11 @@ import { untilAborted } from "../core/abort.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
 import { cleanUpInBackground } from "../core/clean-up.ts";
-import { RecipeError } from "../core/errors.ts";
+import { nullIfMissing, RecipeError } from "../core/errors.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
 import { aclOption, parentOf, withParent } from "../core/parents.ts";
 import { checkNodeData, checkNodeOptions } from "./node-options.ts";
-import { nullIfMissing, readAfterSync, reconcile } from "./reconcile.ts";
+import { readAfterSync, reconcile } from "./reconcile.ts";
 
 /** Options for {@link TtlNode}. */
 export interface TtlNodeOptions extends BackgroundOptions {
@@ -199,7 +199,7 @@ export class TtlNode implements AsyncDisposable {
   /** Rewrites the child. If that has expired, claims the node again, unless another instance is faster. */
   async #refresh(limits: CallOptions): Promise<void> {
     if (!this.#isRefreshing) return;
-    if ((await nullIfMissing(this.#zk.setData(this.#touchPath, null, limits))) !== null) return;
+    if ((await this.#zk.setData(this.#touchPath, null, limits).catch(nullIfMissing)) !== null) return;
     const snapshot = await this.#read(limits);
     if (snapshot.touch !== null) return;
     await this.#claim(snapshot, limits);
@@ -256,7 +256,7 @@ export class TtlNode implements AsyncDisposable {
     const deleteGuard = (limits: CallOptions): Promise<void> => zk.delete(guard, { ifExists: true, ...limits });
     const deleteOwn = async (limits: CallOptions): Promise<void> => {
       const options = { mode: CreateMode.EPHEMERAL, orSet: true, ...aclOption(this.#acl), ...limits };
-      if ((await nullIfMissing(zk.create(guard, null, options))) === null) return;
+      if ((await zk.create(guard, null, options).catch(nullIfMissing)) === null) return;
       const { node, isOwn } = await this.#read(limits);
       if (node === undefined || !isOwn) return deleteGuard(limits);
       const descendants = (await zk.listSubtree(this.path, limits)).filter((path) => path !== this.path);
