@@ -16,16 +16,18 @@ const DEFAULT_SETTINGS = { signature: "The example team", receiptRetentionMs: 3_
 const Notification = z.object({ to: z.string().min(1), text: z.string().max(10_000) });
 
 /**
- * Creates one replica. `app.ready()` or `app.listen()` starts it, and `app.close()` shuts it down gracefully.
+ * Creates one replica. `app.ready()` or `app.listen()` starts it, `app.announce()` then registers it for discovery, and
+ * `app.close()` shuts it down gracefully.
  * @param {object} options
  * @param {string} options.servers The ZooKeeper connect string.
  * @param {{ id: string, address: string, port: number }} options.instance How other services reach this replica.
  * @param {(message: { id: string, to: string, text: string }, signal: AbortSignal) => Promise<void>} options.send Sends
  *   one message. A failover can repeat a call, so the receiver should deduplicate by `id`.
+ * @param {AbortSignal} [options.startSignal] Cancels the start-up, for which `app.close()` would otherwise wait.
  * @param {import("@vivarium/client").ClientOptions} [options.clientOptions]
  * @param {import("fastify").FastifyServerOptions["logger"]} [options.logger]
  */
-export function createApp({ servers, instance, send, clientOptions, logger = true }) {
+export function createApp({ servers, instance, send, startSignal, clientOptions, logger = true }) {
   const app = Fastify({ logger, pluginTimeout: 0 });
   // The client and the recipes log session events and background errors through Fastify's logger.
   const zk = new ZooKeeper(servers, { sessionTimeoutMs: 10_000, logger: app.log, ...clientOptions });
@@ -35,6 +37,7 @@ export function createApp({ servers, instance, send, clientOptions, logger = tru
   const queue = new Queue(zk, `${ROOT}/queue`, { codec: json(), maxAttempts: 3 });
   const election = new LeaderSelector(zk, `${ROOT}/leader`, { holder: instance.id });
   const receipts = new Receipts(zk, `${ROOT}/receipts`);
+  const startup = { signal: startSignal, timeoutMs: 30_000 };
   const shutdown = new AbortController();
   let registration;
   let backgroundTasks = [];
@@ -55,6 +58,7 @@ export function createApp({ servers, instance, send, clientOptions, logger = tru
       await receipts.deleteExpiredUntil(stop, leadership, () => settings.value.receiptRetentionMs);
     } finally {
       isLeader = false;
+      app.log.info("this replica is no longer the leader");
     }
   }
 
@@ -65,7 +69,6 @@ export function createApp({ servers, instance, send, clientOptions, logger = tru
   }
 
   app.addHook("onReady", async () => {
-    const startup = { timeoutMs: 30_000 };
     await Promise.all([settings.start(startup), replicas.start(startup), receipts.create(startup)]);
     const { signal } = shutdown;
     const tasks = [
@@ -73,7 +76,12 @@ export function createApp({ servers, instance, send, clientOptions, logger = tru
       election.run(lead, { signal }),
     ];
     backgroundTasks = tasks.map((task) => task.catch(onTaskFailure));
+  });
+
+  // This is a separate step, so that other services find the replica only when it accepts connections.
+  app.decorate("announce", async () => {
     registration = await discovery.register({ name: "notifications", ...instance }, startup);
+    app.log.info("registered for service discovery");
   });
 
   // Shutdown, step 1: unregister, so that other services stop sending requests. Fastify then finishes the open ones.

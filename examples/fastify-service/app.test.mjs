@@ -32,6 +32,7 @@ async function startReplica(server, id, send) {
     logger: false,
   });
   await app.ready();
+  await app.announce();
   await server.advance(0);
   const request = (method, url, payload) => app.inject({ method, url, payload });
   return {
@@ -152,4 +153,23 @@ test("during an outage, writes fail fast and shutdown completes; afterwards the 
   const id = await b.notify("Hello");
   await server.advance(1000);
   assert.equal((await b.receipt(id)).statusCode, 200);
+});
+
+test("a replica that is waiting for ZooKeeper at start-up can be stopped immediately", async (t) => {
+  const server = await TestServer.start({ time: "virtual" });
+  t.after(() => server.stop());
+  await server.kill();
+  const cancelStart = new AbortController();
+  const app = createApp({
+    servers: server.connectString,
+    instance: { id: "a", address: "127.0.0.1", port: 3000 },
+    send: async () => {},
+    startSignal: cancelStart.signal,
+    clientOptions: server.clientOptions,
+    logger: false,
+  });
+  const cancelled = assert.rejects(app.ready(), { name: "AbortError" });
+  await server.advance(1000);
+  cancelStart.abort();
+  await advanceWhilePending(server, Promise.all([cancelled, app.close()]));
 });
