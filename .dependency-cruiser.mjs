@@ -35,8 +35,9 @@ const layers = {
 
 /** Modules without I/O. `tsconfig.pure.json` also compiles them without Node.js globals. */
 const pure = "^packages/(core/src/(base|failure-detector|jute|protocol)|server/src/(config|tree|zab))/";
-/** Output helpers that both the shell and the other commands use. */
-const sharedFiles = "^packages/cli/src/(progress-line|table)\\.ts$";
+const recipeBuildingBlocks = "^packages/recipes/src/core/";
+/** What every module of its package may import: the command's output helpers, and the recipes' building blocks. */
+const sharedFiles = `^packages/cli/src/(progress-line|table)\\.ts$|${recipeBuildingBlocks}`;
 const testCode = "\\.test\\.ts$|/testing/|^packages/recipes/src/contract/";
 const foldersOf = (module) => (module === "service" ? `(${service.join("|")})` : module);
 
@@ -61,6 +62,11 @@ const moduleRules = Object.entries(layers).flatMap(([folder, modules]) =>
 
 const rules = [
   ...moduleRules,
+  {
+    name: "recipe-building-blocks-import-no-recipe",
+    from: { path: recipeBuildingBlocks, pathNot: testCode },
+    to: { path: "^packages/recipes/src/", pathNot: recipeBuildingBlocks },
+  },
   { name: "no-import-cycles", from: { pathNot: testCode }, to: { circular: true } },
   { name: "no-unresolved-imports", from: {}, to: { couldNotResolve: true } },
   {

@@ -2,7 +2,7 @@
  * Errors that recipes throw in addition to the client's. As in the client, an aborted wait rejects with `AbortError`
  * and a timed-out wait with `RequestTimeoutError`.
  */
-import { NoAuthError, NoNodeError } from "@vivarium/client";
+import { NoNodeError } from "@vivarium/client";
 
 /**
  * The base class of all recipe errors.
@@ -49,11 +49,6 @@ const LOSS_MESSAGES: Readonly<Record<LossReason, string>> = {
 export function nullIfMissing(error: unknown): null {
   if (error instanceof NoNodeError) return null;
   throw error;
-}
-
-/** Whether an ACL denied a delete. The node then blocks other clients until its session ends. */
-export function isDeleteDenied(error: unknown): boolean {
-  return error instanceof NoAuthError && error.op === "delete";
 }
 
 /**

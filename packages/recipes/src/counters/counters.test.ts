@@ -58,8 +58,8 @@ recipeTest("an update right after the node was re-created with the same version 
   const value = new AtomicValue(await context.connect(), "/value", { codec: text, initial: "" });
   await zk.create("/value", "a");
   await value.update((current) => `${current}b`);
-  await zk.multi().delete("/value").create("/value").setData("/value", "new").commit();
-  assert.equal(await context.server.advanceUntil(value.update((current) => `${current}c`)), "newc");
+  await zk.multi().delete("/value").create("/value").setData("/value", "x").commit();
+  assert.equal(await context.server.advanceUntil(value.update((current) => `${current}c`)), "xc");
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
