@@ -71,7 +71,7 @@ export function json<T = unknown>(): DataCodec<T> {
 
 function encodeJson(value: unknown): string {
   const encoded = JSON.stringify(value);
-  if (encoded === undefined) throw new TypeError(`a ${typeof value} cannot be serialized as JSON`);
+  if (encoded === undefined) throw new TypeError(`a value of type ${typeof value} cannot be serialized as JSON`);
   return encoded;
 }
 
@@ -164,6 +164,7 @@ export interface SchemaIssue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-type SchemaResult<Output> =
+/** The result of a Standard Schema validator: the valid value, or the issues that it found. */
+export type SchemaResult<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] };

@@ -9,8 +9,9 @@
  *
  * @see QuorumPeer.QuorumServer
  */
-import { type Member, parseServerLine } from "@vivarium/core/protocol";
+import { parseServerLine } from "@vivarium/core/protocol";
 import { formatHost, type Host } from "./connect-string.ts";
+import type { EnsembleMember } from "./ensemble-members.ts";
 
 const WILDCARDS = new Set(["0.0.0.0", "::", "0:0:0:0:0:0:0:0", "*", ""]);
 
@@ -23,7 +24,7 @@ export function clientHosts(config: string): Host[] {
 }
 
 /** Returns a member's client address, replacing a wildcard with its quorum host. Undefined if none is configured. */
-export function memberClientAddress({ client, addresses }: Member): Host | undefined {
+export function memberClientAddress({ client, addresses }: EnsembleMember): Host | undefined {
   if (client === undefined || !WILDCARDS.has(client.host)) return client;
   const quorumHost = addresses[0]?.host ?? "";
   return WILDCARDS.has(quorumHost) ? undefined : { host: quorumHost, port: client.port };

@@ -1,9 +1,19 @@
-import { ErrorCode, type Member, parseMembership, type Stat } from "@vivarium/core/protocol";
+import { ErrorCode, type MemberAddress, parseMembership, type Stat } from "@vivarium/core/protocol";
+import type { Host } from "./connect-string.ts";
 import { requestError } from "./errors.ts";
 import type { GetDataResult } from "./operations.ts";
 
 /** One server in the ensemble configuration: its id, role, quorum addresses and optional client address. */
-export type EnsembleMember = Member;
+export interface EnsembleMember {
+  /** The server id, as in `server.<id>`. */
+  readonly id: number;
+  /** A participant votes, and an observer does not. */
+  readonly role: "participant" | "observer";
+  /** The member's quorum and election addresses. There is at least one. */
+  readonly addresses: readonly MemberAddress[];
+  /** The address on which it serves clients, if the configuration has one. */
+  readonly client: Host | undefined;
+}
 
 /** The result of `getConfig` and `reconfig`. */
 export interface EnsembleConfig {

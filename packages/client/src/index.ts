@@ -1,5 +1,5 @@
 /** The TypeScript client for ZooKeeper. */
-export type { DetectorChoice } from "@vivarium/core/failure-detector";
+export type { DetectorChoice, DetectorKind } from "@vivarium/core/failure-detector";
 export {
   type ACL,
   ANYONE,
@@ -8,13 +8,15 @@ export {
   CreateMode,
   ErrorCode,
   type Id,
+  type MemberAddress,
   OPEN_ACL_UNSAFE,
   Perms,
   READ_ACL_UNSAFE,
   type Stat,
   ZooKeeperError,
+  type Zxid,
 } from "@vivarium/core/protocol";
-export type { Clock, Random, Timer, TlsOptions } from "@vivarium/core/runtime";
+export type { Clock, Network, Random, Timer, TimerOptions, TlsOptions } from "@vivarium/core/runtime";
 export { acl, digestAcl, digestId, ipAcl, parsePerms, worldAcl } from "./acl.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type * from "./call-options.ts";
@@ -25,6 +27,7 @@ export {
   gzip,
   json,
   type SchemaIssue,
+  type SchemaResult,
   type StandardSchema,
   schema,
   text,

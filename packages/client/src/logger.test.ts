@@ -48,7 +48,13 @@ for (const [name, create, messageKey, errorKey] of jsonLoggers) {
     server.last.close();
     await run(500);
     const error = Object.assign(new Error("outer", { cause: new Error("inner") }), { code: -4 });
-    zk.environment.logger?.warn("Mutex at /100%done failed", { path: "/a", message: "m", level: "l", error });
+    zk.environment.logger?.warn("Mutex at /100%done failed", {
+      path: "/a",
+      message: "m",
+      level: "l",
+      lateMs: 1.6,
+      error,
+    });
     await run(1);
 
     const [connected, suspended, , recipe] = lines.map((line) => JSON.parse(line));
@@ -61,6 +67,7 @@ for (const [name, create, messageKey, errorKey] of jsonLoggers) {
       [recipe[messageKey], recipe.path, recipe.messageField, recipe.levelField, recipe[errorKey].code],
       ["Mutex at /100%done failed", "/a", "m", "l", -4],
     );
+    assert.equal(recipe.lateMs, 2);
     assert.match(recipe[errorKey].stack, /^Error: outer\n +at /);
     assert.match(JSON.stringify(recipe[errorKey]), /inner/);
   });

@@ -70,14 +70,20 @@ export function adaptLogger(logger: ClientLogger): ClientLogger {
   return { debug: method("debug"), info: method("info"), warn: method("warn") };
 }
 
-/** Renames reserved fields, and formats bigints, which are session ids and which `JSON.stringify` rejects. */
+/** Renames reserved fields, and makes the values readable. */
 function portableFields(fields: Fields): Fields {
   return Object.fromEntries(
     Object.entries(fields).map(([name, value]) => [
       RESERVED_FIELDS.has(name) ? `${name}Field` : name,
-      typeof value === "bigint" ? formatSessionId(value) : value,
+      readableValue(name, value),
     ]),
   );
+}
+
+/** Rounds durations, and formats bigints, which are session ids and which `JSON.stringify` rejects. */
+function readableValue(name: string, value: unknown): unknown {
+  if (typeof value === "bigint") return formatSessionId(value);
+  return typeof value === "number" && name.endsWith("Ms") ? Math.round(value) : value;
 }
 
 function errField(error: unknown): Fields {

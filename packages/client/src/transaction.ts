@@ -45,7 +45,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
   readonly #ops: MultiOp[] = [];
   #committed = false;
 
-  /** Use `zk.multi()` instead of calling this constructor. */
+  /** Use `zk.multi()` instead of calling this constructor. @internal */
   constructor(host: TransactionHost) {
     this.#host = host;
   }
@@ -171,7 +171,7 @@ export class ReadTransaction<Results extends readonly unknown[] = []> {
   /** Codecs by operation index. */
   readonly #codecs = new Map<number, DataCodec<unknown>>();
 
-  /** Use `zk.multiRead()` instead of calling this constructor. */
+  /** Use `zk.multiRead()` instead of calling this constructor. @internal */
   constructor(host: TransactionHost) {
     this.#host = host;
   }

@@ -49,6 +49,7 @@ export { type PartitionTask, SetPartitioner, type SetPartitionerOptions } from "
 export { TtlDisabledError, TtlNode, type TtlNodeOptions } from "./groups/ttl-node.ts";
 export { ClusterJob, type ClusterJobOptions, type JobSchedule } from "./leadership/cluster-job.ts";
 export type { Election } from "./leadership/election.ts";
+export type { HealthCheckOptions } from "./leadership/health-gate.ts";
 export { LeaderLatch } from "./leadership/leader-latch.ts";
 export { type LeaderOptions, LeaderSelector, type LeaderTask } from "./leadership/leader-selector.ts";
 export type { AcquireOptions, FairLock } from "./locks/fair-lock.ts";
@@ -57,8 +58,8 @@ export type { Lock } from "./locks/lock.ts";
 export { MultiLock, type MultiLockHandle } from "./locks/multi-lock.ts";
 export { Mutex } from "./locks/mutex.ts";
 export { ReadWriteLock } from "./locks/read-write-lock.ts";
-export { LimitMismatchError, Semaphore, type SemaphoreOptions } from "./locks/semaphore.ts";
-export type { PeekedItem } from "./queues/base-queue.ts";
+export { type LeaseOptions, LimitMismatchError, Semaphore, type SemaphoreOptions } from "./locks/semaphore.ts";
+export type { BaseQueue, PeekedItem } from "./queues/base-queue.ts";
 export type { DeadLetter, DeadLetterOptions } from "./queues/dead-letters.ts";
 export { type DelayedPutOptions, DelayQueue } from "./queues/delay-queue.ts";
 export type { QueueFormat } from "./queues/entry-names.ts";

@@ -8,6 +8,7 @@ import { PhiDetector } from "./phi.ts";
 
 /** The available failure detectors. */
 export const DETECTOR_KINDS = ["fixed", "chen", "bertier", "phi", "histogram"] as const;
+/** The name of a failure detection algorithm. */
 export type DetectorKind = (typeof DETECTOR_KINDS)[number];
 
 /** Selects a failure detector and its parameters. See docs/failure-detection.md. */

@@ -7,6 +7,7 @@ export {
   createDetector,
   DETECTOR_KINDS,
   type DetectorChoice,
+  type DetectorKind,
   parseDetectorChoice,
   validateDetectorChoice,
 } from "./detector-choice.ts";

@@ -18,9 +18,13 @@ import { formatHostAndPort, type HostAndPort } from "./election-greeting.ts";
 export const Role = { participant: "participant", observer: "observer" } as const;
 export type Role = (typeof Role)[keyof typeof Role];
 
+/** An address on which a member communicates with the other servers. */
 export interface MemberAddress {
+  /** A host name or an IP address. */
   readonly host: string;
+  /** The port on which it accepts followers and observers while it leads. */
   readonly quorumPort: number;
+  /** The port for leader election. */
   readonly electionPort: number;
 }
 

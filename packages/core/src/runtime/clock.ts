@@ -4,6 +4,7 @@ export interface Timer {
   cancel(): void;
 }
 
+/** Options for {@link Clock.setTimer}. */
 export interface TimerOptions {
   /** If true, the timer does not keep the process alive. Default false. */
   background?: boolean;

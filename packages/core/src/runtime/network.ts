@@ -140,6 +140,7 @@ export interface ConnectOptions {
   zeroCopyReads?: boolean;
 }
 
+/** Opens TCP connections and listeners. Tests and custom transports can replace it. */
 export interface Network {
   /** Starts a listener. Rejects with a Node.js error `code` such as EADDRINUSE, EACCES or ENOTFOUND. */
   listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener>;

@@ -34,7 +34,7 @@ export abstract class Cache<T> implements AsyncDisposable {
    * a `SessionExpiredError` if the session is not renewed. That error is also passed to `onError`.
    */
   readonly ended: Promise<void>;
-  /** The in-memory copy behind the views. */
+  /** The in-memory copy behind the views. @internal */
   protected mirror: Mirror<T>;
   readonly #source: ErrorSource;
   readonly #lifecycle: Lifecycle;

@@ -2,7 +2,8 @@ import type { Stat } from "@vivarium/client";
 import { type Column, GROWTH, resized } from "./columns.ts";
 
 /** A cached node, with the Stat fields that cannot change without a watch event. */
-export interface CachedNode<T> extends Pick<Stat, (typeof NUMERIC_STAT_FIELDS)[number] | "ephemeralOwner"> {
+export interface CachedNode<T>
+  extends Pick<Stat, "czxid" | "mzxid" | "ctime" | "mtime" | "version" | "ephemeralOwner"> {
   /** The path of the node. */
   readonly path: string;
   /**

@@ -18,7 +18,9 @@ export async function commitWithPrefix<Results extends readonly unknown[]>(
   const prefixSize = prefix.size;
   const transaction = build(prefix as Transaction);
   if ((transaction as unknown) !== prefix) {
-    throw new TypeError("the callback must add its writes to the transaction it receives, and return that transaction");
+    throw new TypeError(
+      'the callback must add its writes to the transaction it receives, and return that transaction without awaiting or committing it, as in (tx) => tx.setData("/report", data)',
+    );
   }
   try {
     const results = await transaction.commit(options);

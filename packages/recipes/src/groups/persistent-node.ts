@@ -98,10 +98,12 @@ export class PersistentNode implements AsyncDisposable {
   #resume: () => void = () => undefined;
 
   /**
-   * Sends no request. `start` creates the node, and its missing ancestors as container nodes. `owner` is for internal
-   * use.
+   * Sends no request. `start` creates the node, and its missing ancestors as container nodes.
    * @throws TypeError if an argument is invalid
    */
+  constructor(zk: ZooKeeper, path: string, data?: Data, options?: PersistentNodeOptions);
+  /** Creates a node that is part of another recipe. @internal */
+  constructor(zk: ZooKeeper, path: string, data: Data, options: PersistentNodeOptions, owner: NodeOwner);
   constructor(zk: ZooKeeper, path: string, data: Data = null, options: PersistentNodeOptions = {}, owner?: NodeOwner) {
     const { recipe = "PersistentNode", root = path, isContainer = true } = owner ?? {};
     checkRecipeArguments(recipe, zk, path);

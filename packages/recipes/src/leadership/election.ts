@@ -29,7 +29,7 @@ export class Election {
   /** @internal */
   protected readonly internals: LockInternals<"candidate">;
 
-  /** Use {@link LeaderSelector} or {@link LeaderLatch.election} to obtain an election. */
+  /** Use {@link LeaderSelector} or {@link LeaderLatch.election} to obtain an election. @internal */
   constructor(zk: ZooKeeper, path: string, { recipe, names }: ElectionKind, options: LockOptions) {
     this.internals = new LockInternals(zk, path, names, { ...options, recipe });
   }

@@ -59,9 +59,12 @@ export class LeaderSelector extends Election {
   readonly #gate: HealthGate;
 
   /**
-   * Sends no request. `kind` is for internal use.
+   * Sends no request.
    * @throws TypeError if an argument is invalid or the format is not supported
    */
+  constructor(zk: ZooKeeper, path: string, options?: LeaderOptions);
+  /** Creates the election of another recipe. @internal */
+  constructor(zk: ZooKeeper, path: string, options: LeaderOptions, kind: ElectionKind);
   constructor(zk: ZooKeeper, path: string, options: LeaderOptions = {}, kind = SELECTOR) {
     checkRecipeArguments(kind.recipe, zk, path);
     checkOptions(kind.recipe, options, LEADER_OPTIONS);

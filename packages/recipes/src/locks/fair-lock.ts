@@ -26,7 +26,7 @@ export class FairLock<Kind extends string = string> extends Lock<LockHandle, Acq
   readonly #internals: LockInternals<Kind>;
   readonly #mode: LockMode<Kind>;
 
-  /** Use {@link Mutex} or {@link ReadWriteLock} to create a lock. */
+  /** Use {@link Mutex} or {@link ReadWriteLock} to create a lock. @internal */
   constructor(internals: LockInternals<Kind>, mode: LockMode<Kind>) {
     super(internals.queue, { ...WAIT_OPTIONS, within: true });
     this.#internals = internals;

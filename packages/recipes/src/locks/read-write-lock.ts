@@ -42,9 +42,9 @@ const NAMES: RecipeNames<Kind> = {
  */
 export class ReadWriteLock {
   /** The shared lock. */
-  readonly read: FairLock<Kind>;
+  readonly read: FairLock<"read" | "write">;
   /** The exclusive lock. */
-  readonly write: FairLock<Kind>;
+  readonly write: FairLock<"read" | "write">;
   readonly #internals: LockInternals<Kind>;
 
   /**

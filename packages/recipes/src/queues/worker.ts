@@ -115,7 +115,10 @@ export class Worker<T> {
     if (this.#running.size === 0) return;
     const releases = Array.from(this.#running, ([claim, item]) => {
       const path = claim.nodes.entryPath;
-      const reason = new RecipeError(path, `the worker stopped before the job for ${path} had finished`);
+      const reason = new RecipeError(
+        path,
+        `the worker stopped before ${path} was acknowledged; it may be delivered again`,
+      );
       if (!claim.isEnded) this.#report(reason, item);
       return claim.cancel(reason);
     });
