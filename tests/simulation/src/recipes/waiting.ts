@@ -5,8 +5,11 @@ import type { RecipeTestContext } from "./recipe-test-types.ts";
 /** How long a call may outlast its deadline. While connected, it may wait up to a second for its clean-up. */
 const GRACE_MS = { connected: 1100, disconnected: 1 };
 const POLL_MS = 100;
-/** How long a client must have been connected before a condition that is still false counts as a violation. */
-const PROGRESS_MS = 30_000;
+/**
+ * How long a client must have been connected before a condition that is still false counts as a violation. It exceeds
+ * the longest session timeout, 40 s, for which a killed client keeps its nodes.
+ */
+const PROGRESS_MS = 50_000;
 
 /** Draws a timeout: usually short enough to expire, and sometimes infinite. */
 export function drawTimeout({ rng }: RecipeTestContext): number {
