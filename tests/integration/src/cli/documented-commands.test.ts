@@ -3,13 +3,14 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { cp, mkdtemp, readFile, rm } from "node:fs/promises";
+import { cp, mkdtemp, readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 const data = new URL("../../../../packages/server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
@@ -20,16 +21,16 @@ async function blocksOf(page: string, language: string): Promise<string[]> {
   return [...text.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"))].map(([, lines = ""]) => lines);
 }
 
-async function folderWithData(t: TestContext): Promise<string> {
+async function folderWithData(): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-page-"));
-  t.after(() => rm(folder, { recursive: true }));
+  removeAtExit(folder);
   await cp(data, join(folder, "data"), { recursive: true });
   return folder;
 }
 
 for (const page of ["files", "doctor", "troubleshooting"]) {
-  test(`the commands in docs/${page}.md print the documented output`, async (t) => {
-    const cwd = await folderWithData(t);
+  test(`the commands in docs/${page}.md print the documented output`, async () => {
+    const cwd = await folderWithData();
     const steps = (await blocksOf(page, "console")).flatMap((block) => block.split(/^\$ /m).slice(1));
     assert.ok(steps.length > 0);
     for (const step of steps) {
@@ -42,7 +43,7 @@ for (const page of ["files", "doctor", "troubleshooting"]) {
 }
 
 test("the server queries in docs/troubleshooting.md work", async (t) => {
-  const cwd = await folderWithData(t);
+  const cwd = await folderWithData();
   const server = await startLiveServer({ "4lw.commands.whitelist": "*" });
   t.after(() => server.stop());
   const address = `127.0.0.1:${server.address.port}`;

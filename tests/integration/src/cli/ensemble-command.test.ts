@@ -1,14 +1,16 @@
 // Tests `vivarium ensemble`: adding and removing servers from another process, and restarting afterwards.
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const ensembleCommand = cliCommand("ensemble");
 
@@ -48,7 +50,7 @@ test("servers can be added and removed while the ensemble runs, and a restart ke
   timeout: 300_000,
 }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-ensemble-"));
-  t.after(() => rm(directory, { recursive: true, force: true }));
+  removeAtExit(directory);
   const dataDirArgs = ["--data-dir", directory];
   // Pick a random port below the ephemeral port range.
   const port = 20_000 + Math.floor(Math.random() * 9_000);

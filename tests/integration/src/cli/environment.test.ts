@@ -3,16 +3,17 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { examineConfig } from "../../../../packages/cli/dist/commands/doctor/examine-config.js";
 import { evaluateEnvironmentFiles } from "../../../../packages/cli/dist/commands/environment/environment-files.js";
 import { type Environment, systemPropertiesIn } from "../../../../packages/cli/dist/commands/environment/jvm-flags.js";
 import { loadServerConfig } from "../../../../packages/cli/dist/commands/environment/load-server-config.js";
 import { blockersFromCommand } from "../../../../packages/cli/dist/commands/migration/lost-properties.js";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 const zkServer = fileURLToPath(new URL("../../../../deploy/bin/zkServer.sh", import.meta.url));
@@ -21,9 +22,9 @@ const PATH = `${dirname(process.execPath)}:${process.env["PATH"]}`;
 const REQUIRE_SASL = "-Dzookeeper.sessionRequireClientSASLAuth=true";
 
 /** Writes a configuration directory, and returns the path of its zoo.cfg. */
-function configWith(t: TestContext, files: Readonly<Record<string, string>>): string {
+function configWith(files: Readonly<Record<string, string>>): string {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-environment-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  removeAtExit(directory);
   const all = { "zoo.cfg": `dataDir=${directory}\nclientPort=1\n`, ...files };
   for (const [name, text] of Object.entries(all)) writeFileSync(join(directory, name), text, { mode: 0o755 });
   return join(directory, "zoo.cfg");
@@ -51,8 +52,8 @@ test("system properties are read from the variables of zkServer.sh and of the JV
   }
 });
 
-test("the environment files are Bash scripts, which build on each other", posix, async (t) => {
-  const file = configWith(t, {
+test("the environment files are Bash scripts, which build on each other", posix, async () => {
+  const file = configWith({
     "jaas.conf": 'Server { DigestLoginModule required user_bob="secret"; };',
     "zookeeper-env.sh":
       'set -u; IFS=,; echo noise; JVMFLAGS="-Djava.security.auth.login.config==file://$ZOOCFGDIR/jaas.conf"',
@@ -64,9 +65,9 @@ test("the environment files are Bash scripts, which build on each other", posix,
   assert.equal(evaluateEnvironmentFiles("/elsewhere/zoo.cfg", { PATH, ZOOCFGDIR: dirname(file) }).files.length, 2);
 });
 
-test("an environment file that fails or is world-writable is reported", posix, (t) => {
+test("an environment file that fails or is world-writable is reported", posix, () => {
   const evaluate = (script: string, { mode = 0o644, path = PATH } = {}) => {
-    const file = configWith(t, { "java.env": script });
+    const file = configWith({ "java.env": script });
     chmodSync(join(dirname(file), "java.env"), mode);
     return evaluateEnvironmentFiles(file, { PATH: path });
   };
@@ -79,8 +80,8 @@ test("an environment file that fails or is world-writable is reported", posix, (
 
 test("root evaluates an environment file as its owner, who must own zoo.cfg", {
   skip: process.getuid?.() !== 0,
-}, (t) => {
-  const file = configWith(t, { "java.env": "RUNS_AS=$EUID" });
+}, () => {
+  const file = configWith({ "java.env": "RUNS_AS=$EUID" });
   chmodSync(dirname(file), 0o755);
   chownSync(join(dirname(file), "java.env"), 1234, 1234);
   assert.throws(() => evaluateEnvironmentFiles(file, { PATH }), /is a script owned by user 1234/);
@@ -88,8 +89,8 @@ test("root evaluates an environment file as its owner, who must own zoo.cfg", {
   assert.equal(evaluateEnvironmentFiles(file, { PATH }).environment["RUNS_AS"], "1234");
 });
 
-test("an environment file that may not read the file it includes is refused", posix, (t) => {
-  const file = configWith(t, { "java.env": '. "$ZOOCFGDIR/secure.env"', "secure.env": `JVMFLAGS=${REQUIRE_SASL}` });
+test("an environment file that may not read the file it includes is refused", posix, () => {
+  const file = configWith({ "java.env": '. "$ZOOCFGDIR/secure.env"', "secure.env": `JVMFLAGS=${REQUIRE_SASL}` });
   const directory = dirname(file);
   chmodSync(directory, 0o755);
   chmodSync(join(directory, "secure.env"), 0);
@@ -97,9 +98,9 @@ test("an environment file that may not read the file it includes is refused", po
   assert.throws(() => evaluateEnvironmentFiles(file, { PATH }), /was denied access to a file/);
 });
 
-test("the environment files get the directories of Apache's installation", posix, (t) => {
+test("the environment files get the directories of Apache's installation", posix, () => {
   const installDir = dirname(
-    configWith(t, { vivarium: '#!/bin/sh\necho "$JVMFLAGS"', a: "JVMFLAGS=-Da", b: "JVMFLAGS+=b" }),
+    configWith({ vivarium: '#!/bin/sh\necho "$JVMFLAGS"', a: "JVMFLAGS=-Da", b: "JVMFLAGS+=b" }),
   );
   const conf = join(installDir, "conf");
   for (const name of ["bin", "conf"]) mkdirSync(join(installDir, name));
@@ -109,31 +110,27 @@ test("the environment files get the directories of Apache's installation", posix
   assert.equal(run("sh", [zkServer, "--config", conf, "start"], { PATH: `${installDir}:${PATH}` }).output, "-Dab\n");
 });
 
-test("doctor reports that it has not read the environment files", async (t) => {
-  const { notes } = await examineConfig(configWith(t, { "java.env": "exit 1" }), false);
+test("doctor reports that it has not read the environment files", async () => {
+  const { notes } = await examineConfig(configWith({ "java.env": "exit 1" }), false);
   assert.match(notes.join(), /does not run .*java\.env.*--config-check/);
 });
 
-test("vivarium server honours a setting that requires authentication, from any source", posix, (t) => {
+test("vivarium server honours a setting that requires authentication, from any source", posix, () => {
   const cases: [files: Record<string, string>, environment: Environment, error: RegExp][] = [
     [{}, { SERVER_JVMFLAGS: REQUIRE_SASL }, /sessionRequireClientSASLAuth in SERVER_JVMFLAGS: .*no JAAS file/],
     [{ "java.env": `JVMFLAGS=${REQUIRE_SASL}` }, {}, /sessionRequireClientSASLAuth in JVMFLAGS: .*no JAAS file/],
     [{}, { ZOO_ENABLE_AUTH: "yes" }, /ZOO_ENABLE_AUTH=yes: .*Set sessionRequireClientSASLAuth=true/],
   ];
   for (const [files, environment, error] of cases) {
-    const { status, output } = run(
-      process.execPath,
-      [bin, "server", configWith(t, files), "--config-check"],
-      environment,
-    );
+    const { status, output } = run(process.execPath, [bin, "server", configWith(files), "--config-check"], environment);
     assert.match(output, error);
     assert.equal(status, 2);
   }
 });
 
-test("zkServer.sh sources the environment files before it chooses zoo.cfg, and stops if one fails", posix, (t) => {
+test("zkServer.sh sources the environment files before it chooses zoo.cfg, and stops if one fails", posix, () => {
   const start = (files: Record<string, string>) => {
-    const directory = dirname(configWith(t, { vivarium: '#!/bin/sh\necho "$@" "$JVMFLAGS"', ...files }));
+    const directory = dirname(configWith({ vivarium: '#!/bin/sh\necho "$@" "$JVMFLAGS"', ...files }));
     const { status, output } = run("sh", [zkServer, "--config", directory, "start"], { PATH: `${directory}:${PATH}` });
     return { status, output: output.replaceAll(directory, "") };
   };
@@ -147,7 +144,7 @@ test("zkServer.sh sources the environment files before it chooses zoo.cfg, and s
 test("migrate refuses to lose a security property of the running server, even with --yes", {
   skip: process.platform !== "linux",
 }, async (t) => {
-  const file = configWith(t, { "java.env": "JVMFLAGS='-Dzookeeper.audit.enable=true -Dzookeeper.skipACL=yes'" });
+  const file = configWith({ "java.env": "JVMFLAGS='-Dzookeeper.audit.enable=true -Dzookeeper.skipACL=yes'" });
   const flags = ["audit.enable=true", "skipACL=no", "letAnySaslUserDoX=a", "ensembleAuthName=e", "snapCount=5000"];
   // A process with the command line of Apache's server.
   const args = [...flags.map((flag) => `-Dzookeeper.${flag}`), "org.apache.zookeeper.server.quorum.QuorumPeerMain"];

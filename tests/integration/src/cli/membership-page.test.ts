@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,6 +15,7 @@ import { connect } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer } from "@vivarium/server/internal/service";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const page = await readFile(new URL("../../../../docs/membership.md", import.meta.url), "utf8");
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
@@ -58,7 +59,7 @@ async function modeOf(host: string): Promise<string | undefined> {
 /** The test runs only on Linux, which routes all of 127.0.0.0/8 to the loopback interface. */
 test("the commands in docs/membership.md work", { skip: process.platform !== "linux" }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-members-"));
-  t.after(() => rm(directory, { recursive: true }));
+  removeAtExit(directory);
   const [first = ""] = blocks("ini", "The first server");
   const common = first.replace(/^server.*\n/gm, "");
   const running = new Map<number, RunningServer>();

@@ -2,12 +2,13 @@
 
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, writeFile } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 
@@ -37,9 +38,9 @@ class CommandProcess {
   }
 }
 
-async function temporaryDirectory(t: TestContext): Promise<string> {
+async function temporaryDirectory(): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-process-"));
-  t.after(() => rm(directory, { recursive: true, maxRetries: 10, force: true }));
+  removeAtExit(directory);
   return directory;
 }
 
@@ -64,7 +65,7 @@ function fourLetterWord(port: number, word: string): Promise<string> {
 }
 
 test("a server listens at the address in its banner, and exits with code 0 on SIGTERM", async (t) => {
-  const data = join(await temporaryDirectory(t), "new", "data");
+  const data = join(await temporaryDirectory(), "new", "data");
   const { server, port } = await startedServer(t, ["--data-dir", data]);
   assert.match(await fourLetterWord(port, "srvr"), /Mode: standalone\n/);
   assert.ok(server.out.includes(data));
@@ -76,7 +77,7 @@ test("a server listens at the address in its banner, and exits with code 0 on SI
 test("through the gateway an anonymous caller reads node history, and only an administrator closes a session", async (t) => {
   const settings = ["admin.enableServer=true", "admin.serverPort=0", "gateway.port=0", "4lw.commands.whitelist=*"];
   settings.push("DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
-  const args = ["--data-dir", await temporaryDirectory(t), ...settings.flatMap((setting) => ["--set", setting])];
+  const args = ["--data-dir", await temporaryDirectory(), ...settings.flatMap((setting) => ["--set", setting])];
   const { server } = await startedServer(t, args);
   const [, gateway] = await server.printed(/console +(\S+)\/\n/);
   const sendRequest = (method: string, address: string, init: RequestInit = {}) =>
@@ -102,7 +103,7 @@ test("through the gateway an anonymous caller reads node history, and only an ad
 });
 
 test("a second server exits with code 3 on the same data directory, and with code 1 on the same port", async (t) => {
-  const directory = await temporaryDirectory(t);
+  const directory = await temporaryDirectory();
   const data = join(directory, "data");
   const { port } = await startedServer(t, ["--data-dir", data]);
   const cases: readonly [args: string[], code: number, text: RegExp][] = [
@@ -122,8 +123,8 @@ test("a second server exits with code 3 on the same data directory, and with cod
   }
 });
 
-test("a data directory that is a file exits with code 3 and names the path", async (t) => {
-  const file = join(await temporaryDirectory(t), "data");
+test("a data directory that is a file exits with code 3 and names the path", async () => {
+  const file = join(await temporaryDirectory(), "data");
   await writeFile(file, "");
   const server = new CommandProcess(["server", "--port", "0", "--data-dir", file]);
   assert.equal(await server.ended, 3, server.err);
@@ -132,7 +133,7 @@ test("a data directory that is a file exits with code 3 and names the path", asy
 });
 
 test("a configuration file is read, and JSON logging writes only JSON to both streams", async (t) => {
-  const directory = await temporaryDirectory(t);
+  const directory = await temporaryDirectory();
   const file = join(directory, "zoo.cfg");
   await writeFile(file, `dataDir=${directory}/data\nclientPort=0\nclientPortAddress=127.0.0.1\ntikTime=2000\n`);
   const server = new CommandProcess(["server", file, "--log-format", "json"]);
@@ -153,7 +154,7 @@ const randomPort = (): number => 20_000 + Math.floor(Math.random() * 9_000);
 
 test("an ensemble prints its ports, PIDs and readiness, and its servers do not outlive it", async (t) => {
   const port = randomPort();
-  const args = ["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory(t)];
+  const args = ["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory()];
   const ensemble = new CommandProcess(args);
   t.after(() => ensemble.child.kill("SIGKILL"));
   await ensemble.printed(/^ready: 1 \w+, 2 \w+, 3 \w+$/m);
@@ -180,7 +181,7 @@ test("if a server cannot start, the ensemble exits with that server's message an
   const port = randomPort();
   const other = createServer().listen(port + 1, "127.0.0.1");
   t.after(() => other.close());
-  const ensemble = new CommandProcess(["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory(t)]);
+  const ensemble = new CommandProcess(["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory()]);
   assert.equal(await ensemble.ended, 1, ensemble.err);
   assert.match(ensemble.err, /^2 {2}vivarium server: port \d+ of 127\.0\.0\.1 is in use/m);
 });

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +12,7 @@ import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type ClientOptions, CREATOR_ALL_ACL, connect, digestId, fourLetterWord } from "@vivarium/client";
 import { fourLetterWords } from "@vivarium/server/internal/config";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 const stores = fileURLToPath(new URL("../../../../packages/server/src/tls/testdata/", import.meta.url));
@@ -55,7 +56,7 @@ async function freePort(): Promise<number> {
 
 async function setUp(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-secrets-"));
-  t.after(() => rm(directory, { recursive: true, force: true }));
+  removeAtExit(directory);
   const write = async (name: string, text: string) => {
     await writeFile(join(directory, name), text);
     return join(directory, name);

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
-import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -22,6 +22,7 @@ import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
 import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const aclCommand = cliCommand("acl");
 
@@ -38,7 +39,7 @@ function blocks(heading: string): string[] {
 /** Creates a directory that stands in for /etc/zookeeper, with helpers to write files and start servers in it. */
 async function setUp(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-security-"));
-  t.after(() => rm(directory, { recursive: true }));
+  removeAtExit(directory);
   const write = (name: string, text: string) =>
     writeFile(join(directory, name), text.replaceAll("/etc/zookeeper", directory));
   const serve = async (settings: string, id = "") => {

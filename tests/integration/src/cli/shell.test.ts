@@ -1,16 +1,18 @@
 // cspell:ignore frist
 // End-to-end tests of the shell as a process: on a pseudo-terminal, over TLS, through ssh, and against an ensemble.
+
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
 import { MemberProcesses } from "../../../../packages/cli/dist/testing/member-processes.js";
 import { noPseudoTerminal, PseudoTerminal } from "../../../../packages/cli/dist/testing/pseudo-terminal.js";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const resolvePath = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const bin = resolvePath("../../../../packages/cli/bin/vivarium.js");
@@ -22,16 +24,16 @@ async function script(args: readonly string[], lines: readonly string[], env = p
   return (await running).stdout;
 }
 
-async function folderOf(t: TestContext): Promise<string> {
+async function folderOf(): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-shell-"));
-  t.after(() => rm(folder, { recursive: true, force: true, maxRetries: 3 }));
+  removeAtExit(folder);
   return folder;
 }
 
 test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => {
   const server = await startLiveServer({});
   t.after(() => server.stop());
-  const environment = { XDG_STATE_HOME: await folderOf(t) };
+  const environment = { XDG_STATE_HOME: await folderOf() };
   const openTerminal = (): PseudoTerminal => {
     const pseudoTerminal = new PseudoTerminal(
       [process.execPath, bin, "shell", `127.0.0.1:${server.address.port}`],
@@ -104,7 +106,7 @@ test("commands that open additional connections work over TLS", async (t) => {
 test("--tunnel connects through ssh -W", async (t) => {
   const server = await startLiveServer({});
   t.after(() => server.stop());
-  const folder = await folderOf(t);
+  const folder = await folderOf();
   const ssh = `#!${process.execPath}
     require("node:assert").equal(process.argv.slice(-4).join(" "), "-W inner.invalid:2181 -- me@gate");
     process.stdin.pipe(require("node:net").connect(${server.address.port}, "127.0.0.1")).pipe(process.stdout);`;

@@ -1,23 +1,25 @@
 // Runs the examples in docs/tls.md: TLS for clients, and TLS between servers.
+
 import assert from "node:assert/strict";
-import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
 import { collectLogs } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const page = await readFile(new URL("../../../../docs/tls.md", import.meta.url), "utf8");
 const testdata = (name: string) =>
   fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}`, import.meta.url));
 
 /** Returns the first code block of a section, and copies the files that it refers to into a temporary directory. */
-async function settingsOf(t: TestContext, heading: string): Promise<{ directory: string; settings: string }> {
+async function settingsOf(heading: string): Promise<{ directory: string; settings: string }> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-tls-page-"));
-  t.after(() => rm(directory, { recursive: true }));
+  removeAtExit(directory);
   for (const name of ["server.p12", "ca.pem"]) await copyFile(testdata(name), join(directory, name));
   await writeFile(join(directory, "password"), "changeit\n");
   const section = page.split(/^## /m).find((candidate) => candidate.startsWith(heading)) ?? "";
@@ -27,7 +29,7 @@ async function settingsOf(t: TestContext, heading: string): Promise<{ directory:
 }
 
 test("the documented settings for client TLS work", async (t) => {
-  const { directory, settings } = await settingsOf(t, "TLS for clients");
+  const { directory, settings } = await settingsOf("TLS for clients");
   const file = join(directory, "zoo.cfg");
   const localSettings = settings.replace(/^(clientPort|secureClientPort)=.*/gm, "$1=0");
   await writeFile(file, `dataDir=${join(directory, "data")}\n${localSettings}`);
@@ -40,7 +42,7 @@ test("the documented settings for client TLS work", async (t) => {
 });
 
 test("with the documented settings for quorum TLS, three servers commit a write", async (t) => {
-  const { directory, settings } = await settingsOf(t, "TLS between servers");
+  const { directory, settings } = await settingsOf("TLS between servers");
   const ports = await freePorts(9);
   const lines = [1, 2, 3].map((id) => `server.${id}=127.0.0.1:${ports[3 * id - 2]}:${ports[3 * id - 1]}\n`).join("");
   const logs = collectLogs({ level: "info" });

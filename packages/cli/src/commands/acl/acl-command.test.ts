@@ -2,7 +2,7 @@
 // decisions.
 
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -10,6 +10,7 @@ import { connect, digestAcl, digestId, NoAuthError, worldAcl } from "@vivarium/c
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { startLiveServer } from "../../testing/live-server.ts";
+import { removeAtExit } from "../../testing/remove-at-exit.ts";
 
 const aclCommand = cliCommand("acl");
 
@@ -17,7 +18,7 @@ const SUPER = { "DigestAuthenticationProvider.superDigest": digestId("super", "a
 
 async function setUp(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-acl-"));
-  t.after(() => rm(directory, { recursive: true }));
+  removeAtExit(directory);
   const server = await startLiveServer(SUPER);
   t.after(() => server.stop());
   const hosts = `127.0.0.1:${server.address.port}`;

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
-import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -15,6 +15,7 @@ import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import { LoadSession } from "../../load-generator/index.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { removeAtExit } from "../../testing/remove-at-exit.ts";
 import { SlowDisk } from "../../testing/slow-disk.ts";
 import type { Diagnosis } from "./finding.ts";
 
@@ -49,7 +50,7 @@ class FastClock extends NodeClock {
 
 async function createServerStarter(t: TestContext) {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-doctor-"));
-  t.after(() => rm(folder, { recursive: true }));
+  removeAtExit(folder);
   return async (
     id: number,
     extraSettings = "syncLimit=10\nforceSync=no\n",

@@ -4,13 +4,14 @@ import assert from "node:assert/strict";
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { buffer, number, ustring } from "@vivarium/core/jute";
 import { OPEN_ACL_UNSAFE, type SnapshotSource, StatPersisted } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Compression, writeSnapshot } from "@vivarium/server/internal/storage";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { removeAtExit } from "../../testing/remove-at-exit.ts";
 import { diskFindings } from "./disk-space.ts";
 import type { Diagnosis } from "./finding.ts";
 import type { ServerInfo } from "./query-servers.ts";
@@ -29,9 +30,9 @@ async function examine(...args: string[]): Promise<{ code: number; kinds: string
 }
 
 /** Creates a folder whose `data` directory is a copy of files written by Apache ZooKeeper. */
-async function folderWithData(t: TestContext): Promise<string> {
+async function folderWithData(): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-doctor-"));
-  t.after(() => rm(folder, { recursive: true }));
+  removeAtExit(folder);
   await cp(sample, join(folder, "data"), { recursive: true });
   return folder;
 }
@@ -104,16 +105,16 @@ const injections: readonly [about: string, inject: (directory: string) => Promis
 ];
 
 for (const [title, inject, kinds] of injections) {
-  test(`checking a data directory finds ${title}`, async (t) => {
-    const folder = await folderWithData(t);
+  test(`checking a data directory finds ${title}`, async () => {
+    const folder = await folderWithData();
     await inject(join(folder, "data", "version-2"));
     const result = await examine(join(folder, "data"));
     assert.deepEqual(result.kinds, kinds, result.text);
   });
 }
 
-test("configuration files are checked individually and compared with each other", async (t) => {
-  const folder = await folderWithData(t);
+test("configuration files are checked individually and compared with each other", async () => {
+  const folder = await folderWithData();
   const write = async (name: string, ...lines: string[]): Promise<string> => {
     const dataDir = join(folder, name);
     await mkdir(dataDir);

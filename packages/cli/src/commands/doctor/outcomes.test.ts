@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, test } from "node:test";
+import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
@@ -13,6 +13,7 @@ import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storag
 import { ExitCode } from "../../exit-code.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { removeAtExit } from "../../testing/remove-at-exit.ts";
 import { tamperWithLogDigest, tamperWithSnapshotData } from "../../testing/tampered-files.ts";
 import type { Diagnosis } from "./finding.ts";
 
@@ -22,9 +23,9 @@ const doctorCommand = cliCommand("doctor");
 
 const [HEALTHY, DAMAGED, UNCHECKED] = [ExitCode.ok, ExitCode.unexpected, ExitCode.couldNotCheck];
 
-async function folderOf(t: TestContext): Promise<string> {
+async function folderOf(): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-outcomes-"));
-  t.after(() => rm(folder, { recursive: true }));
+  removeAtExit(folder);
   return folder;
 }
 
@@ -128,8 +129,8 @@ const cases: readonly Case[] = [
 ];
 
 for (const { about, sample = "rolled", inject, ...expected } of cases) {
-  test(`doctor and the verify commands report the expected outcome for ${about}`, async (t) => {
-    const data = await folderOf(t);
+  test(`doctor and the verify commands report the expected outcome for ${about}`, async () => {
+    const data = await folderOf();
     await cp(new URL(`../../../../server/src/storage/testdata/apache-3.9.5/${sample}`, import.meta.url), data, {
       recursive: true,
     });
@@ -140,8 +141,8 @@ for (const { about, sample = "rolled", inject, ...expected } of cases) {
   });
 }
 
-test("a separate log directory is not mistaken for lost logs, but its loss is detected", async (t) => {
-  const folder = await folderOf(t);
+test("a separate log directory is not mistaken for lost logs, but its loss is detected", async () => {
+  const folder = await folderOf();
   const [file, data, logs] = ["zoo.cfg", "data", "logs"].map((name) => join(folder, name)) as [string, string, string];
   const settings = `dataDir=${data}\ndataLogDir=${logs}\nclientPortAddress=127.0.0.1\nautopurge.purgeInterval=1\npreAllocSize=0\n`;
   await writeFile(file, `${settings}clientPort=0`);
@@ -168,8 +169,8 @@ for (const [file, remedy] of [
   ["log.1", /do not restore a backup/],
   ["log.21", /restore a backup into a new directory/],
 ] as const) {
-  test(`a restore is advised only if a server needs the damaged log: ${file}`, async (t) => {
-    const data = await folderOf(t);
+  test(`a restore is advised only if a server needs the damaged log: ${file}`, async () => {
+    const data = await folderOf();
     await cp(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url), data, {
       recursive: true,
     });
