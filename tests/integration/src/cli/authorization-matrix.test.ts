@@ -341,7 +341,7 @@ async function startEnsemble(t: TestContext, mode: Mode): Promise<Record<string,
 
 function connectAsRoot(port: number): Promise<ZooKeeper> {
   const auth = [{ scheme: "digest", auth: "root:secret" }];
-  return connect(`127.0.0.1:${port}`, { auth, sasl: { user: "root", password: "secret" } });
+  return connect(`127.0.0.1:${port}`, { auth, renewSession: false, sasl: { user: "root", password: "secret" } });
 }
 
 /** The protected nodes on one member. They are replaced whenever a request has changed them. */
