@@ -26,7 +26,7 @@ async function writeAll(server, options) {
 }
 
 test("a backup of Apache is restored into Vivarium, and a backup of Vivarium into Apache", async (t) => {
-  const directory = temporaryDir(t);
+  const directory = temporaryDir();
   const check = (name, problems) => t.test(name, () => assertNoProblems(problems));
   const pathOf = (name) => join(directory, name);
   const vivarium = async (expected, ...args) => {

@@ -51,9 +51,9 @@ function drawCases(seed) {
 
 const seed = Number(process.env.SEED ?? 1);
 
-test(`translated regular expressions give the JDK's results (seed ${seed})`, async (t) => {
+test(`translated regular expressions give the JDK's results (seed ${seed})`, async () => {
   const cases = drawCases(seed);
-  const file = join(temporaryDir(t), "cases");
+  const file = join(temporaryDir(), "cases");
   writeFileSync(file, cases.map(({ input }) => input.map(encode).join()).join("\n"));
   const { stdout } = await must("java", [...quickJvm, join(interopDir, "java", "src", "RegexOracle.java"), file]);
   const expected = stdout.split("\n");

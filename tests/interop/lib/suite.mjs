@@ -25,13 +25,18 @@ export const includeSlow = long || (options.isNamed ?? false);
 /** For files that contain several suites: whether this run is for the named one. */
 export const isSelected = (suite) => options.suite === undefined || options.suite === suite;
 
+const temporaryDirs = [];
+process.once("exit", () => {
+  for (const dir of temporaryDirs) rmSync(dir, { recursive: true, force: true, maxRetries: 3 });
+});
+
 /**
- * Creates a temporary directory that is deleted when the test ends.
- * @param {TestContext} t
+ * Creates a temporary directory that is deleted when the suite ends. A `t.after` hook would run before the later hooks
+ * that stop the servers in it.
  */
-export function temporaryDir(t) {
+export function temporaryDir() {
   const dir = mkdtempSync(join(tmpdir(), "interop-"));
-  t.after(() => rmSync(dir, { recursive: true, force: true, maxRetries: 3 }));
+  temporaryDirs.push(dir);
   return dir;
 }
 

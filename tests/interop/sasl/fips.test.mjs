@@ -74,8 +74,8 @@ const checks = {
 };
 
 for (const [title, action] of Object.entries(checks)) {
-  test(title, (t) => {
-    const dir = temporaryDir(t);
+  test(title, () => {
+    const dir = temporaryDir();
     const file = join(dir, "jaas.conf");
     writeFileSync(file, jaas);
     return action({ dir, properties: { "java.security.auth.login.config": file } });

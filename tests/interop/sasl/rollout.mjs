@@ -22,7 +22,7 @@ const rounds = {
 export const saslRollout = {
   title: "SASL between servers is enabled by rolling restarts",
   async run(options) {
-    const dir = temporaryDir(options.t);
+    const dir = temporaryDir();
     const file = join(dir, "jaas.conf");
     writeFileSync(file, jaas);
     const properties = { "java.security.auth.login.config": file, "zookeeper.fips-mode": false };

@@ -117,11 +117,11 @@ async function runConfiguration(t, configuration, { name, dir, kdc }) {
 }
 
 /** Runs an action with a fresh Kerberos realm. */
-async function withKdc(t, action) {
+async function withKdc(action) {
   // This also installs the Kerberos libraries that the servers and clients need.
   await prepareKazoo();
   await prepareSecureC();
-  const dir = temporaryDir(t);
+  const dir = temporaryDir();
   const kdc = await startKdc(dir);
   // @vivarium/client runs in this process, and must use the same realm.
   process.env.KRB5_CONFIG = kdc.config;
@@ -133,7 +133,7 @@ async function withKdc(t, action) {
 }
 
 test(`clients authenticate against ${against.join(" and ")}`, (t) =>
-  withKdc(t, async ({ dir, kdc }) => {
+  withKdc(async ({ dir, kdc }) => {
     const keys = {
       tokens: makeTokens(join(dir, "jwks.json")),
       clientKeyTab: await kdc.keyTab("bob"),
@@ -150,7 +150,7 @@ test(`clients authenticate against ${against.join(" and ")}`, (t) =>
   }));
 
 if (against.includes("vivarium")) {
-  test("servers in mixed ensembles authenticate to each other", (t) => withKdc(t, ({ kdc }) => runEnsembles(t, kdc)));
+  test("servers in mixed ensembles authenticate to each other", () => withKdc(({ kdc }) => runEnsembles(t, kdc)));
 
   test(saslRollout.title, async (t) => {
     await prepareLoad();

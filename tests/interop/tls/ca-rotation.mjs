@@ -104,7 +104,7 @@ async function rotate(scenario, { keys, trusted, old, renewed, securePorts }) {
 export const caRotation = {
   title: "the CA of a mixed ensemble is rotated under load",
   async run(options) {
-    const dir = temporaryDir(options.t);
+    const dir = temporaryDir();
     const [keys, trusted] = [join(dir, "server.pem"), join(dir, "trusted.pem")];
     const securePorts = await Promise.all(kinds.map(freePort));
     const config = {

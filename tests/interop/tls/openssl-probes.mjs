@@ -71,7 +71,7 @@ export async function probe(port, { certificate, flags = [] }) {
  * @param start startApache or startVivarium
  */
 export async function runProbes(t, start) {
-  const dir = temporaryDir(t);
+  const dir = temporaryDir();
   const authority = await CertificateAuthority.create(dir, "authority");
   const responder = await authority.startResponder();
   let server;

@@ -84,7 +84,7 @@ for (const kind of against) {
   test(`clients connect with TLS against ${kind}`, async (t) => {
     await clients.find(({ name }) => name === "kazoo").prepare();
     await prepareSecureC();
-    const owners = await prepareStores(temporaryDir(t));
+    const owners = await prepareStores(temporaryDir());
     for (const configuration of configurations(owners)) await runConfiguration(t, configuration, kind);
   });
 }
