@@ -1,5 +1,5 @@
 # A drop-in replacement for the official `zookeeper` image, with the same environment variables, directories, ports,
-# user ID and scripts. See docs/deploy.md.
+# user ID and scripts. See docs/operations/deploy.md.
 ARG BASE=docker.io/library/node:24-bookworm-slim
 
 FROM ${BASE} AS build

@@ -38,7 +38,7 @@ ${suites.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}
 usage: npm run bench -- --clients [--rounds 3] [--ops 20000] [--server vivarium|apache] [--write-docs]
 
 Compares @vivarium/client with node-zookeeper-client and zookeeper on one server.
---write-docs writes the table to docs/client.md.`;
+--write-docs writes the table to docs/guide/client.md.`;
 
 const { values } = parseArgs({ options });
 if (values.clients) {

@@ -1,5 +1,5 @@
 // `npm run detectors`: measures every failure detector on simulated networks, and generates the tables and plots in
-// docs/failure-detection.md. A fixed seed makes the results the same on every machine.
+// docs/operations/failure-detection.md. A fixed seed makes the results the same on every machine.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { root, setup } from "./setup.mjs";
 const { values } = parseArgs({ options: { check: { type: "boolean" }, help: { type: "boolean" } } });
 if (values.help) {
   console.log(
-    "usage: npm run detectors -- [--check]\nUpdates docs/failure-detection.md. With --check, fails if the page is out of date.",
+    "usage: npm run detectors -- [--check]\nUpdates docs/operations/failure-detection.md. With --check, fails if the page is out of date.",
   );
   process.exit(0);
 }
@@ -105,7 +105,7 @@ const sections = NETWORKS.map(({ name, about, network }) => {
   if (!values.check) writeFileSync(join(root, "docs", picture), plot(name, heartbeats));
   const section = `### ${name}\n\n${about}\n\n${table(heartbeats)}\n`;
   console.log(section);
-  return `${section}\n![${name}: mistakes by detection time](${picture})`;
+  return `${section}\n![${name}: mistakes by detection time](../${picture})`;
 });
 
 const pairs = NETWORKS.map(({ name, network }) => {
@@ -139,12 +139,12 @@ const connectionsSection = `${pairTable}
 Mistakes an hour of the bench's settings, with bursts: ${describeRate("phi", short)}, ${describeRate("fixed", careful)}, ${describeRate("fixed", short)}.`;
 console.log(connectionsSection);
 
-const page = join(root, "docs", "failure-detection.md");
+const page = join(root, "docs", "operations", "failure-detection.md");
 const before = readFileSync(page, "utf8");
 const withSections = replaceBetweenMarks(before, sections.join("\n\n"), "detectors");
 const after = replaceBetweenMarks(withSections, connectionsSection, "connections");
 if (!values.check) writeFileSync(page, after);
 else if (after !== before) {
-  console.error("docs/failure-detection.md is out of date. Run npm run detectors.");
+  console.error("docs/operations/failure-detection.md is out of date. Run npm run detectors.");
   process.exitCode = 1;
 }

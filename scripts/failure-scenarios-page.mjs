@@ -1,4 +1,4 @@
-// Updates the traces in docs/failure-scenarios.md. For each scenario, it finds the first simulation seed in which the
+// Updates the traces in docs/reference/failure-scenarios.md. For each scenario, it finds the first simulation seed in which the
 // scenario occurs without interference from other faults. Run it when a change to the server or simulator alters a
 // trace and `npm run docs -- --commands` fails.
 import { writeFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { read } from "./docs/pages.mjs";
 import { root, setup } from "./setup.mjs";
 
-const PAGE = "docs/failure-scenarios.md";
+const PAGE = "docs/reference/failure-scenarios.md";
 const MAX_SEED = 300;
 
 /**

@@ -1,6 +1,6 @@
 // Runs before `npm pack` and `npm publish`. Builds the package and copies the license and its documentation into it.
 //
-// Pages keep their paths (docs/client.md, examples/first-use.mjs), so relative links still work. A link to another
+// Pages keep their paths (docs/guide/client.md, examples/first-use.mjs), so relative links still work. A link to another
 // package's page becomes a URL, and a link to an unpublished file becomes plain text.
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -10,11 +10,12 @@ import { root, setup } from "./setup.mjs";
 
 /** The files in docs/ and examples/ that each package includes. */
 const owners = {
-  "@vivarium/client": /^(docs\/(client|guide|errors)\.md|examples\/(?!testing-|bindings|tutorial|fastify-))/,
-  "@vivarium/testkit": /^(docs\/testkit|examples\/testing-)/,
+  "@vivarium/client":
+    /^(docs\/guide\/(client|programming|errors)\.md|examples\/(?!testing-|bindings|tutorial|fastify-))/,
+  "@vivarium/testkit": /^(docs\/guide\/testkit|examples\/testing-)/,
   "@vivarium/recipes": /^docs\/recipes/,
   vivarium:
-    /^docs\/(shell|shell-commands|operate|deploy|troubleshooting|doctor|digests|backup|files|migrate|configuration|compatibility|sessions|membership|security|tls|metrics|http)\.md$/,
+    /^docs\/(operations\/|reference\/(configuration|metrics|shell-commands|compatibility)\.md$|guide\/rest-api\.md$)/,
 };
 const ownerOf = (path) => Object.keys(owners).find((name) => owners[name].test(path));
 

@@ -110,7 +110,7 @@ const rules = [
     message: "relative links do not work on the npm website: use https://unpkg.com/<package>/<page>",
     files: (path) => /^packages\/\w+\/README\.md$/.test(path),
     find: lines(/\]\((?!https?:|#)/),
-    badExample: ["packages/client/README.md", "[all of it](../../docs/client.md)"],
+    badExample: ["packages/client/README.md", "[all of it](../../docs/guide/client.md)"],
   },
   {
     message: "syntax that Node 20 cannot run",

@@ -64,7 +64,7 @@ if (files.length === 0 || unmatched.length > 0) {
   process.exit(1);
 }
 
-// Poison freed buffers so that use-after-free fails the tests. See docs/memory.md.
+// Poison freed buffers so that use-after-free fails the tests. See docs/internals/memory.md.
 const poison = pathToFileURL(join(root, "scripts", "poison-memory.mjs")).href;
 
 // The tests use only their own CAs. Loading extra CA certificates would add 0.1 s to each of hundreds of processes.

@@ -28,5 +28,6 @@ replaceIn(
 );
 replaceIn("packages/server/src/service/version.ts", /(?<=VIVARIUM_VERSION = ")[^"]+/);
 replaceIn("deploy/helm/Chart.yaml", /(?<=^version: ).+/m, /(?<=^appVersion: ")[^"]+/m);
-for (const path of ["deploy/helm/values.yaml", "docs/deploy.md"]) replaceIn(path, /(?<=vivarium:)\d[\w.-]+/g);
+for (const path of ["deploy/helm/values.yaml", "docs/operations/deploy.md"])
+  replaceIn(path, /(?<=vivarium:)\d[\w.-]+/g);
 console.log(`Set all packages to version ${version}.`);

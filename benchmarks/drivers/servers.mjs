@@ -170,14 +170,14 @@ function writeDocs(results) {
     if (svg === undefined) return [];
     mkdirSync(join(docs, "bench"), { recursive: true });
     writeFileSync(join(docs, "bench", `${plot.name}.svg`), svg);
-    return [`![${plot.title}](bench/${plot.name}.svg)`];
+    return [`![${plot.title}](../bench/${plot.name}.svg)`];
   });
   const sections = {
     goals: `${table(goals, namesOf(results), { goals: true })}\n\n${reached} of ${goals.length} goals are reached. ${describeRun(results)}`,
     plots: [...imageLinks, remarks(results)].join("\n\n").trim(),
     others: table(otherRows(results), namesOf(results)),
   };
-  const page = join(docs, "performance.md");
+  const page = join(docs, "reference", "performance.md");
   let text = readFileSync(page, "utf8");
   for (const [name, content] of Object.entries(sections)) text = replaceBetweenMarks(text, content, `bench-${name}`);
   writeFileSync(page, text);

@@ -2,7 +2,7 @@
 image: vivarium:0.1.0
 imagePullSecrets: []
 
-# The ensemble size. Set it before the first install; see docs/deploy.md.
+# The ensemble size. Set it before the first install; see docs/operations/deploy.md.
 servers: 3
 clusterDomain: cluster.local
 
@@ -11,7 +11,7 @@ storage:
   # Empty selects the cluster's default storage class. Write latency depends on this disk's fsync latency.
   className: ""
 
-# memoryLimit defaults to 90 % of this limit. Up to 60 % of that is reserved for buffers and garbage; see docs/memory.md.
+# memoryLimit defaults to 90 % of this limit. Up to 60 % of that is reserved for buffers and garbage; see docs/internals/memory.md.
 resources:
   requests: { cpu: 250m, memory: 1Gi }
   limits: { memory: 1Gi }

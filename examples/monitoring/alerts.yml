@@ -1,5 +1,5 @@
 # Prometheus alerting rules for both Vivarium and Apache ZooKeeper. Validate them with `promtool check rules`.
-# docs/metrics.md describes the metrics, and docs/troubleshooting.md describes how to respond.
+# docs/reference/metrics.md describes the metrics, and docs/operations/troubleshooting.md describes how to respond.
 groups:
   - name: zookeeper
     rules:
@@ -101,7 +101,7 @@ groups:
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has not copied the data from a leader and cannot vote; see docs/repair.md"
+          summary: "{{ $labels.instance }} has not copied the data from a leader and cannot vote; see docs/operations/repair.md"
 
       - alert: ZooKeeperArchiveFails
         expr: increase(archive_error_count[5m]) > 0

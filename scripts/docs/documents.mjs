@@ -1,5 +1,5 @@
 // Collects the site's content other than the API reference: the Markdown pages and every file that they link to, so
-// that the site works offline. Paths are preserved: docs/tls.md becomes docs/tls.html, and examples/presence.mjs
+// that the site works offline. Paths are preserved: docs/operations/tls.md becomes docs/tls.html, and examples/presence.mjs
 // becomes examples/presence.mjs.html.
 import { execFileSync } from "node:child_process";
 import { existsSync, statSync } from "node:fs";

@@ -15,7 +15,7 @@ import { patternOf } from "./commands/terminal.mjs";
 import { brokenLinks } from "./links.mjs";
 import { blocksOf, read, targetOf, withLinks } from "./pages.mjs";
 
-for (const page of ["docs/guide.md", "docs/errors.md"]) {
+for (const page of ["docs/guide/programming.md", "docs/guide/errors.md"]) {
   test(`the examples of ${page} run as one program`, async (t) => {
     const server = await TestServer.start();
     t.after(() => server.stop());
@@ -27,7 +27,7 @@ for (const page of ["docs/guide.md", "docs/errors.md"]) {
   });
 }
 
-for (const page of ["docs/tutorial.md", "docs/bindings.md"]) {
+for (const page of ["docs/guide/tutorial.md", "docs/guide/bindings.md"]) {
   test(`the programs on ${page} match the files that it links to`, () => {
     const programs = blocksOf(read(page)).filter(({ language }) => !["sh", "console", "text"].includes(language));
     assert.ok(programs.length > 3);
@@ -35,10 +35,10 @@ for (const page of ["docs/tutorial.md", "docs/bindings.md"]) {
   });
 }
 
-test("docs/errors.md has a row for each code and each class", () => {
+test("docs/guide/errors.md has a row for each code and each class", () => {
   const codes = Object.entries(ErrorCode).flatMap(([name, code]) => (code === 0 ? [] : [`\`${name}\` ${code}`]));
   const classes = Object.values(client).filter((value) => value.prototype instanceof client.RequestError);
-  const page = read("docs/errors.md");
+  const page = read("docs/guide/errors.md");
   const missing = [...codes, ...classes.map(({ name }) => `\`${name}\``)].filter(
     (cell) => !page.includes(`| ${cell} |`),
   );

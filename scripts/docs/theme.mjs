@@ -36,7 +36,7 @@ export class Router extends KindRouter {
 }
 
 /**
- * Builds the navigation from docs/README.md. Pages in docs/recipes/ nest under docs/recipes.md. Unlisted pages come
+ * Builds the navigation from docs/README.md. Pages in docs/recipes/ nest under docs/recipes/index.md. Unlisted pages come
  * last.
  */
 function navigationOfPages() {

@@ -16,7 +16,7 @@ test("each command of the tutorial prints what the page shows", { skip: process.
   for (const name of readdirSync(join(root, programs)))
     writeFileSync(join(folder, programs, name), localize(read(join(programs, name))));
 
-  const [start, ...steps] = commandsOf(read("docs/tutorial.md"));
+  const [start, ...steps] = commandsOf(read("docs/guide/tutorial.md"));
   assert.equal(start.command, "npm start");
   assert.ok(steps.length > 15);
   // Start the server directly. `npm start` would rebuild while other tests are running the build output.

@@ -101,7 +101,7 @@ function nameOf({ path, method = "GET", authorization }) {
 }
 
 /**
- * Whether the servers may return different keys for a command. Metrics differ as docs/metrics.md describes, and system
+ * Whether the servers may return different keys for a command. Metrics differ as docs/reference/metrics.md describes, and system
  * properties depend on the runtime, so only the common keys are compared.
  */
 const hasVaryingKeys = (name) => /(monitor|mntr|environment|envi?|system_properties|sysp)$/.test(name);

@@ -1,4 +1,4 @@
-// Builds and runs the example program of each language in docs/bindings.md, using the commands shown on that page.
+// Builds and runs the example program of each language in docs/guide/bindings.md, using the commands shown on that page.
 
 import assert from "node:assert/strict";
 import { cpSync, existsSync, readdirSync, rmSync } from "node:fs";
@@ -30,7 +30,7 @@ async function buildPerlModule() {
   await must("make", [], { cwd: perlModule() });
 }
 
-/** The function that installs each language's prerequisites, by its heading in docs/bindings.md. */
+/** The function that installs each language's prerequisites, by its heading in docs/guide/bindings.md. */
 const prerequisites = {
   C: () => prepareClient("c"),
   Python: () => prepareClient("kazoo"),
@@ -59,7 +59,7 @@ async function runProgram({ heading, commands, expected }, { server, gateway }) 
 }
 
 function programsOfPage() {
-  const page = read("docs/bindings.md");
+  const page = read("docs/guide/bindings.md");
   const codeOf = (text, expectedLanguage) => blocksOf(text).find(({ language }) => language === expectedLanguage)?.code;
   return sectionsOf(page)
     .map(({ heading, text }) => ({ heading, commands: codeOf(text, "sh"), expected: codeOf(page, "text") }))
@@ -67,7 +67,7 @@ function programsOfPage() {
 }
 
 for (const kind of against) {
-  test(`the programs in docs/bindings.md against ${kind}`, async (t) => {
+  test(`the programs in docs/guide/bindings.md against ${kind}`, async (t) => {
     cpSync(join(repoDir, "examples", "bindings"), cached("bindings"), { recursive: true, preserveTimestamps: true });
     const programs = programsOfPage().filter(({ heading }) => includeSlow || !slowLanguages.includes(heading));
     assert.notEqual(programs.length, 0, "found no program on the page");

@@ -50,7 +50,7 @@ const vivariumOnlyMetrics = [
   "cluster_id_state",
 ].map((name) => `zk_${name}`);
 const isVivariumOnly = (name) => vivariumOnlyMetrics.includes(name) || name.startsWith("zk_op_count_");
-/** Matches the Apache metrics that Vivarium intentionally lacks (docs/metrics.md). */
+/** Matches the Apache metrics that Vivarium intentionally lacks (docs/reference/metrics.md). */
 const unsupported = new RegExp(
   `^zk_((avg|min|max|cnt|sum|p\\d+)_)?(\\w+_)??(${unsupportedMetrics.flatMap(({ names }) => names).join("|")})$`,
 );

@@ -59,12 +59,12 @@ const usage = `usage: npm run interop -- [options]
   --no-build     do not build Vivarium first
 
 usage: npm run interop -- --systems [options]
-Runs systems that depend on ZooKeeper instead. A full run takes more than an hour; see docs/powered-by.md.
+Runs systems that depend on ZooKeeper instead. A full run takes more than an hour; see docs/reference/powered-by.md.
   --only a,b       kafka, hbase, bookkeeper, solr, clickhouse, patroni, pulsar
   --on a,b         apache (three Apache servers), one or three (Vivarium servers)
   --scenarios a,b  lifecycle, crashes, membership, migration, security
   --verbose        print each check
-  --write-docs     write the results into docs/powered-by.md`;
+  --write-docs     write the results into docs/reference/powered-by.md`;
 
 const { values: options } = parseArgs({
   options: {

@@ -1,4 +1,4 @@
-// Runs the testkit examples in docs/testkit-vitest.md and docs/testkit-jest.md under vitest and jest. Each runner is
+// Runs the testkit examples in docs/guide/testkit-vitest.md and docs/guide/testkit-jest.md under vitest and jest. Each runner is
 // installed next to its example, where `npm test` also finds it from then on.
 
 import assert from "node:assert/strict";

@@ -1,5 +1,5 @@
 /**
- * The plots in docs/performance.md. ECharts renders them as SVG without a browser or native code. Each entry in `plots`
+ * The plots in docs/reference/performance.md. ECharts renders them as SVG without a browser or native code. Each entry in `plots`
  * draws the series in the results that have its name.
  */
 import * as echarts from "echarts";

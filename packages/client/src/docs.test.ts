@@ -1,10 +1,10 @@
-/** Checks that every feature that docs/client.md marks as supported links to an existing test. */
+/** Checks that every feature that docs/guide/client.md marks as supported links to an existing test. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-const docs = new URL("../../../docs/", import.meta.url);
+const docs = new URL("../../../docs/guide/", import.meta.url);
 const page = readFileSync(new URL("client.md", docs), "utf8");
 
 const rows = page

@@ -58,7 +58,7 @@ export interface ClientOptions {
   /**
    * Fails over to another server as soon as this detector suspects the current one, for example `{ kind: "phi",
    * marginMs: 500 }`. The client always fails over after 2/3 of the session timeout without a response.
-   * @see docs/failure-detection.md
+   * @see docs/operations/failure-detection.md
    */
   failureDetector?: DetectorChoice;
   /** The timeout for calls without their own `timeoutMs`, in milliseconds, or Infinity for none. Default: 60,000. */

@@ -53,7 +53,7 @@ export class AdminServer {
     const commands = this.#commands;
     if (commands === undefined) {
       const detail =
-        "This operation needs an admin server, and the gateway has none configured. See --admin in docs/http.md.";
+        "This operation needs an admin server, and the gateway has none configured. See --admin in docs/guide/rest-api.md.";
       throw new Problem(501, detail, { members: { code: "NOADMIN" } });
     }
     const pending = typeof commands === "string" ? runOverHttp(commands, request) : runInProcess(commands, request);

@@ -7,7 +7,7 @@ import { TestServer } from "@vivarium/testkit";
 import * as recipes from "./index.ts";
 
 const docs = new URL("../../../docs/", import.meta.url);
-const pages = ["recipes.md", ...readdirSync(new URL("recipes/", docs)).map((name) => `recipes/${name}`)];
+const pages = readdirSync(new URL("recipes/", docs)).map((name) => `recipes/${name}`);
 
 type Run = (names: object) => Promise<void>;
 const AsyncFunction = (async () => undefined).constructor as new (names: string, body: string) => Run;
@@ -35,12 +35,12 @@ for (const page of pages) {
 }
 
 test("every supported feature in the comparison table links to an existing test", () => {
-  const rows = readFileSync(new URL("recipes.md", docs), "utf8")
+  const rows = readFileSync(new URL("recipes/index.md", docs), "utf8")
     .split("\n")
     .filter((line) => line.includes(" | yes"));
   assert.ok(rows.length > 15);
   for (const row of rows) {
     const [, path = "", title = ""] = /\]\((\S+) "([^"]+)"\)/.exec(row) ?? [];
-    assert.ok(readFileSync(new URL(path, docs), "utf8").includes(title), row);
+    assert.ok(readFileSync(new URL(`recipes/${path}`, docs), "utf8").includes(title), row);
   }
 });

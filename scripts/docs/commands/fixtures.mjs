@@ -48,18 +48,18 @@ const shownCommands = "tests/integration/src/cli/documented-commands.test.ts";
 /** @type {Record<string, Fixture>} */
 export const fixtures = {
   "CONTRIBUTING.md": { rules: [{ when: /^npm run (fix|api)/, skip: "modifies the checkout" }] },
-  "docs/backup.md": { testedBy: "tests/integration/src/cli/backup-page.test.ts" },
-  "docs/bindings.md": { testedBy: "tests/interop/bindings.test.mjs" },
-  "docs/compatibility.md": {
+  "docs/operations/backup.md": { testedBy: "tests/integration/src/cli/backup-page.test.ts" },
+  "docs/guide/bindings.md": { testedBy: "tests/interop/bindings.test.mjs" },
+  "docs/reference/compatibility.md": {
     rules: [{ when: /^node tests\/interop/, skip: "needs Java; npm run interop runs it with fewer seeds" }],
   },
-  "docs/deploy.md": {
+  "docs/operations/deploy.md": {
     testedBy: "tests/integration/src/cli/service-command.test.ts",
     rules: [
       { when: /^(useradd|cp|systemctl|docker|helm) /, skip: "modifies the machine, or needs Docker or Kubernetes" },
     ],
   },
-  "docs/doctor.md": {
+  "docs/operations/doctor.md": {
     testedBy: shownCommands,
     given: "for n in 1 2 3; do cp zoo.cfg member$n.cfg; done",
     // The exit code depends on this machine's disk, so check only the output.
@@ -68,8 +68,8 @@ export const fixtures = {
       { when: /^vivarium doctor/, until: /No problems found|\d problem|checks could not run/ },
     ],
   },
-  "docs/files.md": { testedBy: shownCommands },
-  "docs/http.md": {
+  "docs/operations/files.md": { testedBy: shownCommands },
+  "docs/guide/rest-api.md": {
     given: `echo '{}' | tee app.json new.json; ${nodes("/leader", "/log", "/members", "/cluster1", "/cluster1/leader")}
       printf 'set /leader %s\\n' 1 2 3 | vivarium shell zk1:2181
       etag() { curl -i localhost:9998/v1/nodes/config/app | grep -i ^etag | grep -o '".*"'; }`,
@@ -82,7 +82,7 @@ export const fixtures = {
       { when: /ID$/, as: "$id" },
     ],
   },
-  "docs/membership.md": {
+  "docs/operations/membership.md": {
     testedBy: "tests/integration/src/cli/membership-page.test.ts",
     rules: [
       {
@@ -91,10 +91,10 @@ export const fixtures = {
       },
     ],
   },
-  "docs/memory.md": {
+  "docs/internals/memory.md": {
     rules: [{ when: /(.*) packages\/…/, as: '(cd "$CHECKOUT"; $1 packages/cli/bin/vivarium.js help)' }],
   },
-  "docs/migrate.md": {
+  "docs/operations/migrate.md": {
     before: ensembleOfOne,
     rules: [
       {
@@ -104,17 +104,17 @@ export const fixtures = {
     ],
   },
   // The sandbox server already has a superuser with this password.
-  "docs/operate.md": { rules: [{ when: /openssl rand -hex 16/, as: "echo secret" }] },
-  "docs/performance.md": {
+  "docs/operations/server.md": { rules: [{ when: /openssl rand -hex 16/, as: "echo secret" }] },
+  "docs/reference/performance.md": {
     given: nodes("/team"),
     rules: [{ when: /^npx vivarium bench.*/, as: "$& --seconds 0.1 --only reads,mixed --connections 2" }],
   },
-  "docs/releasing.md": {
+  "docs/internals/releasing.md": {
     given:
       '(cd "$CHECKOUT"; git ls-files "*package*.json" "scripts/*.mjs" "*/version.ts" "*deploy*" | tar c -T -) | tar x',
     rules: [{ when: /^git |^npm publish/, skip: "publishes a release" }],
   },
-  "docs/shell.md": {
+  "docs/operations/shell.md": {
     given: `${nodes("/app", "/app/port", "/app/config")}; ${scripts("backup.sh", "report.sh", "reload.sh")}
       echo 'ls /' >commands.txt; echo 'port <%= await it.get("/app/port") %>' >web.conf.eta`,
     rules: [
@@ -129,16 +129,16 @@ export const fixtures = {
       { when: /\.100000001/, as: ".?" },
     ],
   },
-  "docs/testkit-jest.md": { rules: [{ when: /^node /, skip: "covered by npm run interop -- --only jest" }] },
-  "docs/testkit-node-test.md": { given: 'cp "$CHECKOUT"/examples/testing-node-test/* .' },
-  "docs/testkit-vitest.md": { rules: [{ when: /^npx /, skip: "covered by npm run interop -- --only vitest" }] },
-  "docs/tls.md": {
+  "docs/guide/testkit-jest.md": { rules: [{ when: /^node /, skip: "covered by npm run interop -- --only jest" }] },
+  "docs/guide/testkit-node-test.md": { given: 'cp "$CHECKOUT"/examples/testing-node-test/* .' },
+  "docs/guide/testkit-vitest.md": { rules: [{ when: /^npx /, skip: "covered by npm run interop -- --only vitest" }] },
+  "docs/operations/tls.md": {
     before: `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=admin -addext subjectAltName=IP:zk1 -keyout key.pem -out ca.pem
       cat key.pem ca.pem >admin.pem
       ${settings("ssl.quorum.keyStore.location=admin.pem", "ssl.quorum.trustStore.location=ca.pem")}
       ${settings("admin.forceHttps=true", "admin.needClientAuth=true")}
       ${settings("authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider")}`,
   },
-  "docs/troubleshooting.md": { testedBy: shownCommands },
-  "docs/tutorial.md": { testedBy: "scripts/docs/tutorial.test.mjs" },
+  "docs/operations/troubleshooting.md": { testedBy: shownCommands },
+  "docs/guide/tutorial.md": { testedBy: "scripts/docs/tutorial.test.mjs" },
 };

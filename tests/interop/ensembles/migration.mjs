@@ -1,4 +1,4 @@
-// Tests the rolling migration in docs/migrate.md. Three Apache servers under load are replaced by Vivarium one at a
+// Tests the rolling migration in docs/operations/migrate.md. Three Apache servers under load are replaced by Vivarium one at a
 // time, on the same data directories, and then rolled back.
 
 import { fillTree } from "./fill.mjs";

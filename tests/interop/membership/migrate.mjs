@@ -59,7 +59,7 @@ export async function migrate(t) {
       await load.progress({ timeoutMs: 60_000 });
       assertNoProblems(load.failures);
     });
-  /** Returns the members with the leader last, as docs/migrate.md recommends. */
+  /** Returns the members with the leader last, as docs/operations/migrate.md recommends. */
   const inOrder = async () => {
     const leader = await ensemble.leader({ timeoutMs: 60_000 });
     return [...members.filter((member) => member !== leader), leader];

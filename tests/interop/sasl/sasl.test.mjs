@@ -150,7 +150,7 @@ test(`clients authenticate against ${against.join(" and ")}`, (t) =>
   }));
 
 if (against.includes("vivarium")) {
-  test("servers in mixed ensembles authenticate to each other", () => withKdc(({ kdc }) => runEnsembles(t, kdc)));
+  test("servers in mixed ensembles authenticate to each other", (t) => withKdc(({ kdc }) => runEnsembles(t, kdc)));
 
   test(saslRollout.title, async (t) => {
     await prepareLoad();

@@ -1,4 +1,4 @@
-// Formats the results table for the terminal and for docs/powered-by.md, which shows the latest result of each cell.
+// Formats the results table for the terminal and for docs/reference/powered-by.md, which shows the latest result of each cell.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -42,7 +42,10 @@ export function tableOf(systems, results) {
  * @param {Results} results
  */
 export function writeDocs(systems, results) {
-  const [file, page] = [join(interopDir, "systems", "results.json"), join(repoDir, "docs", "powered-by.md")];
+  const [file, page] = [
+    join(interopDir, "systems", "results.json"),
+    join(repoDir, "docs", "reference", "powered-by.md"),
+  ];
   const mergedResults = { ...JSON.parse(readFileSync(file, "utf8")), ...results };
   writeFileSync(file, `${JSON.stringify(mergedResults, null, 2)}\n`);
   writeFileSync(page, replaceBetweenMarks(readFileSync(page, "utf8"), tableOf(systems, mergedResults), "systems"));

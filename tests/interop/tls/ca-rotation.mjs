@@ -1,4 +1,4 @@
-// Tests the CA rotation procedure from docs/tls.md under load, on an ensemble of Apache and Vivarium servers. The
+// Tests the CA rotation procedure from docs/operations/tls.md under load, on an ensemble of Apache and Vivarium servers. The
 // rotation must need no restart and cause no election.
 
 import assert from "node:assert/strict";

@@ -1,4 +1,4 @@
-// Tests the procedure in docs/tls.md that enables and disables TLS between servers with rolling restarts under load.
+// Tests the procedure in docs/operations/tls.md that enables and disables TLS between servers with rolling restarts under load.
 
 import { EnsembleScenario } from "../ensembles/scenario.mjs";
 import { storeSettings, testdata } from "./stores.mjs";

@@ -36,7 +36,7 @@ export function defineAdminCommands(root: LazyCommand, workloads: readonly Workl
     .epilog({
       examples: ["vivarium hash-password alice < password.txt"],
       exitCodes: "0 success, 2 invalid arguments or empty password",
-      page: "security",
+      page: "operations/security",
     })
     .handler(async () => (await import("../commands/hash-password-command.ts")).hashPasswordCommand);
   defineMigrateCommands(root);
@@ -63,7 +63,7 @@ function defineMemberCommand(root: LazyCommand): void {
     .epilog({
       examples: ["vivarium member list --server zk1:2181,zk2:2181"],
       exitCodes: "0 success, 1 a member is not serving or the change was refused, 2 invalid arguments",
-      page: "membership",
+      page: "operations/membership",
     });
   const define = (name: string, description: string, example: string, outcomes = "0 success, 1 change refused") =>
     member
@@ -72,7 +72,7 @@ function defineMemberCommand(root: LazyCommand): void {
       .epilog({
         examples: [`vivarium member ${name} ${example}`],
         exitCodes: `${outcomes}, 2 invalid arguments`,
-        page: "membership",
+        page: "operations/membership",
       })
       .handler(async () => (await import("../commands/members/member-command.ts")).memberCommand);
   define(
@@ -100,7 +100,7 @@ function defineAclCommand(root: LazyCommand): void {
   const epilog = (...examples: string[]) => ({
     examples,
     exitCodes: "0 success, 1 request failed, 2 invalid arguments",
-    page: "security",
+    page: "operations/security",
   });
   const [check, upload] = ["vivarium acl check sasl:alice /app", "vivarium acl load roles.json --auth-file super.txt"];
   const acl = root
@@ -166,7 +166,7 @@ It rolls back to the old server if the new one does not catch up in time or its 
         "vivarium migrate zoo.cfg --apache 'systemctl {} zookeeper' --vivarium 'systemctl {} vivarium'",
       ],
       exitCodes: "0 migrated or all checks passed, 1 a check or the migration failed, 2 invalid arguments",
-      page: "migrate",
+      page: "operations/migrate",
     })
     .handler(async () => (await import("../commands/migration/migrate-command.ts")).migrateCommand);
   root
@@ -181,7 +181,7 @@ It rolls back to the old server if the new one does not catch up in time or its 
     .epilog({
       examples: ["vivarium upgrade-check /var/lib/zookeeper"],
       exitCodes: "0 the data can be used, 1 it cannot, 2 invalid arguments",
-      page: "migrate",
+      page: "operations/migrate",
     })
     .handler(async () => (await import("../commands/files/upgrade-check.ts")).upgradeCheckCommand);
 }
@@ -207,7 +207,7 @@ function defineDiagnosticCommands(root: LazyCommand): void {
     .epilog({
       examples: ["vivarium doctor --server zk1:2181,zk2:2181", "vivarium doctor zoo.cfg"],
       exitCodes: "0 healthy, 1 problems found, 2 invalid arguments, 5 no problems found but some checks could not run",
-      page: "doctor",
+      page: "operations/doctor",
     })
     .handler(async () => (await import("../commands/doctor/doctor-command.ts")).doctorCommand);
   root
@@ -224,7 +224,7 @@ function defineDiagnosticCommands(root: LazyCommand): void {
     .epilog({
       examples: ["vivarium top http://zk1:8080 --by writes --auth-file super.txt"],
       exitCodes: "0 success, 1 request failed, 2 invalid arguments",
-      page: "operate",
+      page: "operations/server",
     })
     .handler(async () => (await import("../commands/top-command.ts")).topCommand);
 }
@@ -272,7 +272,7 @@ For many sessions, raise the server's maxClientCnxns (60 per address by default)
     .epilog({
       examples: ["vivarium bench --server zk1:2181,zk2:2181/scratch --only reads,writes"],
       exitCodes: "0 success, 1 failed or interrupted, 2 invalid arguments",
-      page: "performance",
+      page: "reference/performance",
     })
     .handler(async () => (await import("../commands/bench-command.ts")).benchCommand);
 }
@@ -289,7 +289,7 @@ function defineRecoveryCommands(root: LazyCommand): void {
     .argument("<zoo.cfg>", "Configuration file of the stopped member")
     .option("--yes", yes)
     .option("--undo", "Cancel an unfinished repair and restore the member's old files from the quarantine directory")
-    .epilog({ examples: ["vivarium repair zoo.cfg --yes"], exitCodes, page: "repair" })
+    .epilog({ examples: ["vivarium repair zoo.cfg --yes"], exitCodes, page: "operations/repair" })
     .handler(async () => (await import("../commands/members/repair-command.ts")).repairCommand);
   root
     .command("recover")
@@ -300,6 +300,6 @@ function defineRecoveryCommands(root: LazyCommand): void {
     .argument("<zoo.cfg>", "Configuration file of the surviving member, which must be stopped")
     .option("--yes", yes)
     .addOptions(...newHistoryOptions())
-    .epilog({ examples: ["vivarium recover zoo.cfg --yes"], exitCodes, page: "membership" })
+    .epilog({ examples: ["vivarium recover zoo.cfg --yes"], exitCodes, page: "operations/membership" })
     .handler(async () => (await import("../commands/members/recover-command.ts")).recoverCommand);
 }

@@ -67,7 +67,7 @@ function defineBackupCommand(root: LazyCommand): void {
     .epilog({
       examples: ["vivarium backup zoo.cfg --to /backups --keep 14d"],
       exitCodes: "0 success, 1 backup failed, 2 invalid arguments, 10 the server's files are damaged or unreadable",
-      page: "backup",
+      page: "operations/backup",
     })
     .handler(load);
   const define = (name: string, description: string, example: string, exitCodes: string) =>
@@ -76,7 +76,7 @@ function defineBackupCommand(root: LazyCommand): void {
       .description(description)
       .argument("<folder>", "Backup folder")
       .addOption(keyFileOption())
-      .epilog({ examples: [`vivarium backup ${name} ${example}`], exitCodes, page: "backup" })
+      .epilog({ examples: [`vivarium backup ${name} ${example}`], exitCodes, page: "operations/backup" })
       .handler(load);
   define(
     "verify",
@@ -126,7 +126,7 @@ function defineRestoreCommand(root: LazyCommand): void {
         "vivarium restore /backups --subtree /app --server zk1:2181",
       ],
       exitCodes: "0 success, 1 restore failed, 2 invalid arguments, 3 data directory in use, 10 storage error",
-      page: "backup",
+      page: "operations/backup",
     })
     .handler(async () => (await import("../commands/backup/restore-command.ts")).restoreCommand);
 }
@@ -140,7 +140,7 @@ function defineFileCommands(root: LazyCommand, group: string, summary: string, e
     .epilog({
       examples: [`vivarium ${group} ${example}`],
       exitCodes: `see vivarium ${group} <command> --help`,
-      page: "files",
+      page: "operations/files",
     });
   return (name: string, description: string, example: string, load: () => Promise<Handler>, exitCodes?: string) =>
     parent
@@ -149,7 +149,7 @@ function defineFileCommands(root: LazyCommand, group: string, summary: string, e
       .epilog({
         examples: [`vivarium ${group} ${name} ${example}`],
         exitCodes: exitCodes ?? DEFAULT_EXIT_CODES,
-        page: "files",
+        page: "operations/files",
       })
       .handler(load);
 }

@@ -27,7 +27,7 @@ export function createProgram({ version, startServer, workloads }: ProgramOption
     .epilog({
       examples: ["vivarium server", "vivarium shell --server zk1:2181 ls /"],
       exitCodes: "0 success, 1 failure, 2 invalid arguments. Some commands have more; see their help",
-      page: "operate",
+      page: "operations/server",
     });
   defineServerCommands(root, startServer);
   defineAdminCommands(root, workloads);

@@ -49,7 +49,7 @@ SIGTERM or SIGINT stops the server gracefully. A second signal stops it immediat
     .epilog({
       examples: ["vivarium server --port 2182 --data-dir /tmp/zk", "vivarium server zoo.cfg --set tickTime=1000"],
       exitCodes: `0 clean shutdown, 1 port in use or unexpected error, ${START_FAILURES}`,
-      page: "operate",
+      page: "operations/server",
     })
     .handler(async () => {
       const { serverCommand } = await import("../commands/server/server-command.ts");
@@ -69,7 +69,7 @@ function defineServiceCommands(root: LazyCommand): void {
       .argument("[zoo.cfg]", "Configuration file")
       .addOptions(...serverSettings())
       .addHelpText("after", ZK_SERVER_VARIABLES)
-      .epilog({ examples: [`vivarium ${name} zoo.cfg`], exitCodes, page: "deploy" });
+      .epilog({ examples: [`vivarium ${name} zoo.cfg`], exitCodes, page: "operations/deploy" });
   const load = async () => (await import("../commands/service/service-command.ts")).serviceCommand;
   define(
     "start",
@@ -171,7 +171,7 @@ function defineGatewayCommand(root: LazyCommand): void {
     .epilog({
       examples: ["vivarium gateway --server zk1:2181,zk2:2181/app", "curl http://127.0.0.1:9998/v1/children/"],
       exitCodes: "0 clean shutdown, 1 failure, 2 invalid arguments or settings",
-      page: "http",
+      page: "guide/rest-api",
     })
     .handler(async () => (await import("../commands/gateway/gateway-command.ts")).gatewayCommand);
 }

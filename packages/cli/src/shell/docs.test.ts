@@ -1,5 +1,5 @@
 /**
- * Checks that the transcripts in docs/shell.md match the real output, and that docs/shell-commands.md is up to date.
+ * Checks that the transcripts in docs/operations/shell.md match the real output, and that docs/reference/shell-commands.md is up to date.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -11,12 +11,12 @@ import { runShellScript } from "./testing/run-script.ts";
 
 const page = (name: string): string => readFileSync(new URL(`../../../../docs/${name}`, import.meta.url), "utf8");
 
-const transcripts = [...page("shell.md").matchAll(/^```\n(> [\s\S]*?)^```$/gm)].map(([, text = ""]) => text);
+const transcripts = [...page("operations/shell.md").matchAll(/^```\n(> [\s\S]*?)^```$/gm)].map(([, text = ""]) => text);
 
 test("the page has transcripts", () => assert.equal(transcripts.length, 3));
 
 for (const transcript of transcripts) {
-  test(`the transcript in docs/shell.md matches the real output: ${transcript.split("\n", 1)[0]}`, async () => {
+  test(`the transcript in docs/operations/shell.md matches the real output: ${transcript.split("\n", 1)[0]}`, async () => {
     const server = await TestServer.start();
     const steps = transcript
       .split(/^> /m)
@@ -40,6 +40,6 @@ for (const transcript of transcripts) {
   });
 }
 
-test("docs/shell-commands.md is up to date (to regenerate it: node scripts/shell-page.mjs)", () => {
-  assert.equal(page("shell-commands.md"), commandsPage(commands));
+test("docs/reference/shell-commands.md is up to date (to regenerate it: node scripts/shell-page.mjs)", () => {
+  assert.equal(page("reference/shell-commands.md"), commandsPage(commands));
 });

@@ -72,7 +72,7 @@ export interface MemoryAccount {
 /**
  * One limit for all buffers that clients and peers can grow. When a charge exceeds the limit, the budget sheds
  * consumers (drops their buffers) until the rest fits. It picks the owner that holds the most, and sheds that owner's
- * largest consumer. See docs/memory.md.
+ * largest consumer. See docs/internals/memory.md.
  *
  * @example
  * const account = budget.open({ kind: "gateway", owner: address, shed: () => response.destroy() });

@@ -11,7 +11,7 @@ export const DETECTOR_KINDS = ["fixed", "chen", "bertier", "phi", "histogram"] a
 /** The name of a failure detection algorithm. */
 export type DetectorKind = (typeof DETECTOR_KINDS)[number];
 
-/** Selects a failure detector and its parameters. See docs/failure-detection.md. */
+/** Selects a failure detector and its parameters. See docs/operations/failure-detection.md. */
 export interface DetectorChoice extends Partial<Omit<DetectorTuning, "intervalMs">> {
   /** The failure detection algorithm. */
   readonly kind: DetectorKind;

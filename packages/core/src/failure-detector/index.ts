@@ -1,5 +1,5 @@
 /**
- * Failure detectors, and the liveness monitors that apply them to ZooKeeper connections. See docs/failure-detection.md.
+ * Failure detectors, and the liveness monitors that apply them to ZooKeeper connections. See docs/operations/failure-detection.md.
  */
 
 export { ClientLivenessMonitors } from "./client-liveness-monitors.ts";

@@ -1,5 +1,5 @@
 /**
- * Checks each detector against the results in its paper, on similar traces. docs/failure-detection.md gives the source
+ * Checks each detector against the results in its paper, on similar traces. docs/operations/failure-detection.md gives the source
  * of each number.
  */
 import assert from "node:assert/strict";

@@ -1,4 +1,4 @@
-/** The identity of a cluster's history, as members exchange and store it. See docs/cluster-identity.md. */
+/** The identity of a cluster's history, as members exchange and store it. See docs/operations/cluster-identity.md. */
 import { bool, type Codec, type Infer, int, number, ProtocolError, record, ustring } from "../jute/index.ts";
 import type { Zxid } from "./zxid.ts";
 

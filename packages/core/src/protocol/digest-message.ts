@@ -1,4 +1,4 @@
-/** The messages of a digest comparison between members; see docs/digests.md. */
+/** The messages of a digest comparison between members; see docs/operations/digests.md. */
 import { encode, type Infer, int, long, number, record, vector } from "../jute/index.ts";
 import { type QuorumPacket, QuorumPacketType, quorumPacket } from "./quorum-packet.ts";
 import type { Zxid } from "./zxid.ts";

@@ -51,7 +51,7 @@ const metrics = route({
   summary: "Get the `mntr` metrics of each server",
   responses: {
     200: {
-      doc: "The metrics are described in docs/metrics.md.",
+      doc: "The metrics are described in docs/reference/metrics.md.",
       schema: z.object({
         timestampMs: z.number().describe("Unix time in milliseconds."),
         servers: z.array(

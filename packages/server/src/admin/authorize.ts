@@ -132,7 +132,7 @@ function refuseNonAdministrator(
 const ALL_PERMISSIONS = [Perms.READ, Perms.WRITE, Perms.CREATE, Perms.DELETE, Perms.ADMIN];
 
 const WORLD_ACL_DENIED_MESSAGE =
-  "Not authorized: world:anyone does not count for this command. It needs the superuser (DigestAuthenticationProvider.superDigest), or an identity that the ACL of / names with all permissions; see docs/operate.md#create-a-superuser";
+  "Not authorized: world:anyone does not count for this command. It needs the superuser (DigestAuthenticationProvider.superDigest), or an identity that the ACL of / names with all permissions; see docs/operations/server.md#create-a-superuser";
 
 const isSuperuser = (ids: readonly Id[]): boolean => ids.some(({ scheme }) => scheme === "super");
 

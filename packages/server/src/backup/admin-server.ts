@@ -80,12 +80,12 @@ export class AdminServer {
 }
 
 const AUTH_ADVICE =
-  "Pass --auth-file with a file that holds USER:PASSWORD of the superuser, or of a user that the ACL of / names with all permissions. A new server has neither: see docs/operate.md#create-a-superuser.";
+  "Pass --auth-file with a file that holds USER:PASSWORD of the superuser, or of a user that the ACL of / names with all permissions. A new server has neither: see docs/operations/server.md#create-a-superuser.";
 const ADVICE: Readonly<Record<number, string>> = {
   400: "See --help for the options.",
   401: AUTH_ADVICE,
   403: AUTH_ADVICE,
-  421: "Use a name that the server knows: see docs/operate.md#host-names-and-browsers.",
+  421: "Use a name that the server knows: see docs/operations/server.md#host-names-and-browsers.",
   503: "Use a member that has a quorum. A backup over HTTP also needs admin.snapshot.enabled=true on that server.",
   429: "Try again later. For snapshots, admin.rateLimiterIntervalInMS sets the minimum interval.",
 };

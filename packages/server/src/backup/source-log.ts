@@ -60,7 +60,7 @@ async function refuseSuspectData(origin: Origin): Promise<void> {
   if (alarm === null) return;
   throw new BackupError(
     `${origin.name} has an open digest alarm: ${digestAlarmText(alarm)}`,
-    "Nothing was changed. Back up another member, or resolve the alarm as docs/digests.md describes. To preserve this server's data, stop it and copy its directories.",
+    "Nothing was changed. Back up another member, or resolve the alarm as docs/operations/digests.md describes. To preserve this server's data, stop it and copy its directories.",
   );
 }
 

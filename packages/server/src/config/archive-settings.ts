@@ -1,4 +1,4 @@
-// Settings for continuous archiving (docs/backup.md). Apache ZooKeeper has no equivalent.
+// Settings for continuous archiving (docs/operations/backup.md). Apache ZooKeeper has no equivalent.
 
 import { integer, retention, word } from "./kinds.ts";
 import { optional, withDefault } from "./setting.ts";

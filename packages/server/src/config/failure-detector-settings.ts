@@ -1,4 +1,4 @@
-// Settings for failure detectors (docs/failure-detection.md). Apache ZooKeeper has no equivalent.
+// Settings for failure detectors (docs/operations/failure-detection.md). Apache ZooKeeper has no equivalent.
 
 import { DETECTOR_KINDS, type DetectorChoice, parseDetectorChoice } from "@vivarium/core/failure-detector";
 import type { Kind } from "./kinds.ts";

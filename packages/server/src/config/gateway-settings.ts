@@ -25,7 +25,7 @@ export const gatewaySettings = {
   gatewayPort: optional("gateway.port", {
     form: "property",
     kind: port,
-    doc: "Enables the HTTP gateway on this port (docs/http.md). The option --http sets it.",
+    doc: "Enables the HTTP gateway on this port (docs/guide/rest-api.md). The option --http sets it.",
   }),
   gatewayHost: withDefault("gateway.address", {
     form: "property",
@@ -55,7 +55,7 @@ export const gatewaySettings = {
     form: "property",
     kind: choice({ off: "off", read: "read", write: "write" } as const),
     default: "read",
-    doc: "Mode of the web console at /console/: off, read (read-only), or write (can modify nodes). See docs/console.md.",
+    doc: "Mode of the web console at /console/: off, read (read-only), or write (can modify nodes). See docs/operations/console.md.",
   }),
   gatewayEnsembles: withDefault("gateway.ensembles", {
     form: "property",

@@ -149,7 +149,9 @@ export function withJavaRegex<T>(parse: () => Parsed<T>): Parsed<T> {
     return parse();
   } catch (error) {
     if (!(error instanceof JavaRegexError)) throw error;
-    return { problem: `a Java regular expression from the subset in docs/compatibility.md (${error.message})` };
+    return {
+      problem: `a Java regular expression from the subset in docs/reference/compatibility.md (${error.message})`,
+    };
   }
 }
 

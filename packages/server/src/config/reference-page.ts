@@ -1,9 +1,9 @@
-// Renders the settings table as docs/configuration.md and as the output of `vivarium server --help-settings`.
+// Renders the settings table as docs/reference/configuration.md and as the output of `vivarium server --help-settings`.
 
 import type { Setting } from "./setting.ts";
 import { ignoredSettings, settingPatterns, settingsByArea, unimplementedSettings } from "./settings.ts";
 
-/** Returns the contents of docs/configuration.md. */
+/** Returns the contents of docs/reference/configuration.md. */
 export function configurationPage(): string {
   return `${[
     introduction,
@@ -25,7 +25,7 @@ export function configurationPage(): string {
 /** Returns the supported settings, formatted for a terminal. */
 export function settingsHelp(): string {
   const lines = [
-    "Settings for zoo.cfg and --set name=value. Full reference: https://unpkg.com/vivarium/docs/configuration.md",
+    "Settings for zoo.cfg and --set name=value. Full reference: https://unpkg.com/vivarium/docs/reference/configuration.md",
   ];
   for (const [area, group] of Object.entries(settingsByArea)) {
     lines.push("", `${area}:`);

@@ -8,7 +8,7 @@ type ResolvedField = "saslSuperPassword" | "dataDir" | "dataLogDir" | "fourLette
 
 /**
  * A server's validated configuration, with one field per supported setting and all defaults resolved. Sizes are in
- * bytes and times in milliseconds unless the name says otherwise. docs/configuration.md describes each setting.
+ * bytes and times in milliseconds unless the name says otherwise. docs/reference/configuration.md describes each setting.
  */
 export interface ServerConfig extends Omit<ParsedValues, ResolvedField> {
   /** The configuration file, as given; undefined when there was none. */

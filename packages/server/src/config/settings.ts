@@ -1,5 +1,5 @@
 // The table of all settings. It is the single source for parsing, the fields of ServerConfig, `vivarium server
-// --help-settings`, docs/configuration.md, and the suggestions for misspelled keys.
+// --help-settings`, docs/reference/configuration.md, and the suggestions for misspelled keys.
 //
 // The rows are defined by area in the *-settings.ts files.
 

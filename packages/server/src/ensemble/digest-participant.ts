@@ -25,7 +25,7 @@ const SLICE_BYTES = 512 << 10;
 /**
  * Takes part in digest comparisons for one term, on leaders and learners alike. It requests a comparison while the
  * digest alarm is open, recomputes the digest when the leader starts a comparison, and acts on the verdict. See
- * docs/digests.md.
+ * docs/operations/digests.md.
  */
 export class DigestParticipant {
   readonly #peer: PeerContext;

@@ -195,14 +195,14 @@ export class ElectionDriver {
     const { problem, ...screened } = this.#screen.screen(from, notification, this.#voter(), this.#now());
     if (problem !== null) {
       log.warn(
-        "ignored the vote of a server whose history is incompatible with this server's; see docs/cluster-identity.md",
+        "ignored the vote of a server whose history is incompatible with this server's; see docs/operations/cluster-identity.md",
         {
           problem,
         },
       );
     }
     if (problem !== null && notification.state === ServerState.LEADING && this.#machine.state === ServerState.LOOKING) {
-      this.#foreignLeader = `server ${from} leads a cluster with a different history (${problem}); see docs/cluster-identity.md`;
+      this.#foreignLeader = `server ${from} leads a cluster with a different history (${problem}); see docs/operations/cluster-identity.md`;
     }
     this.#driver.input({ type: "notification", from, ...screened });
   }

@@ -30,7 +30,7 @@ export interface LeaderDigestsOptions {
 
 /**
  * Runs the {@link DigestComparison} state machine for one term as leader, connects it to the learners' links, and takes
- * part in each comparison. See docs/digests.md.
+ * part in each comparison. See docs/operations/digests.md.
  */
 export class LeaderDigests {
   readonly #options: LeaderDigestsOptions;

@@ -13,7 +13,7 @@ export interface LearnerDigestsOptions {
 
 /**
  * Translates between DIGEST packets and the {@link DigestParticipant} of a follower or observer, for one term. See
- * docs/digests.md.
+ * docs/operations/digests.md.
  */
 export class LearnerDigests {
   readonly #options: LearnerDigestsOptions;

@@ -414,7 +414,7 @@ export class LearnerTerm implements Term {
     else if (refusal !== undefined) this.#peer.decline(this.#vote);
     if (!isAlarm) return;
     alarms.error(
-      "this server's history differs from the ensemble's, so it does not serve clients. If the ensemble's data is correct, run `vivarium repair` on this server, which keeps a copy of its files. If this server's data is correct, stop the other servers and run `vivarium recover` on this one. See docs/cluster-identity.md",
+      "this server's history differs from the ensemble's, so it does not serve clients. If the ensemble's data is correct, run `vivarium repair` on this server, which keeps a copy of its files. If this server's data is correct, stop the other servers and run `vivarium recover` on this one. See docs/operations/cluster-identity.md",
       {
         ...(refusal && { reason: `this server ${refusal.reason}` }),
         epoch: database.storage.epochs.currentEpoch,

@@ -38,7 +38,7 @@ export interface MemberIdentityOptions {
 
 /**
  * Owns the state that ties a member to one cluster's history, in memory and on disk: the cluster ID, the commit point
- * (the last transaction known to be committed), and any refusal by the cluster. See docs/cluster-identity.md.
+ * (the last transaction known to be committed), and any refusal by the cluster. See docs/operations/cluster-identity.md.
  *
  * Apache ZooKeeper, a repair or an operator may change the data without updating these files, so each file is checked
  * against the data before it is used.

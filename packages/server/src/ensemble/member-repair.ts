@@ -331,7 +331,7 @@ export class MemberRepair {
     const filesUnchangedNote = "No file was changed; keep them, because they may hold the only copy of some writes.";
     const manualRepairHint = "If a quorum of the other members is healthy, run `vivarium repair` on this one.";
     if (!canPeersRepair(membership)) {
-      return `This member cannot be repaired from peers, because no quorum exists without it. ${filesUnchangedNote} Run \`vivarium recover\` on a member with intact files if there is one, or restore a backup into a new directory. See docs/repair.md.`;
+      return `This member cannot be repaired from peers, because no quorum exists without it. ${filesUnchangedNote} Run \`vivarium recover\` on a member with intact files if there is one, or restore a backup into a new directory. See docs/operations/repair.md.`;
     }
     const isRefused = (await readRefusal(environment.disk, database.storage.directories.snapshots)) !== null;
     if (isRefused || database.digestAlarm.state === "quarantined") {
@@ -388,7 +388,7 @@ export class MemberRepair {
     const { logger } = this.#options;
     if (this.#conflict !== null) {
       return logger.error(
-        `cannot repair: this server ${this.#conflict}. See docs/repair.md`,
+        `cannot repair: this server ${this.#conflict}. See docs/operations/repair.md`,
         this.#quarantineLogFields,
       );
     }
@@ -398,7 +398,7 @@ export class MemberRepair {
       );
     }
     logger.error(
-      "cannot repair yet: no quorum of the other members has a leader. Start the other members. If too few have intact files, run `vivarium recover` on the one with the latest data, or restore a backup. `vivarium repair --undo` moves this member's files back from quarantine. See docs/repair.md",
+      "cannot repair yet: no quorum of the other members has a leader. Start the other members. If too few have intact files, run `vivarium recover` on the one with the latest data, or restore a backup. `vivarium repair --undo` moves this member's files back from quarantine. See docs/operations/repair.md",
       this.#quarantineLogFields,
     );
   }

@@ -1,5 +1,5 @@
 /**
- * Checks docs/path-of-a-request.md: each function that the page lists runs, in the listed file, for that kind of
+ * Checks docs/internals/path-of-a-request.md: each function that the page lists runs, in the listed file, for that kind of
  * request.
  */
 import assert from "node:assert/strict";
@@ -10,7 +10,7 @@ import { create, getData, type RawClient, setData } from "@vivarium/test-support
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
-const page = readFileSync(new URL("../../../../docs/path-of-a-request.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/internals/path-of-a-request.md", import.meta.url), "utf8");
 const inspector = new Session();
 
 interface ScriptCoverage {
@@ -69,7 +69,7 @@ const paths = [
 ];
 
 for (const { heading, client, request } of paths) {
-  test(`${heading} takes the path that docs/path-of-a-request.md shows`, async () => {
+  test(`${heading} takes the path that docs/internals/path-of-a-request.md shows`, async () => {
     const steps = stepsOf(heading);
     assert.ok(steps.length > 5, "the page has a table under this heading");
     takeExecutedFunctions();
@@ -78,7 +78,7 @@ for (const { heading, client, request } of paths) {
     assert.deepEqual(
       steps.filter((step) => !executedFunctions.has(step)),
       [],
-      "these steps did not run; update docs/path-of-a-request.md",
+      "these steps did not run; update docs/internals/path-of-a-request.md",
     );
   });
 }

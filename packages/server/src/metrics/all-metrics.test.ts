@@ -1,5 +1,5 @@
 // Checks the metric definitions against a capture from Apache ZooKeeper 3.9.5 (tests/interop/capture/metrics.mjs) and
-// against docs/metrics.md.
+// against docs/reference/metrics.md.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -49,6 +49,6 @@ test("each Apache ZooKeeper metric is either defined with the same kind and labe
   );
 });
 
-test("docs/metrics.md is current (else run: node scripts/metrics-page.mjs)", () => {
-  assert.equal(readFileSync(packageFile("../../docs/metrics.md"), "utf8"), metricsPage());
+test("docs/reference/metrics.md is current (else run: node scripts/metrics-page.mjs)", () => {
+  assert.equal(readFileSync(packageFile("../../docs/reference/metrics.md"), "utf8"), metricsPage());
 });

@@ -1,4 +1,4 @@
-/** Renders the metric definitions as docs/metrics.md. */
+/** Renders the metric definitions as docs/reference/metrics.md. */
 import { metricDefinitions } from "./all-metrics.ts";
 import type { MetricDefinition } from "./metric.ts";
 import { unsupportedMetrics } from "./unsupported-metrics.ts";
@@ -29,7 +29,7 @@ const introduction = `<!-- Generated from packages/server/src/metrics by \`npm r
 
 Metrics have the same names, kinds and units as in Apache ZooKeeper 3.9.5, so existing dashboards and alerts work
 unchanged. The four-letter word \`mntr\`, the admin command \`monitor\` and the Prometheus endpoint export all of them
-([operate.md](operate.md#how-is-it)).
+([operate.md](../operations/server.md#how-is-it)).
 
 A counter increases until the server restarts or receives \`srst\`. \`mntr\` prints a summary with the prefixes \`avg_\`,
 \`min_\`, \`max_\`, \`cnt_\` and \`sum_\`. A detailed summary also has \`p50_\`, \`p95_\`, \`p99_\` and \`p999_\`. Quantiles cover

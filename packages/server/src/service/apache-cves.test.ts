@@ -1,4 +1,4 @@
-// The attacks of Apache ZooKeeper's security advisories that no other test covers. docs/security.md lists all advisories.
+// The attacks of Apache ZooKeeper's security advisories that no other test covers. docs/operations/security.md lists all advisories.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";

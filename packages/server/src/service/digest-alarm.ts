@@ -23,7 +23,7 @@ export interface DigestAlarmOptions {
 }
 
 /**
- * Records, in memory and on disk, whether this server's tree may be corrupt. See docs/digests.md.
+ * Records, in memory and on disk, whether this server's tree may be corrupt. See docs/operations/digests.md.
  *
  *   closed ⇄ disputed ─► mismatch ─► quarantined
  *

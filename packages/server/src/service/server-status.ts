@@ -20,11 +20,11 @@ export interface ServerStatus {
   readonly serverState: "standalone" | "leader" | "follower" | "observer" | "read-only";
   /** Why this server deliberately serves no clients, as a sentence without a final period; undefined otherwise. */
   readonly outOfService?: string | undefined;
-  /** The state of the digest alarm; see docs/digests.md. */
+  /** The state of the digest alarm; see docs/operations/digests.md. */
   readonly digestAlarm: DigestAlarm["state"];
   /** The state of this ensemble member; undefined on a standalone server. */
   readonly ensemble?: EnsembleStatus;
-  /** The cluster ID (see docs/cluster-identity.md); null until the server has one. */
+  /** The cluster ID (see docs/operations/cluster-identity.md); null until the server has one. */
   readonly clusterId: ClusterId | null;
   /** Which session passwords the server issues and accepts; undefined until the data is loaded. */
   readonly sessionPasswords?: SessionPasswordStatus | undefined;

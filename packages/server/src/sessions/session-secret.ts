@@ -16,7 +16,7 @@ const SESSION_IDS_PER_SECOND = 1000n << 16n;
 
 /** How a server or ensemble moves to secret passwords without losing a session. */
 export const SESSION_PASSWORD_ADVICE =
-  "Once no member is Apache ZooKeeper, restart every server with session.passwords=computed (a standalone server can skip this), then with session.passwords=both, then without the setting. No session is lost. See Session passwords in docs/security.md.";
+  "Once no member is Apache ZooKeeper, restart every server with session.passwords=computed (a standalone server can skip this), then with session.passwords=both, then without the setting. No session is lost. See Session passwords in docs/operations/security.md.";
 
 export interface SessionSecretOptions {
   readonly config: ServerConfig;

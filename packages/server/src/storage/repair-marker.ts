@@ -76,7 +76,7 @@ export async function refuseUnfinishedRepair(disk: Disk, directories: MarkerLoca
     Damage.missing,
     repairMarkerPath(directories),
     `the data is incomplete, because this member has not finished copying it from a leader (${marker.reason})`,
-    `Run it in its ensemble until it serves, or use another member.${undo} See docs/repair.md.`,
+    `Run it in its ensemble until it serves, or use another member.${undo} See docs/operations/repair.md.`,
   );
 }
 

@@ -1,4 +1,4 @@
-// Runs the commands in docs/backup.md: back up a running ensemble, lose all of its data, and restore it.
+// Runs the commands in docs/operations/backup.md: back up a running ensemble, lose all of its data, and restore it.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -14,7 +14,7 @@ import {
   MemberProcesses,
 } from "../../../../packages/cli/dist/testing/member-processes.js";
 
-const page = await readFile(new URL("../../../../docs/backup.md", import.meta.url), "utf8");
+const page = await readFile(new URL("../../../../docs/operations/backup.md", import.meta.url), "utf8");
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 
 /** Runs the commands under a heading, after replacing the page's paths and addresses with those of a test server. */
@@ -28,7 +28,10 @@ async function run(heading: string, replacements: Readonly<Record<string, string
   return stdout + stderr;
 }
 
-test("the commands in docs/backup.md work", { skip: process.platform === "win32", timeout: 300_000 }, async (t) => {
+test("the commands in docs/operations/backup.md work", {
+  skip: process.platform === "win32",
+  timeout: 300_000,
+}, async (t) => {
   const [adminPort = 0] = await freePorts(1);
   const secret = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
   const servers = await MemberProcesses.prepare(t, [1, 2, 3], [secret, "admin.serverAddress=127.0.0.1"]);

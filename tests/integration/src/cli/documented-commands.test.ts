@@ -17,7 +17,7 @@ const data = new URL("../../../../packages/server/src/storage/testdata/apache-3.
 const vivarium = `vivarium() { "${process.execPath}" "${bin}" "$@"; }; exec 2>&1`;
 
 async function blocksOf(page: string, language: string): Promise<string[]> {
-  const text = await readFile(new URL(`../../../../docs/${page}.md`, import.meta.url), "utf8");
+  const text = await readFile(new URL(`../../../../docs/operations/${page}.md`, import.meta.url), "utf8");
   return [...text.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"))].map(([, lines = ""]) => lines);
 }
 
@@ -29,7 +29,7 @@ async function folderWithData(): Promise<string> {
 }
 
 for (const page of ["files", "doctor", "troubleshooting"]) {
-  test(`the commands in docs/${page}.md print the documented output`, async () => {
+  test(`the commands in docs/operations/${page}.md print the documented output`, async () => {
     const cwd = await folderWithData();
     const steps = (await blocksOf(page, "console")).flatMap((block) => block.split(/^\$ /m).slice(1));
     assert.ok(steps.length > 0);
@@ -42,7 +42,7 @@ for (const page of ["files", "doctor", "troubleshooting"]) {
   });
 }
 
-test("the server queries in docs/troubleshooting.md work", async (t) => {
+test("the server queries in docs/operations/troubleshooting.md work", async (t) => {
   const cwd = await folderWithData();
   const server = await startLiveServer({ "4lw.commands.whitelist": "*" });
   t.after(() => server.stop());

@@ -1,4 +1,4 @@
-// Runs the commands in docs/membership.md: grow an ensemble, transfer leadership, and replace a server.
+// Runs the commands in docs/operations/membership.md: grow an ensemble, transfer leadership, and replace a server.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -17,7 +17,7 @@ import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
-const page = await readFile(new URL("../../../../docs/membership.md", import.meta.url), "utf8");
+const page = await readFile(new URL("../../../../docs/operations/membership.md", import.meta.url), "utf8");
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 
 /** zk1, zk2 and so on are mapped to loopback addresses, so that all can use the ports in the page. */
@@ -57,7 +57,7 @@ async function modeOf(host: string): Promise<string | undefined> {
 }
 
 /** The test runs only on Linux, which routes all of 127.0.0.0/8 to the loopback interface. */
-test("the commands in docs/membership.md work", { skip: process.platform !== "linux" }, async (t) => {
+test("the commands in docs/operations/membership.md work", { skip: process.platform !== "linux" }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-members-"));
   removeAtExit(directory);
   const [first = ""] = blocks("ini", "The first server");

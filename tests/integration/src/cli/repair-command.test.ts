@@ -40,8 +40,8 @@ async function stoppedMember(t: TestContext, voters: number) {
   return { file, config, dataDir, files };
 }
 
-test("the commands of docs/repair.md start a repair and undo it", async (t) => {
-  const page = await readFile(new URL("../../../../docs/repair.md", import.meta.url), "utf8");
+test("the commands of docs/operations/repair.md start a repair and undo it", async (t) => {
+  const page = await readFile(new URL("../../../../docs/operations/repair.md", import.meta.url), "utf8");
   const { file, config, dataDir, files } = await stoppedMember(t, 3);
   const [dryRunArgs = [], repairArgs = [], undoArgs = []] = [...page.matchAll(/^vivarium repair zoo\.cfg(.*)$/gm)].map(
     ([, options = ""]) => [file, ...options.split(" ").filter(Boolean)],

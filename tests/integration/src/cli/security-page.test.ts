@@ -1,4 +1,4 @@
-// Runs the examples in docs/security.md: each must start a server that accepts exactly the documented clients.
+// Runs the examples in docs/operations/security.md: each must start a server that accepts exactly the documented clients.
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
@@ -26,7 +26,7 @@ import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-ex
 
 const aclCommand = cliCommand("acl");
 
-const page = await readFile(new URL("../../../../docs/security.md", import.meta.url), "utf8");
+const page = await readFile(new URL("../../../../docs/operations/security.md", import.meta.url), "utf8");
 const testdata = (name: string) =>
   fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}`, import.meta.url));
 

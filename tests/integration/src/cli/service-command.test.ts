@@ -1,4 +1,4 @@
-// Runs a background server with the commands in docs/deploy.md, and queries it with those in docs/operate.md.
+// Runs a background server with the commands in docs/operations/deploy.md, and queries it with those in docs/operations/server.md.
 import assert from "node:assert/strict";
 import { exec } from "node:child_process";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -11,7 +11,7 @@ import { serverPidFor } from "../../../../packages/cli/dist/commands/service/ser
 import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
-const pageOf = (name: string) => readFile(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8");
+const pageOf = (name: string) => readFile(new URL(`../../../../docs/operations/${name}.md`, import.meta.url), "utf8");
 
 async function setUp(t: TestContext, settings = "") {
   const cwd = await mkdtemp(join(tmpdir(), "vivarium-service-"));
@@ -31,7 +31,7 @@ async function setUp(t: TestContext, settings = "") {
   return { cwd, port, adminPort, sh };
 }
 
-test("the commands in docs/deploy.md work", async (t) => {
+test("the commands in docs/operations/deploy.md work", async (t) => {
   const { sh } = await setUp(t);
   const steps = [...(await pageOf("deploy")).matchAll(/^\$ (.*)\n((?:[^$`].*\n)*)/gm)];
   const codes = [0, 2, 0, 0, 0, 0, 1];
@@ -52,7 +52,7 @@ test("start refuses a second server, an invalid restart keeps the server running
   assert.match(await sh("vivarium stop zoo.cfg --data-dir other"), /^0 .*no zookeeper to stop/);
 });
 
-test("the rate limits, health checks and top command in docs/operate.md work", async (t) => {
+test("the rate limits, health checks and top command in docs/operations/server.md work", async (t) => {
   const page = await pageOf("operate");
   const rules = page.match(/^rateLimit\..*\n/gm)?.join("");
   const superuser = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";

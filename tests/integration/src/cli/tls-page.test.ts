@@ -1,4 +1,4 @@
-// Runs the examples in docs/tls.md: TLS for clients, and TLS between servers.
+// Runs the examples in docs/operations/tls.md: TLS for clients, and TLS between servers.
 
 import assert from "node:assert/strict";
 import { copyFile, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
@@ -12,7 +12,7 @@ import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
-const page = await readFile(new URL("../../../../docs/tls.md", import.meta.url), "utf8");
+const page = await readFile(new URL("../../../../docs/operations/tls.md", import.meta.url), "utf8");
 const testdata = (name: string) =>
   fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}`, import.meta.url));
 

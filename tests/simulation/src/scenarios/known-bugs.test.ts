@@ -1,10 +1,10 @@
-/** Checks docs/known-bugs.md: every listed bug has a row, and every row links to a scenario with a mutant. */
+/** Checks docs/internals/known-bugs.md: every listed bug has a row, and every row links to a scenario with a mutant. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Scenario } from "./scenario.ts";
 
-const docs = new URL("../../../../docs/", import.meta.url);
+const docs = new URL("../../../../docs/internals/", import.meta.url);
 const page = readFileSync(new URL("known-bugs.md", docs), "utf8");
 
 interface Row {
@@ -24,7 +24,7 @@ const rows: Row[] = page
 /** The number of bugs on the page: those collected from other projects, plus four found in Vivarium. */
 const EXPECTED = 167;
 
-test("docs/known-bugs.md lists every bug exactly once", () => {
+test("docs/internals/known-bugs.md lists every bug exactly once", () => {
   const bugs = rows.flatMap(({ bugs }) => bugs);
   assert.equal(new Set(bugs).size, bugs.length);
   assert.equal(bugs.length, EXPECTED);

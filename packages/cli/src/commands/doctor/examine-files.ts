@@ -152,7 +152,7 @@ async function digestAlarm({ snapshots }: Pick<ExaminedFiles, "snapshots">): Pro
       ? "This server is quarantined and not serving, because its data is wrong."
       : "This server's digest alarm is open.",
     evidence: [`${digestAlarmText(alarm)}.`],
-    remedy: `See docs/digests.md. ${REPAIR_ADVICE}`,
+    remedy: `See docs/operations/digests.md. ${REPAIR_ADVICE}`,
   });
 }
 
@@ -240,7 +240,7 @@ async function checkRecovery(files: ExaminedFiles): Promise<Diagnosis> {
             ? "The tree that these files rebuild does not have the digest that they record."
             : `The digests show that transactions are missing before ${zxidText(afterGap)}.`,
         evidence: [`${detail}.`],
-        remedy: `See docs/digests.md. ${REPAIR_ADVICE}`,
+        remedy: `See docs/operations/digests.md. ${REPAIR_ADVICE}`,
       }),
     );
   }

@@ -51,7 +51,7 @@ function digestAlarm({ name, metrics }: ServerInfo): Finding[] {
       ...common,
       severity: "error",
       cause: "This server's tree, or that of its leader, may be wrong. No comparison has shown which.",
-      remedy: `Start all members, so that they can compare their digests; see docs/digests.md. ${REPAIR_ADVICE}`,
+      remedy: `Start all members, so that they can compare their digests; see docs/operations/digests.md. ${REPAIR_ADVICE}`,
     },
   ];
 }

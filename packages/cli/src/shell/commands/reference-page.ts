@@ -5,12 +5,12 @@ const introduction = `<!-- Generated from packages/cli/src/shell/commands by \`n
 
 # Shell command reference
 
-This page lists the output of \`help COMMAND\` for every command. See [shell.md](shell.md) for an introduction.
+This page lists the output of \`help COMMAND\` for every command. See [shell.md](../operations/shell.md) for an introduction.
 
 Every command also accepts \`--json\`, which prints one JSON value per line, and \`--yes\`, which skips confirmation prompts.
 `;
 
-/** Generates docs/shell-commands.md from the command definitions. */
+/** Generates docs/reference/shell-commands.md from the command definitions. */
 export function commandsPage(commands: readonly Command[]): string {
   const sections = Object.entries(topics).map(([topic, title]) => {
     const texts = commands
