@@ -53,7 +53,7 @@ test("start refuses a second server, an invalid restart keeps the server running
 });
 
 test("the rate limits, health checks and top command in docs/operations/server.md work", async (t) => {
-  const page = await pageOf("operate");
+  const page = await pageOf("server");
   const rules = page.match(/^rateLimit\..*\n/gm)?.join("");
   const superuser = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
   const { cwd, sh, port, adminPort } = await setUp(t, `admin.enableServer=true\n${superuser}\n${rules}`);
