@@ -26,7 +26,7 @@ export async function follow(zk, path, use, signal) {
   }
 }
 
-/** Updates the configuration with compare-and-set, retrying if another client changed it first. */
+/** Updates the configuration with compare-and-swap, retrying if another client changed it first. */
 export async function change(zk, path, edit) {
   for (;;) {
     const { data, stat } = await zk.getData(path, { codec: settings });

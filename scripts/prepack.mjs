@@ -11,11 +11,11 @@ import { root, setup } from "./setup.mjs";
 /** The files in docs/ and examples/ that each package includes. */
 const owners = {
   "@vivarium/client":
-    /^(docs\/guide\/(client|programming|errors)\.md|examples\/(?!testing-|bindings|tutorial|fastify-))/,
+    /^(docs\/guide\/(client|programming|errors|consistency|migrate-from-node-clients)\.md|examples\/(?!testing-|bindings|tutorial|fastify-))/,
   "@vivarium/testkit": /^(docs\/guide\/testkit|examples\/testing-)/,
-  "@vivarium/recipes": /^docs\/recipes/,
+  "@vivarium/recipes": /^docs\/(recipes\/|guide\/(fencing-tokens|graceful-shutdown)\.md$)/,
   vivarium:
-    /^docs\/(operations\/|reference\/(configuration|metrics|shell-commands|compatibility)\.md$|guide\/rest-api\.md$)/,
+    /^docs\/(operations\/|reference\/(?!api\.md)|guide\/(installation|rest-api)\.md$)/,
 };
 const ownerOf = (path) => Object.keys(owners).find((name) => owners[name].test(path));
 

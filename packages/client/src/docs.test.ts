@@ -8,7 +8,7 @@ const docs = new URL("../../../docs/guide/", import.meta.url);
 const page = readFileSync(new URL("client.md", docs), "utf8");
 
 const rows = page
-  .slice(page.indexOf("| feature | ours"))
+  .slice(page.indexOf("| Feature | Vivarium"))
   .split("\n")
   .slice(2)
   .filter((line) => line.startsWith("| "))

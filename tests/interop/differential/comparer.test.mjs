@@ -185,7 +185,7 @@ test("wchp output is parsed independently of its order", () => {
 
 test("docs/reference/compatibility.md lists exactly the accepted differences", () => {
   const page = readFileSync(new URL("../../../docs/reference/compatibility.md", import.meta.url), "utf8");
-  const [, section = ""] = /^## Differences we mean\n(.*?)^## /ms.exec(page) ?? [];
+  const [, section = ""] = /^## Responses and log records\n(.*?)^## /ms.exec(page) ?? [];
   const explained = [...section.matchAll(/^\| `([a-z0-9-]+)` /gm)].map(([, name]) => name);
   assert.deepEqual(explained.sort(), accepted.map(({ name }) => name).sort());
 });

@@ -1,7 +1,7 @@
 // The ZooKeeper setups that systems run on. Systems start slowly, so each is started once per setup and runs several
 // scenarios.
 
-export const columns = { apache: "Apache 3.9, three", one: "Vivarium, one", three: "Vivarium, three" };
+export const columns = { apache: "Apache 3.9 ensemble", one: "Vivarium standalone", three: "Vivarium ensemble" };
 
 /**
  * The server configurations to test. `runs` lists the scenarios in order, each with the table column that shows its

@@ -23,7 +23,7 @@ export function tableOf(systems, results) {
     if (result === undefined) return "not run";
     return `${result.failure === undefined ? "passed" : "FAILED after"} ${result.passed}`;
   };
-  const head = ["system", "version", "scenario", ...Object.values(columns)];
+  const head = ["System", "Version", "Scenario", ...Object.values(columns)];
   const rows = systems.flatMap((system) =>
     Object.entries(scenarios).map(([scenario, { about }], index) => [
       ...(index === 0 ? [system.title, system.version] : ["", ""]),
