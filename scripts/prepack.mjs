@@ -1,7 +1,7 @@
 // Runs before `npm pack` and `npm publish`. Builds the package and copies the license and its documentation into it.
 //
 // Pages keep their paths (docs/guide/client.md, examples/first-use.mjs), so relative links still work. A link to another
-// package's page becomes a URL, and a link to an unpublished file becomes plain text.
+// package's page becomes a URL, and an image or a link to an unpublished file becomes plain text.
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
@@ -11,7 +11,7 @@ import { root, setup } from "./setup.mjs";
 /** The files in docs/ and examples/ that each package includes. */
 const owners = {
   "@vivarium/client":
-    /^(docs\/guide\/(client|programming|errors|consistency|migrate-from-node-clients)\.md|examples\/(?!testing-|bindings|tutorial|fastify-))/,
+    /^(docs\/guide\/(client|programming|errors|consistency|migrate-from-node-clients)\.md|examples\/(?!testing-|bindings|tutorial|fastify-|lock\.))/,
   "@vivarium/testkit": /^(docs\/guide\/testkit|examples\/testing-)/,
   "@vivarium/recipes": /^docs\/(recipes\/|guide\/(fencing-tokens|graceful-shutdown)\.md$)/,
   vivarium:
@@ -24,7 +24,7 @@ const publishedUrl = (name, path) => `https://unpkg.com/${name}/${path}`;
 
 /** Returns a page with its links rewritten for the named package. */
 function pageIn(name, path) {
-  const links = /\[([^\]]*)\]\((?!https?:|#)([^)#\s]+)(#[^)\s]+)?(?: "[^"]*")?\)/g;
+  const links = /!?\[([^\]]*)\]\((?!https?:|#)([^)#\s]+)(#[^)\s]+)?(?: "[^"]*")?\)/g;
   return readFileSync(join(root, path), "utf8").replace(links, (link, text, to, hash = "") => {
     const target = join(dirname(path), to);
     const owner = existsSync(join(root, target)) ? ownerOf(target) : undefined;

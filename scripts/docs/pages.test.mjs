@@ -15,7 +15,8 @@ import { patternOf } from "./commands/terminal.mjs";
 import { brokenLinks } from "./links.mjs";
 import { blocksOf, read, targetOf, withLinks } from "./pages.mjs";
 
-for (const page of ["docs/guide/programming.md", "docs/guide/errors.md"]) {
+for (const name of ["programming", "errors", "migrate-from-node-clients", "testkit"]) {
+  const page = `docs/guide/${name}.md`;
   test(`the examples of ${page} run as one program`, async (t) => {
     const server = await TestServer.start();
     t.after(() => server.stop());
