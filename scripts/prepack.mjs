@@ -14,8 +14,7 @@ const owners = {
     /^(docs\/guide\/(client|programming|errors|consistency|migrate-from-node-clients)\.md|examples\/(?!testing-|bindings|tutorial|fastify-|lock\.))/,
   "@vivarium/testkit": /^(docs\/guide\/testkit|examples\/testing-)/,
   "@vivarium/recipes": /^docs\/(recipes\/|guide\/(fencing-tokens|graceful-shutdown)\.md$)/,
-  vivarium:
-    /^docs\/(operations\/|reference\/(?!api\.md)|guide\/(installation|rest-api)\.md$)/,
+  vivarium: /^docs\/(operations\/|reference\/(?!api\.md)|guide\/(installation|rest-api)\.md$)/,
 };
 const ownerOf = (path) => Object.keys(owners).find((name) => owners[name].test(path));
 
