@@ -5,6 +5,7 @@ useGitignore: true
 files:
   - "**/*.{ts,tsx,mjs,js,java,py,go,c,sh,css,html,yaml,yml,tpl}"
   - "*.md"
+  - "docs/**/*.md"
   - "{packages,tests}/*/README.md"
 ignorePaths:
   - "**/testdata/**"

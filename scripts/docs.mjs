@@ -1,18 +1,18 @@
-// `npm run docs`: builds the documentation site from the Markdown pages and doc comments, and checks its links.
+// `npm run docs`: builds the documentation site from the Markdown pages and doc comments, and checks it.
 import { join } from "node:path";
 import process from "node:process";
-import { pathToFileURL } from "node:url";
-import { brokenLinks } from "./docs/links.mjs";
 import { install, root, run, setup } from "./setup.mjs";
 
-const usage = `usage: npm run docs [-- --commands [FILTER ...]]
+const usage = `usage: npm run docs [-- --serve | --commands [FILTER ...]]
 
-Builds the documentation site in site/ and checks its links. Open site/index.html to read it.
+Builds the documentation site in site/ and checks its links, markup and search results.
+To host it below a path, set DOCS_BASE, for example to /vivarium/.
 
+  --serve     After building, serve the site on 127.0.0.1 until interrupted
   --commands  Instead of building, run the commands shown on all pages, or on pages whose path contains a FILTER`;
 
 const [flag, ...pages] = process.argv.slice(2);
-if (flag !== undefined && flag !== "--commands") {
+if (flag !== undefined && flag !== "--commands" && flag !== "--serve") {
   console.log(usage);
   process.exit(flag === "--help" ? 0 : 2);
 }
@@ -22,10 +22,10 @@ if (flag === "--commands") {
   run(process.execPath, ["--test-reporter=spec", join(root, "scripts", "docs", "commands", "all-pages.mjs"), ...pages]);
 } else {
   install(join(root, "scripts", "docs"));
-  const { buildSite } = await import("./docs/site.mjs");
-  const site = join(root, "site");
-  const problems = [...(await buildSite(site)), ...brokenLinks(site)];
+  const { buildSite, serveSite } = await import("./docs/site.mjs");
+  const problems = await buildSite();
   for (const problem of problems) console.error(`  ${problem}`);
-  if (problems.length > 0) process.exit(1);
-  console.log(`No broken links. Open ${pathToFileURL(join(site, "index.html"))}`);
+  if (flag === "--serve") console.log(`Serving the site at ${await serveSite()} (press Ctrl+C to stop)`);
+  else if (problems.length > 0) process.exit(1);
+  else console.log("The site in site/ passed all checks. To read it, run: npm run docs -- --serve");
 }

@@ -14,8 +14,6 @@ const FENCED = /^( *)(`{3,})(\w*)\n(.*?)^\1\2$/gms;
 /** Matches code or a relative link. Code is matched first, so that link-like text inside code is skipped. */
 const CODE_OR_LINK = new RegExp(`${FENCED.source}|\`[^\`\n]*\`|(?<=\\]\\()(?![a-z]+:)(?<link>[^)#\\s]+)`, "gms");
 
-export const titleOf = (text) => /^# (.*)/m.exec(text)?.[1];
-
 export const withoutBlocks = (text) => text.replace(FENCED, "");
 
 /**
@@ -37,19 +35,15 @@ export const targetOf = (page, link) => posix.join(posix.dirname(page), link).re
 export const withLinks = (text, change) =>
   text.replace(CODE_OR_LINK, (match, ...rest) => (rest.at(-1).link === undefined ? match : change(match)));
 
+const CODE_OR_COMMENT = new RegExp(`${FENCED.source}|\`[^\`\n]*\`|(?<comment><!--.*?-->)`, "gms");
+
+/** Removes the HTML comments outside code, such as the markers of generated sections. */
+export const withoutComments = (text) =>
+  text.replace(CODE_OR_COMMENT, (match, ...rest) => (rest.at(-1).comment === undefined ? match : ""));
+
 /** @returns {{heading: string, text: string}[]} The page split at each level 2 and level 3 heading. */
 export function sectionsOf(text) {
   return text
     .split(/^#{2,3} /m)
     .map((part, index) => ({ heading: index === 0 ? "" : part.split("\n")[0], text: part }));
-}
-
-/** @returns {{heading: string, entries: {text: string, path: string}[]}[]} The table of contents in docs/README.md. */
-export function contents() {
-  const page = "docs/README.md";
-  const entriesOf = (list) =>
-    [...list.matchAll(/^- \[(.*?)\]\((.*?)\)/gm)].map(([, text, link]) => ({ text, path: targetOf(page, link) }));
-  return sectionsOf(read(page))
-    .map(({ heading, text }) => ({ heading, entries: entriesOf(text) }))
-    .filter(({ entries }) => entries.length > 0);
 }

@@ -1,7 +1,6 @@
 // Tests the documentation's examples and the tools that check it. `npm run docs` builds and checks the site itself.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
@@ -12,7 +11,6 @@ import { TestServer } from "@vivarium/testkit";
 import { commandsOf } from "./commands/page-commands.mjs";
 import { createSandbox } from "./commands/sandbox.mjs";
 import { patternOf } from "./commands/terminal.mjs";
-import { brokenLinks } from "./links.mjs";
 import { blocksOf, read, targetOf, withLinks } from "./pages.mjs";
 
 for (const name of ["programming", "errors", "migrate-from-node-clients", "testkit"]) {
@@ -44,18 +42,6 @@ test("docs/guide/errors.md has a row for each code and each class", () => {
     (cell) => !page.includes(`| ${cell} |`),
   );
   assert.deepEqual(missing, []);
-});
-
-test("the link check finds missing files, missing anchors and external resources", (t) => {
-  const folder = mkdtempSync(join(tmpdir(), "vivarium-site-"));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const links = ["a.html#here", "#here", "https://example.org/", "b.html", "#there"].map((to) => `<a href="${to}">`);
-  writeFileSync(join(folder, "a.html"), `<h1 id="here">${links.join("")}<script src="https://example.org/a.js">`);
-  assert.deepEqual(brokenLinks(folder), [
-    "a.html: b.html is not on the site",
-    "a.html: #there points to a missing anchor",
-    "a.html: https://example.org/a.js is an external resource",
-  ]);
 });
 
 test("only relative links outside code are rewritten", () => {
