@@ -1,4 +1,4 @@
-import { escapeControlsInLines, redactUrlsIn } from "@vivarium/core/base";
+import { adviceFor, escapeControlsInLines, redactUrlsIn } from "@vivarium/core/base";
 
 /** The process's streams, signals and clock, as seen by a command. Tests inject a fake. */
 export interface Terminal {
@@ -27,8 +27,8 @@ export const WIPE_LINE = "\r\x1b[K";
 
 /**
  * Wraps the terminal of a command that prints untrusted data from clients, files or servers. Control characters other
- * than line breaks and tabs are escaped, and credentials in the URLs of error messages are redacted. Binary output
- * passes unchanged.
+ * than line breaks and tabs are escaped, and credentials in the URLs of error messages are redacted. Advice from
+ * the client library is reworded for the command line. Binary output passes unchanged.
  */
 export function guardedTerminal(terminal: Terminal): Terminal {
   return {
@@ -36,7 +36,7 @@ export function guardedTerminal(terminal: Terminal): Terminal {
     writeBulk: (text) => terminal.writeBulk(typeof text === "string" ? escapeControlsInLines(text) : text),
     printError(text) {
       const wipe = text.startsWith(WIPE_LINE) ? WIPE_LINE : "";
-      terminal.printError(wipe + escapeControlsInLines(redactUrlsIn(text.slice(wipe.length))));
+      terminal.printError(wipe + escapeControlsInLines(redactUrlsIn(adviceFor("cli", text.slice(wipe.length)))));
     },
     colours: false,
     isInteractive: terminal.isInteractive,

@@ -1,4 +1,5 @@
 import process from "node:process";
+import { ADVICE } from "@vivarium/core/base";
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
 import { AbortListeners } from "./abort-listeners.ts";
 import type { CallOptions } from "./call-options.ts";
@@ -240,7 +241,7 @@ export class ClientCore {
     const explanation = reasons.length === 0 ? `no response from ${serverNames || "any server"}` : reasons.join("; ");
     return requestError(ErrorCode.CONNECTIONLOSS, {
       op: "connect",
-      detail: `no session within ${afterMs} ms (connectTimeoutMs): ${explanation}`,
+      detail: `no session within ${afterMs} ${ADVICE.connectTimeout.client} ${explanation}`,
       cause: new AggregateError(this.failures.values()),
     });
   }

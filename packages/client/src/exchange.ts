@@ -1,4 +1,4 @@
-import { errorMessage } from "@vivarium/core/base";
+import { ADVICE, errorMessage } from "@vivarium/core/base";
 import { FrameBuffer, ProtocolError, Reader, Writer } from "@vivarium/core/jute";
 import {
   ConnectRequest,
@@ -301,7 +301,7 @@ export class Exchange {
           op: request.operation.name,
           path: request.callerPath,
           mayHaveHappened: request.operation.writes,
-          detail: `the response is ${size} bytes, but maxReplyBytes is ${limit}`,
+          detail: `the response is ${size} bytes, ${ADVICE.responseLimit.client} ${limit}`,
         }),
     );
   }

@@ -1,5 +1,5 @@
 /** Helpers shared with the other Vivarium packages. They are not public API and may change in any release. */
-export { errorMessage } from "@vivarium/core/base";
+export { ADVICE, errorMessage } from "@vivarium/core/base";
 export { pathProblem } from "@vivarium/core/protocol";
 export {
   checkWaitOptions,

@@ -1,5 +1,5 @@
-import { errorMessage } from "@vivarium/core/base";
-import { ErrorCode } from "@vivarium/core/protocol";
+import { ADVICE, errorMessage } from "@vivarium/core/base";
+import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
 import { BadArgumentsError, requestError } from "./errors.ts";
 import type { Request } from "./request.ts";
 
@@ -10,6 +10,7 @@ export interface FailedRequest {
   path: string;
   /** The chroot, or "" for none. */
   chroot: string;
+  isInMulti?: boolean;
 }
 
 /** The server version or setting that each optional operation requires. */
@@ -37,15 +38,16 @@ const PERMISSIONS: Readonly<Record<string, string>> = {
   getACL: "READ or ADMIN",
   setData: "WRITE",
   setACL: "ADMIN",
+  reconfig: "WRITE",
 };
 
 function explainForbidden({ op, path }: FailedRequest): string | undefined {
   const parentPermission = CREATES.includes(op) ? "CREATE" : op === "delete" ? "DELETE" : undefined;
   const permission = parentPermission ?? PERMISSIONS[op];
   if (permission === undefined) return undefined;
-  const node = parentPermission === undefined ? path : parentOf(path);
-  const remedy = "authenticate with addAuth, or change the ACL with setACL";
-  return `it needs ${permission} in the ACL of ${node}; ${remedy}. A role may also deny access: run vivarium acl check USER PATH`;
+  const target = op === "reconfig" ? CONFIG_PATH : path;
+  const node = parentPermission === undefined ? target : parentOf(path);
+  return `it needs ${permission} in the ACL of ${node}; ${ADVICE.forbidden.client}. A role may also deny access: run vivarium acl check USER PATH`;
 }
 
 /** Creates the error for a request that the server rejected with `code`. */
@@ -62,10 +64,11 @@ export function explainErrorCode(code: number, failedRequest: FailedRequest): st
   if (code !== ErrorCode.NONODE) return undefined;
   const missingPath = CREATES.includes(op) ? parentOf(path) : path;
   if (missingPath === "/" && chroot !== "") {
-    return `the chroot ${chroot} does not exist; check the connect string, or create it with zk.ensurePath("/")`;
+    return `the chroot ${chroot} does not exist; check the connect string, or ${ADVICE.missingChroot.client}`;
   }
   if (missingPath === path) return undefined;
-  return `its parent ${missingPath} does not exist; makeParents: true creates it`;
+  const advice = failedRequest.isInMulti === true ? "create it in an earlier operation" : ADVICE.missingParent.client;
+  return `its parent ${missingPath} does not exist; ${advice}`;
 }
 
 /** Creates the error for a request that the client rejected without sending it. */
@@ -75,7 +78,7 @@ export function badArguments(request: Request, detail: string): Error {
 }
 
 export function tooLarge(request: Request, size: number, limit: number): Error {
-  const sizeProblem = `the request is ${size} bytes, but maxRequestBytes is ${limit}`;
+  const sizeProblem = `the request is ${size} bytes, ${ADVICE.requestLimit.client} ${limit}`;
   return badArguments(
     request,
     `${sizeProblem}; the server closes the connection if a request exceeds its jute.maxbuffer`,

@@ -1,4 +1,4 @@
-import { Fifo } from "@vivarium/core/base";
+import { ADVICE, Fifo } from "@vivarium/core/base";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { ConnectionLossError, QueueFullError, RequestTimeoutError } from "./errors.ts";
 import type { Request } from "./request.ts";
@@ -175,7 +175,7 @@ function queueFull(request: Request, limit: number): Error {
   return new QueueFullError(ErrorCode.THROTTLEDOP, {
     op: request.operation.name,
     path: request.callerPath,
-    detail: `${limit} calls are already queued; await earlier calls, or raise maxQueuedRequests`,
+    detail: `${limit} calls are already queued; ${ADVICE.queueFull.client}`,
   });
 }
 

@@ -1,4 +1,4 @@
-import { toError } from "@vivarium/core/base";
+import { ADVICE, toError } from "@vivarium/core/base";
 import type { DetectorChoice } from "@vivarium/core/failure-detector";
 import type { Writer } from "@vivarium/core/jute";
 import { ErrorCode, zxidHex } from "@vivarium/core/protocol";
@@ -583,8 +583,8 @@ function terminatedError(context: ErrorContext, state: SessionState, renews = fa
   }
   if (state === "expired") {
     const detail = renews
-      ? "the client is starting a new session (renewSession); the ephemeral nodes of the old one are gone"
-      : "create a new client, or set renewSession: true to start a new session automatically";
+      ? `${ADVICE.sessionRenewed.client}; the ephemeral nodes of the old one are gone`
+      : ADVICE.sessionEnded.client;
     return new SessionExpiredError(ErrorCode.SESSIONEXPIRED, { ...context, detail });
   }
   return new ClosedError(ErrorCode.SESSIONEXPIRED, { ...context, detail: "the client was closed" });

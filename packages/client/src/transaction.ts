@@ -242,7 +242,7 @@ function operationError(result: MultiResult, op: MultiOp, index: number, host: T
   const code = result.type === OpCode.error ? result.err : ErrorCode.SYSTEMERROR;
   const path = withoutChroot(op.path, host.chroot.length);
   const name = OP_NAMES[op.type] ?? "multi";
-  const explanation = explainErrorCode(code, { op: name, path, chroot: host.chroot });
+  const explanation = explainErrorCode(code, { op: name, path, chroot: host.chroot, isInMulti: true });
   const detail = `operation ${index} of a multi${explanation === undefined ? "" : `: ${explanation}`}`;
   return requestError(code, { op: name, path, index, detail });
 }

@@ -37,6 +37,35 @@ test("an invalid request gets an error status with a message, and is not logged 
   assert.deepEqual(loggedErrors(), []);
 });
 
+test("errors give advice in terms of the REST API", async (t) => {
+  const { send } = await startGateway(t);
+  const multi = (operation: object) => ({ body: JSON.stringify({ operations: [{ op: "create", ...operation }] }) });
+  await send("POST", "/v1/multi", multi({ path: "/locked", acl: [{ scheme: "world", id: "anyone", perms: "r" }] }));
+  const cases: [string, string, RegExp, RequestInit?][] = [
+    ["PUT", "/v1/nodes/a/b", /parents=true/],
+    ["POST", "/v1/nodes/a", /parents=true/],
+    ["POST", "/v1/multi", /create it in an earlier operation/, multi({ path: "/a/b" })],
+    ["PUT", "/v1/nodes/locked", /Authorization header/],
+    ["POST", "/znodes/v1/a?name=b", /^(?!.*parents)/is],
+  ];
+  for (const [method, address, advice, init] of cases) {
+    assert.match(await (await send(method, address, init)).text(), advice, `${method} ${address}`);
+  }
+});
+
+test("/healthz passes only while the gateway is connected to a server", async (t) => {
+  const { send, server } = await startGateway(t, { client: { requestTimeoutMs: 100 } });
+  await send("GET", "/v1/nodes/");
+  assert.deepEqual(await (await send("GET", "/healthz")).json(), { ok: true });
+  await server.kill();
+  // This request returns only after the gateway has noticed the failure.
+  await send("GET", "/v1/nodes/");
+  assert.equal((await send("GET", "/healthz")).status, 503);
+  const { total } = (await (await send("GET", "/v1/ensemble/clients")).json()) as { total: unknown };
+  assert.equal(total, null, "the number of sessions is unknown");
+  await server.restart();
+});
+
 test("a chunked body is accepted up to the size limit, and so is a PUT without a body", async (t) => {
   const { send, gateway } = await startGateway(t, { maxBodyBytes: 1000 });
   const statusOf = (path: string, chunks: readonly string[], headers: Record<string, string>) =>

@@ -12,6 +12,7 @@ import { Callers, plainAddress } from "./http/callers.ts";
 import { type ClientLimitOptions, ClientLimits } from "./http/client-limits.ts";
 import { Middleware } from "./http/middleware.ts";
 import { Problem } from "./problem.ts";
+import type { TransferLeadership } from "./route.ts";
 import { createRouter } from "./router.ts";
 import { Servers } from "./servers.ts";
 import { Sessions } from "./sessions.ts";
@@ -36,6 +37,11 @@ export interface GatewayOptions extends ClientLimitOptions {
    * function in a server's process. Default none.
    */
   readonly admin?: string | RunAdminCommand | undefined;
+  /**
+   * Performs leadership transfers on behalf of callers, who then need no permission for them. Only for the development
+   * ensemble. By default, the caller's own session requests the transfer.
+   */
+  readonly transferLeadership?: TransferLeadership | undefined;
   /** Set for a gateway in a server's process. By default, sessions connect over TCP. */
   readonly inProcess?: InProcessServer | undefined;
   /** Enables HTTPS, and is closed with the gateway. Default: plain HTTP. */
@@ -170,6 +176,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     sessions,
     servers,
     admin,
+    transferLeadership: options.transferLeadership,
     signIns,
     middleware,
     console: options.console,

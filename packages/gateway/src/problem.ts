@@ -5,6 +5,7 @@
 
 import { STATUS_CODES } from "node:http";
 import { ErrorCode, ZooKeeperError } from "@vivarium/client";
+import { adviceFor } from "@vivarium/core/base";
 import { RecipeError } from "@vivarium/recipes";
 import type { ReplyHeaders } from "./reply.ts";
 
@@ -80,9 +81,11 @@ function statusOf(code: number): number {
 export function problemOf(error: unknown): Problem | undefined {
   if (error instanceof Problem) return error;
   // A znode is not in the state that the recipe expects. The message names the znode.
-  if (error instanceof RecipeError) return new Problem(409, `${error.message}.`, { members: { path: error.path } });
+  if (error instanceof RecipeError)
+    return new Problem(409, `${adviceFor("rest", error.message)}.`, { members: { path: error.path } });
   if (!(error instanceof ZooKeeperError)) return undefined;
-  const { code, path, message } = error;
+  const { code, path } = error;
+  const message = adviceFor("rest", error.message);
   const { index, mayHaveHappened } = error as { index?: number; mayHaveHappened?: boolean };
   const members = {
     code: codeNames.get(code) ?? String(code),

@@ -3,7 +3,7 @@
  * all derived from these declarations, so they cannot disagree.
  */
 
-import type { ZooKeeper } from "@vivarium/client";
+import type { EnsembleConfig, ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import type { Accounts } from "./accounts.ts";
 import type { AdminServer } from "./admin-server.ts";
@@ -18,6 +18,9 @@ import type { SignIns } from "./sign-ins.ts";
 import type { WalkLimiter } from "./walk-limiter.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
+
+/** Makes a server the leader. `fromConfig` is the expected config version. */
+export type TransferLeadership = (request: { leader: number; fromConfig?: number }) => Promise<EnsembleConfig>;
 
 /** The validated request and the services that a route runs with. */
 export interface RouteContext<Query, Body> {
@@ -46,6 +49,7 @@ export interface RouteContext<Query, Body> {
   readonly sessions: Sessions;
   readonly servers: Servers;
   readonly admin: AdminServer;
+  readonly transferLeadership: TransferLeadership | undefined;
   /** The caller's credentials in `Authorization` format, or undefined for an anonymous caller. */
   readonly authorization: string | undefined;
   readonly signIns: SignIns;

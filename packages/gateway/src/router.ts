@@ -10,11 +10,12 @@ import { pathOf } from "./node-url.ts";
 import { openApiDocument } from "./openapi.ts";
 import { Problem } from "./problem.ts";
 import { jsonReply, type Reply } from "./reply.ts";
-import type { AnyRoute } from "./route.ts";
+import type { AnyRoute, TransferLeadership } from "./route.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { childRoutes } from "./routes/children.ts";
 import { ensembleRoutes } from "./routes/ensemble.ts";
 import { eventRoutes } from "./routes/events.ts";
+import { healthRoutes } from "./routes/health.ts";
 import { historyRoutes } from "./routes/history.ts";
 import { lockRoutes } from "./routes/locks.ts";
 import { memberRoutes } from "./routes/members.ts";
@@ -43,6 +44,7 @@ const routes: readonly AnyRoute[] = [
   ...memberRoutes,
   ...historyRoutes,
   ...signInRoutes,
+  ...healthRoutes,
 ];
 
 export interface RouterOptions {
@@ -50,6 +52,7 @@ export interface RouterOptions {
   readonly sessions: Sessions;
   readonly servers: Servers;
   readonly admin: AdminServer;
+  readonly transferLeadership: TransferLeadership | undefined;
   readonly signIns: SignIns;
   readonly walks: WalkLimiter;
   readonly logReads: WalkLimiter;
@@ -92,7 +95,7 @@ export function createRouter(options: RouterOptions): Hono<Env> {
  */
 function handlerOf(
   route: AnyRoute,
-  { accounts, sessions, servers, admin, signIns, walks, logReads, console }: RouterOptions,
+  { accounts, sessions, servers, admin, transferLeadership, signIns, walks, logReads, console }: RouterOptions,
 ): RequestHandler {
   const isAllowedForConsole = route.method === "GET" || route.isSafe === true || console?.isWritable !== false;
   const defaults = validate(route.query, {}, "The query");
@@ -130,6 +133,7 @@ function handlerOf(
         sessions,
         servers,
         admin,
+        transferLeadership,
         signIns,
         cookies,
         authorization,

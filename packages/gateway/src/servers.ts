@@ -36,7 +36,8 @@ export interface ServerResults<T> {
 export type Client = { readonly [Name in keyof ConnectedClient]: ConnectedClient[Name] | null } & {
   readonly session: string;
   readonly server: string | null;
-  readonly ephemerals: readonly string[];
+  /** Null if no server responded to `dump`. */
+  readonly ephemerals: readonly string[] | null;
 };
 
 const DISCONNECTED = {
@@ -187,9 +188,9 @@ export class Servers {
 
   /**
    * Lists all sessions. Each server reports its own connections and all ephemeral nodes, and the leader reports every
-   * session.
+   * session. `isKnown` is false if no server responded.
    */
-  async clients(zk: ZooKeeper): Promise<{ clients: Client[]; problems: string[] }> {
+  async clients(zk: ZooKeeper): Promise<{ clients: Client[]; isKnown: boolean; problems: string[] }> {
     const [connected, dumps] = await Promise.all([
       this.#queryAll(zk, "cons", parseConnections),
       this.#queryAll(zk, "dump", parseDump),
@@ -206,11 +207,12 @@ export class Servers {
     for (const [{ client: server }, connections] of connected.results) {
       for (const connection of connections) {
         const ephemerals =
-          clients.get(connection.session)?.ephemerals ?? this.toClientPaths(ephemeralsOf.get(connection.session) ?? []);
+          dumps.results.size === 0 ? null : this.toClientPaths(ephemeralsOf.get(connection.session) ?? []);
         clients.set(connection.session, { ...connection, server, ephemerals });
       }
     }
-    return { clients: [...clients.values()], problems: [...connected.problems, ...dumps.problems] };
+    const isKnown = connected.results.size + dumps.results.size > 0;
+    return { clients: [...clients.values()], isKnown, problems: [...connected.problems, ...dumps.problems] };
   }
 
   #sendFourLetterWord({ client }: ServerView, word: string): Promise<string> {

@@ -28,6 +28,29 @@ async function move(page, to) {
 }
 
 export const dataSteps = {
+  async "JSON is pretty-printed for viewing, and saved as it was stored"({ page, gateway }) {
+    const stored = '{"id":72057594037927937,"price":1.0}';
+    await put(gateway, "/compact", stored);
+    await open(page, gateway, "/nodes/compact");
+    await region(page, "Data").getByText('"id": 72057594037927937,').waitFor();
+    await edit(page);
+    await button(page, "Save").click();
+    await page.getByText("Saved.").waitFor();
+    assert.equal(await read(gateway, "/compact"), stored);
+  },
+
+  async "the Locks view opens on the whole tree, and persistent nodes are no deadlock"({ page, gateway }) {
+    const { id } = await (await sendToGateway(gateway, "POST", "/sessions", { json: {} })).json();
+    await sendToGateway(gateway, "POST", "/locks/elsewhere", { headers: { "zookeeper-session": id } });
+    for (const _ of [1, 2]) await sendToGateway(gateway, "POST", "/nodes/links?prefix=to-&parents=true", { json: 1 });
+    await open(page, gateway, "/nodes/links");
+    await page.getByRole("link", { name: "Locks", exact: true }).click();
+    await region(page, "/elsewhere").waitFor();
+    assert.equal(await page.getByText("Deadlock:").count(), 0);
+    await button(page, "Only below the selected node").click();
+    await page.getByText("No locks were found.").waitFor();
+  },
+
   async "each data format is validated, saved and remembered"({ page, gateway }) {
     await put(gateway, "/forms", "x");
     await open(page, gateway, "/nodes/forms");

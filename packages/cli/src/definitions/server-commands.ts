@@ -107,7 +107,7 @@ function defineEnsembleCommand(root: LazyCommand): void {
     .command("ensemble")
     .summary("Run a local ensemble for development and testing")
     .description(
-      "Run an ensemble on this machine, for development and testing. Each server is a separate process and is restarted if it exits, so you can kill one to watch a failover. Ctrl-C stops all servers. The next run reuses their data and membership.",
+      "Run an ensemble on this machine, for development and testing. Each server is a separate process and is restarted if it exits, so you can kill one to watch a failover. Ctrl-C stops all servers. The next run reuses their data and membership.\n\nThe web console is at http://127.0.0.1:9998/, and the admin servers use the ports from 8080. With another --port, both use free ports.",
     )
     .addOptions(
       integerOption("--servers <n>", "Number of voting servers, 1 to 9", 1, 9).default(3),
@@ -118,8 +118,9 @@ function defineEnsembleCommand(root: LazyCommand): void {
         1,
         60_000,
       ).default(2181),
+      integerOption("--http <port>", "Port of the web console and the REST API; 0 picks a free port", 0, 65_535),
       dataDir(),
-      repeatableOption("--set <name=value>", "Override a zoo.cfg setting on all servers"),
+      repeatableOption("--set <name=value>", "Override a zoo.cfg setting on all servers, or a gateway.* setting"),
     )
     .epilog({
       examples: ["vivarium ensemble --servers 5", "vivarium ensemble add   # in another terminal"],

@@ -24,6 +24,7 @@ export interface Invocation {
   readonly yes: boolean;
   readonly readOnly: boolean;
   readonly stopAtFailure: boolean;
+  readonly waitsForConnection: boolean;
   readonly help: boolean;
 }
 
@@ -49,7 +50,10 @@ const invocation = command({
     readOnly: booleanFlag("", "Reject commands that modify nodes"),
     stopAtFailure: booleanFlag("", "Stop a script at the first failed command"),
     anyServer: booleanFlag("r", "Allow connecting to a read-only server that has no quorum"),
-    waitforconnection: booleanFlag("", "Ignored; accepted for compatibility with zkCli"),
+    waitforconnection: booleanFlag(
+      "",
+      "Wait for a server that refuses connections, instead of failing a single command at once",
+    ),
     tunnel: valueFlag(
       "",
       { ...text, label: "user@host" },
@@ -112,6 +116,7 @@ export function readInvocation(args: readonly string[], commands: readonly Comma
     yes: has("yes"),
     readOnly: has("readOnly") || has("readonly"),
     stopAtFailure: has("stopAtFailure"),
+    waitsForConnection: has("waitforconnection"),
     help: has("help"),
   };
 }

@@ -1,5 +1,6 @@
 import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
-import { isProgrammingError } from "@vivarium/core/base";
+import { ADVICE, adviceFor, isProgrammingError } from "@vivarium/core/base";
+import { quoted } from "./language/tokens.ts";
 import { UsageError } from "./language/usage-error.ts";
 import { failureText } from "./results/failure-text.ts";
 import { notice } from "./results/result.ts";
@@ -16,9 +17,15 @@ const GLOBAL_FLAGS = { "--json": "asJson", "--yes": "saysYes" } as const;
 /**
  * Runs one command and prints its results or its error.
  *
+ * @param isOneShot whether the command was given on the command line of `vivarium shell`
  * @returns the command's exit code: normally 0, 1 after a failure, or 127 if the command does not exist
  */
-export async function runCommand(shell: CommandShell, args: readonly string[], screen: Screen): Promise<number> {
+export async function runCommand(
+  shell: CommandShell,
+  args: readonly string[],
+  screen: Screen,
+  isOneShot = false,
+): Promise<number> {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const isGlobalFlag = (arg: string, at: number): arg is keyof typeof GLOBAL_FLAGS =>
     at < end && Object.hasOwn(GLOBAL_FLAGS, arg);
@@ -43,9 +50,10 @@ export async function runCommand(shell: CommandShell, args: readonly string[], s
     // An interrupted command can throw a UsageError to report its progress.
     if (!shell.signal.aborted || error instanceof UsageError) screen.printError(failureText(error));
     if (shell.signal.aborted) return INTERRUPTED;
-    // Show hints only on a terminal. Scripts get exactly zkCli's message.
-    const hint = screen.progress.isVisible ? await hintFor(error, shell) : undefined;
-    if (hint !== undefined) await screen.show(notice(hint));
+    // A script on standard input gets exactly zkCli's message.
+    const { isVisible } = screen.progress;
+    const hints = [isVisible && (await hintFor(error, shell)), (isVisible || isOneShot) && parentHintFor(error, args)];
+    for (const hint of hints) if (hint) await screen.show(notice(hint));
     return error instanceof UsageError ? error.exitCode : 1;
   } finally {
     screen.progress.clear();
@@ -56,8 +64,17 @@ export async function runCommand(shell: CommandShell, args: readonly string[], s
 
 /** Returns an explanation to print after zkCli's short error message. */
 async function hintFor(error: Error, shell: CommandShell): Promise<string | undefined> {
-  if (error instanceof NoAuthError) return error.message;
+  if (error instanceof NoAuthError) return adviceFor("shell", error.message);
   if (!(error instanceof NoNodeError) || error.path === undefined || shell.connection.state !== "connected")
     return undefined;
-  return suggestPath(shell.zk, error.path).catch(() => undefined);
+  // After a failed create, the node that is missing is the parent.
+  const path = isMissingParent(error) ? error.path.slice(0, error.path.lastIndexOf("/")) : error.path;
+  return suggestPath(shell.zk, path).catch(() => undefined);
+}
+
+const isMissingParent = (error: Error): boolean => error.message.includes(ADVICE.missingParent.client);
+
+function parentHintFor(error: Error, [name]: readonly string[]): string | undefined {
+  if (name !== "create" || !(error instanceof NoNodeError) || !isMissingParent(error)) return undefined;
+  return `The parent node does not exist. To create it too, use create -p ${quoted(error.path ?? "")}`;
 }

@@ -51,6 +51,33 @@ test("a single command accepts positional hosts, -server and zkCli's other optio
     assert.deepEqual(await runShellWith(args), { code: 0, out: "[config, quota]\n", err: "" });
 });
 
+test("a single command fails at once if no server is listening, and waits with --waitforconnection", async () => {
+  const refused =
+    /^Cannot connect to 127.0.0.1:1 \(ECONNREFUSED\), 127.0.0.1:2 \(ECONNREFUSED\)\. .*--waitforconnection\.\n$/;
+  for (const command of [
+    "ls /",
+    "create /a",
+    "tree",
+    "session_info",
+    "export /",
+    "lock /a -- true",
+    "watch /a -- true",
+  ]) {
+    const { code, err } = await runShellWith(["127.0.0.1:1,127.0.0.1:2", ...command.split(" ")]);
+    assert.equal(code, 1, command);
+    assert.match(err, refused, command);
+  }
+  const waited = await runShellWith(["--waitforconnection", "--timeout", "200", "127.0.0.1:1", "ls", "/"]);
+  assert.match(waited.err, /after \d+ ms.*\nCannot connect to 127.0.0.1:1 \(ECONNREFUSED\)/);
+  assert.equal((await runShellWith([`127.0.0.1:1,127.0.0.1:2,${server.connectString}`, "ls", "/"])).code, 0);
+});
+
+test("a single create with a missing parent suggests create -p, and a script gets only zkCli's message", async () => {
+  const { err } = await runShellWith([server.connectString, "create", "/no/parent"]);
+  assert.match(err, /^Node does not exist: \/no\/parent\n.* create -p \/no\/parent\n$/);
+  assert.equal((await runShellScript(server, ["create /no/parent"])).err, "Node does not exist: /no/parent\n");
+});
+
 test("--json prints one value per line and marks binary data as base64", async () => {
   await runShellScript(server, ["create /json text", "create -b /json/bytes /wA="]);
   const { out } = await runShellScript(

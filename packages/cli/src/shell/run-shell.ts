@@ -1,6 +1,7 @@
 import type { Readable } from "node:stream";
 import { ClientOptionError } from "@vivarium/client";
 import { commands } from "./commands/index.ts";
+import { ConnectFailures } from "./connect-failures.ts";
 import { Connection } from "./connection.ts";
 import { clientIdentity } from "./identity.ts";
 import { type Invocation, readInvocation, shellHelp } from "./invocation.ts";
@@ -8,6 +9,7 @@ import { tokenize } from "./language/tokens.ts";
 import { UsageError } from "./language/usage-error.ts";
 import { plain } from "./results/plain.ts";
 import type { Printer } from "./results/printer.ts";
+import type { Result } from "./results/result.ts";
 import { Screen } from "./results/screen.ts";
 import { INTERRUPTED, runCommand } from "./run-line.ts";
 import type { RunShellOptions } from "./run-shell-options.ts";
@@ -42,35 +44,56 @@ export async function runShell(options: RunShellOptions): Promise<number> {
       const { runInteractive } = await import("./terminal/interactive.ts");
       return await runInteractive({ ...options, invocation });
     }
-    const screen = new Screen({ printer: await printerFor(options), output, errors });
-    screen.asJson = invocation.json;
-    const connection = new Connection({ hosts: invocation.hosts, client: invocation.client });
-    const { readOnly } = invocation;
-    const shell = new CommandShell({
-      connection,
-      commands,
-      readOnly,
-      progress: screen.progress,
-      show: (result) => void screen.show(result),
-    });
-    shell.assumeYes = invocation.yes;
-    // On a signal, shut down cleanly so that locks and ephemeral nodes are released.
-    const removeSignalHandler = options.onStopSignal?.((signal) => {
-      shell.interrupt(signal);
-      // Remove the handler, so that a second signal terminates the process immediately.
-      if (shell.signal.aborted) removeSignalHandler?.();
-    });
-    try {
-      if (invocation.command.length > 0) return await runCommand(shell, invocation.command, screen);
-      return await runScript(shell, input, screen, invocation.stopAtFailure);
-    } finally {
-      removeSignalHandler?.();
-      await connection.close();
-    }
+    return await runNonInteractive(invocation, options);
   } catch (error) {
     if (!(error instanceof UsageError || error instanceof ClientOptionError)) throw error;
     errors.write(`vivarium shell: ${error.message}\n`);
     return INVALID_INVOCATION;
+  }
+}
+
+/** Runs a single command, or a script from standard input. */
+async function runNonInteractive(invocation: Invocation, options: RunShellOptions): Promise<number> {
+  const { input, output, errors } = options;
+  const { hosts, client, command, readOnly } = invocation;
+  const screen = new Screen({ printer: await printerFor(options), output, errors });
+  screen.asJson = invocation.json;
+  // A tunnel's local ports refuse connections until ssh has opened them.
+  const failsFast = command.length > 0 && !invocation.waitsForConnection && invocation.tunnel === undefined;
+  const failures = new ConnectFailures();
+  let hasGivenUp = false;
+  const connection = new Connection({
+    hosts,
+    client,
+    onSessionEvent(event) {
+      if (!failures.record(event) || !failsFast) return;
+      hasGivenUp = true;
+      shell.interrupt("SIGTERM");
+      queueMicrotask(() => void connection.close());
+    },
+  });
+  const show = (result: Result) => void screen.show(result);
+  const shell = new CommandShell({ connection, commands, readOnly, progress: screen.progress, show });
+  shell.assumeYes = invocation.yes;
+  // On a signal, shut down cleanly so that locks and ephemeral nodes are released.
+  const removeSignalHandler = options.onStopSignal?.((signal) => {
+    shell.interrupt(signal);
+    // Remove the handler, so that a second signal terminates the process immediately.
+    if (shell.signal.aborted) removeSignalHandler?.();
+  });
+  try {
+    const code = await (command.length > 0
+      ? runCommand(shell, command, screen, true)
+      : runScript(shell, input, screen, invocation.stopAtFailure));
+    if (hasGivenUp) {
+      screen.printError(`${failures.summary} To wait for a starting server, add --waitforconnection.`);
+      return 1;
+    }
+    if (code !== 0 && failures.summary !== undefined) screen.printError(failures.summary);
+    return code;
+  } finally {
+    removeSignalHandler?.();
+    await connection.close();
   }
 }
 

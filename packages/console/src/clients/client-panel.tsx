@@ -10,8 +10,9 @@ import { linkToNode } from "../router.ts";
 interface Details {
   readonly address: string | null;
   readonly timeoutMs: number | null;
-  readonly ephemerals: readonly string[];
-  readonly watches: readonly string[];
+  /** Null if unknown, as is `watches`. */
+  readonly ephemerals: readonly string[] | null;
+  readonly watches: readonly string[] | null;
   readonly problems: readonly string[];
 }
 
@@ -47,7 +48,7 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
             <button
               type="button"
               class="danger"
-              onClick={() => openDialog(<CloseSessionDialog session={session} nodes={value.ephemerals.length} />)}
+              onClick={() => openDialog(<CloseSessionDialog session={session} nodes={value.ephemerals?.length} />)}
             >
               Close this session
             </button>
@@ -58,14 +59,15 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
   );
 }
 
-function Paths({ title, paths }: { readonly title: string; readonly paths: readonly string[] }) {
+function Paths({ title, paths }: { readonly title: string; readonly paths: readonly string[] | null }) {
+  const count = paths?.length === 0 ? "none" : paths?.length.toLocaleString("en");
   return (
     <>
       <h3>
-        {title} <span class="muted">{paths.length === 0 ? "none" : paths.length.toLocaleString("en")}</span>
+        {title} <span class="muted">{count ?? "unknown"}</span>
       </h3>
       <ul class="item-list scrollable">
-        {paths.map((path) => (
+        {paths?.map((path) => (
           <li key={path}>
             <a href={linkToNode(path)}>{path}</a>
           </li>
@@ -75,7 +77,7 @@ function Paths({ title, paths }: { readonly title: string; readonly paths: reado
   );
 }
 
-function CloseSessionDialog({ session, nodes }: { readonly session: string; readonly nodes: number }) {
+function CloseSessionDialog({ session, nodes }: { readonly session: string; readonly nodes: number | undefined }) {
   const submit = async () => {
     await request("DELETE", sessionUrl(session));
     notify(`Session ${session} was closed.`);
@@ -85,7 +87,7 @@ function CloseSessionDialog({ session, nodes }: { readonly session: string; read
       <p>
         {nodes === 0
           ? "It has no ephemeral nodes."
-          : `This deletes its ${formatCount(nodes, "ephemeral node")} and releases its locks.`}{" "}
+          : `This deletes its ${nodes === undefined ? "ephemeral nodes" : formatCount(nodes, "ephemeral node")} and releases its locks.`}{" "}
         The client will see its session as expired.
       </p>
     </Dialog>

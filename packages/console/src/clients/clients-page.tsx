@@ -17,11 +17,13 @@ export interface Client {
   readonly received: number | null;
   readonly avgLatencyMs: number | null;
   readonly maxLatencyMs: number | null;
-  readonly ephemerals: number;
+  /** Null if unknown. */
+  readonly ephemerals: number | null;
 }
 
 interface ClientsResponse {
-  readonly total: number;
+  /** Null if no server reported its sessions. */
+  readonly total: number | null;
   readonly clients: readonly Client[];
   readonly problems: readonly string[];
 }
@@ -37,11 +39,14 @@ export function ClientsPage() {
     return (await response.json()) as ClientsResponse;
   });
   const problems = problem === undefined ? (value?.problems ?? []) : [problem];
+  const total = problem === undefined ? value?.total : null;
   return (
     <main>
       <div class="page-head">
         <h1>Clients</h1>
-        <span class="muted">{value === undefined ? "" : formatCount(value.total, "session")}</span>
+        <span class="muted">
+          {total === null ? "sessions: unknown" : total !== undefined && formatCount(total, "session")}
+        </span>
         <span class="spacer" />
         <input
           type="search"
@@ -104,10 +109,13 @@ function Table({ clients, selectedSession, onChoose }: TableProps) {
                   {connectedAtMs === null ? "–" : formatRelativeTime(connectedAtMs, Date.now())}
                 </td>
                 <td class="number">{received?.toLocaleString("en") ?? "–"}</td>
-                <td class="number" title={`Maximum latency: ${maxLatencyMs ?? 0} ms`}>
+                <td
+                  class="number"
+                  title={`Maximum latency: ${maxLatencyMs === null ? "unknown" : `${maxLatencyMs} ms`}`}
+                >
                   {avgLatencyMs === null ? "–" : `${avgLatencyMs} ms`}
                 </td>
-                <td class="number">{ephemerals.toLocaleString("en")}</td>
+                <td class="number">{ephemerals?.toLocaleString("en") ?? "unknown"}</td>
               </tr>
             ),
           )}

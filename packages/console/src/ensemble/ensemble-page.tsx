@@ -72,7 +72,11 @@ export function EnsemblePage() {
   });
   const version = view.value?.version ?? 0;
   const isWritable = signInStatus.value.isWritable && version > 0;
-  const problems = [view.problem, ...(view.value?.problems ?? []), ...(metrics.value?.problems ?? [])];
+  const problems = [
+    view.problem ?? metrics.problem,
+    ...(view.value?.problems ?? []),
+    ...(metrics.value?.problems ?? []),
+  ];
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region without focusable content needs keyboard focus
     <main tabIndex={0}>
@@ -113,7 +117,14 @@ export function EnsemblePage() {
       <div class="cards plots">
         {metrics.value !== undefined &&
           plots.map(({ title, measure, text }) => (
-            <Plot key={title} title={title} times={history.times} lines={history.series(measure)} text={text} />
+            <Plot
+              key={title}
+              title={title}
+              times={history.times}
+              lines={history.series(measure)}
+              text={text}
+              missingText={"average" in measure ? "–" : "unknown"}
+            />
           ))}
       </div>
       {metrics.value !== undefined && <MetricsTable servers={metrics.value.servers} />}

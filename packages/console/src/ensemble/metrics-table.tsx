@@ -11,7 +11,7 @@ export function MetricsTable({ servers }: Pick<MetricsSample, "servers">) {
   return (
     <section class="panel below" aria-label="All metrics">
       <header>
-        <h2>All {allNames.length} metrics</h2>
+        <h2>{allNames.length === 0 ? "Metrics: unknown" : `All ${allNames.length} metrics`}</h2>
         <span class="spacer" />
         <input
           type="search"

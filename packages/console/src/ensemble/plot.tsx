@@ -14,10 +14,12 @@ export interface PlotProps {
   readonly lines: readonly Series[];
   /** Formats a value for display. */
   readonly text: (value: number) => string;
+  /** The legend's text for a series without a current value. */
+  readonly missingText: string;
 }
 
 /** A time-series chart with one line per server. The legend repeats the latest values as text for screen readers. */
-export function Plot({ title, times, lines, text }: PlotProps) {
+export function Plot({ title, times, lines, text, missingText }: PlotProps) {
   const container = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot>(undefined);
   const data = [times, ...lines.map(({ values }) => values)] as UPlot.AlignedData;
@@ -55,7 +57,7 @@ export function Plot({ title, times, lines, text }: PlotProps) {
             return (
               <li key={name}>
                 <i class={`line line-${nth % 5}`} />
-                {name} <strong>{last === null ? "–" : text(last)}</strong>
+                {name} <strong>{last === null ? missingText : text(last)}</strong>
               </li>
             );
           })}

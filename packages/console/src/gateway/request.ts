@@ -1,5 +1,6 @@
 /** Options of a request to the gateway. */
 import { signal } from "@preact/signals";
+import { adviceFor } from "@vivarium/core/base";
 
 export interface RequestOptions {
   readonly query?: Readonly<Record<string, string | number | boolean>>;
@@ -62,7 +63,7 @@ async function errorFromResponse(response: Response): Promise<GatewayError> {
   const problem = (await response.json().catch(() => ({}))) as { detail?: string; code?: string };
   return new GatewayError(
     response.status,
-    problem.detail ?? `The gateway responded with status ${response.status}.`,
+    adviceFor("console", problem.detail ?? `The gateway responded with status ${response.status}.`, "rest"),
     problem.code ?? "",
   );
 }

@@ -27,9 +27,11 @@ const POLL_INTERVAL_MS = 2000;
 /** The number of holders or waiters shown before the list is expanded. */
 const MAX_SHOWN = 5;
 
-/** Shows the holders and waiters of the locks below the selected znode, and any deadlocks among them. */
+/** Shows the holders and waiters of all locks, and any deadlocks. The user can limit it to the selected subtree. */
 export function LocksPage() {
-  const { path } = currentRoute.value;
+  const { path: selected } = currentRoute.value;
+  const [isLimited, setLimited] = useState(false);
+  const path = isLimited ? selected : "/";
   const { value, problem } = usePolled(path, POLL_INTERVAL_MS, async (signal) => {
     const address = endpointUrl("locks", path);
     return (await (await request("GET", address, { query: { recursive: true }, signal })).json()) as Report;
@@ -39,12 +41,26 @@ export function LocksPage() {
       <div class="page-head">
         <h1>Locks</h1>
         <span class="muted">
-          below <code>{path}</code>
+          {path === "/" ? (
+            "in the whole tree"
+          ) : (
+            <>
+              below <code>{path}</code>
+            </>
+          )}
         </span>
+        <span class="spacer" />
+        {selected !== "/" && (
+          <button type="button" onClick={() => setLimited(!isLimited)}>
+            {isLimited ? "Show the whole tree" : "Only below the selected node"}
+          </button>
+        )}
       </div>
       {problem !== undefined && <p class="problem">{problem}</p>}
       {value?.isComplete === false && (
-        <p class="hint">The subtree is too large to scan completely. Select a deeper node.</p>
+        <p class="hint">
+          The tree is too large to scan completely. Select a deeper node, and show only the locks below it.
+        </p>
       )}
       {value?.deadlocks.map((cycle) => (
         <p key={cycle[0]?.waitsFor} class="conflict" role="alert">
@@ -53,7 +69,7 @@ export function LocksPage() {
         </p>
       ))}
       {value?.locks.length === 0 && (
-        <p class="muted">No locks are held here. This view shows the locks, elections and semaphores of all clients.</p>
+        <p class="muted">No locks were found. This view shows the locks, elections and semaphores of all clients.</p>
       )}
       <div class="cards">
         {value?.locks.map(({ path: lock, holders, waiting }) => (

@@ -75,6 +75,8 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
   const [showsDiff, setShowsDiff] = useState(false);
   const format = draft?.format ?? preferredFormat;
   const savedText = useMemo(() => toText(data, format), [data, format]);
+  // Only the view is pretty-printed. Editing starts from the stored text, so saving keeps its whitespace.
+  const shownText = useMemo(() => prettyPrint(savedText, format) ?? savedText, [savedText, format]);
   const isStale = draft !== undefined && draft.from.etag !== node.etag;
   const problem = useSyntaxError(draft);
 
@@ -153,7 +155,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
       <SecretGuard isEmpty={data.length === 0} isSecret={isSecret(node.path)} isOpen={draft !== undefined}>
         <TextArea
           name={[node.path, format, draft?.revision ?? node.etag, showsDiff].join(" ")}
-          text={draft?.text ?? savedText}
+          text={draft?.text ?? shownText}
           format={format}
           isEditable={draft !== undefined}
           compareWith={showsDiff && draft !== undefined ? savedText : undefined}

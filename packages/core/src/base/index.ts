@@ -2,6 +2,7 @@
  * Basic utilities for every module: assertions, a queue, batching, the memory budget and safe text output. No I/O and
  * no imports.
  */
+export { ADVICE, adviceFor } from "./advice.ts";
 export { type BatchLimits, batches } from "./batches.ts";
 export { errorMessage, errorStack, toError } from "./errors.ts";
 export { Fifo } from "./fifo.ts";

@@ -1,4 +1,5 @@
 import { CreateMode, type Stat, type ZooKeeper } from "@vivarium/client";
+import { adviceFor } from "@vivarium/core/base";
 import { type Context, type Handler, Hono } from "hono";
 import type { Accounts } from "../accounts.ts";
 import { rejectConsoleWrite } from "../http/cors.ts";
@@ -147,7 +148,8 @@ function sessionRouter(
   return router;
 }
 
-function errorReply({ message, status, extras: { headers = {} } }: Problem, c: Context): Reply {
+function errorReply({ message: detail, status, extras: { headers = {} } }: Problem, c: Context): Reply {
+  const message = adviceFor("apacheRest", detail, "rest");
   return formatReply(c, "error", { request: `${c.req.method} ${c.req.path}`, message }, { status, headers });
 }
 

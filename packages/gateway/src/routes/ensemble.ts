@@ -83,7 +83,7 @@ const Client = z.object({
   queued: number.describe("The number of outstanding requests."),
   avgLatencyMs: number.describe("The average request latency."),
   maxLatencyMs: number,
-  ephemerals: z.int().describe("The number of ephemeral nodes that the session owns."),
+  ephemerals: z.int().nullable().describe("The number of ephemeral nodes that the session owns. Null if unknown."),
 });
 
 const clients = route({
@@ -100,22 +100,28 @@ const clients = route({
   responses: {
     200: {
       doc: "Sorted by the number of ephemeral nodes, descending.",
-      schema: z.object({ total: z.int(), clients: z.array(Client), problems: Problems }),
+      schema: z.object({
+        total: z.int().nullable().describe("Null if no server reported its sessions."),
+        clients: z.array(Client),
+        problems: Problems,
+      }),
     },
   },
   async run({ zk, servers, walks, exchange, query: { search, limit } }) {
-    const { clients: all, problems } = await servers.clients(zk);
+    const { clients: all, isKnown, problems } = await servers.clients(zk);
     // Searching in paths that the caller may not list would reveal them letter by letter.
     const matching =
-      search === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals.filter((path) => path.includes(search)));
+      search === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals?.filter((path) => path.includes(search)) ?? []);
     const visible = new Set(matching.length === 0 ? [] : await walks.run(exchange, () => visiblePaths(zk, matching)));
     const matched = all.filter(
       ({ session, address: from, ephemerals }) =>
-        session.includes(search) || from?.includes(search) === true || ephemerals.some((path) => visible.has(path)),
+        session.includes(search) || from?.includes(search) === true || ephemerals?.some((path) => visible.has(path)),
     );
-    matched.sort((a, b) => b.ephemerals.length - a.ephemerals.length);
-    const page = matched.slice(0, limit).map((client) => ({ ...client, ephemerals: client.ephemerals.length }));
-    return jsonReply({ total: matched.length, clients: page, problems });
+    matched.sort((a, b) => (b.ephemerals?.length ?? 0) - (a.ephemerals?.length ?? 0));
+    const page = matched
+      .slice(0, limit)
+      .map((client) => ({ ...client, ephemerals: client.ephemerals?.length ?? null }));
+    return jsonReply({ total: isKnown ? matched.length : null, clients: page, problems });
   },
 });
 
@@ -130,8 +136,8 @@ const client = route({
       doc: `At most ${MAX_PATHS} paths of each, and only those whose parent you may list.`,
       schema: z.object({
         ...Client.omit({ ephemerals: true }).shape,
-        ephemerals: z.array(z.string()),
-        watches: z.array(z.string()),
+        ephemerals: z.array(z.string()).nullable().describe("Null if unknown."),
+        watches: z.array(z.string()).nullable().describe("Null if unknown."),
         problems: Problems,
       }),
     },
@@ -144,8 +150,9 @@ const client = route({
     const watches = servers.toClientPaths([...watched.results.values()].flatMap((paths) => paths.get(id) ?? []));
     return jsonReply({
       ...matched,
-      ephemerals: await visiblePaths(zk, matched.ephemerals.slice(0, MAX_PATHS)),
-      watches: await visiblePaths(zk, [...new Set(watches)].sort().slice(0, MAX_PATHS)),
+      ephemerals: matched.ephemerals && (await visiblePaths(zk, matched.ephemerals.slice(0, MAX_PATHS))),
+      watches:
+        watched.results.size === 0 ? null : await visiblePaths(zk, [...new Set(watches)].sort().slice(0, MAX_PATHS)),
       problems: [...problems, ...watched.problems],
     });
   },

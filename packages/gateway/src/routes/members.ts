@@ -1,5 +1,5 @@
 /** The route for dynamic reconfiguration. The leader validates and authorizes it like any other `reconfig`. */
-import { BadArgumentsError, UnimplementedError } from "@vivarium/client";
+import { BadArgumentsError, ConnectionLossError, UnimplementedError } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
@@ -21,13 +21,28 @@ const change = route({
       schema: z.object({ version: z.number().nullable() }),
     },
   },
-  async run({ zk, servers, body: { joining, leaving, leader, version } }) {
-    try {
-      const config = await zk.reconfig({
+  async run({ zk, servers, transferLeadership, body: { joining, leaving, leader, version } }) {
+    const condition = version === undefined ? {} : { fromConfig: version };
+    const reconfigure = async () => {
+      if (transferLeadership !== undefined && leader !== undefined && joining.length + leaving.length === 0) {
+        // This read fails if the servers refuse the caller's own session.
+        await zk.getConfig();
+        return transferLeadership({ leader, ...condition });
+      }
+      return zk.reconfig({
         ...(joining.length > 0 && { joining: joining.join(",") }),
         ...(leaving.length > 0 && { leaving: leaving.join(",") }),
         ...(leader !== undefined && { leader }),
-        ...(version !== undefined && { fromConfig: version }),
+        ...condition,
+      });
+    };
+    try {
+      const config = await reconfigure().catch(async (error) => {
+        // A leader that steps down closes its client connections, possibly before it has responded.
+        if (!(error instanceof ConnectionLossError) || leader === undefined || version === undefined) throw error;
+        const current = await zk.getConfig();
+        if (current.version > version) return current;
+        throw error;
       });
       return jsonReply({ version: config.version ?? null });
     } catch (error) {

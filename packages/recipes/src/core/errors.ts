@@ -3,6 +3,7 @@
  * and a timed-out wait with `RequestTimeoutError`.
  */
 import { NoNodeError } from "@vivarium/client";
+import { ADVICE } from "@vivarium/client/internal";
 
 /**
  * The base class of all recipe errors.
@@ -126,10 +127,7 @@ export class ForeignNodeError extends RecipeError {
 export class MissingChrootError extends RecipeError {
   /** Creates the error for `chroot`, which becomes its `path`. */
   constructor(chroot: string) {
-    super(
-      chroot,
-      `the chroot ${chroot} does not exist; check the connect string, or create it with zk.ensurePath("/")`,
-    );
+    super(chroot, `the chroot ${chroot} does not exist; check the connect string, or ${ADVICE.missingChroot.client}`);
   }
 }
 

@@ -73,6 +73,13 @@ test("an unknown command and a wrong method are reported", async (t) => {
   assert.equal((await fixture.request("/commands/%E0%A4%A", {})).status, 400);
 });
 
+test("the index links to endpoints that exist", async (t) => {
+  const fixture = await start(t);
+  const paths = [...(await (await fixture.request("/")).text()).matchAll(/href="(.*?)"/g)].map(([, path = ""]) => path);
+  assert.deepEqual(paths, ["/commands", "/metrics", "/livez", "/readyz"]);
+  for (const path of paths) assert.equal((await fixture.request(path)).status, 200, path);
+});
+
 test("secrets in the configuration are redacted", async (t) => {
   const fixture = await start(t, superUser);
   for (const name of ["icfg", "sysp"]) {
@@ -94,10 +101,10 @@ test("a loading server is live but not ready, a serving one is both, and a stopp
   });
   assert.deepEqual(await (await fixture.request("/readyz")).json(), {
     ok: true,
-    server: null,
-    serving: null,
-    lag: null,
-    disk: null,
+    server: "ok",
+    serving: "ok",
+    lag: "ok",
+    disk: "ok",
   });
   await fixture.server.stop();
   for (const path of ["/livez", "/readyz"]) assert.equal((await fixture.request(path)).status, 503, path);

@@ -1,6 +1,7 @@
 import type { HttpBindings } from "@hono/node-server";
 import { type HttpListener, type Logger, LogThrottle, NodeClock } from "@vivarium/core/runtime";
 import { Hono } from "hono";
+import { html } from "hono/html";
 import { ConfigError } from "../config/index.ts";
 import type { RunningServer } from "../service/index.ts";
 import type { Https } from "../tls/index.ts";
@@ -131,12 +132,31 @@ function adminRouter(server: RunningServer, commands: CommandRunner): Router {
   router.get("/readyz", async () => healthResponse(await probes.ready()));
   // The health checks are registered first, so they bypass the memory budget and the throttle.
   router.use(chargeResponses(server.status().budget), throttleRequests());
-  return router.route("/", commandRoutes(commands, config));
+  router.route("/", commandRoutes(commands, config));
+  return router.get("/", (c) => c.html(indexPage(config.adminCommandUrl)));
+}
+
+function indexPage(commandsPath: string) {
+  const endpoints = [
+    [commandsPath, "admin commands"],
+    ["/metrics", "metrics for Prometheus"],
+    ["/livez", "liveness check"],
+    ["/readyz", "readiness check"],
+  ];
+  return html`<!doctype html>
+<html lang="en">
+<title>Vivarium admin server</title>
+<h1>Vivarium admin server</h1>
+<ul>
+${endpoints.map(([path, purpose]) => html`<li><a href="${path}">${path}</a>: ${purpose}</li>\n`)}</ul>
+</html>
+`;
 }
 
 function healthResponse(findings: CheckResults): Response {
   const isHealthy = Object.values(findings).every((problem) => problem === null);
-  return jsonResponse({ ok: isHealthy, ...findings }, { status: isHealthy ? 200 : 503 });
+  const checks = Object.entries(findings).map(([name, problem]) => [name, problem ?? "ok"]);
+  return jsonResponse({ ok: isHealthy, ...Object.fromEntries(checks) }, { status: isHealthy ? 200 : 503 });
 }
 
 function withMetrics(router: Router, exporter: () => Promise<PrometheusExporter>): Router {

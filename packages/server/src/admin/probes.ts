@@ -33,7 +33,8 @@ export class Probes {
       ...this.live(),
       serving: serving(status),
       lag: lag(status),
-      disk: status.server && (await this.#disk.problem()),
+      // The disk is checked only while the server is serving.
+      ...(status.server !== null && { disk: await this.#disk.problem() }),
     };
   }
 }

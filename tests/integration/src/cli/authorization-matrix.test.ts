@@ -258,6 +258,7 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   "POST /v1/sign-in": { rule: everyone, body: () => ({ user: "owner", password: "guess" }), status: 204 },
   "DELETE /v1/sign-in": { rule: everyone, status: 204 },
   "GET /v1/openapi.json": PUBLIC,
+  "GET /healthz": PUBLIC,
   "GET /": { rule: everyone, status: 302 },
   "GET /console/*": { rule: everyone, url: () => "/console/" },
 

@@ -7,6 +7,7 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
@@ -24,7 +25,10 @@ async function runCommand(...args: string[]): Promise<{ code: number; out: strin
 }
 
 /** Starts an ensemble in a child process, and resolves when all servers are serving. */
-async function startEnsemble(t: TestContext, ...args: string[]): Promise<{ ready: string; stop(): Promise<void> }> {
+async function startEnsemble(
+  t: TestContext,
+  ...args: string[]
+): Promise<{ ready: string; output(): string; stop(): Promise<void> }> {
   const child = spawn(process.execPath, [bin, "ensemble", ...args], { stdio: ["ignore", "pipe", "pipe"] });
   t.after(() => child.kill("SIGKILL"));
   let output = "";
@@ -39,6 +43,7 @@ async function startEnsemble(t: TestContext, ...args: string[]): Promise<{ ready
   });
   return {
     ready,
+    output: () => output,
     async stop() {
       child.kill("SIGTERM");
       await once(child, "close");
@@ -75,6 +80,55 @@ test("servers can be added and removed while the ensemble runs, and a restart ke
   const second = await startEnsemble(t, ...dataDirArgs);
   assert.equal(second.ready, "2 leader");
   await second.stop();
+});
+
+test("the console has metrics, history and leadership transfer after a server is lost", {
+  timeout: 120_000,
+}, async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "vivarium-ensemble-"));
+  removeAtExit(directory);
+  const ensemble = await startEnsemble(
+    t,
+    "--data-dir",
+    directory,
+    "--port",
+    `${20_000 + Math.floor(Math.random() * 9_000)}`,
+  );
+  const url = /console +(\S+)/.exec(ensemble.output())?.[1];
+  const send = (method: string, path: string, body?: object, headers = {}) =>
+    fetch(`${url}v1/${path}`, { method, headers, body: body === undefined ? null : JSON.stringify(body) });
+  /** Repeats a GET until its response satisfies `isReady`. */
+  const poll = async <T>(path: string, isReady: (value: T) => boolean): Promise<T> => {
+    for (;;) {
+      const response = await send("GET", path);
+      const value = (await response.json()) as T;
+      if (response.ok && isReady(value)) return value;
+      await wait(50, undefined, { signal: t.signal });
+    }
+  };
+  type View = { version: number; servers: { id: number; state: string }[] };
+  const idOf = ({ servers }: View, role: string) => servers.find(({ state }) => state === role)?.id;
+
+  await poll<View>("ensemble/metrics", ({ servers }) => servers.length === 3);
+  assert.equal((await send("PUT", "nodes/a", {})).status, 201);
+  const acl = [{ scheme: "auth", id: "", perms: "crwda" }];
+  const operations = [{ op: "create", path: "/private", text: "secret", acl }];
+  assert.ok((await send("POST", "multi", { operations }, { authorization: `Basic ${btoa("anna:pass")}` })).ok);
+  const view = await poll<View>("ensemble", (value) => idOf(value, "follower") !== undefined);
+  const leader = idOf(view, "follower");
+
+  // Anonymous callers may transfer leadership, but have no other permission of the superuser.
+  assert.equal((await send("GET", "history/private")).status, 401);
+  assert.equal((await send("DELETE", "ensemble/clients/0x1")).status, 401);
+  assert.equal((await send("POST", "ensemble/members", { leader, leaving: [idOf(view, "leader")] })).status, 401);
+  assert.equal((await send("POST", "ensemble/members", { leader }, { origin: "https://evil.example" })).status, 403);
+  const transfer = await send("POST", "ensemble/members", { leader, version: view.version });
+  assert.equal(transfer.status, 200, await transfer.text());
+  await poll<View>("ensemble", (value) => idOf(value, "leader") === leader);
+
+  process.kill(Number(new RegExp(`server ${leader} .* pid (\\d+)`).exec(ensemble.output())?.[1]), "SIGKILL");
+  await poll<{ changes: unknown[] }>("history/a", ({ changes }) => changes.length === 1);
+  await ensemble.stop();
 });
 
 test("invalid arguments exit with code 2 and an explanation", async () => {

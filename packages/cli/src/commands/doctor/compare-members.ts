@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
+import { adviceFor } from "@vivarium/core/base";
 import { zxidText } from "@vivarium/server/internal/data-files";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
@@ -28,7 +29,9 @@ export async function compareMembers(
   const { differences, uncompared } = compareStates(members);
   const findings: Finding[] = [];
   for (const { one, other, evidence } of differences) {
-    const paths = await differingNodes(one, other, options).catch((error: Error) => [`(${error.message})`]);
+    const paths = await differingNodes(one, other, options).catch((error: Error) => [
+      `(${adviceFor("cli", error.message)})`,
+    ]);
     findings.push({
       kind: "data-mismatch",
       severity: "error",

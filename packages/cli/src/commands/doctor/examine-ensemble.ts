@@ -7,6 +7,7 @@ import {
   viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
+import { adviceFor } from "@vivarium/core/base";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
@@ -76,7 +77,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const tree = await examineTree(zk, maxNodes).catch((error: unknown) => {
       // An unhealthy ensemble may stop responding. The findings so far are still reported.
       if (!(error instanceof RequestError)) throw error;
-      return couldNotCheck(`The tree could not be read: ${error.message}`);
+      return couldNotCheck(`The tree could not be read: ${adviceFor("cli", error.message)}`);
     });
     return diagnosisOf([...parts, tree]);
   } finally {

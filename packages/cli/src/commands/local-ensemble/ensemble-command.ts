@@ -9,8 +9,11 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { readSettings } from "../server/server-command.ts";
+import { runOnAnyServer } from "./admin-channel.ts";
+import { openEnsembleConsole } from "./ensemble-console.ts";
 import { EnsembleDirectory, firstPortOf } from "./ensemble-directory.ts";
 import { EnsembleProcesses } from "./ensemble-processes.ts";
+import { EnsembleSettings } from "./ensemble-settings.ts";
 
 const JOIN_TIMEOUT_S = 60;
 const EXIT_TIMEOUT_MS = 30_000;
@@ -27,7 +30,7 @@ interface Plan {
 export async function ensembleCommand(invocation: Invocation): Promise<number> {
   const { line, terminal, version, program } = invocation;
   const plan = readPlan(line);
-  const { action, directory, settings } = plan;
+  const { action, directory } = plan;
   if (action.name === "add") return add(directory, invocation);
   if (action.name === "remove") return remove({ ...plan, id: action.id }, invocation);
   const members = await membersToRun(directory, line);
@@ -35,10 +38,29 @@ export async function ensembleCommand(invocation: Invocation): Promise<number> {
     terminal.printError(`vivarium ensemble: ${members}\n`);
     return ExitCode.invalidInvocation;
   }
+  const settings = new EnsembleSettings(firstPortOf(members), plan.settings);
   const files = await directory.files();
-  const processes = new EnsembleProcesses({ files, readFiles: () => directory.files(), settings, terminal, program });
-  terminal.print(startupBanner(directory, version, members, processes.pids));
-  return processes.ended;
+  let processes: EnsembleProcesses | undefined;
+  const web = await openEnsembleConsole({
+    directory,
+    hosts: async () => hostsOf(await directory.members()).join(),
+    settings: settings.ofGateway,
+    admin: (request) => runOnAnyServer(processes?.adminCommands ?? [], request),
+    terminal,
+  });
+  try {
+    const settingsOf = (id: number) => settings.ofServer(id);
+    processes = new EnsembleProcesses({ files, readFiles: () => directory.files(), settingsOf, terminal, program });
+    const webRows =
+      web === undefined
+        ? []
+        : [web.row, ["sign in", `to change members: user and password in ${directory.superUserFile}`]];
+    const rows = [...webRows, ...settings.adminRows(members.map(({ id }) => id))];
+    terminal.print(startupBanner({ directory, version, members, pids: processes.pids, httpRows: rows }));
+    return await processes.ended;
+  } finally {
+    await web?.gateway.close();
+  }
 }
 
 function readPlan(line: CommandLine): Plan {
@@ -50,7 +72,7 @@ function readPlan(line: CommandLine): Plan {
   return {
     action: name === "remove" ? { name, id: id ?? 0 } : { name: name === "add" ? name : "run" },
     directory: new EnsembleDirectory(resolve(line.value("data-dir") ?? "")),
-    settings: line.values("set"),
+    settings: [...line.values("set"), ...line.values("http").map((port) => `gateway.port=${port}`)],
     isForced: line.has("yes"),
   };
 }
@@ -135,15 +157,20 @@ const connectionArgs = ({ superUserFile }: EnsembleDirectory, members: readonly 
   superUserFile,
 ];
 
-function startupBanner(
-  directory: EnsembleDirectory,
-  version: string,
-  members: readonly EnsembleMember[],
-  pids: ReadonlyMap<number, number>,
-): string {
+interface BannerOptions {
+  readonly directory: EnsembleDirectory;
+  readonly version: string;
+  readonly members: readonly EnsembleMember[];
+  readonly pids: ReadonlyMap<number, number>;
+  /** The rows about the console and the admin servers. */
+  readonly httpRows: readonly (readonly string[])[];
+}
+
+function startupBanner({ directory, version, members, pids, httpRows }: BannerOptions): string {
   const hosts = hostsOf(members).join(",");
   const rows = [
     ...members.map((member) => [`server ${member.id}`, `${hostsOf([member])}  pid ${pids.get(member.id)}`]),
+    ...httpRows,
     ["data", `${directory.path}, one directory per server`],
     ["shell", `npx vivarium shell ${hosts}`],
     ["connect", `zkCli.sh -server ${hosts}`],

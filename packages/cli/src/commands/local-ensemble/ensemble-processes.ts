@@ -1,7 +1,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
+import { adminCommandsOf, type RunAdminCommand } from "./admin-channel.ts";
 
 /** The delay before a server that exited is restarted. */
 const RESTART_MS = 2000;
@@ -14,8 +16,8 @@ export interface EnsembleProcessesOptions {
   readonly files: ReadonlyMap<number, string>;
   /** Reads the current value of `files` from disk. */
   readFiles(): Promise<ReadonlyMap<number, string>>;
-  /** `name=value` settings for all servers. */
-  readonly settings: readonly string[];
+  /** Returns the `name=value` settings of a server. */
+  settingsOf(id: number): readonly string[];
   readonly terminal: Terminal;
   /** The path of the `vivarium` script. */
   readonly program: string;
@@ -39,6 +41,7 @@ export class EnsembleProcesses {
   readonly #options: EnsembleProcessesOptions;
   #files: ReadonlyMap<number, string>;
   readonly #running = new Map<number, ChildProcess>();
+  readonly #adminCommands = new Map<number, RunAdminCommand>();
   /** The role of each serving server, by ID. */
   readonly #roles = new Map<number, string>();
   /** Log lines buffered during startup. Null once lines are printed immediately. */
@@ -74,6 +77,11 @@ export class EnsembleProcesses {
     return new Map(Array.from(this.#running, ([id, { pid = 0 }]) => [id, pid]));
   }
 
+  /** A function that runs admin commands, for each running server. */
+  get adminCommands(): RunAdminCommand[] {
+    return [...this.#adminCommands.values()];
+  }
+
   #reconcile(currentFiles: ReadonlyMap<number, string>): void {
     if (this.#isStopping) return;
     const before = this.#files;
@@ -85,12 +93,16 @@ export class EnsembleProcesses {
   }
 
   #start(id: number): ChildProcess {
-    const { program, settings } = this.#options;
-    const settingArgs = settings.flatMap((setting) => ["--set", setting]);
+    const { program, settingsOf } = this.#options;
+    const settingArgs = settingsOf(id).flatMap((setting) => ["--set", setting]);
     const args = ["server", this.#files.get(id) ?? "", ...settingArgs, "--until-input-ends"];
-    const child = spawn(process.execPath, [program, ...args], { stdio: ["pipe", "ignore", "pipe"] });
+    const child = spawn(process.execPath, [program, ...args], {
+      stdio: ["pipe", "ignore", "pipe", "ipc"],
+      serialization: "advanced",
+    });
     this.#running.set(id, child);
-    createInterface({ input: child.stderr }).on("line", (line) => this.#onLogLine(id, line));
+    this.#adminCommands.set(id, adminCommandsOf(child));
+    createInterface({ input: child.stderr as Readable }).on("line", (line) => this.#onLogLine(id, line));
     // "close" comes after the last line, "exit" may come before it.
     child.once("close", (code) => this.#onExit(id, code));
     return child;
@@ -128,6 +140,7 @@ export class EnsembleProcesses {
   #onExit(id: number, code: number | null): void {
     const { terminal } = this.#options;
     this.#running.delete(id);
+    this.#adminCommands.delete(id);
     if (this.#isStopping) {
       if (this.#running.size === 0) this.#allEnded(this.#exitCode);
       return;

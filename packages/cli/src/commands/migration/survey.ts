@@ -7,6 +7,7 @@ import {
   viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
+import { adviceFor } from "@vivarium/core/base";
 import { formatHostAndPort, Role } from "@vivarium/core/protocol";
 import { isWildcardAddress } from "@vivarium/core/runtime";
 import { formatProblem, type ParsedConfig, type ServerConfig } from "@vivarium/server/internal/config";
@@ -44,7 +45,7 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
   const blockers = warnings.map(formatProblem);
   const members = await membersOf(config, localMember, { ...identity, hosts: queryOptions.hosts, timeoutMs }).catch(
     (error: Error) => {
-      blockers.push(`The membership could not be read from a quorum: ${error.message}.`);
+      blockers.push(`The membership could not be read from a quorum: ${adviceFor("cli", error.message)}.`);
       return [localMember, ...config.membership.members.filter(({ id }) => id !== localMember.id)];
     },
   );

@@ -6,6 +6,7 @@ import { ExitCode } from "../../exit-code.ts";
 import { StopSignals } from "../../stop-signals.ts";
 import type { Terminal } from "../../terminal.ts";
 import { type LoadedServerConfig, loadServerConfig } from "../environment/load-server-config.ts";
+import { type RunAdminCommand, serveParentProcess } from "../local-ensemble/admin-channel.ts";
 import { describeFailure } from "./start-failure.ts";
 import { startupBanner } from "./startup-banner.ts";
 
@@ -15,6 +16,8 @@ export interface ServerHandle extends Pick<RunningServer, "address" | "stop" | "
   readonly adminPort?: number | undefined;
   /** Undefined if the gateway is not running. */
   readonly httpPort?: number | undefined;
+  /** Undefined if the admin server is not running. */
+  readonly runAdminCommand?: RunAdminCommand | undefined;
 }
 
 export type StartServer = (options: {
@@ -53,6 +56,7 @@ export async function serverCommand(
       return ExitCode.ok;
     }
     const server = await startServer({ config, logger });
+    if (line.has("until-input-ends")) serveParentProcess(server.runAdminCommand);
     if (logging.format === "text") terminal.print(startupBanner({ version, config, ...server }));
     await untilStopped(server, signals);
     logger.info("stopped");

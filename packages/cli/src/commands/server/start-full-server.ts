@@ -23,6 +23,7 @@ export const startFullServer: StartServer = async ({ config, logger }) => {
       config,
       logger,
     );
+    const commands = admin?.commands;
     const { archiveFolder } = config;
     const archive =
       archiveFolder === undefined
@@ -33,6 +34,7 @@ export const startFullServer: StartServer = async ({ config, logger }) => {
       stopped: server.stopped,
       adminPort: admin?.adminPort,
       httpPort: gateway?.port,
+      runAdminCommand: commands && ((request) => commands.run(request)),
       async stop() {
         await gateway?.close();
         await archive?.close();

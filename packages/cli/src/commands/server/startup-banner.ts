@@ -39,7 +39,8 @@ function adminRow(config: ServerConfig, port: number): [string, string] {
   return ["admin", `${adminCommandsAt(config, port)}  /readyz  /metrics`];
 }
 
-function httpRow({ gatewayHost, gatewayConsole, gatewayHttps }: ServerConfig, port: number): [string, string] {
+/** Returns the banner row of a gateway: the URL of its console, or a sample request if the console is off. */
+export function httpRow({ gatewayHost, gatewayConsole, gatewayHttps }: ServerConfig, port: number): [string, string] {
   const url = `${gatewayHttps ? "https" : "http"}://${reachableAt({ host: gatewayHost, port })}`;
   return gatewayConsole === "off" ? ["http", `curl ${url}/v1/children/`] : ["console", `${url}/`];
 }

@@ -5,7 +5,7 @@ const introduction = `<!-- Generated from packages/cli/src/shell/commands by \`n
 
 # Shell command reference
 
-This page lists the output of \`help COMMAND\` for every command. See [shell.md](../operations/shell.md) for an introduction.
+This page lists every command of \`vivarium shell\`, as printed by \`help COMMAND\`. See [Shell](../operations/shell.md) for an introduction.
 
 Every command also accepts \`--json\`, which prints one JSON value per line, and \`--yes\`, which skips confirmation prompts.
 `;
@@ -15,7 +15,7 @@ export function commandsPage(commands: readonly Command[]): string {
   const sections = Object.entries(topics).map(([topic, title]) => {
     const texts = commands
       .filter((command) => command.topic === topic)
-      .map((command) => `### ${command.name}\n\n\`\`\`\n${helpOf(command)}\n\`\`\`\n`);
+      .map((command) => `### ${command.name}\n\n\`\`\`text\n${helpOf(command)}\n\`\`\`\n`);
     return `## ${title}\n\n${texts.join("\n")}`;
   });
   return `${introduction}\n${sections.join("\n")}`;

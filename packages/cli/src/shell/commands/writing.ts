@@ -1,4 +1,5 @@
 import { type ACL, CreateMode, ErrorCode, NoNodeError } from "@vivarium/client";
+import { MAX_TTL_MS } from "@vivarium/core/protocol";
 import { UsageError } from "../language/usage-error.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import {
@@ -23,7 +24,11 @@ const create = command({
     ephemeral: booleanFlag("e", "Ephemeral: deleted when this session ends"),
     sequence: booleanFlag("s", "Sequential: append an increasing number to the name"),
     container: booleanFlag("c", "Container: deleted after its last child is deleted"),
-    ttl: valueFlag("t", integer("ms", 1), "TTL: deleted if it has no children and is not modified for this long"),
+    ttl: valueFlag(
+      "t",
+      integer("ms", 1, MAX_TTL_MS),
+      "TTL: deleted if it has no children and is not modified for this long",
+    ),
     recursive: booleanFlag("p", "Create missing parent nodes"),
     base64: booleanFlag("b", "The data is base64-encoded"),
     async: ignoredFlag,

@@ -1,5 +1,6 @@
 /** zkCli's error messages. They are reproduced exactly, because scripts match on them. */
 import { ErrorCode, RequestError } from "@vivarium/client";
+import { adviceFor } from "@vivarium/core/base";
 
 const ZKCLI_PREFIXES = new Map<number, string>([
   [ErrorCode.NONODE, "Node does not exist: "],
@@ -15,11 +16,12 @@ const ZKCLI_PREFIXES = new Map<number, string>([
 ]);
 
 export function failureText(error: Error): string {
-  if (!(error instanceof RequestError)) return error.message;
+  const message = adviceFor("shell", error.message);
+  if (!(error instanceof RequestError)) return message;
   if (error.code === ErrorCode.RECONFIGDISABLED) {
     return "KeeperErrorCode = Reconfig is disabled: set reconfigEnabled=true on the servers";
   }
   const prefix = ZKCLI_PREFIXES.get(error.code);
-  if (prefix === undefined || error.path === undefined) return error.message;
+  if (prefix === undefined || error.path === undefined) return message;
   return `${prefix}${error.path}`;
 }
