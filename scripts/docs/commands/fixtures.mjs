@@ -114,6 +114,12 @@ export const fixtures = {
       '(cd "$CHECKOUT"; git ls-files "*package*.json" "scripts/*.mjs" "*/version.ts" "*deploy*" | tar c -T -) | tar x',
     rules: [{ when: /^git |^npm publish/, skip: "publishes a release" }],
   },
+  "docs/operations/tools.md": {
+    // An ensemble needs three ranges of ports, so pick one below the ephemeral port range.
+    rules: [
+      { when: /^vivarium ensemble$/, as: `$& --port ${20_000 + Math.floor(Math.random() * 9000)}`, until: /^ready: /m },
+    ],
+  },
   "docs/operations/shell.md": {
     given: `${nodes("/app", "/app/port", "/app/config")}; ${scripts("backup.sh", "report.sh", "reload.sh")}
       echo 'ls /' >commands.txt; echo 'port <%= await it.get("/app/port") %>' >web.conf.eta`,

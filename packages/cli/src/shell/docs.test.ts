@@ -11,7 +11,9 @@ import { runShellScript } from "./testing/run-script.ts";
 
 const page = (name: string): string => readFileSync(new URL(`../../../../docs/${name}`, import.meta.url), "utf8");
 
-const transcripts = [...page("operations/shell.md").matchAll(/^```\n(> [\s\S]*?)^```$/gm)].map(([, text = ""]) => text);
+const transcripts = [...page("operations/shell.md").matchAll(/^```text\n(> [\s\S]*?)^```$/gm)].map(
+  ([, text = ""]) => text,
+);
 
 test("the page has transcripts", () => assert.equal(transcripts.length, 3));
 
