@@ -166,8 +166,13 @@ export class Exchange {
   /** Sends the request now if the connection is open and nothing is queued. Otherwise queues it. */
   submit(request: Request, open: boolean, nowMs: number): void {
     this.counters.requests++;
-    if (open && this.queue.canSendNow && this.#hasCapacity) this.#send(request, nowMs);
+    if (open && this.canSendNow) this.#send(request, nowMs);
     else this.queue.enqueue(request);
+  }
+
+  /** Whether a request on an open connection would bypass the queue. */
+  get canSendNow(): boolean {
+    return this.queue.canSendNow && this.#hasCapacity;
   }
 
   get #hasCapacity(): boolean {

@@ -20,3 +20,4 @@ export {
   retryOnConnectionLoss,
   untilConnected,
 } from "./retry.ts";
+export { canSendNow } from "./zookeeper.ts";

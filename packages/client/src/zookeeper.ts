@@ -594,6 +594,11 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#core.drained(options);
   }
 
+  /** @internal */
+  get canSendNow(): boolean {
+    return this.state === "connected" && this.#core.machine.exchange.canSendNow;
+  }
+
   /** Running totals of requests, bytes and connections. */
   get counters(): Readonly<Counters> {
     return this.#core.machine.exchange.counters;
@@ -744,4 +749,9 @@ export async function connect(connectString: string, options: ClientOptions & Ca
     void zk.close();
     throw error;
   }
+}
+
+/** Whether the next call would be sent on the current connection without being queued. */
+export function canSendNow(zk: ZooKeeper): boolean {
+  return zk.canSendNow;
 }

@@ -25,6 +25,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import {
+  canSendNow,
   Deadline,
   isSessionReplaced,
   markMayHaveHappened,
@@ -274,6 +275,8 @@ export class JournalAttempt {
     prefix: Transaction,
     build: TransactionBuilder<Results>,
   ): Promise<Results> {
+    // A request that is not queued cannot be withdrawn, and an abort signal is costly on this hot path.
+    if (canSendNow(this.#zk)) return this.#awaitResponse(commitWithPrefix(prefix, build, NO_TIMEOUT));
     const controller = new AbortController();
     const withdraw = (): void => controller.abort();
     const { signal } = this.#deadline;
@@ -288,6 +291,17 @@ export class JournalAttempt {
       signal?.removeEventListener("abort", withdraw);
       unsubscribe();
     }
+  }
+
+  /** Waits for the response to a transaction that was sent. If the deadline passes first, its outcome is unknown. */
+  #awaitResponse<Results>(response: Promise<Results>): Promise<Results> {
+    let isInFlight = true;
+    const settled = response.finally(() => {
+      isInFlight = false;
+    });
+    return this.#deadline.wait(settled).catch((error) => {
+      throw isInFlight ? markMayHaveHappened(error) : error;
+    });
   }
 
   /** Handles a transaction without a response. Every error that it throws has `mayHaveHappened` set. */

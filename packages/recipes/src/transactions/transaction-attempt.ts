@@ -157,7 +157,8 @@ export class TransactionAttempt implements OptimisticTransaction {
     this.#isOpen = false;
     const reads = this.#reads;
     await reads.finish();
-    this.#operations = [...(await this.#missingNodeChecks()), ...this.#versionChecks(), ...this.#writeOperations()];
+    const missingNodeChecks = [...reads.nodes.values()].includes(null) ? await this.#missingNodeChecks() : [];
+    this.#operations = [...missingNodeChecks, ...this.#versionChecks(), ...this.#writeOperations()];
     this.#journalAttempt ??= Journal.below(this.#source, this.#options, this.#markerParents()).begin(this.#deadline);
     // This validation is pipelined with the creation of the marker, so the second one is normally unnecessary.
     if (!this.#journalAttempt.isReady && !(await reads.validate())) return false;
