@@ -172,10 +172,12 @@ function writeDocs(results) {
     writeFileSync(join(docs, "bench", `${plot.name}.svg`), svg);
     return [`![${plot.title}](../bench/${plot.name}.svg)`];
   });
+  // The stalls of individual suites are diagnostics. The page shows only the longest, and latest.json has them all.
+  const metrics = Object.fromEntries(Object.entries(results.metrics).filter(([key]) => !/^(stall|turn)\./.test(key)));
   const sections = {
     goals: `${table(goals, namesOf(results), { goals: true })}\n\n${reached} of ${goals.length} goals are reached. ${describeRun(results)}`,
     plots: [...imageLinks, remarks(results)].join("\n\n").trim(),
-    others: table(otherRows(results), namesOf(results)),
+    others: table(otherRows({ ...results, metrics }), namesOf(results)),
   };
   const page = join(docs, "reference", "performance.md");
   let text = readFileSync(page, "utf8");

@@ -92,7 +92,10 @@ export const fixtures = {
     ],
   },
   "docs/internals/memory.md": {
-    rules: [{ when: /(.*) packages\/…/, as: '(cd "$CHECKOUT"; $1 packages/cli/bin/vivarium.js help)' }],
+    rules: [{ when: /^node .*/, as: '(cd "$CHECKOUT"; $&)' }],
+  },
+  "docs/internals/testing.md": {
+    rules: [{ when: /^npm run (crash|fuzz|abuse) /, skip: "takes minutes; a step of .ci/run makes a shorter run" }],
   },
   "docs/operations/migrate.md": {
     before: ensembleOfOne,

@@ -16,7 +16,7 @@ export function configurationPage(): string {
       ignoredSettings.filter(({ form }) => form !== "environment"),
     ),
     section(
-      "## Environment variables of Apache's scripts\n\nHow Vivarium treats each variable:",
+      "## Environment variables of Apache's scripts\n\nApache's `zkServer.sh` reads these variables. The table shows how Vivarium treats each.",
       ignoredSettings.filter(({ form }) => form === "environment"),
     ),
   ].join("\n\n")}\n`;
@@ -42,7 +42,9 @@ export function settingsHelp(): string {
 
 const introduction = `<!-- Generated from packages/server/src/config by \`npm run build && node scripts/configuration-page.mjs\`. Edit the tables there. -->
 
-# Configuration
+# Configuration reference (zoo.cfg)
+
+This page lists every server setting, with its type and default value.
 
 \`vivarium server zoo.cfg\` reads an Apache ZooKeeper configuration file unchanged. Without a file, the server listens on
 127.0.0.1:2181 and stores its data in \`./data\`.
@@ -69,9 +71,16 @@ name and expected format. An unknown name causes a warning that suggests the clo
 - A missing \`clientPort\` is an error. Apache starts a server without a client port.
 - \`authProvider.X\` names an npm module, not a Java class.
 
-The column *Where* shows where Apache reads a setting. *file*: only in zoo.cfg. *property*: as \`zookeeper.<name>\` on the Java
-command line, or as \`<name>\` in the file. *both*: a zoo.cfg key that is also a Java property. *unprefixed*: a Java property
-without the \`zookeeper.\` prefix. \`--set\` accepts all of them, with or without the prefix.`;
+## How to read the tables
+
+Vivarium accepts every setting both in the file and with \`--set\`. The column *Where* matters only if you also run Apache ZooKeeper:
+
+| Where | Apache reads the setting from |
+|--|--|
+| file | zoo.cfg only |
+| property | The Java property \`zookeeper.<name>\`, or \`<name>\` in zoo.cfg |
+| both | A zoo.cfg key that is also a Java property |
+| unprefixed | A Java property without the \`zookeeper.\` prefix |`;
 
 const formLabels = {
   "zoo.cfg": "file",

@@ -14,18 +14,18 @@ import { operationMetrics, requestMetrics } from "./request-metrics.ts";
 import type { ServerStats } from "./server-stats.ts";
 
 export const metricDefinitions: Readonly<Record<string, readonly MetricDefinition[]>> = {
-  Ensemble: ensembleMetrics,
+  "Ensemble and elections": ensembleMetrics,
   Leader: leaderMetrics,
-  Learner: learnerMetrics,
+  "Followers and observers": learnerMetrics,
   "Connections and sessions": connectionMetrics,
-  Packets: packetMetrics,
-  Requests: requestMetrics,
+  "Network traffic": packetMetrics,
+  "Request latency and throttling": requestMetrics,
   "Requests by type": operationMetrics,
-  "Data tree": treeMetrics,
+  "Znodes and digests": treeMetrics,
   Watches: watchMetrics,
   Quotas: quotaMetrics,
-  "Log and snapshots": storageMetrics,
-  Process: processMetrics,
+  "Fsync, snapshots and archiving": storageMetrics,
+  "Process memory and file descriptors": processMetrics,
 };
 
 const rows = Object.values(metricDefinitions).flat();

@@ -150,7 +150,7 @@ export const storageMetrics: readonly MetricDefinition[] = [
   gauge(
     "archived_time",
     "ms",
-    "The archive has every write acknowledged before this time, since 1970.",
+    "Unix time up to which the archive has every acknowledged write.",
     ({ stats }) => stats.archivedMs,
   ),
   gauge(

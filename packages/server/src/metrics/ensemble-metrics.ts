@@ -92,7 +92,7 @@ export const leaderMetrics: readonly MetricDefinition[] = [
     "acks",
   ),
   counter("snap_count", "snapshots", "Learners synced by sending a full snapshot.", "snapshotsSent"),
-  counter("diff_count", "differences", "Learners synced without a snapshot.", "diffsSent"),
+  counter("diff_count", "syncs", "Learners synced without a snapshot.", "diffsSent"),
   summary(
     "inflight_snap_count",
     "learners",

@@ -25,13 +25,17 @@ function line({ description }: MetricDefinition): string {
 
 const introduction = `<!-- Generated from packages/server/src/metrics by \`npm run build && node scripts/metrics-page.mjs\`. Edit the tables there. -->
 
-# Metrics
+# Metrics reference
 
-Metrics have the same names, kinds and units as in Apache ZooKeeper 3.9.5, so existing dashboards and alerts work
-unchanged. The four-letter word \`mntr\`, the admin command \`monitor\` and the Prometheus endpoint export all of them
-([operate.md](../operations/server.md#how-is-it)).
+This page lists every metric that a server exports through Prometheus, the four-letter word \`mntr\` and the admin command
+\`monitor\`. [Monitoring](../operations/monitoring.md) explains how to collect them and what to alert on.
 
-A counter increases until the server restarts or receives \`srst\`. \`mntr\` prints a summary with the prefixes \`avg_\`,
+Metrics that Apache ZooKeeper also has keep their names, kinds and units, so existing dashboards work. The exceptions are
+listed under [Unsupported metrics](#unsupported-metrics).
+
+## Counters, gauges and summaries
+
+A gauge is a current value. A counter increases until the server restarts or receives \`srst\`. \`mntr\` prints a summary with the prefixes \`avg_\`,
 \`min_\`, \`max_\`, \`cnt_\` and \`sum_\`. A detailed summary also has \`p50_\`, \`p95_\`, \`p99_\` and \`p999_\`. Quantiles cover
 every measurement, not a sample, and are accurate to 3%. A per-server or per-namespace metric has the server ID or
 namespace in its name, as in \`avg_2_ack_latency\`.

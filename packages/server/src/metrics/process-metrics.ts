@@ -40,20 +40,20 @@ export const processMetrics: readonly MetricDefinition[] = [
     finite(server?.listener.memoryBudget.limitBytes ?? Infinity),
   ),
   ...MEMORY_KINDS.flatMap((kind) => [
-    gauge(`memory_budget_${kind}_bytes`, "bytes", `Buffers charged to the memory budget: ${kind}.`, ({ server }) =>
+    gauge(`memory_budget_${kind}_bytes`, "bytes", `Buffers in the memory budget's category \`${kind}\`.`, ({ server }) =>
       server?.listener.memoryBudget.usedBytesOf(kind),
     ),
     counter(
       `memory_budget_${kind}_shed_count`,
       "consumers",
-      `Consumers disconnected because the memory budget was exhausted: ${kind}.`,
+      `Consumers in the category \`${kind}\` that were disconnected because the memory budget was exhausted.`,
       ({ server }) => server?.listener.memoryBudget.shedCountOf(kind),
     ),
   ]),
   gauge(
     "wall_time_ms",
     "ms",
-    "This machine's clock, since 1970. All servers of an ensemble should report about the same value.",
+    "Unix time by this machine's clock. All servers of an ensemble should report about the same value.",
     ({ server }) => {
       return server === null ? undefined : server.clock.wallMs();
     },

@@ -15,7 +15,7 @@ interface Row {
 
 const rows: Row[] = page
   .split("\n")
-  .filter((line) => line.startsWith("| ") && !line.startsWith("| bug "))
+  .filter((line) => line.startsWith("| ") && !line.startsWith("| Bug "))
   .map((line) => {
     const cells = line.slice(2, -2).split(" | ");
     return { bugs: (cells[0] ?? "").split(", "), shownBy: cells[3] ?? "", line };
@@ -32,7 +32,7 @@ test("docs/internals/known-bugs.md lists every bug exactly once", () => {
 
 for (const { bugs, shownBy, line } of rows) {
   test(`${bugs.join(", ")}: the linked test exists and has a mutant`, async () => {
-    if (shownBy === "—") return assert.match(line, /\| not ours: [^|]+ \|/, "a reason");
+    if (shownBy === "—") return assert.match(line, /\| Not applicable: [^|]+ \|/, "a reason");
     const links = [...shownBy.matchAll(/\]\((\S+) "([^"]+)"\)/g)];
     assert.ok(links.length > 0, "a link");
     for (const [, path = "", name = ""] of links) {
