@@ -40,8 +40,11 @@ export const processMetrics: readonly MetricDefinition[] = [
     finite(server?.listener.memoryBudget.limitBytes ?? Infinity),
   ),
   ...MEMORY_KINDS.flatMap((kind) => [
-    gauge(`memory_budget_${kind}_bytes`, "bytes", `Buffers in the memory budget's category \`${kind}\`.`, ({ server }) =>
-      server?.listener.memoryBudget.usedBytesOf(kind),
+    gauge(
+      `memory_budget_${kind}_bytes`,
+      "bytes",
+      `Buffers in the memory budget's category \`${kind}\`.`,
+      ({ server }) => server?.listener.memoryBudget.usedBytesOf(kind),
     ),
     counter(
       `memory_budget_${kind}_shed_count`,
