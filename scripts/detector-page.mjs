@@ -80,7 +80,7 @@ function table(heartbeats) {
     return `| ${choice.kind} | ${cells(withDefaults(choice, heartbeats))} | ${best.marginMs} | ${cells(best)} |`;
   });
   const metrics = "detection, ms | mistakes an hour | availability";
-  return [`| | defaults: ${metrics} | tuned: margin, ms | ${metrics} |`, `|---|${"--:|".repeat(7)}`, ...rows].join(
+  return [`| detector | defaults: ${metrics} | tuned: margin, ms | ${metrics} |`, `|---|${"--:|".repeat(7)}`, ...rows].join(
     "\n",
   );
 }
@@ -136,7 +136,7 @@ assert.ok(
 const describeRate = (kind, marginMs) => `\`${kind} marginMs=${marginMs}\` ${rateOf(kind, marginMs).toFixed(2)}`;
 const connectionsSection = `${pairTable}
 
-Mistakes an hour of the bench's settings, with bursts: ${describeRate("phi", short)}, ${describeRate("fixed", careful)}, ${describeRate("fixed", short)}.`;
+Mistakes per hour with bursts, for the settings of the failover benchmark: ${describeRate("phi", short)}, ${describeRate("fixed", careful)}, ${describeRate("fixed", short)}.`;
 console.log(connectionsSection);
 
 const page = join(root, "docs", "operations", "failure-detection.md");

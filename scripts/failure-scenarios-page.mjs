@@ -15,7 +15,7 @@ const MAX_SEED = 300;
  * No other crash, pause or network partition may occur before the last step.
  */
 const scenarios = {
-  "A follower dies": {
+  "A follower crashes": {
     fault: "kill",
     steps: [
       "(?!LEADER)s\\d +fault +is killed",
@@ -24,7 +24,7 @@ const scenarios = {
       "IT .* serving clients role=follower epoch=1",
     ],
   },
-  "The leader dies": {
+  "The leader crashes": {
     fault: "kill",
     steps: [
       "LEADER +fault +is killed",
@@ -34,7 +34,7 @@ const scenarios = {
       "IT .* serving clients role=follower",
     ],
   },
-  "The leader is cut off": {
+  "The leader is partitioned": {
     fault: "isolation",
     steps: [
       "LEADER +fault +is partitioned",
@@ -43,7 +43,7 @@ const scenarios = {
       "IT .* serving clients role=follower",
     ],
   },
-  "The leader stands still": {
+  "The leader freezes": {
     fault: "freeze",
     steps: [
       "LEADER +fault +is paused",
@@ -53,7 +53,7 @@ const scenarios = {
       "IT .* serving clients role=follower",
     ],
   },
-  "A client is cut off": {
+  "A client is partitioned": {
     fault: "isolation",
     steps: [
       "c\\d +fault +is partitioned",
@@ -79,7 +79,7 @@ const scenarios = {
       ".* serving clients role=leader",
     ],
   },
-  "The power fails everywhere": {
+  "All servers lose power": {
     fault: "wallJump",
     steps: ["- +phase +.*power", ".* recovered", ".* recovered", ".* serving clients role=leader"],
   },

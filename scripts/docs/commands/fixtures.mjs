@@ -43,6 +43,7 @@ const scripts = (...names) =>
 const settings = (...lines) => `printf '%s\\n' ${lines.join(" ")} >>zoo.cfg`;
 const ensembleOfOne = `mkdir data; echo 1 >data/myid
   ${settings("initLimit=10", "syncLimit=5", "standaloneEnabled=false", "server.1=zk1:2888:3888")}`;
+const threeServers = "tests/integration/src/cli/deploy-page.test.ts";
 const shownCommands = "tests/integration/src/cli/documented-commands.test.ts";
 
 /** @type {Record<string, Fixture>} */
@@ -54,11 +55,15 @@ export const fixtures = {
     rules: [{ when: /^node tests\/interop/, skip: "needs Java; npm run interop runs it with fewer seeds" }],
   },
   "docs/operations/deploy.md": {
-    testedBy: "tests/integration/src/cli/service-command.test.ts",
     rules: [
-      { when: /^(useradd|cp|systemctl|docker|helm) /, skip: "modifies the machine, or needs Docker or Kubernetes" },
+      { when: /^(docker|helm) /, skip: "needs Docker or Kubernetes" },
+      { when: /^npm (ci|pack)/, skip: "covered by npm run packages" },
+      { when: /^vivarium \w+ zoo\.cfg/, skip: "covered by tests/integration/src/cli/service-command.test.ts" },
+      { when: /^/, skip: `covered by ${threeServers}` },
     ],
   },
+  "docs/operations/rolling-upgrade.md": { testedBy: threeServers },
+  "docs/operations/monitoring.md": { before: ensembleOfOne, given: "echo super:secret >super.txt" },
   "docs/operations/doctor.md": {
     testedBy: shownCommands,
     given: "for n in 1 2 3; do cp zoo.cfg member$n.cfg; done",
@@ -83,12 +88,12 @@ export const fixtures = {
     ],
   },
   "docs/operations/membership.md": {
-    testedBy: "tests/integration/src/cli/membership-page.test.ts",
     rules: [
       {
         when: /learner_master/,
         skip: "needs an observer connected to a follower; covered by the admin server's tests",
       },
+      { when: /^/, skip: "covered by tests/integration/src/cli/membership-page.test.ts" },
     ],
   },
   "docs/internals/memory.md": {
@@ -101,9 +106,10 @@ export const fixtures = {
     before: ensembleOfOne,
     rules: [
       {
-        when: /vivarium migrate|zkServer|^kill/,
+        when: /vivarium migrate|zkServer/,
         skip: "needs Apache ZooKeeper; covered by tests/interop/membership/migrate.mjs",
       },
+      { when: /^systemctl /, skip: "needs systemd" },
     ],
   },
   // The sandbox server already has a superuser with this password.

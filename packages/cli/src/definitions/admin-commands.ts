@@ -224,7 +224,7 @@ function defineDiagnosticCommands(root: LazyCommand): void {
     .epilog({
       examples: ["vivarium top http://zk1:8080 --by writes --auth-file super.txt"],
       exitCodes: "0 success, 1 request failed, 2 invalid arguments",
-      page: "operations/server",
+      page: "operations/monitoring",
     })
     .handler(async () => (await import("../commands/top-command.ts")).topCommand);
 }

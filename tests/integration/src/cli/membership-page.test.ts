@@ -1,4 +1,4 @@
-// Runs the commands in docs/operations/membership.md: grow an ensemble, transfer leadership, and replace a server.
+// Runs the commands in docs/operations/membership.md: grow an ensemble, transfer leadership, and replace and remove servers.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -60,7 +60,7 @@ async function modeOf(host: string): Promise<string | undefined> {
 test("the commands in docs/operations/membership.md work", { skip: process.platform !== "linux" }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-members-"));
   removeAtExit(directory);
-  const [first = ""] = blocks("ini", "The first server");
+  const [first = ""] = blocks("ini", "Enable reconfiguration");
   const common = first.replace(/^server.*\n/gm, "");
   const running = new Map<number, RunningServer>();
   const start = async (id: number, members: string): Promise<void> => {
@@ -89,11 +89,11 @@ test("the commands in docs/operations/membership.md work", { skip: process.platf
     return modes.indexOf("leader") + 1;
   };
 
-  const [joining = ""] = blocks("ini", "Growing");
+  const [joining = ""] = blocks("ini", "Add a server");
   await start(1, first.replace(/^(?!server).*\n/gm, ""));
   await start(2, joining);
   await start(3, joining.replace(/^server\.2.*$/m, withLocalAddresses("server.3=zk3:2888:3888:observer;2181")));
-  await run("Growing");
+  await run("Add a server");
   assert.equal(await voters(3), "1,2,3");
 
   // This client is given one server, and tracks membership changes.
@@ -101,7 +101,7 @@ test("the commands in docs/operations/membership.md work", { skip: process.platf
   t.after(() => client.close());
 
   assert.equal(await leader(), 1);
-  await run("Moving the leader");
+  await run("Transfer leadership");
   // Leadership moves first to server 3, then to the most up-to-date follower.
   assert.notEqual(await leader(), 3);
   assert.equal(await voters(1), "1,2,3");
@@ -112,7 +112,7 @@ test("the commands in docs/operations/membership.md work", { skip: process.platf
       "joinExistingCluster=true\nserver.2=zk2:2888:3888;2181\nserver.3=zk3:2888:3888;2181\nserver.4=zk4:2888:3888:observer;2181\n",
     ),
   );
-  await run("Replacing a server");
+  await run("Replace a server");
   assert.equal(await voters(4), "2,3,4");
   await running.get(1)?.stop();
   assert.deepEqual(
@@ -120,8 +120,11 @@ test("the commands in docs/operations/membership.md work", { skip: process.platf
     [2, 3, 4],
   );
 
+  await run("Remove a server");
+  assert.equal(await voters(4), "3,4");
+
   await Promise.all([...running.values()].map((server) => server.stop()));
-  await run("When the quorum is lost for good", [1, 0], serverDirectory(4));
+  await run("Recover from permanent quorum loss", [1, 0], serverDirectory(4));
   await restart(4);
   assert.equal(await voters(4), "4");
 });

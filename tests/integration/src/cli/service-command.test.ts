@@ -1,4 +1,5 @@
-// Runs a background server with the commands in docs/operations/deploy.md, and queries it with those in docs/operations/server.md.
+// Runs a background server with the commands in docs/operations/deploy.md, and queries it with those in
+// server.md and monitoring.md.
 import assert from "node:assert/strict";
 import { exec } from "node:child_process";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -52,15 +53,15 @@ test("start refuses a second server, an invalid restart keeps the server running
   assert.match(await sh("vivarium stop zoo.cfg --data-dir other"), /^0 .*no zookeeper to stop/);
 });
 
-test("the rate limits, health checks and top command in docs/operations/server.md work", async (t) => {
-  const page = await pageOf("server");
+test("the rate limits, health checks and top command in server.md and monitoring.md work", async (t) => {
+  const page = (await pageOf("server")) + (await pageOf("monitoring"));
   const rules = page.match(/^rateLimit\..*\n/gm)?.join("");
   const superuser = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
   const { cwd, sh, port, adminPort } = await setUp(t, `admin.enableServer=true\n${superuser}\n${rules}`);
   await writeFile(join(cwd, "super.txt"), "super:secret\n");
   await sh("vivarium start zoo.cfg");
   const documentedCommands = (start: string) =>
-    (page.match(new RegExp(`(?<=^ +)${start} .*:8080.*`, "gm")) ?? []).map((line) =>
+    (page.match(new RegExp(`^${start} .*:8080.*`, "gm")) ?? []).map((line) =>
       line.replace("8080", `${adminPort}`),
     );
   const zk = await connect(`127.0.0.1:${port}`);
@@ -71,7 +72,7 @@ test("the rate limits, health checks and top command in docs/operations/server.m
   while (top === undefined) await zk.getData("/jobs");
   await zk.close();
   assert.match(top, /^0 reads.s +writes.s +bytes.s +path\n +\d+ +0 +\d+ +\/jobs\n\n.*client\n.* ip:127\.0\.0\.1\n$/);
-  assert.equal(documentedCommands("curl").length, 3);
+  assert.equal(documentedCommands("curl").length, 5);
   for (const command of documentedCommands("curl"))
     assert.match(await sh(`${command} --fail --silent`), /^0 /, command);
 });
