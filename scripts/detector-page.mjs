@@ -80,9 +80,11 @@ function table(heartbeats) {
     return `| ${choice.kind} | ${cells(withDefaults(choice, heartbeats))} | ${best.marginMs} | ${cells(best)} |`;
   });
   const metrics = "detection, ms | mistakes an hour | availability";
-  return [`| detector | defaults: ${metrics} | tuned: margin, ms | ${metrics} |`, `|---|${"--:|".repeat(7)}`, ...rows].join(
-    "\n",
-  );
+  return [
+    `| detector | defaults: ${metrics} | tuned: margin, ms | ${metrics} |`,
+    `|---|${"--:|".repeat(7)}`,
+    ...rows,
+  ].join("\n");
 }
 
 function plot(name, heartbeats) {

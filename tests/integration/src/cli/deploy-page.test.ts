@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { ConnectionLossError, connect } from "@vivarium/client";
+import { ConnectionLossError, CreateMode, connect } from "@vivarium/client";
 import { serverPidFor } from "../../../../packages/cli/dist/commands/service/server-process.js";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
@@ -81,7 +81,7 @@ test("three servers are set up, upgraded and downgraded as documented, and no se
     await runOnAll("Mark the cluster as formed");
 
     const zk = await connect(IDS.map((id) => `${network}.${id}:2181`).join(), { renewSession: false });
-    await zk.create("/owner", "", { mode: "ephemeral" });
+    await zk.create("/owner", "", { mode: CreateMode.EPHEMERAL });
     let lastVersion = 0;
     let lostWrites = 0;
     const errors: unknown[] = [];

@@ -61,9 +61,7 @@ test("the rate limits, health checks and top command in server.md and monitoring
   await writeFile(join(cwd, "super.txt"), "super:secret\n");
   await sh("vivarium start zoo.cfg");
   const documentedCommands = (start: string) =>
-    (page.match(new RegExp(`^${start} .*:8080.*`, "gm")) ?? []).map((line) =>
-      line.replace("8080", `${adminPort}`),
-    );
+    (page.match(new RegExp(`^${start} .*:8080.*`, "gm")) ?? []).map((line) => line.replace("8080", `${adminPort}`));
   const zk = await connect(`127.0.0.1:${port}`);
   t.after(() => zk.close());
   await zk.create("/jobs", "");
