@@ -1,5 +1,5 @@
 // `npm run packages`: packs the published packages, lints the tarballs, and installs them into an empty project. It
-// then runs the `vivarium` command and the README's first example there.
+// then runs the `vivarium` command and examples/first-use.mjs there.
 //
 // By default it uses the current Node.js and the repository's TypeScript, with every module resolution mode. `--all`
 // adds every supported Node.js version and each TypeScript version in `compilers`.
@@ -14,6 +14,7 @@ import { tryFirstUse } from "./packages/first-use.mjs";
 import { lintTarball } from "./packages/lint.mjs";
 import { root, setup } from "./setup.mjs";
 import { buildSingleFile } from "./single-file.mjs";
+import { packInto } from "./tarballs.mjs";
 
 if (process.argv.includes("--help")) {
   console.log(
@@ -43,10 +44,7 @@ function npm(folder, ...args) {
 
 function pack() {
   rmSync(tarballs, { recursive: true, force: true });
-  mkdirSync(tarballs, { recursive: true });
-  const published = ["core", "client", "recipes", "server", "testkit", "cli"];
-  const workspaces = published.flatMap((name) => ["--workspace", `packages/${name}`]);
-  npm(root, "pack", ...workspaces, "--pack-destination", tarballs);
+  packInto(tarballs);
   return readdirSync(tarballs).map((name) => join(tarballs, name));
 }
 

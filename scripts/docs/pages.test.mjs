@@ -13,7 +13,7 @@ import { createSandbox } from "./commands/sandbox.mjs";
 import { patternOf } from "./commands/terminal.mjs";
 import { blocksOf, read, targetOf, withLinks } from "./pages.mjs";
 
-for (const name of ["programming", "errors", "migrate-from-node-clients", "testkit"]) {
+for (const name of ["programming", "fencing-tokens", "errors", "migrate-from-node-clients", "testkit"]) {
   const page = `docs/guide/${name}.md`;
   test(`the examples of ${page} run as one program`, async (t) => {
     const server = await TestServer.start();
@@ -33,6 +33,20 @@ for (const page of ["docs/guide/tutorial.md", "docs/guide/bindings.md"]) {
     for (const { code, before } of programs) assert.equal(code, read(targetOf(page, /\((.*)\):$/.exec(before)[1])));
   });
 }
+
+test("the service of docs/guide/graceful-shutdown.md exits on SIGTERM and leaves nothing behind", {
+  skip: process.platform === "win32",
+}, async (t) => {
+  const server = await TestServer.start();
+  t.after(() => server.stop());
+  const { folder, localize, newTerminal } = await createSandbox(t);
+  const { code } = blocksOf(read("docs/guide/graceful-shutdown.md")).find(({ language }) => language === "js");
+  writeFileSync(join(folder, "page.mjs"), localize(code.replace(/(zk\d:2181,?)+/, server.connectString)));
+  const terminal = newTerminal();
+  await terminal.run("node page.mjs &", { output: /^started\n$/ });
+  await terminal.run("kill $! && wait $!", { output: /^stopped\n$/ });
+  await server.assertNoLeaks();
+});
 
 test("docs/guide/errors.md has a row for each code and each class", () => {
   const codes = Object.entries(ErrorCode).flatMap(([name, code]) => (code === 0 ? [] : [`\`${name}\` ${code}`]));

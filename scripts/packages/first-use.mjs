@@ -1,4 +1,4 @@
-// Compiles the README's first example in a separate project with each module resolution mode, and runs it against a
+// Compiles examples/first-use.mjs in a separate project with each module resolution mode, and runs it against a
 // testkit server.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

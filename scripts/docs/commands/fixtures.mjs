@@ -74,6 +74,13 @@ export const fixtures = {
     ],
   },
   "docs/operations/files.md": { testedBy: shownCommands },
+  "docs/guide/installation.md": {
+    rules: [
+      { when: /^npm run (tarballs|single-file)/, skip: "rebuilds the checkout; npm run packages tests the same build" },
+      { when: /^docker /, skip: "needs Docker" },
+      { when: /^node vivarium\.mjs/, skip: "npm run packages builds and runs the single file" },
+    ],
+  },
   "docs/guide/rest-api.md": {
     given: `echo '{}' | tee app.json new.json; ${nodes("/leader", "/log", "/members", "/cluster1", "/cluster1/leader")}
       printf 'set /leader %s\\n' 1 2 3 | vivarium shell zk1:2181

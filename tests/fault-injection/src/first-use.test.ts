@@ -10,22 +10,28 @@ import { promisify } from "node:util";
 import { freePort, ServerProcess } from "./support/server-process.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
-const example = join(root, "examples", "first-use.mjs");
+const examples = [
+  { name: "first-use.mjs", output: /^read "hello", version 0\ndataChanged \/app\/greeting\n$/ },
+  { name: "lock.mjs", output: /^wrote the report with fencing token \d+\n$/ },
+];
 
-test("examples/first-use.mjs runs against a new server", { timeout: 30_000 }, async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "vivarium-first-use-"));
-  const server = new ServerProcess({ dataDir, port: await freePort() });
-  try {
-    await server.waitUntilServing();
-    const { stdout } = await promisify(execFile)(process.execPath, [example, `127.0.0.1:${server.port}`]);
-    assert.equal(stdout, 'read "hello", version 0\ndataChanged /app/greeting\n');
-  } finally {
-    await server.kill();
-    rmSync(dataDir, { recursive: true, force: true });
-  }
-});
+for (const { name, output } of examples) {
+  test(`examples/${name} runs against a new server`, { timeout: 30_000 }, async () => {
+    const dataDir = mkdtempSync(join(tmpdir(), "vivarium-first-use-"));
+    const server = new ServerProcess({ dataDir, port: await freePort() });
+    try {
+      await server.waitUntilServing();
+      const args = [join(root, "examples", name), `127.0.0.1:${server.port}`];
+      const { stdout } = await promisify(execFile)(process.execPath, args);
+      assert.match(stdout, output);
+    } finally {
+      await server.kill();
+      rmSync(dataDir, { recursive: true, force: true });
+    }
+  });
+}
 
-test("the README contains examples/first-use.mjs verbatim", () => {
-  const code = readFileSync(example, "utf8").replace(/^(\/\/.*\n)+/, "");
+test("the README contains examples/lock.mjs verbatim", () => {
+  const code = readFileSync(join(root, "examples", "lock.mjs"), "utf8").replace(/^(\/\/.*\n)+/, "");
   assert.ok(readFileSync(join(root, "README.md"), "utf8").includes(code));
 });
