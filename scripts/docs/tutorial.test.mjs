@@ -36,7 +36,7 @@ test("each command of the tutorial prints what the page shows", { skip: process.
     rest.slice(0, 4).map(({ command }) => command),
     ["npm run tarballs -- ../reporter/vendor", "cd ../reporter", "npm init --yes", "npm install ./vendor/*.tgz"],
   );
-  const steps = rest.slice(4);
+  const steps = rest.slice(4, -1);
   assert.ok(steps.length > 10);
 
   const terminal = newTerminal();
@@ -48,5 +48,7 @@ test("each command of the tutorial prints what the page shows", { skip: process.
       .replace(/^kill -9 \d+$/, "kill -9 '%?main.mjs a'");
     await terminal.run(localize(inOneShell), { output: patternOf(localize(output.replace(/pid \d+/, "pid …"))) });
   }
-  await terminal.run("kill $! && wait $!", { output: patternOf("b is no longer the leader\n") });
+  // The page stops the second replica with Ctrl-C before its last command.
+  await terminal.run("kill -INT $! && wait $!", { output: patternOf("b is no longer the leader\n") });
+  await terminal.run(localize(rest.at(-1).command));
 });
