@@ -44,11 +44,16 @@ const settings = (...lines) => `printf '%s\\n' ${lines.join(" ")} >>zoo.cfg`;
 const ensembleOfOne = `mkdir data; echo 1 >data/myid
   ${settings("initLimit=10", "syncLimit=5", "standaloneEnabled=false", "server.1=zk1:2888:3888")}`;
 const threeServers = "tests/integration/src/cli/deploy-page.test.ts";
+const runbook = "tests/integration/src/cli/disaster-recovery-page.test.ts";
 const shownCommands = "tests/integration/src/cli/documented-commands.test.ts";
 
 /** @type {Record<string, Fixture>} */
 export const fixtures = {
   "CONTRIBUTING.md": { rules: [{ when: /^npm run (fix|api)/, skip: "modifies the checkout" }] },
+  "docs/operations/authorization.md": {
+    given: `${nodes("/apps", "/apps/web", "/apps/web/config")}; echo super:secret >super.txt
+      sed -n '/^...json$/,/^}$/p' "$CHECKOUT"/docs/operations/authorization.md | tail -n +2 >roles.json`,
+  },
   "docs/operations/backup.md": { testedBy: "tests/integration/src/cli/backup-page.test.ts" },
   "docs/guide/bindings.md": { testedBy: "tests/interop/bindings.test.mjs" },
   "docs/reference/compatibility.md": {
@@ -64,11 +69,12 @@ export const fixtures = {
   },
   "docs/operations/rolling-upgrade.md": { testedBy: threeServers },
   "docs/operations/monitoring.md": { before: ensembleOfOne, given: "echo super:secret >super.txt" },
+  "docs/operations/disaster-recovery.md": { testedBy: runbook },
   "docs/operations/doctor.md": {
-    testedBy: shownCommands,
     given: "for n in 1 2 3; do cp zoo.cfg member$n.cfg; done",
     // The exit code depends on this machine's disk, so check only the output.
     rules: [
+      { when: /^(vivarium doctor data$|rm data)/, skip: `needs sample data; covered by ${shownCommands}` },
       { when: /zk1\.cfg.*/, as: "member?.cfg", until: /No problems found|\d problem|checks could not run/ },
       { when: /^vivarium doctor/, until: /No problems found|\d problem|checks could not run/ },
     ],
@@ -160,6 +166,7 @@ export const fixtures = {
       ${settings("ssl.quorum.keyStore.location=admin.pem", "ssl.quorum.trustStore.location=ca.pem")}
       ${settings("admin.forceHttps=true", "admin.needClientAuth=true")}
       ${settings("authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider")}`,
+    rules: [{ when: /^(?!curl )/, skip: `sets up three servers; covered by ${runbook}` }],
   },
   "docs/operations/troubleshooting.md": { testedBy: shownCommands },
   "docs/guide/tutorial.md": { testedBy: "scripts/docs/tutorial.test.mjs" },

@@ -1,4 +1,4 @@
-// Tests the procedure in docs/operations/security.md that enables SASL quorum authentication with rolling restarts under load.
+// Tests the procedure in docs/operations/authentication.md that enables SASL quorum authentication with rolling restarts under load.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

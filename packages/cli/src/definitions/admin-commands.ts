@@ -36,7 +36,7 @@ export function defineAdminCommands(root: LazyCommand, workloads: readonly Workl
     .epilog({
       examples: ["vivarium hash-password alice < password.txt"],
       exitCodes: "0 success, 2 invalid arguments or empty password",
-      page: "operations/security",
+      page: "operations/authentication",
     })
     .handler(async () => (await import("../commands/hash-password-command.ts")).hashPasswordCommand);
   defineMigrateCommands(root);
@@ -100,7 +100,7 @@ function defineAclCommand(root: LazyCommand): void {
   const epilog = (...examples: string[]) => ({
     examples,
     exitCodes: "0 success, 1 request failed, 2 invalid arguments",
-    page: "operations/security",
+    page: "operations/authorization",
   });
   const [check, upload] = ["vivarium acl check sasl:alice /app", "vivarium acl load roles.json --auth-file super.txt"];
   const acl = root
@@ -300,6 +300,6 @@ function defineRecoveryCommands(root: LazyCommand): void {
     .argument("<zoo.cfg>", "Configuration file of the surviving member, which must be stopped")
     .option("--yes", yes)
     .addOptions(...newHistoryOptions())
-    .epilog({ examples: ["vivarium recover zoo.cfg --yes"], exitCodes, page: "operations/membership" })
+    .epilog({ examples: ["vivarium recover zoo.cfg --yes"], exitCodes, page: "operations/disaster-recovery" })
     .handler(async () => (await import("../commands/members/recover-command.ts")).recoverCommand);
 }

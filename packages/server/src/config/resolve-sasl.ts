@@ -180,4 +180,4 @@ export function resolveQuorumLogin(sections: readonly JaasSection[], input: Conf
   return canAccept && canDial ? { accepts, dials } : undefined;
 }
 
-const SECTION_HINT = `Add the section, and set ${JAAS_FILE} to the file's path. docs/operations/security.md has an example.`;
+const SECTION_HINT = `Add the section, and set ${JAAS_FILE} to the file's path. docs/operations/authentication.md has an example.`;

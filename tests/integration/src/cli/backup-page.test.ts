@@ -1,4 +1,5 @@
 // Runs the commands in docs/operations/backup.md: back up a running ensemble, lose all of its data, and restore it.
+// disaster-recovery-page.test.ts runs the page's first example.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -63,16 +64,16 @@ test("the commands in docs/operations/backup.md work", {
     await zk.create("/app", "all of it");
     await zk.create("/app/part", "a part");
   });
-  assert.match(await run("Taking backups", replacementsFor(1), directory), /New full backup.*New full backup/s);
+  assert.match(await run("Take backups", replacementsFor(1), directory), /New full backup.*New full backup/s);
   await withClient((zk) => zk.setData("/app/part", "changed"));
-  assert.match(await run("Taking backups", replacementsFor(1), directory), /Incremental backup.*Incremental backup/s);
-  assert.match(await run("Archiving all the time", replacementsFor(1), directory), /archive\/[\w-]+: 0x0 to 0x1/);
-  await run("Encryption", replacementsFor(2), directory);
-  assert.match(await run("Proving backups", replacementsFor(1), directory), /: intact, 7 znodes at 0x1/);
+  assert.match(await run("Take backups", replacementsFor(1), directory), /Incremental backup.*Incremental backup/s);
+  assert.match(await run("Continuous archiving", replacementsFor(1), directory), /archive\/[\w-]+: 0x0 to 0x1/);
+  await run("Encrypt backups", replacementsFor(2), directory);
+  assert.match(await run("Verify backups", replacementsFor(1), directory), /: intact, 7 znodes at 0x1/);
 
   await withClient((zk) => zk.delete("/app/part"));
   assert.match(
-    await run("Restoring a part", replacementsFor(1), directory),
+    await run("Restore a subtree", replacementsFor(1), directory),
     /\+ \/app\/part.*Nothing was changed.*changed/s,
   );
   assert.equal(await readPart(), "changed");
@@ -87,7 +88,7 @@ test("the commands in docs/operations/backup.md work", {
   await writeFile(otherEnsemble, `dataDir=${join(directory, "other")}\nserver.1=elsewhere:2888:3888;2181\n`);
   const refused = await command("restore", join(directory, "later"), "--to", otherEnsemble);
   assert.match(`${refused.code} ${refused.err}`, /^1 .*appears to be from a different ensemble/);
-  for (const id of [1, 2, 3]) await run("Restoring an ensemble", replacementsFor(id), directory);
+  for (const id of [1, 2, 3]) await run("Restore an ensemble", replacementsFor(id), directory);
   await startAll();
   assert.equal(await readPart(), "changed");
   await withClient(async (zk) => {

@@ -1,4 +1,5 @@
-// Runs the examples in docs/operations/security.md: each must start a server that accepts exactly the documented clients.
+// Runs the examples in security.md, authentication.md and authorization.md of docs/operations: each must start a server
+// that accepts exactly the documented clients.
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
@@ -26,14 +27,15 @@ import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-ex
 
 const aclCommand = cliCommand("acl");
 
-const page = await readFile(new URL("../../../../docs/operations/security.md", import.meta.url), "utf8");
+const readPage = (name: string) => readFile(new URL(`../../../../docs/operations/${name}.md`, import.meta.url), "utf8");
+const page = (await Promise.all(["security", "authentication", "authorization"].map(readPage))).join("");
 const testdata = (name: string) =>
   fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}`, import.meta.url));
 
-/** Returns the indented code blocks of a section. */
+/** Returns the code blocks of a section. */
 function blocks(heading: string): string[] {
   const section = page.split(/^## /m).find((candidate) => candidate.startsWith(heading)) ?? "";
-  return [...section.matchAll(/(?:^ {4}.*\n(?:\n(?= {4}))?)+/gm)].map(([block]) => block.replace(/^ {4}/gm, ""));
+  return [...section.matchAll(/^```\w+\n(.*?)^```/gms)].map(([, block = ""]) => block);
 }
 
 /** Creates a directory that stands in for /etc/zookeeper, with helpers to write files and start servers in it. */
@@ -58,12 +60,12 @@ const bob = { user: "bob", password: "secret" };
 
 test("a hardened server accepts only authenticated TLS clients, and issues unpredictable session passwords", async (t) => {
   const { directory, write, serve } = await setUp(t);
-  const [settings = ""] = blocks("A server that requires authentication");
+  const [settings = ""] = blocks("Hardening checklist");
   await copyFile(testdata("server.p12"), join(directory, "server.p12"));
   await copyFile(testdata("ca.pem"), join(directory, "ca.pem"));
   await write("password", "changeit\n");
   await write("session-secret", "0123456789abcdef".repeat(4));
-  await write("jaas.conf", blocks("Users with passwords (SASL)")[0] ?? "");
+  await write("jaas.conf", blocks("SASL passwords")[0] ?? "");
   const { server } = await serve(settings.replace("Port=2281", "Port=0").replace("clientPortAddress=127.0.0.1\n", ""));
   const address = `localhost:${server.secureAddress?.port}`;
   const tls = { caFile: testdata("ca.pem") };
@@ -80,7 +82,7 @@ test("a hardened server accepts only authenticated TLS clients, and issues unpre
 
 test("digest: the documented hashes match their passwords, and the superuser bypasses ACLs", async (t) => {
   const { serve } = await setUp(t);
-  const [, settings = ""] = blocks("Users with passwords in ACLs");
+  const [, settings = ""] = blocks("Superuser");
   assert.ok(page.includes(`digest:${digestId("alice", "secret")}`));
   const { address } = await serve(PORT + settings);
   const [alice, root, other] = await Promise.all(
@@ -97,7 +99,7 @@ test("digest: the documented hashes match their passwords, and the superuser byp
 
 test("SASL: both mechanisms authenticate users, and other clients are rejected", async (t) => {
   const { write, serve } = await setUp(t);
-  const [jaas = "", settings = ""] = blocks("Users with passwords (SASL)");
+  const [jaas = "", settings = ""] = blocks("SASL passwords");
   await write("jaas.conf", jaas);
   const { address } = await serve(PORT + settings);
   for (const sasl of [
@@ -128,7 +130,7 @@ test("Kerberos: the documented JAAS section is parsed, and a missing keytab or l
 
 test("bearer tokens: the documented settings accept a valid token and reject a forged one", async (t) => {
   const { write, serve } = await setUp(t);
-  const [settings = ""] = blocks("Bearer tokens");
+  const [settings = ""] = blocks("JWT bearer tokens");
   const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   await write("jwks.json", JSON.stringify({ keys: [publicKey.export({ format: "jwk" })] }));
   const { address } = await serve(PORT + settings);
@@ -145,7 +147,7 @@ test("bearer tokens: the documented settings accept a valid token and reject a f
 
 test("roles: the documented file loads, and acl check prints the documented output", async (t) => {
   const { directory, write, serve } = await setUp(t);
-  const [roles = "", explained = ""] = blocks("Roles");
+  const [roles = "", , explained = ""] = blocks("Role-based access control");
   await write("roles.json", roles);
   await write("super.txt", "super:admin");
   const { address } = await serve(`${PORT}DigestAuthenticationProvider.superDigest=${digestId("super", "admin")}`);
@@ -154,7 +156,7 @@ test("roles: the documented file loads, and acl check prints the documented outp
   await zk.close();
   const [command, ...table] = explained.split("\n");
   const terminal = new FakeTerminal();
-  for (const args of [`load ${directory}/roles.json`, String(command).replace("$ vivarium acl ", "")]) {
+  for (const args of [`load ${directory}/roles.json`, String(command).replace(/^\$ vivarium acl | --server.*/g, "")]) {
     const all = `${args} --server ${address} --auth-file ${directory}/super.txt`.split(" ");
     assert.equal(await aclCommand({ args: all, terminal }), 0);
   }
@@ -165,7 +167,7 @@ test("quorum authentication: three servers authenticate each other and commit a 
   timeout: 60_000,
 }, async (t) => {
   const { directory, write, serve } = await setUp(t);
-  const [jaas = "", settings = ""] = blocks("Between servers");
+  const [jaas = "", settings = ""] = blocks("Authentication between servers");
   await write("jaas.conf", jaas);
   const ports = await freePorts(9);
   const members = [1, 2, 3].map((id) => `server.${id}=127.0.0.1:${ports[3 * id - 2]}:${ports[3 * id - 1]}\n`).join("");
@@ -185,7 +187,7 @@ test("quorum authentication: three servers authenticate each other and commit a 
 
 test("audit log: a change is logged in the documented format", async (t) => {
   const { directory, serve } = await setUp(t);
-  const [settings = "", line = ""] = blocks("Who changed what");
+  const [settings = "", line = ""] = blocks("Audit log");
   const { server, address } = await serve(PORT + settings.replace("/var/log/zookeeper", directory));
   const zk = await connect(address, { auth: [{ scheme: "digest", auth: "bob:secret" }] });
   await zk.create("/a", "");
@@ -198,7 +200,7 @@ test("audit log: a change is logged in the documented format", async (t) => {
 
 test("custom schemes: the documented provider module is loaded and receives its settings", async (t) => {
   const { write, serve } = await setUp(t);
-  await write("shared.mjs", blocks("Schemes of your own")[0] ?? "");
+  await write("shared.mjs", blocks("Custom authentication providers")[0] ?? "");
   const { address } = await serve(`${PORT}authProvider.1=/etc/zookeeper/shared.mjs\nshared.secret=between us`);
   const zk = await connect(address, { auth: [{ scheme: "shared", auth: "between us" }] });
   await zk.create("/ours", "", { acl: [{ perms: 31, id: { scheme: "shared", id: "friend" } }] });

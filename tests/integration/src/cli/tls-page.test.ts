@@ -1,4 +1,5 @@
 // Runs the examples in docs/operations/tls.md: TLS for clients, and TLS between servers.
+// disaster-recovery-page.test.ts runs the page's three-server setup.
 
 import assert from "node:assert/strict";
 import { copyFile, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
@@ -23,7 +24,7 @@ async function settingsOf(heading: string): Promise<{ directory: string; setting
   for (const name of ["server.p12", "ca.pem"]) await copyFile(testdata(name), join(directory, name));
   await writeFile(join(directory, "password"), "changeit\n");
   const section = page.split(/^## /m).find((candidate) => candidate.startsWith(heading)) ?? "";
-  const [, block = ""] = /^```\n(.*?)^```/ms.exec(section) ?? [];
+  const [, block = ""] = /^```properties\n(.*?)^```/ms.exec(section) ?? [];
   assert.match(block, /keyStore\.location/);
   return { directory, settings: block.replaceAll("/etc/zookeeper", directory) };
 }

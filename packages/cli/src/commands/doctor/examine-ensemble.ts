@@ -37,8 +37,9 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
   const zk = new ZooKeeper(hosts, { ...COMMAND_CLIENT_OPTIONS, ...identity, requestTimeoutMs: timeoutMs });
   try {
     const { config, servers: views, problems } = await viewEnsemble(zk, { hosts, timeoutMs, tls: identity.tls });
-    // The client port in a server line is a plaintext port.
-    const queryOptions = { timeoutMs, tls: config === undefined ? identity.tls : undefined };
+    // The client port in a server line is a plaintext port. Members without one were found through `hosts`.
+    const usesServerLines = config?.members.some(({ client }) => client !== undefined) ?? false;
+    const queryOptions = { timeoutMs, tls: usesServerLines ? undefined : identity.tls };
     if (config === undefined && views.every(({ responseTimeMs }) => responseTimeMs === null))
       return diagnoseUnreachable(views);
     const members = await Promise.all(views.map((view) => queryServer(view, queryOptions)));

@@ -55,7 +55,7 @@ function requirementsOf({ hasTtlNodes, aclSchemes }: VerifiedData): Requirement[
   const requirements = aclSchemes
     .filter((scheme) => !DEFAULT_SCHEMES.has(scheme))
     .map((scheme) => ({
-      text: `the authentication scheme ${scheme}, because ACLs use it. See docs/operations/security.md.`,
+      text: `the authentication scheme ${scheme}, because ACLs use it. See docs/operations/authentication.md.`,
       isMetBy: (config: ServerConfig) => providesScheme(config, scheme),
     }));
   if (hasTtlNodes) {

@@ -1,0 +1,85 @@
+// Follows the documentation as a new operator would: sets up three servers with TLS (docs/operations/tls.md), backs
+// them up and restores them (backup.md), and runs every procedure of the runbook (disaster-recovery.md).
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { mkdtemp, readFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
+
+const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
+
+/** A private loopback address, so that the pages' ports are free. Connections to it still come from 127.0.0.1. */
+const address = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.1`;
+const withLocalAddress = (commands: string) =>
+  commands.replaceAll("127.0.0.1", address).replaceAll("IP:", "IP:127.0.0.1,IP:");
+
+/** Defines `vivarium`. As the pages say, `member list` is repeated until all members serve. */
+const prelude = `vivarium() {
+  for attempt in $(seq 30); do
+    "${process.execPath}" "${bin}" "$@" && return || code=$?
+    [ "$1 $2" = "member list" ] || break
+  done
+  return $code
+}`;
+
+async function blocks(page: string, heading: string): Promise<string[]> {
+  const text = await readFile(new URL(`../../../../docs/operations/${page}.md`, import.meta.url), "utf8");
+  const section = text.split(/^## /m).find((candidate) => candidate.startsWith(heading)) ?? "";
+  const found = [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, commands = ""]) => withLocalAddress(commands));
+  assert.notEqual(found.length, 0, `${page}.md has no commands under "${heading}"`);
+  return found;
+}
+
+const runbook = (heading: string) => blocks("disaster-recovery", heading);
+
+/** The test runs only on Linux, which routes all of 127.0.0.0/8 to the loopback interface. */
+test("three servers with TLS are set up, backed up and recovered as documented", {
+  skip: process.platform !== "linux",
+  timeout: 300_000,
+}, async (t) => {
+  const cwd = await mkdtemp(join(tmpdir(), "vivarium-runbook-"));
+  removeAtExit(cwd);
+  const setup = await blocks("tls", "Set up three servers with TLS");
+  const variables = setup.join("").match(/^(servers|tls)=.*/gm) ?? [];
+  const run = async (...commands: string[]) => {
+    const script = [prelude, ...variables, ...commands].join("\n");
+    return (await promisify(execFile)("bash", ["-ec", script], { cwd })).stdout;
+  };
+  const kill = (ids: string) => `for id in ${ids}; do kill -9 $(cat zk$id/data/zookeeper_server.pid); done`;
+  const loseDisks = (ids: string) => `${kill(ids)}; for id in ${ids}; do mv zk$id/data $(mktemp -d lost.XXXX); done`;
+  const readApp = "vivarium shell --waitforconnection $tls $servers get /app";
+  const threeVoters = /(.*\b(leader|follower)\b.*\n){3}/;
+  t.after(() => run(`${kill("1 2 3")} || true`));
+
+  assert.match(await run(...setup, ...(await runbook("Assess the situation"))), threeVoters);
+  assert.match(await run(...(await blocks("backup", "Back up and restore three servers"))), /^hello$/m);
+  // The doctor reaches members that have only a TLS port. Its findings depend on this machine's disk.
+  assert.equal(JSON.parse(await run("vivarium doctor $tls $servers --json || true")).unchecked, undefined);
+
+  const [inspect = "", restoreSubtree = ""] = await runbook("Bad write or accidental delete");
+  const history = await run(`vivarium shell $tls ${address}:2281 delete /app`, inspect);
+  const deletedAt = BigInt(/(0x\w+) deleted/.exec(history)?.[1] ?? 0);
+  // As the page says, the option is needed because /app was the only node.
+  const point = `0x${(deletedAt - 1n).toString(16)} --another-ensemble`;
+  assert.match(await run(restoreSubtree.replace(/0x\w+/g, point), readApp), /^hello$/m);
+
+  assert.match(await run(loseDisks("3"), ...(await runbook("One member lost"))), threeVoters);
+  assert.match(await run(...(await runbook("Corruption")), "ls zk3/data/quarantine"), /-operator$/m);
+
+  const backUp = "vivarium backup zk1/zoo.cfg --to backups";
+  assert.match(await run(backUp, loseDisks("1 2 3"), ...(await runbook("All data lost")), readApp), /^hello$/m);
+
+  const [stop = "", preview = "", ...rebuild] = await runbook("Quorum lost");
+  await run(loseDisks("2 3"), stop);
+  await assert.rejects(run(preview), { code: 1, stdout: /The last transaction is 0x/ });
+  const rebuilt = await run(...rebuild);
+  assert.match(rebuilt, /^hello$/m);
+  assert.match(rebuilt, /Voters: 1, 2, 3;/);
+  assert.match(rebuilt, threeVoters);
+});
