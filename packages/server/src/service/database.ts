@@ -76,7 +76,7 @@ export class Database {
       ...environment,
       dataDir: config.dataDir,
       dataLogDir: config.dataLogDir,
-      holder: `vivarium server, port ${config.clientPort}`,
+      holder: `vivarium server, port ${config.clientPort ?? config.secureClientPort}`,
       config: storageConfig(config),
       onFlushed: options.onFlushed,
       onFatal: (error) => options.onFatal("the transaction log cannot be written", error),

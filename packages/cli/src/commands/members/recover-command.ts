@@ -63,9 +63,11 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
   const directories = new DataDirectories(config);
   const locks = await lockAll(disk, directories);
   try {
-    const running = (
-      await viewMembers(others, { hosts: `localhost:${config.clientPort}`, timeoutMs: PROBE_TIMEOUT_MS })
-    ).filter(({ responseTimeMs }) => responseTimeMs !== null);
+    // Only plaintext ports can be probed. A member whose line has no client port is assumed to use this server's.
+    const probed = others.filter(({ client }) => client !== undefined || config.clientPort !== undefined);
+    const hosts = `localhost:${config.clientPort ?? config.secureClientPort}`;
+    const views = await viewMembers(probed, { hosts, timeoutMs: PROBE_TIMEOUT_MS });
+    const running = views.filter(({ responseTimeMs }) => responseTimeMs !== null);
     if (running.length > 0) {
       const names = running.map(({ id, client, state }) => `server ${id} at ${client} (${state})`).join(", ");
       terminal.printError(
