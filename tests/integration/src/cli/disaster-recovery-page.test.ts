@@ -54,7 +54,7 @@ test("three servers with TLS are set up, backed up and recovered as documented",
   const kill = (ids: string) => `for id in ${ids}; do kill -9 $(cat zk$id/data/zookeeper_server.pid); done`;
   const loseDisks = (ids: string) => `${kill(ids)}; for id in ${ids}; do mv zk$id/data $(mktemp -d lost.XXXX); done`;
   const readApp = "vivarium shell --waitforconnection $tls $servers get /app";
-  const threeVoters = /(.*\b(leader|follower)\b.*\n){3}/;
+  const threeVoters = /(.* participant +(leader|follower) .*\n){3}/;
   t.after(() => run(`${kill("1 2 3")} || true`));
 
   assert.match(await run(...setup, ...(await runbook("Assess the situation"))), threeVoters);
@@ -79,7 +79,6 @@ test("three servers with TLS are set up, backed up and recovered as documented",
   await run(loseDisks("2 3"), stop);
   await assert.rejects(run(preview), { code: 1, stdout: /The last transaction is 0x/ });
   const rebuilt = await run(...rebuild);
-  assert.match(rebuilt, /^hello$/m);
-  assert.match(rebuilt, /Voters: 1, 2, 3;/);
+  assert.equal(rebuilt.match(/^hello$/gm)?.length, 3);
   assert.match(rebuilt, threeVoters);
 });
