@@ -52,9 +52,9 @@ const files = typeScriptProjects
   .concat(
     join("tests", "interop", "differential", "comparer.test.mjs"),
     join("tests", "interop", "lib", "data-dir.test.mjs"),
-    join("scripts", "docs", "protocol-pages.test.mjs"),
   )
   .concat(join("scripts", "docs", "pages.test.mjs"), join("scripts", "docs", "tutorial.test.mjs"))
+  .concat(join("scripts", "docs", "protocol-pages.test.mjs"))
   .concat(join("examples", "fastify-service", "app.test.mjs"))
   .filter(isSelected)
   .sort();
