@@ -72,7 +72,7 @@ test("commands mentioned in text and tables exist, and their --help lists the op
   for (const page of pages) {
     for (const [named, program, name, part = "", rest] of withoutBlocks(read(page)).matchAll(INLINE_COMMAND)) {
       const isSubcommand = program === "vivarium";
-      const exists = isSubcommand ? new RegExp(`(vivarium |\\|)${name}\\b`).test(commandList) : name in scripts;
+      const exists = isSubcommand ? new RegExp(`^  ${name}[ |]`, "m").test(commandList) : name in scripts;
       if (!exists) unknown.push(`${page}: ${named}`);
       const helpCommand = `(cd "$CHECKOUT"; ${isSubcommand ? `vivarium ${name}${part}` : scripts[name]} --help)`;
       for (const [option] of exists ? rest.matchAll(/--\w[\w-]*/g) : []) {
