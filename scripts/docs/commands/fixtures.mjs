@@ -142,6 +142,7 @@ export const fixtures = {
       { when: /^vivarium ensemble$/, as: `$& --port ${20_000 + Math.floor(Math.random() * 9000)}`, until: /^ready: /m },
     ],
   },
+  "docs/operations/repair.md": { testedBy: "tests/integration/src/cli/repair-command.test.ts" },
   "docs/operations/shell.md": {
     given: `${nodes("/app", "/app/port", "/app/config")}; ${scripts("backup.sh", "report.sh", "reload.sh")}
       echo 'ls /' >commands.txt; echo 'port <%= await it.get("/app/port") %>' >web.conf.eta`,
