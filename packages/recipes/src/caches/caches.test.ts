@@ -203,3 +203,21 @@ recipeTest(
     await cache.close();
   },
 );
+
+recipeTest("the first view's zxid includes a deletion that happened just before the load", async (context) => {
+  const { server, zk } = context;
+  const writer = await server.connect();
+  const { stat } = await writer.create("/node");
+  const cache = new NodeCache(zk, "/node");
+  // The deletion's event arrives together with the response to addWatch. A later event is pending at the first view.
+  server.delay(100);
+  const firstView = cache.start().then(({ zxid, node }) => ({ zxid, node }));
+  await server.advance(0);
+  const deleted = writer.delete("/node");
+  await server.advance(150);
+  const created = writer.create("/node");
+  const { zxid, node } = await server.advanceUntil(firstView);
+  await server.advanceUntil(Promise.all([deleted, created, cache.close()]));
+  assert.equal(node, undefined);
+  assert.ok(zxid > stat.czxid, "the node still existed at the view's zxid");
+});

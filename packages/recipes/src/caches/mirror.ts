@@ -218,6 +218,8 @@ export class Mirror<T> {
     const isComplete = await this.#reader.readAll(paths, onNodeRead, () => this.#shouldAbandonReads);
     if (!isComplete) return;
     if (this.zxid === 0 && copy.nodes.size === 0) await checkChroot(this.#zk);
+    // A missing root has no Stat to date its deletion. All events up to this zxid have arrived, so the view includes them.
+    copy.since = Math.max(copy.since, this.#zk.session.lastZxid ?? 0);
     copy.nodes.shrinkToFit();
     this.#timeline.begin(copy.nodes);
     this.#next = copy;
