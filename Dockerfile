@@ -17,7 +17,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends netcat-openbsd 
     && install -d -o zookeeper -g root -m 770 /data /datalog /logs \
     && ln -s /opt/vivarium/bin/vivarium.js /usr/local/bin/vivarium
 WORKDIR /opt/vivarium
-COPY LICENSE packages/cli/package.json ./
+COPY LICENSE NOTICE packages/cli/package.json ./
 COPY packages/cli/bin deploy/bin bin/
 COPY --from=build /src/packages/cli/bundle bundle/
 COPY deploy/docker-entrypoint.sh /

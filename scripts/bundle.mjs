@@ -41,11 +41,14 @@ export const forNode = {
     js: 'import { createRequire as requireIn } from "node:module"; const require = requireIn(import.meta.url);',
   },
   logLevel: "error",
+  absWorkingDir: root,
+  metafile: true,
 };
 
 async function bundle() {
   const { build } = await import("esbuild");
-  await build({
+  const { bundledLibraries, noticesOf, sbomOf, writeAuditProject } = await import("./third-party.mjs");
+  const { metafile } = await build({
     entryPoints: [
       join(packages, "cli", "dist", "main.js"),
       // A worker thread. It is loaded by path, from the folder of the file that starts it.
@@ -57,14 +60,23 @@ async function bundle() {
     splitting: true,
     sourcemap: "linked",
   });
-  await bundleConsole(build, join(stagingDir, "console"));
+  const consoleFolder = join(stagingDir, "console");
+  const consoleMetafile = await bundleConsole(build, consoleFolder);
+  // Browsers receive the console without the rest of the package, so it has its own notices.
+  writeFileSync(join(consoleFolder, "third-party-notices.txt"), noticesOf(bundledLibraries(root, consoleMetafile)));
+  await precompress(consoleFolder);
+  const libraries = bundledLibraries(root, metafile, consoleMetafile);
+  const product = JSON.parse(readFileSync(join(packages, "cli", "package.json"), "utf8"));
+  writeFileSync(join(stagingDir, "third-party-notices.txt"), noticesOf(libraries));
+  writeFileSync(join(stagingDir, "sbom.cdx.json"), sbomOf(product, libraries));
+  writeAuditProject(join(stagingDir, "audit"), libraries);
   rmSync(outdir, { recursive: true, force: true });
   renameSync(stagingDir, outdir);
 }
 
-/** Bundles the console for the browser, with precompressed copies for the gateway to serve. */
+/** Bundles the console for the browser, and returns esbuild's metafile. */
 async function bundleConsole(build, folder) {
-  await build({
+  const { metafile } = await build({
     entryPoints: {
       console: join(packages, "console", "dist", "index.js"),
       "console-style": join(consoleSources, "style", "index.css"),
@@ -76,9 +88,17 @@ async function bundleConsole(build, folder) {
     format: "esm",
     target: ["es2022", "chrome123", "firefox120", "safari17.5"],
     legalComments: "none",
+    banner: { js: "/*! Licenses: third-party-notices.txt */" },
+    absWorkingDir: root,
+    metafile: true,
     logLevel: "error",
   });
   for (const name of consoleStaticFiles) copyFileSync(join(consoleSources, name), join(folder, name));
+  return metafile;
+}
+
+/** Writes compressed copies of the files in a folder, for the gateway to serve. */
+async function precompress(folder) {
   const { brotliCompressSync, gzipSync } = await import("node:zlib");
   for (const name of readdirSync(folder)) {
     const bytes = readFileSync(join(folder, name));

@@ -1,5 +1,4 @@
 // `npm run check`: the static checks. Every step runs, even after one has failed.
-import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
 import { apiReportProblems } from "./api-report.mjs";
@@ -9,8 +8,10 @@ import { install, root, typeScriptProjects } from "./setup.mjs";
 
 /** Returns a step that runs a program from node_modules/.bin and shows its output. */
 function tool(name, ...args) {
-  return () => {
-    const { status, error } = spawnSync(join(root, "node_modules", ".bin", name), args, {
+  return async () => {
+    // On Windows, these programs are .cmd files. The import is late because a fresh clone must install first.
+    const { default: spawn } = await import("cross-spawn");
+    const { status, error } = spawn.sync(join(root, "node_modules", ".bin", name), args, {
       cwd: root,
       stdio: "inherit",
     });

@@ -6,6 +6,7 @@ import { delimiter, dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { nodePackageFor } from "./platform.mjs";
 import { root, run } from "./setup.mjs";
 
 const releases = { 20.19: "20.19.6", 22: "22.24.0", 24: "24.21.0", 26: "26.10.0" };
@@ -17,12 +18,12 @@ export function nodeBinary(version) {
   if (release === undefined)
     throw new Error(`Unknown Node.js version ${version}. Supported versions: ${nodeVersions.join(", ")}.`);
   const folder = join(root, ".cache", "node", release);
-  const platform = `node-${process.platform}-${process.arch}`;
-  const program = join(folder, "node_modules", platform, "bin", "node");
+  const { name, file } = nodePackageFor();
+  const program = join(folder, "node_modules", name, "bin", file);
   if (!existsSync(program)) {
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, "package.json"), "{}\n");
-    run("npm", ["install", "--no-save", "--ignore-scripts", "--loglevel=error", `${platform}@${release}`], {
+    run("npm", ["install", "--no-save", "--ignore-scripts", "--loglevel=error", `${name}@${release}`], {
       cwd: folder,
     });
   }

@@ -12,6 +12,8 @@ import { nodeBinary, nodeVersions } from "./node-versions.mjs";
 import { tryCommand, trySingleFile } from "./packages/command.mjs";
 import { tryFirstUse } from "./packages/first-use.mjs";
 import { lintTarball } from "./packages/lint.mjs";
+import { tryThirdPartyFiles } from "./packages/third-party.mjs";
+import { spawnable } from "./platform.mjs";
 import { root, setup } from "./setup.mjs";
 import { buildSingleFile } from "./single-file.mjs";
 import { packInto } from "./tarballs.mjs";
@@ -37,7 +39,7 @@ const compilers = all ? ["5.0.4", "5.7.3", "5.8.3", "5.9.3", "6.0.3"] : [];
 
 /** Runs npm in a folder and returns its standard output. */
 function npm(folder, ...args) {
-  const { status, stdout, stderr, error } = spawnSync("npm", args, { cwd: folder, encoding: "utf8" });
+  const { status, stdout, stderr, error } = spawnSync(...spawnable("npm", args), { cwd: folder, encoding: "utf8" });
   if (status === 0) return stdout;
   throw new Error(`npm ${args.join(" ")}: ${error?.message ?? stderr}`);
 }
@@ -113,10 +115,11 @@ const results = [
     return trySingleFile(project, nodes);
   }),
   await step("npx vivarium server, ensemble, bench", () => {
-    const command = files.find((file) => /\/vivarium-\d/.test(file));
+    const command = files.find((file) => /^vivarium-\d/.test(basename(file)));
     npm(project, "install", "--offline", "--no-audit", "--no-fund", command);
     return tryCommand(project, nodes);
   }),
+  await step("third-party notices, SBOM and npm audit", () => tryThirdPartyFiles(project)),
 ];
 const { devDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 npm(

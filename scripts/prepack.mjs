@@ -3,7 +3,7 @@
 // Pages keep their paths (docs/guide/client.md, examples/first-use.mjs), so relative links still work. A link to another
 // package's page becomes a URL, and an image or a link to an unpublished file becomes plain text.
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, posix, sep } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { root, setup } from "./setup.mjs";
@@ -25,7 +25,7 @@ const publishedUrl = (name, path) => `https://unpkg.com/${name}/${path}`;
 function pageIn(name, path) {
   const links = /!?\[([^\]]*)\]\((?!https?:|#)([^)#\s]+)(#[^)\s]+)?(?: "[^"]*")?\)/g;
   return readFileSync(join(root, path), "utf8").replace(links, (link, text, to, hash = "") => {
-    const target = join(dirname(path), to);
+    const target = posix.join(posix.dirname(path), to);
     const owner = existsSync(join(root, target)) ? ownerOf(target) : undefined;
     if (owner === name) return link;
     return owner === undefined ? text : `[${text}](${publishedUrl(owner, target)}${hash})`;
@@ -37,12 +37,16 @@ function filesUnder(folder) {
   const entries = readdirSync(join(root, folder), { recursive: true, withFileTypes: true });
   return entries
     .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name).slice(root.length + 1))
+    .map((entry) =>
+      join(entry.parentPath, entry.name)
+        .slice(root.length + 1)
+        .replaceAll(sep, "/"),
+    )
     .filter((path) => !path.includes("node_modules"));
 }
 
 function addPages(name, folder) {
-  cpSync(join(root, "LICENSE"), join(folder, "LICENSE"));
+  for (const file of ["LICENSE", "NOTICE"]) cpSync(join(root, file), join(folder, file));
   for (const sourceFolder of ["docs", "examples"]) {
     rmSync(join(folder, sourceFolder), { recursive: true, force: true });
     for (const path of filesUnder(sourceFolder).filter((candidate) => ownerOf(candidate) === name)) {
@@ -56,7 +60,8 @@ function addPages(name, folder) {
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const folder = process.cwd();
   const { name, repository } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
-  if (process.env.npm_command === "publish" && new URL(repository.url).hostname.endsWith(".example")) {
+  const isRehearsal = process.env.npm_config_registry?.startsWith("http://127.0.0.1:");
+  if (process.env.npm_command === "publish" && !isRehearsal && new URL(repository.url).hostname.endsWith(".example")) {
     console.error(
       "The repository URL is a placeholder. Set repository.url in package.json and in packages/*/package.json.",
     );

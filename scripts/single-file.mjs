@@ -1,18 +1,19 @@
 // `npm run single-file [-- FILE]`: bundles the server and its tools into one file that only needs Node.js. The console
 // and `vivarium bench` are excluded, because they load additional files.
-import { readFileSync, statSync } from "node:fs";
+import { appendFileSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { forNode } from "./bundle.mjs";
 import { root, setup } from "./setup.mjs";
 
 const cliPackage = join(root, "packages", "cli");
-const { version } = JSON.parse(readFileSync(join(cliPackage, "package.json"), "utf8"));
+const product = JSON.parse(readFileSync(join(cliPackage, "package.json"), "utf8"));
 
 const contents = `#!/usr/bin/env node
 import { fileURLToPath } from "node:url";
 import { runProcess } from "./dist/run-process.js";
-await runProcess({ version: "${version}", program: fileURLToPath(import.meta.url) });`;
+import { bundledLibraries, noticesOf, sbomOf } from "./third-party.mjs";
+await runProcess({ version: "${product.version}", program: fileURLToPath(import.meta.url) });`;
 
 /** Stubs for the modules that load additional files. */
 const stubs = {
@@ -23,7 +24,7 @@ const stubs = {
   }`,
 };
 
-/** Bundles the output of tsc, which must already be built. */
+/** Bundles the output of tsc, which must already be built. The file ends with its licenses, and its SBOM is beside it. */
 export async function buildSingleFile(outfile) {
   const { build } = await import("esbuild");
   const plugins = Object.entries(stubs).map(([name, text]) => ({
@@ -31,7 +32,12 @@ export async function buildSingleFile(outfile) {
     setup: ({ onLoad }) =>
       onLoad({ filter: new RegExp(`cli.dist.(commands.)?${name}\\.js$`) }, () => ({ contents: text })),
   }));
-  await build({ ...forNode, stdin: { contents, resolveDir: cliPackage }, outfile, plugins });
+  const stdin = { contents, resolveDir: cliPackage };
+  const { metafile } = await build({ ...forNode, stdin, outfile: resolve(outfile), plugins });
+  const libraries = bundledLibraries(root, metafile);
+  const ownTerms = ["NOTICE", "LICENSE"].map((name) => readFileSync(join(root, name), "utf8"));
+  appendFileSync(outfile, `\n${[...ownTerms, noticesOf(libraries)].join("\n").replace(/^/gm, "// ")}\n`);
+  writeFileSync(outfile.replace(/\.mjs$/, ".cdx.json"), sbomOf(product, libraries));
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

@@ -9,7 +9,7 @@ class Command {
   #child;
   #closed;
 
-  constructor(folder, node, args, program = join(folder, "node_modules", ".bin", "vivarium")) {
+  constructor(folder, node, args, program = join(folder, "node_modules", "vivarium", "bin", "vivarium.js")) {
     this.#child = spawn(node, [program, ...args], { cwd: folder });
     this.#closed = once(this.#child, "close");
     for (const stream of [this.#child.stdout, this.#child.stderr])

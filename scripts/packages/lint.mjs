@@ -7,7 +7,17 @@ import { publint } from "publint";
 import { formatMessage } from "publint/utils";
 
 /** The allowed top-level entries of a package. */
-const allowed = new Set(["package.json", "README.md", "LICENSE", "bin", "bundle", "dist", "docs", "examples"]);
+const allowed = new Set([
+  "package.json",
+  "README.md",
+  "LICENSE",
+  "NOTICE",
+  "bin",
+  "bundle",
+  "dist",
+  "docs",
+  "examples",
+]);
 const forbidden = /\.test\.(js|d\.ts)|tsbuildinfo|^dist\/testing\/|\.d\.ts\.map$|node_modules/;
 
 /** @returns {Promise<string[]>} The problems that a consumer would have with the package's types. */

@@ -2,6 +2,7 @@ import { errorStack } from "@vivarium/core/base";
 import type { StartServer } from "./commands/server/server-command.ts";
 import { ExitCode } from "./exit-code.ts";
 import { type RunOptions, run } from "./run.ts";
+import { acceptStopRequests } from "./stop-requests.ts";
 import { processTerminal } from "./terminal.ts";
 
 const startServer: StartServer = async (options) => {
@@ -22,6 +23,7 @@ export async function runProcess({ version, program }: Pick<RunOptions, "version
     });
   }
 
+  acceptStopRequests();
   const terminal = processTerminal();
   process.exitCode = await run({ args: process.argv.slice(2), terminal, version, startServer, program });
   // The event loop should be empty now. If a handle has leaked, do not let it keep the process alive.

@@ -35,7 +35,11 @@ export async function tunnelTo(hosts: string, options: TunnelOptions): Promise<s
 function forward(socket: Socket, server: string, { jumpHost, environment, printError }: TunnelOptions): void {
   // BatchMode stops ssh from prompting, because the shell owns the terminal. ssh is detached so that it survives Ctrl-C
   // and the shell can still close its session.
-  const ssh = spawn("ssh", ["-o", "BatchMode=yes", "-W", server, "--", jumpHost], { env: environment, detached: true });
+  const ssh = spawn("ssh", ["-o", "BatchMode=yes", "-W", server, "--", jumpHost], {
+    env: environment,
+    detached: true,
+    windowsHide: true,
+  });
   ssh.on("error", (error) => printError(`--tunnel could not run ssh: ${error.message}\n`));
   ssh.stderr.setEncoding("utf8").on("data", printError);
   socket.on("close", () => ssh.kill());

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, sep } from "node:path";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
@@ -82,7 +82,7 @@ export class MemberProcesses {
       "initLimit=50",
       "syncLimit=25",
       "preAllocSize=0",
-      `dataDir=${this.dataDirectory(id)}`,
+      `dataDir=${this.dataDirectory(id).replaceAll(sep, "/")}`,
       ...this.#settings,
       ...(inlineClientPorts ? [] : ["clientPortAddress=127.0.0.1", `clientPort=${this.#member(id).clientPort}`]),
       ...Object.entries(members).map(([member, role]) => {

@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
-import { rename, rm, stat } from "node:fs/promises";
+import { rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import type { CreateOptions } from "./disk.ts";
+import { renameWithRetry } from "./node-rename.ts";
 
 /**
  * The permissions of every file and directory that Vivarium creates. Snapshots, logs, backups and exports hold all data
@@ -59,7 +60,7 @@ export async function replaceFile(path: string, content: string | Uint8Array): P
   const fd = await createExclusively(tempPath, { like: path });
   try {
     await promisify(fs.writeFile)(fd, content).finally(() => promisify(fs.close)(fd));
-    await rename(tempPath, path);
+    await renameWithRetry(tempPath, path);
   } catch (error) {
     await rm(tempPath, { force: true });
     throw error;

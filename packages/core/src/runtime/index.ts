@@ -63,6 +63,7 @@ export { NodeDisk } from "./node-disk.ts";
 export { setNodeInternalsEnabled } from "./node-internals.ts";
 export { NodeNetwork, NodeTlsNetwork, type TlsOptions } from "./node-network.ts";
 export { NodeRandom } from "./node-random.ts";
+export { renameWithRetry } from "./node-rename.ts";
 export type { Random } from "./random.ts";
 export { SeededRandom } from "./seeded-random.ts";
 export { TurnClock } from "./turn-clock.ts";

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { NodeDisk } from "./index.ts";
-import { lockDirectory } from "./node-directory-lock.ts";
+import { holderOf, lockDirectory } from "./node-directory-lock.ts";
 import { flockDirectory } from "./node-flock.ts";
 
 const notLinux = process.platform !== "linux";
@@ -81,4 +81,19 @@ test("without the flock program, the lock warns and holds within the namespace",
   assert.match(lock.warning ?? "", /does not exclude servers in other containers.*ENOENT/);
   await assert.rejects(lockDirectory(directory, "another"), { name: "DirectoryLockedError" });
   await lock.release();
+});
+
+test("on Windows, the lock excludes a second server and its holder stays readable", async (t) => {
+  // On other systems, the name of the pipe is a socket file in the working directory.
+  const previous = process.cwd();
+  t.after(() => process.chdir(previous));
+  const directory = createTempDirectory(t);
+  process.chdir(directory);
+  const disk = new NodeDisk({ platform: "win32" });
+  const lock = await disk.lock(directory, "first");
+  assert.deepEqual(await holderOf(directory, "win32"), { pid: process.pid, holder: "first" });
+  await assert.rejects(disk.lock(directory, "second"), { holder: `process ${process.pid}: first` });
+  await lock.release();
+  assert.equal(await holderOf(directory, "win32"), undefined);
+  await (await disk.lock(directory, "second")).release();
 });

@@ -5,7 +5,8 @@
  * Linux uses two locks. An flock on the directory works across network and PID namespaces, and therefore between
  * containers. A listening socket in the abstract namespace, named after the directory's device, inode and birth time,
  * works within one network namespace: it excludes older versions of Vivarium, and `holderOf` can test it without taking
- * it. macOS and Windows open the lock file with an exclusive flag that libuv passes through.
+ * it. macOS opens the lock file with an exclusive flag that libuv passes through. Windows uses a named pipe in place of
+ * the socket, because no other process could read a file that is opened exclusively there.
  *
  * The file vivarium.lock only describes the holder. Apache ZooKeeper ignores it.
  */
@@ -20,14 +21,10 @@ import { flockDirectory } from "./node-flock.ts";
 
 export const LOCK_FILE = "vivarium.lock";
 
-/**
- * The `open` flags that take an exclusive lock, by platform: O_EXLOCK with O_NONBLOCK on macOS and FreeBSD, and libuv's
- * UV_FS_O_EXLOCK on Windows.
- */
+/** The `open` flags that take an exclusive lock, by platform: O_EXLOCK with O_NONBLOCK. */
 const EXCLUSIVE: Partial<Record<NodeJS.Platform, number>> = {
   darwin: 0x20 | 0x4,
   freebsd: 0x20 | 0x4,
-  win32: 0x1000_0000,
 };
 
 /**
@@ -36,11 +33,17 @@ const EXCLUSIVE: Partial<Record<NodeJS.Platform, number>> = {
  * @param flockProgram see `flockDirectory`
  * @throws DirectoryLockedError if the directory is already locked
  */
-export async function lockDirectory(directory: string, holder: string, flockProgram?: string): Promise<DiskLock> {
+export async function lockDirectory(
+  directory: string,
+  holder: string,
+  flockProgram?: string,
+  platform = process.platform,
+): Promise<DiskLock> {
   const file = path.join(directory, LOCK_FILE);
   const text = `process ${process.pid}: ${holder}`;
-  const exclusive = EXCLUSIVE[process.platform];
+  const exclusive = EXCLUSIVE[platform];
   try {
+    if (platform === "win32") return await lockBySocket(await socketName(directory, platform), file, text);
     return exclusive === undefined
       ? await lockByFlockAndSocket(directory, file, text, flockProgram)
       : await lockByFlag(file, exclusive, text);
@@ -62,14 +65,15 @@ async function lockByFlockAndSocket(
   text: string,
   program?: string,
 ): Promise<DiskLock> {
+  const name = await socketName(directory, "linux");
   const flock = await flockDirectory(directory, program);
   if (flock.kind === "in use") throw await directoryLockedError(directory, file);
   if (flock.kind === "unavailable") {
     const warning = `${directory}: the lock does not exclude servers in other containers or network namespaces, because flock failed (${flock.reason}). Install util-linux or BusyBox, and use a file system that supports flock.`;
-    return { ...(await lockBySocket(directory, file, text)), warning };
+    return { ...(await lockBySocket(name, file, text)), warning };
   }
   try {
-    const socket = await lockBySocket(directory, file, text);
+    const socket = await lockBySocket(name, file, text);
     return { release: () => socket.release().finally(flock.release) };
   } catch (error) {
     await flock.release();
@@ -81,12 +85,18 @@ async function lockByFlockAndSocket(
  * Returns the process that holds a directory's lock, without taking the lock. A file left by a killed process is
  * ignored, because its PID may have been reused.
  */
-export async function holderOf(directory: string): Promise<{ pid: number; holder: string } | undefined> {
+export async function holderOf(
+  directory: string,
+  platform = process.platform,
+): Promise<{ pid: number; holder: string } | undefined> {
   const file = path.join(directory, LOCK_FILE);
-  const exclusive = EXCLUSIVE[process.platform];
+  const exclusive = EXCLUSIVE[platform];
   try {
     const [, pid, holder = ""] = /^process (\d+): (.*)/.exec(await readFile(file, "utf8")) ?? [];
-    const isHeld = exclusive === undefined ? await isListenedOn(directory) : await isOpened(file, exclusive);
+    const isHeld =
+      exclusive === undefined
+        ? await isListenedOn(await socketName(directory, platform))
+        : await isOpened(file, exclusive);
     return isHeld && pid !== undefined ? { pid: Number(pid), holder } : undefined;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
@@ -94,8 +104,8 @@ export async function holderOf(directory: string): Promise<{ pid: number; holder
   }
 }
 
-async function isListenedOn(directory: string): Promise<boolean> {
-  const socket = net.connect(await socketName(directory));
+async function isListenedOn(name: string): Promise<boolean> {
+  const socket = net.connect(name);
   // EAGAIN means that the holder is paused and its listen backlog is full.
   const isListening = await once(socket, "connect").then(
     () => true,
@@ -112,13 +122,13 @@ function isOpened(file: string, exclusive: number): Promise<boolean> {
   );
 }
 
-async function socketName(directory: string): Promise<string> {
+async function socketName(directory: string, platform: NodeJS.Platform): Promise<string> {
   const { dev, ino, birthtimeNs } = await stat(directory, { bigint: true });
+  if (platform === "win32") return `\\\\.\\pipe\\vivarium-lock-${dev}-${ino}-${birthtimeNs}`;
   return `\0vivarium/${dev}/${ino}/${birthtimeNs}`;
 }
 
-async function lockBySocket(directory: string, file: string, text: string): Promise<DiskLock> {
-  const name = await socketName(directory);
+async function lockBySocket(name: string, file: string, text: string): Promise<DiskLock> {
   const server = net.createServer((socket) => socket.on("error", () => {}).end(text));
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);

@@ -1,18 +1,21 @@
 import fs from "node:fs";
-import { mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
+import { mkdir, open, readdir, rmdir, stat, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "./disk.ts";
 import { createExclusively, FileMode, ignoreMissing } from "./file-modes.ts";
 import { lockDirectory } from "./node-directory-lock.ts";
+import { renameWithRetry } from "./node-rename.ts";
 
 const FLAGS: Record<OpenMode, string> = { read: "r", create: "w+", update: "r+" };
 
 /** A Disk backed by node:fs. Every call runs in the thread pool, so a slow disk never blocks the event loop. */
 export class NodeDisk implements Disk {
+  readonly #platform: NodeJS.Platform;
   readonly #hasDurableWrites: boolean;
 
-  /** @param options.platform decides how writes are made durable. Default: the platform of this process. */
+  /** @param options.platform decides how to flush, rename and lock. Default: the platform of this process. */
   constructor({ platform = process.platform }: { platform?: NodeJS.Platform } = {}) {
+    this.#platform = platform;
     // On macOS, O_DSYNC leaves the data in the drive's cache. Node's fdatasync uses F_FULLFSYNC there, which flushes it.
     this.#hasDurableWrites = platform !== "darwin" && fs.constants.O_DSYNC !== undefined;
   }
@@ -48,7 +51,7 @@ export class NodeDisk implements Disk {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return rename(from, to);
+    return renameWithRetry(from, to, { platform: this.#platform });
   }
 
   unlink(path: string): Promise<void> {
@@ -76,7 +79,7 @@ export class NodeDisk implements Disk {
 
   async syncDirectory(path: string): Promise<void> {
     // Windows makes directory changes durable by itself, and cannot open a directory to sync it.
-    if (process.platform === "win32") return;
+    if (this.#platform === "win32") return;
     const directory = await open(path, "r");
     try {
       await directory.sync();
@@ -86,7 +89,7 @@ export class NodeDisk implements Disk {
   }
 
   lock(directory: string, holder: string): Promise<DiskLock> {
-    return lockDirectory(directory, holder);
+    return lockDirectory(directory, holder, undefined, this.#platform);
   }
 }
 

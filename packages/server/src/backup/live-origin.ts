@@ -3,14 +3,14 @@
  * serves only a snapshot, so each backup of an Apache server is a full backup without a log.
  */
 import { createWriteStream } from "node:fs";
-import { mkdtemp, rename, rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ReadableStream } from "node:stream/web";
 import { zxidHex } from "@vivarium/core/protocol";
-import { type DiskFile, FileMode, NodeDisk } from "@vivarium/core/runtime";
+import { type DiskFile, FileMode, NodeDisk, renameWithRetry } from "@vivarium/core/runtime";
 import { Compression } from "../storage/index.ts";
 import { AdminServer } from "./admin-server.ts";
 import { BackupError } from "./backup-error.ts";
@@ -154,7 +154,7 @@ async function downloadSnapshot(server: AdminServer): Promise<LiveOrigin> {
     const origin = originOf(new NodeDisk(), { dataDir: directory });
     const { wholeFrom } = await surveySnapshot(origin.disk, { path, zxid, compression: Compression.none });
     const last = wholeFrom ?? zxid;
-    await rename(path, join(directory, `snapshot.${zxidHex(last)}`));
+    await renameWithRetry(path, join(directory, `snapshot.${zxidHex(last)}`));
     const notice =
       last === zxid
         ? null

@@ -4,6 +4,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 import { Writer } from "@vivarium/core/jute";
 import { digestToBigInt, readTxn, writeTxn } from "@vivarium/core/protocol";
@@ -39,7 +40,7 @@ interface ExpectedTxn {
   end: number;
 }
 
-const fixtures = new URL("../../src/storage/testdata/apache-3.9.5/", import.meta.url).pathname;
+const fixtures = fileURLToPath(new URL("../../src/storage/testdata/apache-3.9.5/", import.meta.url));
 const disk = new NodeDisk();
 const scratch = mkdtempSync(join(tmpdir(), "vivarium-fixtures-"));
 after(() => rmSync(scratch, { recursive: true }));

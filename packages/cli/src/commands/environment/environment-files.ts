@@ -40,6 +40,7 @@ export interface EvaluatedEnvironment {
 export function evaluateEnvironmentFiles(
   configFile: string | undefined,
   environment: Environment,
+  platform = process.platform,
 ): EvaluatedEnvironment {
   const unchanged = { environment, files: [], warnings: [] };
   // Our zkServer.sh sets this after it has sourced the files itself.
@@ -49,6 +50,13 @@ export function evaluateEnvironmentFiles(
   const files = foundFiles.map(({ path }) => path);
   const [first] = files;
   if (first === undefined) return unchanged;
+  // Node.js reports neither owners nor permissions on Windows, so the script cannot be checked before it runs.
+  if (platform === "win32")
+    throw configError(
+      first,
+      "is a Bash script, which cannot be used on Windows",
+      "Move its settings to zoo.cfg and remove it.",
+    );
   const { output, stderr, error } = spawnSync("bash", ["--norc", "-c", SCRIPT, "bash", ...files], {
     ...userToRunAs(foundFiles, configFile),
     env: { ...installationVariables(dirname(first)), ...environment, ZOOCFGDIR: dirname(first) },

@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join, sep } from "node:path";
 import { digestId, type EnsembleMember } from "@vivarium/client";
 import { formatServerLine, Role } from "@vivarium/core/protocol";
-import { FileMode } from "@vivarium/core/runtime";
+import { FileMode, renameWithRetry } from "@vivarium/core/runtime";
 import { loadConfig } from "@vivarium/server/internal/ensemble";
 
 const HOST = "127.0.0.1";
@@ -64,14 +64,14 @@ export class EnsembleDirectory {
     // The server starts as soon as its directory appears, so write the files elsewhere and rename.
     const staged = join(this.path, `new-${id}`);
     await this.#write(staged, id, [...members, newMember], digestId(user, password));
-    await rename(staged, this.#directoryOf(id));
+    await renameWithRetry(staged, this.#directoryOf(id));
     return newMember;
   }
 
   /** Renames a server's directory, which stops it. Returns a function that deletes the files once it has exited. */
   async leave(id: number): Promise<() => Promise<void>> {
     const removedDirectory = join(this.path, `left-${id}`);
-    await rename(this.#directoryOf(id), removedDirectory);
+    await renameWithRetry(this.#directoryOf(id), removedDirectory);
     return () => rm(removedDirectory, { recursive: true, force: true });
   }
 
@@ -84,7 +84,8 @@ export class EnsembleDirectory {
       "tickTime=2000",
       "initLimit=10",
       "syncLimit=5",
-      `dataDir=${this.#directoryOf(id)}`,
+      // A backslash is an escape character in zoo.cfg.
+      `dataDir=${this.#directoryOf(id).replaceAll(sep, "/")}`,
       "reconfigEnabled=true",
       "standaloneEnabled=false",
       "session.generateSecret=true",

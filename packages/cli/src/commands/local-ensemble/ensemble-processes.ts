@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { ExitCode } from "../../exit-code.ts";
+import { requestStop } from "../../stop-requests.ts";
 import type { Terminal } from "../../terminal.ts";
 import { adminCommandsOf, type RunAdminCommand } from "./admin-channel.ts";
 
@@ -89,7 +90,7 @@ export class EnsembleProcesses {
     for (const id of currentFiles.keys()) {
       if (!before.has(id)) this.#options.terminal.printError(`${id}  added, pid ${this.#start(id).pid}\n`);
     }
-    for (const id of before.keys()) if (!currentFiles.has(id)) this.#running.get(id)?.kill("SIGTERM");
+    for (const [id, child] of this.#running) if (before.has(id) && !currentFiles.has(id)) void requestStop(child);
   }
 
   #start(id: number): ChildProcess {
@@ -166,7 +167,7 @@ export class EnsembleProcesses {
     if (this.#isStopping) return;
     this.#isStopping = true;
     for (const restart of this.#restarts) clearTimeout(restart);
-    for (const child of this.#running.values()) child.kill("SIGTERM");
+    for (const child of this.#running.values()) void requestStop(child);
     if (this.#running.size === 0) this.#allEnded(this.#exitCode);
   }
 }

@@ -24,7 +24,12 @@ export async function runCommand(file: string, args: readonly string[], options:
     const path = join(directory, "output");
     const output = await open(path, "a", FileMode.secretFile);
     try {
-      const child = spawn(file, args, { ...options, detached: true, stdio: ["ignore", output.fd, output.fd] });
+      const child = spawn(file, args, {
+        ...options,
+        detached: true,
+        windowsHide: true,
+        stdio: ["ignore", output.fd, output.fd],
+      });
       const [code, signal] = await once(child, "exit");
       return { failure: code === 0 ? null : `exited with ${code ?? signal}`, output: await readFile(path, "utf8") };
     } finally {

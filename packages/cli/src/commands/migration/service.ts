@@ -4,6 +4,7 @@ import { constants } from "node:fs";
 import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { FileMode } from "@vivarium/core/runtime";
+import { requestStop } from "../../stop-requests.ts";
 import { hasExitedWithin, isRunning, serverPidFor } from "../service/server-process.ts";
 import type { Owner } from "./data-owner.ts";
 import { runCommand } from "./run-command.ts";
@@ -134,7 +135,7 @@ export function spawnedService({ program, configFile, settings, dataDir, owner }
     async stop() {
       const pid = startedPid ?? (await serverPidFor(dataDir));
       if (pid === undefined) return;
-      process.kill(pid, "SIGTERM");
+      await requestStop(pid);
       await waitForExit(pid);
     },
     async check() {

@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import { ConfigError, formatProblem } from "@vivarium/server/internal/config";
 import { UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
+import { platformHints } from "../../platform-hints.ts";
 
 export interface Failure {
   readonly exitCode: ExitCode;
@@ -15,7 +16,7 @@ export interface Failure {
 const directoryCodes = new Set(["EACCES", "EPERM", "EROFS", "ENOENT", "ENOTDIR", "EEXIST"]);
 
 /** Converts an error that stopped a server, or prevented its start, into an exit code and messages with advice. */
-export function describeFailure(error: unknown): Failure {
+export function describeFailure(error: unknown, platform = process.platform): Failure {
   if (error instanceof UsageError) return expected(ExitCode.invalidInvocation, error.message);
   if (error instanceof ConfigError) {
     const lines = [
@@ -33,7 +34,7 @@ export function describeFailure(error: unknown): Failure {
     return expected(isDirectoryError ? ExitCode.dataDirectory : ExitCode.storage, error.message);
   }
   if (error.name === "PeerListenError") return expected(ExitCode.electionPort, error.message);
-  const listening = describeListenFailure(error);
+  const listening = describeListenFailure(error, platform);
   if (listening !== undefined) return expected(ExitCode.unexpected, listening);
   return { exitCode: ExitCode.unexpected, lines: [error.message], expected: false };
 }
@@ -47,13 +48,15 @@ function expected(exitCode: ExitCode, line: string): Failure {
   return { exitCode, lines: [line], expected: true };
 }
 
-function describeListenFailure(error: Error): string | undefined {
+function describeListenFailure(error: Error, platform: NodeJS.Platform): string | undefined {
   const { address = "all interfaces", port = "the port" } = error as { address?: string; port?: number };
   const listenAddress = `port ${port} of ${address}`;
   switch (codeOf(error)) {
     case "EADDRINUSE":
-      return `${listenAddress} is in use. Stop the process that uses it (ss -ltnp shows it), or choose another port with --port.`;
+      return `${listenAddress} is in use. Stop the process that uses it (${platformHints(platform).listListeners} shows it), or choose another port with --port.`;
     case "EACCES":
+      if (platform === "win32")
+        return `${listenAddress} is reserved by Windows or by another process. Choose another port with --port.`;
       return `this user may not listen on ${listenAddress}. Ports below 1024 require privileges; choose another port with --port.`;
     case "EADDRNOTAVAIL":
       return `this machine has no address ${address}. Correct clientPortAddress, or --host.`;

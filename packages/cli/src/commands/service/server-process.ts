@@ -33,7 +33,11 @@ export async function startInBackground(
   const out = await open(path, "a", FileMode.file);
   try {
     const { size } = await out.stat();
-    const child = spawn(process.execPath, args, { detached: true, stdio: ["ignore", "ignore", out.fd, "ipc"] });
+    const child = spawn(process.execPath, args, {
+      detached: true,
+      windowsHide: true,
+      stdio: ["ignore", "ignore", out.fd, "ipc"],
+    });
     const [outcome] = await Promise.race([once(child, "message"), once(child, "exit")]);
     if (outcome !== "ready")
       return { exitCode: outcome || 1, output: await text(createReadStream(path, { start: size })) };

@@ -3,6 +3,8 @@ import { dirname, join, resolve } from "node:path";
 import { FileMode, silentLogger } from "@vivarium/core/runtime";
 import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
+import { platformHints } from "../../platform-hints.ts";
+import { requestStop } from "../../stop-requests.ts";
 import type { Terminal } from "../../terminal.ts";
 import { readConfig } from "../server/server-command.ts";
 import { describeFailure } from "../server/start-failure.ts";
@@ -76,10 +78,10 @@ async function stop(dataDir: string, terminal: Terminal): Promise<ExitCode> {
     terminal.print(`Stopping zookeeper ... no zookeeper to stop (no Vivarium server is using ${dataDir})\n`);
     return ExitCode.ok;
   }
-  process.kill(pid, "SIGTERM");
+  await requestStop(pid);
   if (!(await hasExitedWithin(pid, STOP_WITHIN_MS))) {
     terminal.printError(
-      `vivarium stop: process ${pid} did not exit within ${STOP_WITHIN_MS} ms. You can use kill -9, which loses no acknowledged writes.\n`,
+      `vivarium stop: process ${pid} did not exit within ${STOP_WITHIN_MS} ms. You can use ${platformHints().forceKill}, which loses no acknowledged writes.\n`,
     );
     return ExitCode.unexpected;
   }

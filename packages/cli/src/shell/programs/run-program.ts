@@ -25,18 +25,19 @@ export async function runProgram(
   options: ProgramOptions = {},
 ): Promise<number> {
   const { environment, stop } = options;
-  const { spawn } = await import("node:child_process");
+  const { startProgram } = await import("./start-program.ts");
   const reclaimTerminal = shell.releaseTerminal();
-  const child = spawn(file, args, { stdio: "inherit", env: { ...process.env, ...environment } });
+  const program = startProgram(file, args, { ...process.env, ...environment });
+  const { child } = program;
   let kill: NodeJS.Timeout | undefined;
   const terminate = (): void => {
-    child.kill("SIGTERM");
-    kill = setTimeout(() => child.kill("SIGKILL"), GRACE_MS);
+    program.kill("SIGTERM");
+    kill = setTimeout(() => program.kill("SIGKILL"), GRACE_MS);
   };
   if (stop?.aborted === true) terminate();
   stop?.addEventListener("abort", terminate, { once: true });
   // Do not forward SIGINT from a terminal, which already sends it to both processes.
-  shell.forwardSignal = (signal) => void (signal === "SIGINT" && process.stdin.isTTY ? false : child.kill(signal));
+  shell.forwardSignal = (signal) => void (signal === "SIGINT" && process.stdin.isTTY ? false : program.kill(signal));
   try {
     return await new Promise<number>((resolve, reject) => {
       child.on("error", (error) => reject(new UsageError(`Cannot run ${file}: ${error.message}`, 127)));
