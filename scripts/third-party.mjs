@@ -31,7 +31,7 @@ function readLibrary(folder) {
   const files = readdirSync(folder).sort();
   const read = (pattern) =>
     files.filter((file) => pattern.test(file)).map((file) => readFileSync(join(folder, file), "utf8"));
-  const licenses = read(/^(licen[cs]e|copying)\b/i);
+  const licenses = read(/^(license|licence|copying)\b/i);
   if (!ALLOWED_LICENSES.includes(license)) {
     throw new Error(
       `Cannot bundle ${name} ${version}: its license is ${license ?? "not declared"}; expected one of ${ALLOWED_LICENSES.join(", ")}. Replace the library, or review its license and add it to scripts/third-party.mjs.`,

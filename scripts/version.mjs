@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { root, typeScriptProjects } from "./setup.mjs";
 
 const VERSION_SOURCE = "packages/server/src/service/version.ts";
-const dependencies = /(?<="@vivarium\/[\w-]+": ")[^"]+/g;
+const dependencies = /(?<="(?:@vivarium\/[\w-]+|vivarium)": ")\d[^"]*/g;
 const lockedWorkspaces = /(?<="(?:packages\/[\w-]+|tests\/[\w-]+|benchmarks)": \{[^{}]*"version": ")[^"]+/g;
 /** An image tag, a tarball or a server's version string, such as `vivarium:VERSION` or `vivarium-VERSION.tgz`. */
 const artifacts = /(?<=vivarium[:-])\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?/g;

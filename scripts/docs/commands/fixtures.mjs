@@ -133,8 +133,14 @@ export const fixtures = {
   },
   "docs/internals/releasing.md": {
     given:
-      '(cd "$CHECKOUT"; git ls-files "*package*.json" "scripts/*.mjs" "*/version.ts" "*deploy*" | tar c -T -) | tar x',
-    rules: [{ when: /^git |^npm publish/, skip: "publishes a release" }],
+      '(cd "$CHECKOUT"; git ls-files tsconfig.json "*package*.json" "scripts/*.mjs" "*/version.ts" "*deploy*" | tar c -T -) | tar x',
+    rules: [
+      { when: /^git /, skip: "publishes a release" },
+      { when: /^npm run release:rehearse/, skip: "covered by the extended step of .ci/run" },
+    ],
+  },
+  "SECURITY.md": {
+    rules: [{ when: /^npm audit/, skip: "needs npm's advisory service; npm run packages runs it against a local one" }],
   },
   "docs/operations/tools.md": {
     // An ensemble needs three ranges of ports, so pick one below the ephemeral port range.

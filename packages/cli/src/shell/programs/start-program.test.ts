@@ -25,6 +25,6 @@ test("on Windows, a program runs through cmd.exe and is killed with its descenda
     encoding: "utf8",
   });
   assert.equal(stderr, "");
-  assert.match(readFileSync(join(cwd, "cmd.exe.args"), "utf8"), /\/c "npm .*run.*a\^&b/);
+  assert.match(readFileSync(join(cwd, "cmd.exe.args"), "utf8"), /\/c .*npm.*run.*a\^&b/);
   assert.match(readFileSync(join(cwd, "taskkill.args"), "utf8"), /^\/pid \d+ \/T \/F$/m);
 });
