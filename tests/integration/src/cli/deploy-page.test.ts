@@ -28,7 +28,16 @@ const STAND_INS = `
 vivarium() { "${process.execPath}" "${inRepository("packages/cli/bin/vivarium.js")}" "$@"; }
 sudo() { if [ "$1" = -u ]; then shift 2; fi; "$@"; }
 npm() { :; }; useradd() { :; }; chown() { :; }
-systemctl() { vivarium "\${1/enable/start}" /etc/zookeeper/zoo.cfg --set metricsProvider.httpHost=127.0.0.1 --set preAllocSize=64; }
+systemctl() { vivarium "\${1/enable/start}" /etc/zookeeper/zoo.cfg --set metricsProvider.httpHost=127.0.0.1 \\
+  --set secureClientPortAddress=127.0.0.1 --set preAllocSize=64; }
+`;
+
+/** Replaces the certificates from tls.md with one self-signed certificate for all servers. */
+const CERTIFICATES = `
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=zk -keyout key.pem -out ca.pem \\
+  -addext subjectAltName=IP:zk1,IP:zk2,IP:zk3
+cat key.pem ca.pem | tee server.pem >quorum.pem
+cp ca.pem quorum-ca.pem
 `;
 
 function localize(script: string, id: number, directory: string): string {
@@ -55,14 +64,17 @@ test("three servers are set up, upgraded and downgraded as documented, and no se
     }
   };
 
+  const bash = async (id: number, script: string): Promise<string> => {
+    const args = ["-eo", "pipefail", "-c", localize(STAND_INS + script, id, cwd)];
+    return (await promisify(execFile)("bash", args, { cwd })).stdout;
+  };
   /** Runs the command blocks under a heading on one server, or only the block with the given index. */
   const run = async (id: number, heading: string, index?: number): Promise<string> => {
     const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
     const blocks = [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block]) => block);
     const script = index === undefined ? blocks.join("") : blocks[index];
     assert.ok(script, `no commands under "${heading}"`);
-    const args = ["-eo", "pipefail", "-c", localize(STAND_INS + script, id, cwd)];
-    return (await promisify(execFile)("bash", args, { cwd })).stdout;
+    return bash(id, script);
   };
   const runOnAll = (heading: string, index?: number) => Promise.all(IDS.map((id) => run(id, heading, index)));
   const leader = async (): Promise<number> =>
@@ -75,12 +87,14 @@ test("three servers are set up, upgraded and downgraded as documented, and no se
 
   try {
     await run(1, "Create the superuser password");
-    for (const heading of ["Install Vivarium", "Write the configuration", "Start the servers"]) await runOnAll(heading);
+    await bash(1, CERTIFICATES);
+    for (const heading of ["Install Vivarium", "Write the configuration", "Enable TLS", "Start the servers"]) await runOnAll(heading);
     await runOnAll("Verify the ensemble", 0);
     assert.match(await run(1, "Verify the ensemble", 1), /\nworld\n$/);
     await runOnAll("Mark the cluster as formed");
 
-    const zk = await connect(IDS.map((id) => `${network}.${id}:2181`).join(), { renewSession: false });
+    const tls = { caFile: join(cwd, "ca.pem"), certFile: join(cwd, "server.pem"), keyFile: join(cwd, "key.pem") };
+    const zk = await connect(IDS.map((id) => `${network}.${id}:2281`).join(), { tls, renewSession: false });
     await zk.create("/owner", "", { mode: CreateMode.EPHEMERAL });
     let lastVersion = 0;
     let lostWrites = 0;
