@@ -68,7 +68,12 @@ export const fixtures = {
     ],
   },
   "docs/operations/rolling-upgrade.md": { testedBy: threeServers },
-  "docs/operations/monitoring.md": { before: ensembleOfOne, given: "echo super:secret >super.txt" },
+  "docs/operations/monitoring.md": {
+    before: ensembleOfOne,
+    given: "echo super:secret >super.txt",
+    // The response does not end with a newline.
+    rules: [{ when: /readyz$/, as: "$& && echo" }],
+  },
   "docs/operations/disaster-recovery.md": { testedBy: runbook },
   "docs/operations/doctor.md": {
     given: "for n in 1 2 3; do cp zoo.cfg member$n.cfg; done",
