@@ -130,8 +130,13 @@ export const fixtures = {
       { when: /^systemctl /, skip: "needs systemd" },
     ],
   },
-  // The sandbox server already has a superuser with this password.
-  "docs/operations/server.md": { rules: [{ when: /openssl rand -hex 16/, as: "echo secret" }] },
+  "docs/operations/server.md": {
+    rules: [
+      // The sandbox server already has a superuser with this password.
+      { when: /openssl rand -hex 16/, as: "echo secret" },
+      { when: /--log-file.*/, as: "$& --port 2181 & tail -F vivarium.log", isolated: true, until: SERVER_READY },
+    ],
+  },
   "docs/reference/performance.md": {
     given: nodes("/team"),
     rules: [{ when: /^npx vivarium bench.*/, as: "$& --seconds 0.1 --only reads,mixed --connections 2" }],
