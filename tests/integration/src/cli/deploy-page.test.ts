@@ -88,7 +88,8 @@ test("three servers are set up, upgraded and downgraded as documented, and no se
   try {
     await run(1, "Create the superuser password");
     await bash(1, CERTIFICATES);
-    for (const heading of ["Install Vivarium", "Write the configuration", "Enable TLS", "Start the servers"]) await runOnAll(heading);
+    for (const heading of ["Install Vivarium", "Write the configuration", "Enable TLS", "Start the servers"])
+      await runOnAll(heading);
     await runOnAll("Verify the ensemble", 0);
     assert.match(await run(1, "Verify the ensemble", 1), /\nworld\n$/);
     await runOnAll("Mark the cluster as formed");
