@@ -13,7 +13,7 @@ import { commandsOf } from "./page-commands.mjs";
 import { createSandbox } from "./sandbox.mjs";
 import { patternOf } from "./terminal.mjs";
 
-const INLINE_COMMAND = /`(?:npx )?(vivarium|npm run) (\w[\w-]*)( [a-z][a-z-]*(?= ))?([^`]*)`/g;
+const INLINE_COMMAND = /`(?:npx )?(vivarium|npm run) (\w[\w-]*(?::\w+)?)( [a-z][a-z-]*(?= ))?([^`]*)`/g;
 
 /** Creates a sandbox with a running server, and a terminal in which the page's preconditions hold. */
 async function setUpFixture(t, { before = ":", given = ":" }) {
