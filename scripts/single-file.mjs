@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { forNode } from "./bundle.mjs";
 import { root, setup } from "./setup.mjs";
+import { bundledLibraries, noticesOf, sbomOf } from "./third-party.mjs";
 
 const cliPackage = join(root, "packages", "cli");
 const product = JSON.parse(readFileSync(join(cliPackage, "package.json"), "utf8"));
@@ -12,7 +13,6 @@ const product = JSON.parse(readFileSync(join(cliPackage, "package.json"), "utf8"
 const contents = `#!/usr/bin/env node
 import { fileURLToPath } from "node:url";
 import { runProcess } from "./dist/run-process.js";
-import { bundledLibraries, noticesOf, sbomOf } from "./third-party.mjs";
 await runProcess({ version: "${product.version}", program: fileURLToPath(import.meta.url) });`;
 
 /** Stubs for the modules that load additional files. */
