@@ -3,6 +3,7 @@ import { connect, type EnsembleConfig } from "@vivarium/client";
 import { errorMessage } from "@vivarium/core/base";
 import { createLogger, textFormat } from "@vivarium/core/runtime";
 import { type Gateway, openGateway } from "@vivarium/gateway";
+import type { ServerConfig } from "@vivarium/server/internal/config";
 import { loadConfig } from "@vivarium/server/internal/ensemble";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import type { Terminal } from "../../terminal.ts";
@@ -41,14 +42,15 @@ export async function openEnsembleConsole(
   try {
     const [file] = (await directory.files()).values();
     const { config } = await loadConfig({ file, overrides: readSettings(settings) });
-    const allowsTransfer = config.gatewayConsole === "write" && LOOPBACK_HOSTS.includes(config.gatewayHost);
     const gateway = await openGateway({
       ...(await gatewayOptionsOf(config, logger)),
       port: config.gatewayPort ?? 0,
       connectString: await options.hosts(),
       client: { trackConfig: true, backoff: { maxMs: 1000 } },
       admin,
-      transferLeadership: allowsTransfer ? (request) => transferLeadership(options, request) : undefined,
+      transferLeadership: allowsAnonymousTransfer(config)
+        ? (request) => transferLeadership(options, request)
+        : undefined,
     });
     return { gateway, row: httpRow(config, gateway.port) };
   } catch (error) {
@@ -58,6 +60,11 @@ export async function openEnsembleConsole(
     });
     return undefined;
   }
+}
+
+/** Whether the console is writable and only this machine can reach it. A proxy makes a loopback port reachable. */
+export function allowsAnonymousTransfer({ gatewayConsole, gatewayHost, gatewayProxies }: ServerConfig): boolean {
+  return gatewayConsole === "write" && LOOPBACK_HOSTS.includes(gatewayHost) && gatewayProxies.length === 0;
 }
 
 async function transferLeadership(
