@@ -6,8 +6,8 @@ import { join, posix } from "node:path";
 import { root } from "../setup.mjs";
 import { allPages, read, targetOf, withLinks, withoutComments } from "./pages.mjs";
 
-/** Longer files are shown without syntax highlighting, which would slow down the build. */
-const MAX_HIGHLIGHTED_CHARACTERS = 20_000;
+/** Highlighting the many test files that pages cite would slow down the build. */
+const NOT_HIGHLIGHTED = /\.test\.\w+$|\/testing\/|^tests\/|^docs\/bench\//;
 const languages = { ".mjs": "js", ".py": "python", ".pl": "perl", ".rs": "rust", ".cfg": "ini", ".service": "ini" };
 for (const name of ["ts", "js", "json", "yml", "yaml", "java", "go", "c", "sh", "toml"]) languages[`.${name}`] = name;
 
@@ -41,7 +41,7 @@ function markdownOf(path) {
     return header + files.replace(/^.+$/gm, isForUsers ? `- [\`$&\`](${posix.basename(path)}/$&)` : "- `$&`");
   }
   const code = read(path).trimEnd();
-  const language = code.length <= MAX_HIGHLIGHTED_CHARACTERS ? languages[posix.extname(path)] : undefined;
+  const language = NOT_HIGHLIGHTED.test(path) ? undefined : languages[posix.extname(path)];
   return `${header}\`\`\`\`\`${language ?? "text"}\n${code}\n\`\`\`\`\`\n`;
 }
 

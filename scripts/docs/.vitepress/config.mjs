@@ -16,7 +16,9 @@ function apiSidebar() {
   const pages = modules.flatMap(pagesOf);
   return Array.from(new Set(pages.map(({ link }) => link.split("/")[2])), (name) => {
     const [index, ...others] = pages.filter(({ link }) => link.split("/")[2] === name);
-    const items = [{ text: "All exports", link: index.link }, ...others];
+    const errors = others.filter(({ text }) => text.endsWith("Error"));
+    const items = [{ text: "All exports", link: index.link }, ...others.filter((page) => !errors.includes(page))];
+    if (errors.length > 0) items.push({ text: "Errors", collapsed: true, items: errors });
     return { text: `@vivarium/${name}`, collapsed: true, items };
   });
 }
@@ -26,8 +28,11 @@ function configureMarkdown(markdown) {
   const { fence } = rules;
   const { escapeHtml } = markdown.utils;
   markdown.disable("emoji");
-  // Without v-pre, Vue would evaluate `{{ }}` in inline code.
-  rules.code_inline = (tokens, index) => `<code v-pre>${escapeHtml(tokens[index].content)}</code>`;
+  // Without v-pre, Vue would evaluate `{{ }}` in inline code. Long names may wrap, which keeps table columns narrow.
+  rules.code_inline = (tokens, index) => {
+    const code = escapeHtml(tokens[index].content).replace(/[\w./]{24,}/g, (name) => name.replace(/[._/]/g, "$&<wbr>"));
+    return `<code v-pre>${code}</code>`;
+  };
   rules.fence = (tokens, index, ...rest) =>
     tokens[index].info === "mermaid"
       ? `<MermaidDiagram source="${encodeURIComponent(tokens[index].content)}" />`
