@@ -53,6 +53,7 @@ const files = typeScriptProjects
     join("tests", "interop", "differential", "comparer.test.mjs"),
     join("tests", "interop", "lib", "data-dir.test.mjs"),
   )
+  .concat(join("scripts", "docs", "html-checks.test.mjs"))
   .concat(join("scripts", "docs", "pages.test.mjs"), join("scripts", "docs", "tutorial.test.mjs"))
   .concat(join("scripts", "docs", "protocol-pages.test.mjs"))
   .concat(["platform", "third-party", "version"].map((name) => join("scripts", `${name}.test.mjs`)))

@@ -22,6 +22,10 @@ const SYNONYMS = {
   k8s: "kubernetes",
   mac: "macos",
   osx: "macos",
+  oidc: "jwt",
+  oauth: "jwt",
+  namespace: "chroot",
+  compaction: "purge",
   setup: "install",
   vs: "comparison",
   versus: "comparison",
@@ -34,10 +38,18 @@ const FIELD_BOOSTS = { title: 5, keywords: 5, titles: 1.5, text: 1 };
 const PAGE_WEIGHTS = [
   [/\/api\//, 0.3],
   [/\/internals\/(changelog|readme|roadmap|known-bugs)\./, 0.4],
+  [/\/reference\/(shell-commands|metrics|configuration)\./, 0.6],
   [/\/internals\//, 0.7],
 ];
 
-const wordsOf = (text) => text.replace(/&#?\w+;/g, " ").match(/[\p{L}\p{N}]+/gu) ?? [];
+/** Compounds that are written both as one word and as two. They are indexed and searched as two. */
+const COMPOUNDS = /\b(health(?=checks?\b)|quick(?=start\b)|data(?=cent(er|re)s?\b)|test(?=kit\b))/gi;
+
+const wordsOf = (text) =>
+  text
+    .replace(/&#?\w+;/g, " ")
+    .replace(COMPOUNDS, "$& ")
+    .match(/[\p{L}\p{N}]+/gu) ?? [];
 const significantWordsOf = (text) => wordsOf(text.toLowerCase()).filter((word) => !STOP_WORDS.has(word));
 const phraseOf = (text) => ` ${significantWordsOf(text).map(stemmer).join(" ")} `;
 
@@ -65,7 +77,7 @@ function matchesOf(index, word) {
   const exact = [word, ...(Object.hasOwn(SYNONYMS, word) ? [SYNONYMS[word]] : [])].flatMap((one) => find(stemmer(one)));
   const results = [...exact, ...weighted(find(word, { prefix: true }), exact.length > 0 ? 0.2 : 1)];
   // Assume a typing error only if nothing else matches.
-  if (results.length === 0) results.push(...find(word, { fuzzy: 0.25 }));
+  if (results.length === 0 && word.length > 4) results.push(...find(word, { fuzzy: 0.2 }));
   return new Map(results.sort((a, b) => a.score - b.score).map((result) => [result.id, result])).values();
 }
 

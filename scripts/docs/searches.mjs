@@ -9,7 +9,7 @@ import { loadJSON } from "./search-ranking.mjs";
 /** For each page, the searches that must show it among the first three results. */
 const SEARCHES = {
   "guide/installation": ["install", "npm install", "instal"],
-  "guide/tutorial": ["getting started"],
+  "guide/tutorial": ["getting started", "quickstart"],
   "guide/programming": ["watches", "ephemeral nodes", "compare-and-swap", "compare and swap"],
   "guide/consistency": ["linearizable", "stale reads"],
   "guide/errors": ["retry", "retries", "connection loss"],
@@ -20,12 +20,12 @@ const SEARCHES = {
   "guide/migrate-from-node-clients": ["node-zookeeper-client"],
   "guide/rest-api": ["HTTP API"],
   "guide/testkit": ["unit testing"],
-  "recipes/mutex": ["distributed lock", "Mutex"],
+  "recipes/mutex": ["lock", "distributed lock", "Mutex"],
   "recipes/leader-latch": ["leader election"],
   "recipes/discovery": ["service discovery"],
   "recipes/rate-limiter": ["rate limiting"],
   "operations/high-availability": ["high availability", "network partition", "split brain", "split-brain", "failover"],
-  "operations/monitoring": ["health check", "Prometheus", "Grafana", "readiness probe"],
+  "operations/monitoring": ["health check", "healthcheck", "Prometheus", "Grafana", "readiness probe"],
   "operations/server": ["log rotation"],
   "operations/deploy": ["Kubernetes", "k8s", "Docker", "systemd"],
   "operations/production-checklist": ["sizing", "hardware requirements"],
