@@ -22,7 +22,10 @@ function* sectionsOf(file, html) {
     headings.length = level - 1;
     if (isApi && API_BOILERPLATE.test(title)) continue;
     headings.push(title);
-    yield { anchor, titles: headings.filter(Boolean), text: textOf(body) };
+    const firstCells = body.match(/<tr>\s*<td><code.*?<\/code>/g) ?? [];
+    // VitePress passes on only `text`, so it carries both fields to extractField().
+    const text = { text: textOf(body), names: textOf(firstCells.join("")) };
+    yield { anchor, titles: headings.filter(Boolean), text };
   }
 }
 
@@ -35,6 +38,7 @@ const keywordsByUrl = new Map(
 
 /** Returns a field of a section. A page's keywords belong to its first section. */
 function extractField(section, field) {
+  if (field === "text" || field === "names") return section.text[field];
   if (field !== "keywords") return section[field];
   return section.titles.length === 0 ? keywordsByUrl.get(section.id.split("#")[0]) : undefined;
 }

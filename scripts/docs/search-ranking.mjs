@@ -31,8 +31,11 @@ const SYNONYMS = {
   versus: "comparison",
 };
 
-/** `keywords` is the page's description in docs/README.md, and `titles` are the headings above a section. */
-const FIELD_BOOSTS = { title: 5, keywords: 5, titles: 1.5, text: 1 };
+/**
+ * `keywords` is the page's description in docs/README.md, `names` are the settings, metrics or options that a section's
+ * tables define, and `titles` are the headings above a section.
+ */
+const FIELD_BOOSTS = { title: 5, keywords: 5, names: 4, titles: 1.5, text: 1 };
 
 /** The weight of a page by its URL. The first match applies, and the default is 1. */
 const PAGE_WEIGHTS = [
@@ -57,7 +60,7 @@ const phraseOf = (text) => ` ${significantWordsOf(text).map(stemmer).join(" ")} 
 function termsOf(word, field) {
   const lowerCase = word.toLowerCase();
   if (STOP_WORDS.has(lowerCase)) return [];
-  if (field === "text") return [stemmer(lowerCase)];
+  if (field === "text" || field === "names") return [stemmer(lowerCase)];
   // In headings, "LeaderLatch" also matches "latch", and a partly typed word matches beyond its stem.
   return [...new Set([lowerCase, stemmer(lowerCase), ...word.split(/(?<=[a-z]{2})(?=[A-Z][a-z])/).map(stemmer)])];
 }
