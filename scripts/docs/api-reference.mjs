@@ -2,6 +2,7 @@
 // separate TypeScript version, because TypeScript 7 has no JavaScript API.
 import { join } from "node:path";
 import { Application, Converter, TSConfigReader } from "typedoc";
+import { MarkdownPageEvent } from "typedoc-plugin-markdown";
 import { root } from "../setup.mjs";
 import { read } from "./pages.mjs";
 
@@ -48,6 +49,12 @@ const options = {
   tableColumnSettings: { hideInherited: true, hideModifiers: true, hideOverrides: true, hideSources: true },
 };
 
+/** Turns the page paths that doc comments mention, such as docs/guide/errors.md, into links. Code is skipped. */
+const withPageLinks = (text) =>
+  text.replace(/```.*?```|`[^`\n]*`|(?<=[\s(])docs(\/[\w/-]+\.md(?:#[\w-]+)?)/gs, (match, link) =>
+    link === undefined ? match : `[${match}](${link})`,
+  );
+
 /**
  * Writes the pages to `folder`, and their list to navigation.json in it.
  *
@@ -63,6 +70,9 @@ export async function writeApiReference(folder) {
     // A protocol record is both a type and a codec with the same name. Only the type is public.
     for (const reflection of Object.values(project.reflections))
       if (reflection.type?.name === "RecordCodec") project.removeReflection(reflection);
+  });
+  app.renderer.on(MarkdownPageEvent.END, (page) => {
+    page.contents = withPageLinks(page.contents);
   });
   const project = await app.convert();
   if (project === undefined) return ["TypeDoc could not read the declarations: see above"];
