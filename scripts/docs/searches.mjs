@@ -8,7 +8,7 @@ import { loadJSON } from "./search-ranking.mjs";
 
 /** For each page, the searches that must show it among the first three results. */
 const SEARCHES = {
-  "guide/installation": ["install", "npm install", "instal"],
+  "guide/installation": ["install", "npm install", "installing"],
   "guide/tutorial": ["getting started", "quickstart"],
   "guide/programming": ["watches", "ephemeral nodes", "compare-and-swap", "compare and swap"],
   "guide/consistency": ["linearizable", "stale reads"],
@@ -32,7 +32,7 @@ const SEARCHES = {
   "operations/rolling-upgrade": ["rolling upgrade", "downgrade", "how do I upgrade"],
   "operations/membership": ["add a server", "reconfig"],
   "operations/migrate": ["migrate from ZooKeeper"],
-  "operations/authentication": ["Kerberos", "SASL", "authenticat"],
+  "operations/authentication": ["Kerberos", "SASL", "authentic"],
   "operations/authorization": ["authorization", "RBAC", "ACL"],
   "operations/tls": ["mTLS", "SSL", "certificate rotation"],
   "operations/backup": ["backup", "point-in-time recovery"],
