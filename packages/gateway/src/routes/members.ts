@@ -23,8 +23,9 @@ const change = route({
   },
   async run({ zk, servers, transferLeadership, body: { joining, leaving, leader, version } }) {
     const condition = version === undefined ? {} : { fromConfig: version };
+    const isOnlyTransfer = leader !== undefined && joining.length + leaving.length === 0;
     const reconfigure = async () => {
-      if (transferLeadership !== undefined && leader !== undefined && joining.length + leaving.length === 0) {
+      if (transferLeadership !== undefined && isOnlyTransfer) {
         // This read fails if the servers refuse the caller's own session.
         await zk.getConfig();
         return transferLeadership({ leader, ...condition });
@@ -39,9 +40,11 @@ const change = route({
     try {
       const config = await reconfigure().catch(async (error) => {
         // A leader that steps down closes its client connections, possibly before it has responded.
-        if (!(error instanceof ConnectionLossError) || leader === undefined || version === undefined) throw error;
+        if (!(error instanceof ConnectionLossError) || !isOnlyTransfer) throw error;
         const current = await zk.getConfig();
-        if (current.version > version) return current;
+        servers.invalidate(zk);
+        const view = await servers.view(zk);
+        if (view.servers.some(({ id, state }) => id === leader && state === "leader")) return current;
         throw error;
       });
       return jsonReply({ version: config.version ?? null });
