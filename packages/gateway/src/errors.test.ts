@@ -17,6 +17,8 @@ const invalidRequests: [method: string, address: string, status: number, body?: 
   ["GET", "/v1/nodes/a?recusive=true", 400],
   ["GET", "/v1/children/?limit=0", 400],
   ["GET", "/v1/children/?limit=x", 400],
+  ["GET", "/v1/locks/a//", 400],
+  ["GET", "/v1/locks/a%00b?recursive=true", 400],
   ["POST", "/v1/multi", 400, "{"],
   ["POST", "/v1/multi", 400, "null"],
   ["POST", "/v1/multi", 400, '{"operations":[{"op":"destroy","path":"/"}]}'],

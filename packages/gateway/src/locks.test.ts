@@ -29,6 +29,7 @@ test("a released lock passes to the next session with a higher fencing token", a
   assert.ok(second.token > first.token);
   assert.equal((await fixture.send("DELETE", "/v1/locks/jobs/a", { headers: sessionA })).status, 409);
   assert.equal((await fixture.send("POST", "/v1/locks/jobs/a")).status, 400);
+  assert.equal((await fixture.send("POST", "/v1/locks/jobs//a", { headers: sessionA })).status, 400);
 });
 
 test("a deadlock is detected, and a queue is not reported as a lock", async (t) => {

@@ -1,6 +1,7 @@
 /** Routes that acquire, release and inspect distributed locks, with deadlock detection. */
 
 import { RequestTimeoutError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { pathProblem } from "@vivarium/core/protocol";
 import { ForeignNodeError, inspectLocks, type LockHandle, type LockReport, Mutex } from "@vivarium/recipes";
 import { z } from "zod";
 import { sessionText } from "../node-json.ts";
@@ -49,6 +50,7 @@ const read = route({
   responses: { 200: { doc: "Covers every lock format that the recipes support.", schema: Report } },
   run: ({ zk, path, query, walks, exchange, accounts }) =>
     walks.run(exchange, async () => {
+      checkPath(path);
       const limit = { timeoutMs: accounts.requestTimeoutMs };
       if (!query.recursive)
         return jsonReply({ ...reportJson(await inspectLocks(zk, [path], limit)), isComplete: true });
@@ -78,6 +80,7 @@ const acquire = route({
   },
   async run({ zk, path, query, session, exchange, caller, accounts }) {
     const { locks } = requireSession(session);
+    checkPath(path);
     const held = locks.get(path);
     if (held?.isHeld === true) return jsonReply({ path: held.path, token: held.token });
     const limit = { timeoutMs: accounts.requestTimeoutMs };
@@ -133,6 +136,12 @@ function requireSession(session: GatewaySession | undefined): GatewaySession {
     400,
     "A lock needs a session: open one at /v1/sessions and send its ID in the Zookeeper-Session header.",
   );
+}
+
+/** Rejects an invalid path as the caller's error. The recipes would throw a TypeError, which indicates a bug. */
+function checkPath(path: string): void {
+  const problem = pathProblem(path);
+  if (problem !== undefined) throw new Problem(400, `The lock's path is invalid: ${problem}.`);
 }
 
 /** Inspects the candidate paths, dropping those whose sequential children turn out not to be lock nodes. */
