@@ -1,4 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
@@ -139,11 +141,32 @@ export async function vivarium(...args: readonly string[]): Promise<{ code: numb
   return { code, out, err };
 }
 
-/** Returns distinct ports on 127.0.0.1 that were free just now. */
+/**
+ * Returns distinct ports that are free on 127.0.0.1. A server may bind one much later, as a leader does with its quorum
+ * port. They are therefore below the range from which the operating system assigns ports, and reserved against other
+ * test processes.
+ */
 export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as { port: number }).port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
+  const ports: number[] = [];
+  while (ports.length < count) {
+    const port = randomInt(20_000, 32_000);
+    if ((await reserve(port)) && (await canListen(port))) ports.push(port);
+  }
   return ports;
+}
+
+/** Binds the UDP port of the same number until this process exits. Returns false if it is taken. */
+function reserve(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = createSocket("udp4").unref();
+    socket.once("error", () => socket.close(() => resolve(false)));
+    socket.bind(port, "127.0.0.1", () => resolve(true));
+  });
+}
+
+function canListen(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer().once("error", () => resolve(false));
+    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
+  });
 }

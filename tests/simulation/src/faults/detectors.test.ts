@@ -132,7 +132,7 @@ for (const { what, marginMs, pauseMs, within } of [
 }
 
 test("a client rejects an invalid failure detector option", () => {
-  const options = { failureDetector: "phi" } as unknown as ClientOptions;
+  const options = { failureDetector: { kind: "psi" } } as unknown as ClientOptions;
   assert.throws(() => new ZooKeeper("localhost", options), /such as { kind: "phi" }: write one of the kinds/);
 });
 
