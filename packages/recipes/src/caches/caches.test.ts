@@ -221,3 +221,19 @@ recipeTest("the first view's zxid includes a deletion that happened just before 
   assert.equal(node, undefined);
   assert.ok(zxid > stat.czxid, "the node still existed at the view's zxid");
 });
+
+recipeTest("a child is listed if its re-created parent changes again before it is read", async ({ server, zk }) => {
+  await server.seed({ parent: null });
+  const writer = await server.connect();
+  const cache = await new ChildrenCache(zk, "/parent").start();
+  const changes: NodeChange[] = [];
+  cache.onChange((batch) => changes.push(...batch));
+  await Promise.all([
+    writer.multi().delete("/parent").create("/parent").create("/parent/a").commit(),
+    writer.setData("/parent", "changed"),
+  ]);
+  await server.advance(0);
+  assert.deepEqual(cache.names, ["a"]);
+  assert.deepEqual(drainChanges(changes).sort(), ["created /parent", "created /parent/a", "deleted /parent"]);
+  await cache.close();
+});

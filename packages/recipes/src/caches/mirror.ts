@@ -299,16 +299,26 @@ function set<T>({ nodes, problems }: SubtreeCopy<T>, path: string, { data, stat,
 
 function apply<T>(copy: SubtreeCopy<T>, steps: readonly Step<T>[], keepsLast = false): NodeChange[] {
   const changes: NodeChange[] = [];
+  const stats = new Map(steps.flatMap(({ path, reading }) => (reading ? [[path, reading.stat]] : [])));
+  /** Created nodes whose data a later step provides. They are inserted early, because a parent must precede its children. */
+  const placeholders = new Set<string>();
   for (const { type, path, zxid, reading, isOld } of steps) {
     const change = { path, zxid, observed: true };
     if (isOld) continue;
     if (type === "deleted" || reading === null) {
       copy.problems.delete(path);
-      if (copy.nodes.delete(path)) changes.push({ type: "deleted", ...change });
+      const wasPlaceholder = placeholders.delete(path);
+      if (copy.nodes.delete(path) && !wasPlaceholder) changes.push({ type: "deleted", ...change });
     } else if (reading !== undefined) {
-      changes.push({ type: copy.nodes.has(path) ? "dataChanged" : "created", ...change });
+      const isNew = placeholders.delete(path) || !copy.nodes.has(path);
+      changes.push({ type: isNew ? "created" : "dataChanged", ...change });
       const keepsOldValue = keepsLast && reading.problem !== undefined;
       set(copy, path, keepsOldValue ? { ...reading, data: copy.nodes.get(path)?.data } : reading);
+    } else if (!copy.nodes.has(path)) {
+      const stat = stats.get(path);
+      if (stat === undefined) continue;
+      copy.nodes.set(path, undefined, stat);
+      placeholders.add(path);
     }
   }
   return changes;

@@ -155,3 +155,14 @@ test("a node that is written faster than it can be read does not block updates o
   }
   assert.ok(appliedSteps > 30, `${appliedSteps}`);
 });
+
+test("a deletion without a zxid is outdated if the initial load reflects a later creation", () => {
+  const timeline = new Timeline<string>();
+  timeline.push({ type: "deleted", path: "/a", zxid: null });
+  timeline.push({ type: "created", path: "/a", zxid: 7 });
+  timeline.begin({ czxid: () => 7, mzxid: () => 7 });
+  assert.deepEqual(
+    timeline.take(timeline.pushed)?.map(({ isOld }) => isOld),
+    [true, true],
+  );
+});

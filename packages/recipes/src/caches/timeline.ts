@@ -74,6 +74,11 @@ export class Timeline<T> {
       const { type, path, zxid } = step;
       if (zxid !== null) step.isOld = zxid <= (type === "deleted" ? loadedNodes.czxid(path) : loadedNodes.mzxid(path));
     }
+    // The load also reflects every earlier step of the same node, including those that have no zxid.
+    for (const steps of this.#byPath.values()) {
+      const lastOld = steps.findLastIndex(({ isOld }) => isOld);
+      for (const step of steps.slice(0, lastOld + 1)) step.isOld = true;
+    }
   }
 
   /** The paths that need to be read. */
