@@ -6,6 +6,7 @@ export interface RegressionSeed {
   readonly servers: number;
   readonly runSize: RunSizeChoice;
   readonly members?: MembersChoice;
+  readonly workload?: "recipes";
   readonly bug: string;
 }
 
@@ -125,5 +126,12 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     servers: 5,
     runSize: "mixed",
     bug: "the watermark missed the start of an epoch after a crash, so recovery later replayed across a lost log tail",
+  },
+  {
+    seed: 14_400,
+    servers: 3,
+    runSize: "mixed",
+    workload: "recipes",
+    bug: "a repair failed if a file was deleted while the files were moved to the quarantine",
   },
 ];

@@ -195,7 +195,10 @@ async function moveDirectoryContent(disk: Disk, from: string, to: string, except
   try {
     for (const name of (await disk.readDirectory(from)).sort()) {
       if (except.includes(name) || (await disk.stat(join(from, name)))?.kind !== "file") continue;
-      await disk.rename(join(from, name), join(to, name));
+      await disk.rename(join(from, name), join(to, name)).catch(async (error) => {
+        // A file that was deleted in the meantime needs no move.
+        if (error?.code !== "ENOENT" || (await disk.stat(join(from, name))) !== null) throw error;
+      });
     }
     await disk.syncDirectory(to);
     await disk.syncDirectory(from);
