@@ -134,4 +134,11 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     workload: "recipes",
     bug: "a repair failed if a file was deleted while the files were moved to the quarantine",
   },
+  {
+    seed: 19_012,
+    servers: 3,
+    runSize: "mixed",
+    workload: "recipes",
+    bug: "an internal error while a failed commit point write was logged became an unhandled rejection",
+  },
 ];

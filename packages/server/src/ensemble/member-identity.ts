@@ -268,10 +268,11 @@ export class MemberIdentity {
     this.#isWritingCommitPoint = true;
     this.#write(() => writeCommitPoint(environment.disk, this.#directory, mark))
       .catch((error: Error) => {
-        if (isProgrammingError(error)) return this.#options.fail("the commit point cannot be written", error);
+        if (isProgrammingError(error)) throw error;
         // A failed write is not fatal, because the older commit point on disk is still valid.
         log.warn("the commit point cannot be written", { zxid: `0x${zxidHex(mark.zxid)}`, problem: error.message });
       })
+      .catch((error: Error) => this.#options.fail("the commit point cannot be written", error))
       .finally(() => {
         this.#isWritingCommitPoint = false;
       });
