@@ -18,14 +18,26 @@ const layers = {
     tree: [],
     zab: [],
     storage: [],
+    extensions: ["config", "tree"],
     tls: ["config"],
     auth: ["config", "tree"],
     backup: ["tree", "storage"],
     "data-files": ["tree", "storage"],
     "quorum-transport": ["storage"],
-    service: ["config", "tree", "storage", "auth"],
+    service: ["config", "tree", "extensions", "storage", "auth"],
     traffic: ["config", "service"],
-    ensemble: ["config", "tree", "zab", "storage", "tls", "auth", "quorum-transport", "service", "traffic"],
+    ensemble: [
+      "config",
+      "tree",
+      "extensions",
+      "zab",
+      "storage",
+      "tls",
+      "auth",
+      "quorum-transport",
+      "service",
+      "traffic",
+    ],
     admin: ["config", "tls", "storage", "data-files", "service", "traffic"],
   },
   "packages/recipes": { caches: [] },
@@ -34,7 +46,7 @@ const layers = {
 };
 
 /** Modules without I/O. `tsconfig.pure.json` also compiles them without Node.js globals. */
-const pure = "^packages/(core/src/(base|failure-detector|jute|protocol)|server/src/(config|tree|zab))/";
+const pure = "^packages/(core/src/(base|failure-detector|jute|protocol)|server/src/(config|extensions|tree|zab))/";
 const recipeBuildingBlocks = "^packages/recipes/src/core/";
 /** What every module of its package may import: the command's output helpers, and the recipes' building blocks. */
 const sharedFiles = `^packages/cli/src/(progress-line|table)\\.ts$|${recipeBuildingBlocks}`;

@@ -40,7 +40,31 @@ export const OpCode = {
 } as const;
 export type OpCode = (typeof OpCode)[keyof typeof OpCode];
 
-const names = new Map<number, string>(Object.entries(OpCode).map(([name, code]) => [code, name]));
+/**
+ * The request types of the protocol extensions. They never appear in the log. ClickHouse Keeper owns 500 to 599. See
+ * docs/internals/protocol-extensions.md.
+ */
+export const ExtendedOp = {
+  /** From LinkedIn's fork of ZooKeeper. */
+  getChildrenPaginated: 71,
+  filteredList: 500,
+  checkNotExists: 501,
+  createIfNotExists: 502,
+  removeRecursive: 503,
+  checkStat: 504,
+  tryRemove: 505,
+  listWithData: 506,
+  listRecursive: 507,
+  openStream: 601,
+  getEvents: 602,
+  listChildren: 603,
+  /** Between servers only: wraps a forwarded write that uses Keeper's operations. */
+  extendedWrite: 604,
+  /** Between servers only: wraps a forwarded write of a write stream. */
+  streamWrite: 605,
+} as const;
+
+const names = new Map<number, string>(Object.entries({ ...OpCode, ...ExtendedOp }).map(([name, code]) => [code, name]));
 
 /** The name of an op code for messages, such as "getData", or "op 99" for an unknown one. */
 export function opName(code: number): string {

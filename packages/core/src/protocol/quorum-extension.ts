@@ -23,6 +23,11 @@ export const Capability = {
   observerPromotion: 1 << 3,
   /** The server understands HANDOVER packets. */
   leadershipTransfer: 1 << 4,
+  /**
+   * The server has the protocol extensions enabled. From a leader or observer master, it means that learners may forward
+   * extended writes and write streams.
+   */
+  protocolExtensions: 1 << 5,
 } as const;
 
 /** The optional fields. Never reuse a tag. */
@@ -57,6 +62,11 @@ export type QuorumExtension = { readonly capabilities: number } & {
 
 /** Every capability of this version. */
 export const OWN_CAPABILITIES = Object.values(Capability).reduce((all: number, bit) => all | bit, 0);
+
+/** The capabilities that a server announces, depending on whether it offers the protocol extensions. */
+export function ownCapabilities(hasProtocolExtensions: boolean): number {
+  return hasProtocolExtensions ? OWN_CAPABILITIES : OWN_CAPABILITIES & ~Capability.protocolExtensions;
+}
 
 /** The ASCII bytes "VIVA", which mark the start of the extension. */
 const MAGIC = 0x5649_5641;

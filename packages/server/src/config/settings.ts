@@ -7,6 +7,7 @@ import { nearestName, redactUrl, redactUrlsIn } from "@vivarium/core/base";
 import { archiveSettings } from "./archive-settings.ts";
 import { accessSettings, auditSettings, storageSettings, treeSettings } from "./data-settings.ts";
 import { ensembleSettings } from "./ensemble-settings.ts";
+import { extensionSettings } from "./extension-settings.ts";
 import { detectorSettings } from "./failure-detector-settings.ts";
 import { gatewaySettings } from "./gateway-settings.ts";
 import { ignoredSettings } from "./ignored-settings.ts";
@@ -29,6 +30,7 @@ export const settingsByArea = {
   "Rate limits and traffic statistics": trafficSettings,
   "Connection throttling": connectionThrottleSettings,
   "Digests, quotas, TTL and container nodes": treeSettings,
+  "Protocol extensions": extensionSettings,
   "Ensemble, election and replication": ensembleSettings,
   "Failure detectors": detectorSettings,
   "ACLs, session passwords and startup": accessSettings,
@@ -55,6 +57,7 @@ export const supportedSettings = {
   ...trafficSettings,
   ...connectionThrottleSettings,
   ...treeSettings,
+  ...extensionSettings,
   ...ensembleSettings,
   ...detectorSettings,
   ...accessSettings,

@@ -2,10 +2,11 @@ import { Writer } from "@vivarium/core/jute";
 import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
 import { ipId } from "../auth/index.ts";
+import type { Dialect, ExtendedCaller } from "../extensions/index.ts";
 import { ConnectionStats } from "../metrics/connection-stats.ts";
 import type { Expiring } from "../sessions/expiry-queue.ts";
 import type { Session } from "../sessions/session.ts";
-import { bytesOfIds, type Caller, type WatchEvent, type Watcher } from "../tree/index.ts";
+import { bytesOfIds, type WatchEvent, type Watcher } from "../tree/index.ts";
 import { ConnectionMemory, type ConnectionMemoryHost } from "./connection-memory.ts";
 import { PauseReason } from "./read-control.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
@@ -27,7 +28,7 @@ export interface ConnectionHost extends SendBufferHost, ConnectionMemoryHost {
  * A watch event is written to the send buffer when its transaction is applied. It therefore precedes every reply that
  * reflects that transaction.
  */
-export class ClientConnection implements Watcher, Caller, Expiring {
+export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
   readonly id: number;
   readonly socket: Connection;
   /** Whether the client connected to the secureClientPort. */
@@ -50,6 +51,7 @@ export class ClientConnection implements Watcher, Caller, Expiring {
    */
   state: "new" | "answering" | "establishing" | "open" | "closed" = "new";
   closeReason = "";
+  dialect: Dialect = "apache";
 
   constructor(options: {
     id: number;

@@ -1,10 +1,12 @@
 import { ProtocolError } from "@vivarium/core/jute";
 import {
+  Capability,
   type ClusterId,
   decodeNotification,
   encodeNotification,
+  hasCapability,
   type Notification,
-  OWN_CAPABILITIES,
+  ownCapabilities,
   Role,
   ServerState,
 } from "@vivarium/core/protocol";
@@ -70,6 +72,8 @@ export class ElectionDriver {
   /** Null until the election port is open. */
   #reachability: Reachability | null = null;
   #redialTimer: Timer | null = null;
+  /** The members whose latest notification did not announce the protocol extensions. */
+  readonly #withoutExtensions = new Set<number>();
 
   constructor({
     config,
@@ -148,6 +152,11 @@ export class ElectionDriver {
   /** The confirmed cluster ID in a server's latest notification. */
   clusterIdOf(serverId: number): ClusterId | undefined {
     return this.#screen.clusterIdOf(serverId);
+  }
+
+  /** Whether a voter runs Apache ZooKeeper or has the protocol extensions disabled, according to its latest notification. */
+  get hasVoterWithoutExtensions(): boolean {
+    return this.#membership.voters.some((id) => this.#withoutExtensions.has(id));
   }
 
   /** The IP address at which a server last answered, if it can be dialled there. */
@@ -273,6 +282,8 @@ export class ElectionDriver {
     }
     if (problem === null) this.#transport.confirm(from);
     this.#reachability?.recordAnswer(from);
+    if (hasCapability(notification.extension, Capability.protocolExtensions)) this.#withoutExtensions.delete(from);
+    else if (this.#membership.members.has(from)) this.#withoutExtensions.add(from);
     this.#driver.input({ type: "notification", from, ...screened });
     // This reply cannot ask for another one, because its recipient has now answered.
     if (notification.extension?.wantsReply) this.#driver.input({ type: "announce", to: from });
@@ -280,7 +291,7 @@ export class ElectionDriver {
 
   #notify(to: number, notification: Notification): void {
     const extension = {
-      capabilities: OWN_CAPABILITIES,
+      capabilities: ownCapabilities(this.#config.extensionsEnabled),
       clusterId: this.#voter().clusterId ?? undefined,
       serverId: this.#membership.id,
       wantsReply: this.unreachedVoters?.includes(to) || undefined,

@@ -374,7 +374,7 @@ export class LeaderTerm implements Term {
   /** Starts serving once a quorum has acknowledged NEWLEADER. */
   #activate(epoch: number): void {
     const sessions = this.#sessions;
-    const server = this.#peer.newServer(epoch, sessions);
+    const server = this.#peer.newServer(epoch, sessions, true);
     const { local } = server.sessions;
     this.#zxid = this.#leader.nextZxid - 1;
     this.#path = new LeaderPath(server, {

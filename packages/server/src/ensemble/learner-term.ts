@@ -464,7 +464,7 @@ export class LearnerTerm implements Term {
       ids: this.#peer.sessionIds,
       sendRevalidate: (sessionId, timeOut) => driver.input({ type: "revalidate", sessionId, timeOut }),
     });
-    const server = this.#peer.newServer(epoch, sessions);
+    const server = this.#peer.newServer(epoch, sessions, this.#hasCapableLeader);
     const forwarding: Forwarding = {
       get consumesImmediately() {
         return driver.isIdle;
@@ -499,6 +499,11 @@ export class LearnerTerm implements Term {
     if (this.name === "follower") this.#serveObservers({ epoch, forwarding, sessions });
   }
 
+  /** Whether the leader, and the observer master if there is one, accepts the protocol extensions' writes. */
+  get #hasCapableLeader(): boolean {
+    return hasCapability(this.#machine.leaderExtension, Capability.protocolExtensions);
+  }
+
   #awaitRepair(repair: NonNullable<PeerContext["repair"]>): void {
     const { config, environment, initLimit, syncLimit } = this.#peer;
     this.#repairSync = new RepairSync({
@@ -513,6 +518,7 @@ export class LearnerTerm implements Term {
     if (listen === undefined) return;
     this.#observerPort = new ObserverPort({
       ...options,
+      hasExtensions: this.#peer.config.extensionsEnabled && this.#hasCapableLeader,
       listen,
       peer: this.#peer,
       work: this.#work,

@@ -2,7 +2,7 @@
  * Code shared by leader and learner terms: the initial options of their state machines, and the persistence of epochs.
  */
 
-import type { ClusterId } from "@vivarium/core/protocol";
+import { type ClusterId, ownCapabilities } from "@vivarium/core/protocol";
 import { aliasOf } from "../zab/index.ts";
 import type { PeerContext } from "./peer-context.ts";
 import type { TermWork } from "./term-work.ts";
@@ -16,6 +16,7 @@ export function machineOptions({ membership, config, database, committedLog, ...
       : { acceptedEpoch: repair.minLeaderEpoch, currentEpoch: repair.minLeaderEpoch };
   return {
     id: repair === null ? membership.id : aliasOf(membership.id),
+    capabilities: ownCapabilities(config.extensionsEnabled),
     tickTimeMs: config.tickTimeMs,
     initLimit: peer.initLimit,
     syncLimit: peer.syncLimit,

@@ -3,6 +3,7 @@ import {
   Capability,
   ForwardedRequestHeader,
   OpCode,
+  ownCapabilities,
   type QuorumPacket,
   readSessionTouches,
 } from "@vivarium/core/protocol";
@@ -30,6 +31,8 @@ export interface ObserverPortOptions {
   /** See `PeerContext.listenForObservers`. */
   listen(options: ObserverListening): Promise<QuorumListener | null>;
   readonly epoch: number;
+  /** Whether both this server and its leader offer the protocol extensions. */
+  readonly hasExtensions: boolean;
   readonly forwarding: Forwarding;
   readonly sessions: LearnerSessions;
   /** Handles a DIGEST packet from an observer. @throws ProtocolError */
@@ -92,6 +95,7 @@ export class ObserverPort {
     const { membership, syncFromDisk, concurrentSyncs } = peer;
     const machine = new ObserverMaster({
       ...machineOptions(peer),
+      capabilities: ownCapabilities(this.#options.hasExtensions),
       epoch,
       membership,
       syncFromDisk,

@@ -82,7 +82,7 @@ export interface PeerContext {
    */
   readLog(from: Zxid, through: Zxid): Promise<LogEntry[] | null>;
   /** Creates the ZooKeeperServer for this term. The tree must contain the complete initial history of the epoch. */
-  newServer(epoch: number, globalSessions: SessionPolicy): ZooKeeperServer;
+  newServer(epoch: number, globalSessions: SessionPolicy, hasCapableLeader: boolean): ZooKeeperServer;
   /** Starts accepting clients once the term is established. */
   serve(role: Term["name"], server: ZooKeeperServer, epoch: number): void;
   /** Resolves when the membership known so far is on disk. */

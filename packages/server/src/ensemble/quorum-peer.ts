@@ -254,6 +254,7 @@ export class QuorumPeer implements RunningServer {
     this.#servers = new ServerFactory({
       ...this.#options,
       clusterId: () => this.#identity.clusterId,
+      hasVoterWithoutExtensions: () => this.#election.hasVoterWithoutExtensions,
       stats: this.#stats,
       listener,
       auth,
@@ -418,7 +419,8 @@ export class QuorumPeer implements RunningServer {
         readLogForLearner(this.database, { from, through, ...settings, maxBytes: limits.catchUpBytes }, (error) =>
           this.#repair.onCorruptLog(error),
         ),
-      newServer: (epoch, globalSessions) => this.#factory.forTerm(epoch, globalSessions, limits.writeWindowBytes),
+      newServer: (epoch, globalSessions, hasCapableLeader) =>
+        this.#factory.forTerm(epoch, globalSessions, { writeWindowBytes: limits.writeWindowBytes, hasCapableLeader }),
       serve: (role, server, epoch) => {
         if (isCurrent()) this.#serve(role, server, epoch);
       },

@@ -28,6 +28,14 @@ export interface ServerFactoryOptions {
   readonly database: Database;
   readonly membership: Membership;
   clusterId(): ClusterId | null;
+  hasVoterWithoutExtensions(): boolean;
+}
+
+interface TermOptions {
+  /** The maximum size of in-flight writes from this server's clients. */
+  readonly writeWindowBytes: number;
+  /** Whether the leader accepts the protocol extensions' writes. */
+  readonly hasCapableLeader: boolean;
 }
 
 /**
@@ -58,17 +66,14 @@ export class ServerFactory {
    * Creates the server for a term.
    *
    * @param global the tracker of global sessions for the term's role
-   * @param writeWindowBytes the maximum size of in-flight writes from this server's clients
    */
-  forTerm(epoch: number, global: SessionPolicy, writeWindowBytes: number): ZooKeeperServer {
+  forTerm(epoch: number, global: SessionPolicy, options: TermOptions): ZooKeeperServer {
     const { config, database, membership, environment } = this.#options;
     const { localSessionsUpgradingEnabled: canUpgrade } = config;
     // Each server sets /zookeeper/config locally, without a transaction. @see Apache's
     // ZKDatabase.initConfigInZKDatabase
     database.tree.setConfig(Buffer.from(membership.text), membership.version, environment.clock.wallMs());
-    return this.#newServer(epoch, new Sessions({ local: this.#localSessions, global, canUpgrade }), {
-      writeWindowBytes,
-    });
+    return this.#newServer(epoch, new Sessions({ local: this.#localSessions, global, canUpgrade }), options);
   }
 
   /**
@@ -88,7 +93,7 @@ export class ServerFactory {
   #newServer(
     epoch: number,
     sessions: Sessions,
-    { isReadOnly = false, writeWindowBytes = Number.POSITIVE_INFINITY } = {},
+    { isReadOnly = false, writeWindowBytes = Number.POSITIVE_INFINITY, hasCapableLeader = false } = {},
   ): ZooKeeperServer {
     const { config, environment, logger, stats, listener, auth, audit, database } = this.#options;
     const { clock } = environment;
@@ -106,6 +111,7 @@ export class ServerFactory {
       sessions,
       isReadOnly,
       writeWindowBytes,
+      support: { hasCapableLeader, hasIncapableVoter: () => this.#options.hasVoterWithoutExtensions() },
       clusterId: () => this.#options.clusterId(),
       establishedZxid: makeZxid(epoch, 0),
     });

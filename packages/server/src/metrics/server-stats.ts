@@ -3,8 +3,8 @@ import { namespaceKey } from "./namespace-key.ts";
 import { PipelineStats } from "./pipeline-stats.ts";
 import { Distribution, Summary } from "./summary.ts";
 
-/** Maps an opcode, from -11 (closeSession) to 107 (whoAmI), to an array index. */
-const operationIndex = (type: number) => (type + 16) & 127;
+/** Maps an opcode, from -11 (closeSession) to the highest of the extensions, to an array index. */
+const operationIndex = (type: number) => (type + 16) & 1023;
 
 /**
  * The counters and distributions behind `srvr`, `stat` and `mntr`. They last until the process exits or receives
@@ -46,7 +46,7 @@ export class ServerStats {
   readonly ensembleAuth = { success: 0, fail: 0, skip: 0 };
   readonly pipeline = new PipelineStats();
   /** Requests answered, by `operationIndex` of their type. */
-  readonly #operations = new Float64Array(128);
+  readonly #operations = new Float64Array(1024);
 
   // Connections and sessions
   connectionRequests = 0;

@@ -4,6 +4,7 @@ import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import { PauseReason } from "../connections/read-control.ts";
 import { newRequest, type PendingRequest, type RequestFrame } from "../connections/receive-buffer.ts";
+import type { Extensions } from "../extensions/index.ts";
 import { SampledTimer } from "../metrics/sampled-timer.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { RequestLimits } from "../service/server-limits.ts";
@@ -16,7 +17,7 @@ import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import type { PipelineMeter } from "./pipeline-meter.ts";
 import { RecordMemory } from "./record-memory.ts";
 import { RequestThrottle } from "./request-throttle.ts";
-import { mayTakeLong, type Route, routeOf, sendsEvents } from "./routes.ts";
+import { mayTakeLong, type Route, routeOf, sendsEvents, standardRouteOf } from "./routes.ts";
 import type { Read, TrafficMonitor } from "./traffic-monitor.ts";
 
 /** The empty body of a request that is answered with an error without being executed. */
@@ -41,6 +42,8 @@ export interface DispatcherHost {
   sync(connection: ClientConnection, request: PendingRequest): boolean;
   readonly read: Read;
   readonly traffic: TrafficMonitor | undefined;
+  /** Null if the protocol extensions are disabled. */
+  readonly extensions: Extensions | null;
   lastProcessedZxid(): number;
   /**
    * Records that a complete request arrived at `atMs`. Returns false if the session is closing and must not be served.
@@ -191,7 +194,7 @@ export class RequestDispatcher {
     reader.reset(bytes, start, end);
     const xid = reader.int();
     const type = reader.int();
-    const route = routeOf(type);
+    const route = this.#host.extensions === null ? standardRouteOf(type) : routeOf(type);
     const isImmediate = route === "read" && type !== OpCode.sync && connection.receiveBuffer.pending.length === 0;
     const request = isImmediate ? this.#immediate : newRequest();
     request.xid = xid;

@@ -46,8 +46,16 @@ for (const type of [
 routes[OpCode.auth - LOWEST_TYPE] = "auth";
 routes[OpCode.sasl - LOWEST_TYPE] = "sasl";
 
-export function routeOf(type: number): Route {
+/** The routes of the protocol extensions' request types. */
+const extendedRoutes = new Map<number, Route>([]);
+
+/** The route of a request on a server whose protocol extensions are disabled. */
+export function standardRouteOf(type: number): Route {
   return routes[type - LOWEST_TYPE] ?? "unimplemented";
+}
+
+export function routeOf(type: number): Route {
+  return routes[type - LOWEST_TYPE] ?? extendedRoutes.get(type) ?? "unimplemented";
 }
 
 /** Whether a request of this type can take milliseconds even if the request and its reply are small. */

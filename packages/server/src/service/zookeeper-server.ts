@@ -11,6 +11,7 @@ import { type ConnectionKind, ConnectionThrottle } from "../connections/connecti
 import { PauseReason } from "../connections/read-control.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { WatchLimit } from "../connections/watch-limit.ts";
+import { Extensions, type TermSupport } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { ClientAuthenticator } from "../requests/client-authenticator.ts";
 import { PipelineMeter } from "../requests/pipeline-meter.ts";
@@ -50,6 +51,7 @@ export interface ZooKeeperServerOptions {
   traffic: TrafficMonitor | undefined;
   logger: Logger;
   sessions: Sessions;
+  support: TermSupport;
   /** Whether the server has no quorum and serves only clients that accept read-only mode. Default false. */
   isReadOnly?: boolean;
   /**
@@ -92,6 +94,8 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   readonly sessionCloser: SessionCloser = new SessionCloser(this, (id) =>
     this.#submitInternal(id, OpCode.closeSession, new Uint8Array(0)),
   );
+  /** Null if `extensionsEnabled` is false. */
+  readonly extensions: Extensions | null;
   readonly dispatcher: RequestDispatcher;
   readonly connectionThrottle: ConnectionThrottle;
   readonly startedMs: number;
@@ -130,7 +134,11 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       resume: (connection) => listener.postpone(connection),
       warn: (message, fields) => this.log.warn(message, fields),
     });
-    this.dispatcher = this.#createDispatcher(options);
+    const { auth } = this;
+    const reads = new Reads({ tree, auth, ...replyLimits(config, listener.memoryBudget.limitBytes) });
+    const { support } = options;
+    this.extensions = config.extensionsEnabled ? new Extensions({ config, tree, auth, reads, support }) : null;
+    this.dispatcher = this.#createDispatcher(options, reads);
     const random = () => options.random.int(2 ** 32) / 2 ** 32;
     this.connectionThrottle = new ConnectionThrottle(throttleOptions(config), clock.monotonicMs(), random);
     this.#establisher = this.#createEstablisher(options);
@@ -322,10 +330,9 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // Construction of components
 
-  #createDispatcher({ traffic, writeWindowBytes }: ZooKeeperServerOptions): RequestDispatcher {
-    const { tree, auth } = this;
+  #createDispatcher({ traffic, writeWindowBytes }: ZooKeeperServerOptions, reads: Reads): RequestDispatcher {
+    const { tree, extensions } = this;
     const { limitBytes } = this.listener.memoryBudget;
-    const reads = new Reads({ tree, auth, ...replyLimits(this.config, limitBytes) });
     return new RequestDispatcher({
       tree,
       clock: this.clock,
@@ -334,6 +341,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       meter: this.meter,
       authenticator: this.#authenticator,
       traffic,
+      extensions,
       submit: (connection, request, reader) => {
         const { session, authInfo } = connection;
         if (session === null) return;
@@ -349,7 +357,10 @@ export class ZooKeeperServer implements ClientService, WriteHost {
         this.#path.submit(write, connection, request);
       },
       sync: (connection, request) => this.#path.sync(connection, request),
-      read: (connection, type, reader, out) => reads.execute(type, connection, reader, out),
+      read:
+        extensions === null
+          ? (connection, type, reader, out) => reads.execute(type, connection, reader, out)
+          : (connection, type, reader, out) => extensions.read(type, connection, reader, out),
       lastProcessedZxid: () => tree.lastProcessedZxid,
       touchSession: (connection, atMs) => this.#touchSession(connection, atMs),
       isBudgetExhausted: () => this.listener.budget.isExhausted(),

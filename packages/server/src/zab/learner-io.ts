@@ -6,6 +6,8 @@ import type { Rules } from "./rules.ts";
 
 export interface LearnerOptions {
   readonly id: number;
+  /** The `Capability` bits that this server announces. Default: all of this version. */
+  readonly capabilities?: number;
   readonly role: Role;
   /** Version of the committed membership. */
   readonly configVersion: number;

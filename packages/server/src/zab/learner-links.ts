@@ -329,7 +329,8 @@ export class LearnerLinks {
     };
     learner.hasConfirmedId = clusterId?.isConfirmed ?? false;
     learner.phase = LinkPhase.leaderInfoSent;
-    const extension = learner.extension === null ? undefined : { capabilities: OWN_CAPABILITIES, ...fields };
+    const { capabilities = OWN_CAPABILITIES } = this.#options;
+    const extension = learner.extension === null ? undefined : { capabilities, ...fields };
     const data = withExtension(encodeInt(QUORUM_PROTOCOL_VERSION), extension);
     this.send(learner.link, quorumPacket(QuorumPacketType.LEADERINFO, makeZxid(epoch, 0), data));
   }

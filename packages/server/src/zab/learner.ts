@@ -241,7 +241,8 @@ export class Learner {
     const type = role === Role.observer ? QuorumPacketType.OBSERVERINFO : QuorumPacketType.FOLLOWERINFO;
     const info = { serverid: id, protocolVersion: QUORUM_PROTOCOL_VERSION, configVersion };
     this.#resetTimeout();
-    const extension = { capabilities: OWN_CAPABILITIES, history: { currentEpoch, lastZxid }, ...fields };
+    const { capabilities = OWN_CAPABILITIES } = this.#options;
+    const extension = { capabilities, history: { currentEpoch, lastZxid }, ...fields };
     const reportedEpoch = Math.min(acceptedEpoch, maxReportedEpoch);
     this.#send(type, makeZxid(reportedEpoch, 0), withExtension(encode(LearnerInfo, info), extension));
   }

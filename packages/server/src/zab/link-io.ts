@@ -13,6 +13,8 @@ export interface LinkOptions {
    */
   readonly sessionSecret?: string | undefined;
   readonly id: number;
+  /** The `Capability` bits that this server announces. Default: all of this version. */
+  readonly capabilities?: number;
   readonly membership: Membership;
   readonly tickTimeMs: number;
   /** The timeout, in ticks, for each of these waits: FOLLOWERINFO, ACKEPOCH, and the ACK of NEWLEADER. */

@@ -1,0 +1,31 @@
+// Settings for the protocol extensions, which Apache ZooKeeper does not have.
+
+import { integer, strictFlag } from "./kinds.ts";
+import { withDefault } from "./setting.ts";
+
+export const extensionSettings = {
+  extensionsEnabled: withDefault("extensionsEnabled", {
+    form: "property",
+    kind: strictFlag,
+    default: "true",
+    doc: "Enables the protocol extensions: write resolution, watch replay, paged children and ClickHouse Keeper's operations. If false, the server announces none of them and refuses their requests as Apache ZooKeeper does. Vivarium only.",
+  }),
+  writeHistoryBytes: withDefault("writeHistoryBytes", {
+    form: "property",
+    kind: integer({ min: 0, unit: "bytes" }),
+    default: "8388608",
+    doc: "Memory for the results of recent writes, from which a client learns their outcome after a connection loss. Older outcomes are reported as unknown. Capped at a sixteenth of `bufferMemoryLimit`. Vivarium only.",
+  }),
+  watchHistoryBytes: withDefault("watchHistoryBytes", {
+    form: "property",
+    kind: integer({ min: 0, unit: "bytes" }),
+    default: "16777216",
+    doc: "Memory for recent watch events, which are replayed to persistent watches after a connection loss. A client that missed older events gets a gap event. Capped at an eighth of `bufferMemoryLimit`. 0 disables watch replay. Vivarium only.",
+  }),
+  recursiveDeleteMaxNodes: withDefault("recursiveDeleteMaxNodes", {
+    form: "property",
+    kind: integer({ min: 1 }),
+    default: "2048",
+    doc: "Maximum number of nodes that one request may remove with an atomic recursive delete. A larger subtree fails with NOTEMPTY. Vivarium only.",
+  }),
+};

@@ -1,0 +1,108 @@
+import { type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
+import { ErrorCode, Feature, Stat, VIRTUAL_CZXID, VirtualPath } from "@vivarium/core/protocol";
+import type { Caller } from "../tree/index.ts";
+
+/**
+ * The variant of the protocol that a connection uses for multi and multiRead. It starts as "apache", and changes when
+ * the client reads a virtual node: "keeper" for Keeper's feature flags, "vivarium" for `/zookeeper/extensions`.
+ */
+export type Dialect = "apache" | "keeper" | "vivarium";
+
+/** The connection that sent a request, with the state that the extensions keep for it. */
+export interface ExtendedCaller extends Caller {
+  dialect: Dialect;
+}
+
+/** What the virtual nodes report. */
+export interface DiscoverySource {
+  features(caller: ExtendedCaller): readonly Feature[];
+  /** Whether Keeper's nodes are served. */
+  servesKeeper(): boolean;
+  readonly supportsTtlNodes: boolean;
+  readonly maxRequestBytes: number;
+}
+
+/** Keeper's feature flags in the order of their bits, each with the condition under which it is set. */
+const KEEPER_FLAGS = {
+  FILTERED_LIST: Feature.keeperReads,
+  MULTI_READ: Feature.keeperReads,
+  CHECK_NOT_EXISTS: Feature.keeperWrites,
+  CREATE_IF_NOT_EXISTS: Feature.keeperWrites,
+  REMOVE_RECURSIVE: Feature.keeperWrites,
+  MULTI_WATCHES: Feature.keeperReads,
+  CHECK_STAT: Feature.keeperWrites,
+  PERSISTENT_WATCHES: "always",
+  CREATE_WITH_STATS: "always",
+  TRY_REMOVE: Feature.keeperWrites,
+  LIST_WITH_STAT_AND_DATA: Feature.keeperReads,
+  GET_CHILDREN_RECURSIVE: Feature.keeperReads,
+  CREATE_TTL: "ttlNodes",
+  CREATE_CONTAINER: "always",
+  MAX_REQUEST_SIZE: "always",
+} as const;
+
+const PATH_LENGTHS = new Set(Object.values(VirtualPath).map((path) => path.length));
+
+const VIRTUAL_STAT: Stat = {
+  czxid: VIRTUAL_CZXID,
+  mzxid: 0,
+  ctime: 0,
+  mtime: 0,
+  version: 0,
+  cversion: 0,
+  aversion: 0,
+  ephemeralOwner: 0n,
+  dataLength: 0,
+  numChildren: 0,
+  pzxid: 0,
+};
+
+/**
+ * Answers a getData request for a path that the tree does not have. A virtual node has no ACL and sets no watch.
+ *
+ * @param reader positioned at a well-formed request
+ * @returns OK if the path is a virtual node, otherwise NONODE
+ */
+export function readVirtualNode(
+  source: DiscoverySource,
+  caller: ExtendedCaller,
+  reader: Reader,
+  writer: Writer,
+): number {
+  const length = reader.size();
+  // Most missing paths are rejected here, without decoding them.
+  if (!PATH_LENGTHS.has(length)) return ErrorCode.NONODE;
+  const data = dataOf(utf8Read(reader.bytes, reader.offset, reader.offset + length), source, caller);
+  if (data === null) return ErrorCode.NONODE;
+  writer.buffer(data);
+  Stat.write(writer, { ...VIRTUAL_STAT, dataLength: data.length });
+  return ErrorCode.OK;
+}
+
+/** Returns the data of a virtual node, or null for any other path, and switches the connection's dialect. */
+function dataOf(path: string, source: DiscoverySource, caller: ExtendedCaller): Uint8Array | null {
+  if (path === VirtualPath.extensions) {
+    caller.dialect = "vivarium";
+    return ascii(source.features(caller).join("\n"));
+  }
+  if (!source.servesKeeper()) return null;
+  if (path === VirtualPath.keeperMaxRequestSize) return ascii(String(source.maxRequestBytes));
+  if (path !== VirtualPath.keeperFeatureFlags) return null;
+  if (caller.dialect === "apache") caller.dialect = "keeper";
+  return keeperFlags(source, caller);
+}
+
+/** Flag 0 is the highest bit of the first byte. */
+function keeperFlags(source: DiscoverySource, caller: ExtendedCaller): Uint8Array {
+  const conditions = new Set<string>(["always", ...source.features(caller)]);
+  if (source.supportsTtlNodes) conditions.add("ttlNodes");
+  let bits = 0;
+  for (const [flag, condition] of Object.values(KEEPER_FLAGS).entries()) {
+    if (conditions.has(condition)) bits |= 0x8000 >> flag;
+  }
+  return Uint8Array.of(bits >> 8, bits & 0xff);
+}
+
+function ascii(text: string): Uint8Array {
+  return Uint8Array.from(text, (character) => character.charCodeAt(0));
+}

@@ -1,0 +1,90 @@
+import { ProtocolError, type Reader, type Writer } from "@vivarium/core/jute";
+import { ErrorCode, type Feature, OpCode } from "@vivarium/core/protocol";
+import type { ServerConfig } from "../config/index.ts";
+import type { AuthRegistry, DataTree, Reads } from "../tree/index.ts";
+import { type DiscoverySource, type ExtendedCaller, readVirtualNode } from "./discovery.ts";
+
+/** What the rest of the ensemble supports during one term. */
+export interface TermSupport {
+  /** Whether the leader accepts extended writes and write streams. False under an Apache leader and in read-only mode. */
+  readonly hasCapableLeader: boolean;
+  /** Whether a voter is known to have no extensions. */
+  hasIncapableVoter(): boolean;
+}
+
+export interface ExtensionsOptions {
+  readonly config: ServerConfig;
+  readonly tree: DataTree;
+  readonly auth: AuthRegistry;
+  /** Executes Apache's reads. */
+  readonly reads: Reads;
+  readonly support: TermSupport;
+}
+
+/**
+ * The protocol extensions of one term, and the request path's only entry point to them. A server with
+ * `extensionsEnabled=false` has no such object.
+ */
+export class Extensions implements DiscoverySource {
+  readonly hasCapableLeader: boolean;
+  readonly supportsTtlNodes: boolean;
+  readonly maxRequestBytes: number;
+  readonly #reads: Reads;
+  readonly #support: TermSupport;
+
+  constructor({ config, reads, support }: ExtensionsOptions) {
+    this.hasCapableLeader = support.hasCapableLeader;
+    this.supportsTtlNodes = config.extendedTypesEnabled;
+    this.maxRequestBytes = config.maxBufferBytes;
+    this.#reads = reads;
+    this.#support = support;
+  }
+
+  /** The features that this connection can use. */
+  features(_caller: ExtendedCaller): Feature[] {
+    const features: Feature[] = [];
+    return features;
+  }
+
+  /**
+   * Keeper's nodes are hidden in a mixed ensemble, because the replicas of a ClickHouse table must see the same flags on
+   * every server.
+   */
+  servesKeeper(): boolean {
+    return !this.#support.hasIncapableVoter();
+  }
+
+  /**
+   * Executes any read, extended or not, and returns an ErrorCode. Writes nothing unless that is OK. An undecodable
+   * request gives MARSHALLINGERROR.
+   */
+  read(type: number, caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+    const start = writer.length;
+    try {
+      const err = this.#dispatch(type, caller, reader, writer);
+      if (err !== ErrorCode.OK) writer.truncate(start);
+      return err;
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      writer.truncate(start);
+      return ErrorCode.MARSHALLINGERROR;
+    }
+  }
+
+  #dispatch(type: number, caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+    switch (type) {
+      case OpCode.getData:
+        return this.#getData(caller, reader, writer);
+      default:
+        return this.#reads.execute(type, caller, reader, writer);
+    }
+  }
+
+  #getData(caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+    const { offset } = reader;
+    const err = this.#reads.execute(OpCode.getData, caller, reader, writer);
+    if (err !== ErrorCode.NONODE) return err;
+    reader.offset = offset;
+    return readVirtualNode(this, caller, reader, writer);
+  }
+}

@@ -1,0 +1,3 @@
+/** The additions to ZooKeeper's client protocol. Pure: no I/O, no clock. See docs/internals/protocol-extensions.md. */
+export type { Dialect, ExtendedCaller } from "./discovery.ts";
+export { Extensions, type TermSupport } from "./extensions.ts";
