@@ -174,6 +174,7 @@ const VALID_ARGUMENTS: Record<string, unknown[]> = {
   unwatch: ["/a", callback],
   addAuth: ["digest", "a:b"],
   whoAmI: [],
+  features: [],
   members: [],
   getConfig: [],
   reconfig: [],

@@ -16,6 +16,9 @@ import {
 import { type Counters, createCounters } from "./counters.ts";
 import { authFailed, type Credential, Credentials } from "./credentials.ts";
 import { ReplyTooLargeError } from "./errors.ts";
+import { missingFeature } from "./extensions/features.ts";
+import { InternalRequest } from "./extensions/internal-request.ts";
+import { Negotiation, type OpeningStep } from "./extensions/negotiation.ts";
 import { GapCheck } from "./gap-check.ts";
 import { operations } from "./operations.ts";
 import type { Request } from "./request.ts";
@@ -32,6 +35,8 @@ export interface ExchangeOptions extends RequestQueueOptions {
   maxReplyBytes: number;
   /** Whether to offer trace context propagation in the handshake. */
   traces?: boolean;
+  /** Whether to discover and use protocol extensions. */
+  extensions: boolean;
 }
 
 export interface ExchangeOwner {
@@ -78,6 +83,7 @@ export class Exchange {
 
   readonly #options: ExchangeOptions;
   readonly #owner: ExchangeOwner;
+  readonly #negotiation: Negotiation;
   readonly #reader = new Reader(new Uint8Array(0));
   #frames: FrameBuffer;
   #xid = 0;
@@ -93,6 +99,8 @@ export class Exchange {
     this.#options = options;
     this.#owner = owner;
     this.queue = new RequestQueue(options);
+    const steps: OpeningStep[] = [];
+    this.#negotiation = new Negotiation(this.queue, steps, options.extensions);
     this.#frames = new FrameBuffer(options.maxReplyBytes, "maxReplyBytes");
   }
 
@@ -119,11 +127,12 @@ export class Exchange {
 
   /**
    * Starts using a connection. Sends, in this order: the credentials, the watches to restore, the {@link GapCheck}
-   * requests that detect missed events, and the queued requests.
+   * requests that detect missed events, the requests of each {@link OpeningStep}, and the queued requests.
    */
   open(nowMs: number, resumed: boolean): void {
     this.credentials.writeAll(this.output);
     this.#restoreWatches(resumed);
+    this.#negotiation.open(resumed);
     this.sendQueued(nowMs);
   }
 
@@ -135,11 +144,9 @@ export class Exchange {
     }
     this.#watchZxid = undefined;
     if (!resumed) return;
-    const checks: Request[] = [];
     for (const watcher of this.watches.persistentWatchers()) {
-      if (!watcher.recursive && watcher.missedSince !== undefined) checks.push(new GapCheck(watcher));
+      if (!watcher.recursive && watcher.missedSince !== undefined) this.queue.sendAhead(new GapCheck(watcher));
     }
-    this.queue.enqueueFirst(checks);
   }
 
   onConnectionLost(server: string, error: Error): void {
@@ -150,9 +157,7 @@ export class Exchange {
     this.#pendingSetWatches = 0;
     this.credentials.connectionLost();
     for (const watcher of this.watches.persistentWatchers()) watcher.missedSince ??= this.lastZxid;
-    const waiting = this.queue.waiting;
-    this.queue.connectionLost(server, error);
-    this.counters.resent += this.queue.waiting - waiting;
+    this.counters.resent += this.queue.connectionLost(server, error);
   }
 
   /** Resets the last zxid, because the next session may connect to servers that are behind the expired one. */
@@ -166,8 +171,14 @@ export class Exchange {
   /** Sends the request now if the connection is open and nothing is queued. Otherwise queues it. */
   submit(request: Request, open: boolean, nowMs: number): void {
     this.counters.requests++;
-    if (open && this.canSendNow) this.#send(request, nowMs);
-    else this.queue.enqueue(request);
+    if (!open || !this.canSendNow) {
+      this.queue.enqueue(request);
+    } else if (this.#negotiation.isReadyFor(request)) {
+      this.#send(request, nowMs);
+    } else {
+      this.queue.enqueue(request);
+      this.sendQueued(nowMs);
+    }
   }
 
   /** Whether a request on an open connection would bypass the queue. */
@@ -183,12 +194,31 @@ export class Exchange {
   sendQueued(nowMs: number): void {
     while (this.#hasCapacity) {
       const request = this.queue.nextToSend();
-      if (request === undefined) return;
-      this.#send(request, nowMs);
+      if (request === undefined) break;
+      if (this.#negotiation.isReadyFor(request)) {
+        this.#send(request, nowMs);
+      } else {
+        this.queue.putBack(request);
+        this.#negotiation.prepareFor(request);
+      }
     }
+    this.queue.notifyIfDrained();
+  }
+
+  /** Switches to the operation's fallback if the server lacks its feature. Without one, fails the request. */
+  #chooseOperation(request: Request): boolean {
+    const { feature, fallback } = request.operation;
+    if (feature === undefined || this.#negotiation.features?.has(feature) === true) return true;
+    if (fallback === undefined) {
+      request.fail(() => missingFeature(request, this.#options.extensions));
+      return false;
+    }
+    request.operation = fallback;
+    return this.#chooseOperation(request);
   }
 
   #send(request: Request, nowMs: number): void {
+    if (!this.#chooseOperation(request)) return;
     const writer = this.output;
     const start = writer.length;
     const xid = this.#xid === MAX_XID ? 1 : this.#xid + 1;
@@ -367,7 +397,10 @@ export class Exchange {
     this.queue.takeInFlight();
     request.replyBytes = reader.remaining + REPLY_HEADER_BYTES;
     this.#owner.acknowledged(request.sentAtMs);
-    if (err === ErrorCode.OK) {
+    if (request instanceof InternalRequest) {
+      if (err === ErrorCode.OK) this.#succeed(request, reader);
+      else request.handler.onError(err);
+    } else if (err === ErrorCode.OK) {
       this.counters.succeeded++;
       this.#succeed(request, reader);
     } else {

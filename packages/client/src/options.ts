@@ -91,6 +91,11 @@ export interface ClientOptions {
   maxReplyBytes?: number;
   /** How many times a read is resent after a connection loss. Default: 3. */
   readRetries?: number;
+  /**
+   * Uses the protocol extensions that a Vivarium server offers. With false, the client sends only Apache ZooKeeper's
+   * requests, and behaves as it does with an Apache server. Default: true.
+   */
+  extensions?: boolean;
   /** Maximum events buffered for each watch. On overflow they are replaced by one `gap` event. Default: 10,000. */
   maxQueuedEvents?: number;
   /** The backoff between rounds of connection attempts. Default: 100 ms, doubling up to 10 s. */
@@ -176,6 +181,7 @@ export const CLIENT_OPTION_TYPES: OptionTypes<ClientOptions> = {
   maxRequestBytes: POSITIVE,
   maxReplyBytes: POSITIVE,
   readRetries: NON_NEGATIVE,
+  extensions: BOOLEAN,
   maxQueuedEvents: POSITIVE,
   backoff: { ...OBJECT, expected: "an object such as { firstMs: 100, maxMs: 10_000 }" },
   tls: { ...OBJECT, expected: "an object such as {} or { caFile }" },
@@ -219,6 +225,7 @@ export function resolveSettings(options: ClientOptions): Settings {
     maxRequestBytes: options.maxRequestBytes ?? 0xfffff,
     maxReplyBytes: options.maxReplyBytes ?? 64 * 1024 * 1024,
     readRetries: options.readRetries ?? 3,
+    extensions: options.extensions ?? true,
     maxQueuedEvents: options.maxQueuedEvents ?? 10_000,
     backoff: options.backoff,
     tls: options.tls,

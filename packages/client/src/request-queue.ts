@@ -20,17 +20,20 @@ export interface RequestQueueOptions {
 export class RequestQueue {
   readonly #options: RequestQueueOptions;
   readonly #waiting = new Fifo<Request>();
+  /** The client's own requests for the current connection. They are sent first, even while the queue is held. */
+  readonly #ahead = new Fifo<Request>();
   readonly #inFlight = new Fifo<Request>();
   readonly #drainWaiters = new Set<() => void>();
   /** A lower bound for the deadlines of all requests. */
   #earliestDeadlineMs = Number.POSITIVE_INFINITY;
+  #isHeld = false;
 
   constructor(options: RequestQueueOptions) {
     this.#options = options;
   }
 
   get waiting(): number {
-    return this.#waiting.length;
+    return this.#waiting.length + this.#ahead.length;
   }
 
   get inFlight(): number {
@@ -43,7 +46,21 @@ export class RequestQueue {
 
   /** True when a new request may be sent at once without overtaking another. */
   get canSendNow(): boolean {
-    return this.#waiting.length === 0 && this.#inFlight.length < this.#options.maxInFlight;
+    return this.waiting === 0 && !this.#isHeld && this.#inFlight.length < this.#options.maxInFlight;
+  }
+
+  /** Keeps calls waiting until `release` or the end of the connection. */
+  hold(): void {
+    this.#isHeld = true;
+  }
+
+  release(): void {
+    this.#isHeld = false;
+    this.notifyIfDrained();
+  }
+
+  notifyIfDrained(): void {
+    if (this.#drainWaiters.size > 0 && this.canSendNow) this.#notifyDrained();
   }
 
   /** Calls `waiter` the next time that `canSendNow` becomes true. Returns a function that cancels this. */
@@ -69,16 +86,20 @@ export class RequestQueue {
     this.#noteDeadline(request);
   }
 
-  /** Queues internal requests ahead of all waiting requests. */
-  enqueueFirst(requests: Request[]): void {
-    this.#waiting.unshiftAll(requests);
-    for (const request of requests) this.#noteDeadline(request);
+  /** Queues an internal request ahead of all calls. It is discarded if the connection ends before it is sent. */
+  sendAhead(request: Request): void {
+    this.#ahead.push(request);
+  }
+
+  /** Returns the request from `nextToSend` to the front of the queue. */
+  putBack(request: Request): void {
+    this.#waiting.unshiftAll([request]);
   }
 
   /** Removes and returns the next waiting request, unless `maxInFlight` is reached. */
   nextToSend(): Request | undefined {
     while (this.#inFlight.length < this.#options.maxInFlight) {
-      const request = this.#waiting.shift();
+      const request = this.#ahead.shift() ?? (this.#isHeld ? undefined : this.#waiting.shift());
       if (request === undefined) return undefined;
       if (!request.settled) return request;
     }
@@ -115,7 +136,7 @@ export class RequestQueue {
   /** Removes and returns the request that the next response belongs to. */
   takeInFlight(): Request | undefined {
     const request = this.#inFlight.shift();
-    if (this.#drainWaiters.size > 0 && this.canSendNow) this.#notifyDrained();
+    this.notifyIfDrained();
     return request;
   }
 
@@ -140,8 +161,13 @@ export class RequestQueue {
     else request.fail(timedOut(request, Math.round(nowMs - request.submittedAtMs)));
   }
 
-  /** Requeues in-flight reads that have retries left, at the front, and fails all other requests in flight. */
-  connectionLost(server: string, cause: Error): void {
+  /**
+   * Requeues in-flight reads that have retries left, at the front, and fails all other requests in flight. Returns the
+   * number of requeued reads.
+   */
+  connectionLost(server: string, cause: Error): number {
+    this.#ahead.drain();
+    this.#isHeld = false;
     const retries: Request[] = [];
     for (const request of this.#inFlight.drain()) {
       if (request.settled) continue;
@@ -154,9 +180,12 @@ export class RequestQueue {
       }
     }
     this.#waiting.unshiftAll(retries);
+    return retries.length;
   }
 
   failAll(error: (request: Request) => Error): void {
+    this.#ahead.drain();
+    this.#isHeld = false;
     const requests = [...this.#inFlight.drain(), ...this.#waiting.drain()];
     this.#earliestDeadlineMs = Number.POSITIVE_INFINITY;
     for (const request of requests) {

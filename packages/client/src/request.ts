@@ -10,8 +10,14 @@ export interface Operation {
   readonly name: string;
   /** Whether it modifies the tree. Writes are never resent automatically. */
   readonly writes: boolean;
+  /** The protocol extension that the server must offer. It is checked each time the request is sent. */
+  readonly feature?: string;
+  /** Replaces this operation on a server without `feature`. Without one, the call fails with UNIMPLEMENTED, unsent. */
+  readonly fallback?: Operation;
   encode(writer: Writer, request: Request): void;
   decode(reader: Reader, request: Request): unknown;
+  /** Decodes the outcome of a write that was resolved after a connection loss, if it differs from the response. */
+  decodeOutcome?(reader: Reader, request: Request): unknown;
 }
 
 /** Creates the error for a failed request. It is called lazily, so that the stack includes the awaiting caller. */
@@ -27,7 +33,7 @@ const captureResolve = (resolve: (value: unknown) => void): void => {
  * reads the arguments when the request is encoded.
  */
 export class Request {
-  readonly operation: Operation;
+  operation: Operation;
   /** The full path, including the chroot. */
   readonly path: string;
   /** The length of the chroot prefix to strip from paths in the response. */

@@ -101,6 +101,7 @@ export const SIGNATURES = {
   unwatch: signature("zk.unwatch(path, listener)", 2),
   addAuth: signature('await zk.addAuth("digest", "user:password", { timeoutMs })', 3, CALL),
   whoAmI: signature("await zk.whoAmI({ timeoutMs })", 1, CALL),
+  features: signature("await zk.features({ timeoutMs })", 1, CALL),
   members: signature("await zk.members({ watch: listener })", 1, READ),
   getConfig: signature("await zk.getConfig({ watch: listener })", 1, READ),
   reconfig: signature('await zk.reconfig({ joining: "server.4=zk4:2888:3888;2181", leaving: "1" })', 1, RECONFIG),

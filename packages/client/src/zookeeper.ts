@@ -40,7 +40,8 @@ import type { Counters } from "./counters.ts";
 import type { AuthCredential } from "./credentials.ts";
 import type { WaitOptions } from "./deadline.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
-import { abortError, NoNodeError, requestError } from "./errors.ts";
+import { abortError, NoNodeError, RequestError, requestError } from "./errors.ts";
+import { FEATURES_PATH, meansNoFeatures, readFeatures } from "./extensions/features.ts";
 import { ACL_LIST, FUNCTION, OBJECT, POSITIVE, SIGNAL, type ValueType } from "./known-options.ts";
 import type { ClientLogger } from "./logger.ts";
 import {
@@ -507,6 +508,24 @@ export class ZooKeeper implements AsyncDisposable {
     const misuse = callError(SIGNATURES.whoAmI, arguments.length, options);
     if (misuse !== undefined) return Promise.reject(misuse);
     return this.#core.submit(new Request(operations.whoAmI, "", 0), options) as Promise<ClientInfo[]>;
+  }
+
+  /**
+   * Returns the names of the protocol extensions that the connected server offers, such as "write-resolution". The list
+   * is empty for an Apache server, and with `extensions: false`. The next server may offer others, so use it for
+   * diagnostics only: each call checks for itself what the server supports.
+   * @example
+   * console.log(await zk.features());
+   */
+  async features(options?: CallOptions): Promise<string[]> {
+    throwIfError(callError(SIGNATURES.features, arguments.length, options));
+    if (!this.#core.settings.extensions) return [];
+    try {
+      return (await this.#core.submit(new Request(readFeatures, FEATURES_PATH, 0), options)) as string[];
+    } catch (error) {
+      if (error instanceof RequestError && meansNoFeatures(error.code)) return [];
+      throw error;
+    }
   }
 
   /** Returns the ensemble's members according to the connected server. Use `watch` to be notified of a change. */

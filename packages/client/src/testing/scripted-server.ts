@@ -1,6 +1,7 @@
 import { FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
 import {
   ConnectRequest,
+  ErrorCode,
   opName,
   SpecialXid,
   type Stat,
@@ -8,6 +9,7 @@ import {
   sessionPassword,
 } from "@vivarium/core/protocol";
 import type { Connection, Listener, MemoryNetwork } from "@vivarium/core/runtime";
+import { FEATURES_PATH } from "../extensions/features.ts";
 
 export interface ReceivedRequest {
   xid: number;
@@ -52,8 +54,12 @@ export class ScriptedServer {
   /** If false, requests are recorded but get no response. */
   responds = true;
   respondsToPings = true;
+  /** The protocol extensions to announce. Undefined answers as an Apache server does. */
+  features: string[] | undefined = undefined;
+  /** The number of discovery reads. They get a response even if `responds` is false, unless "discovery" has a script. */
+  discoveries = 0;
   readonly connects: ConnectRequest[] = [];
-  /** All requests except pings, across all connections. */
+  /** All requests except pings and discovery reads, across all connections. */
   readonly received: ReceivedRequest[] = [];
   pings = 0;
   readonly connections: ServerConnection[] = [];
@@ -129,10 +135,24 @@ export class ScriptedServer {
       if (this.respondsToPings) connection.reply(SpecialXid.ping);
       return;
     }
+    if (request.op === "getData" && new Reader(request.body).ustring() === FEATURES_PATH) {
+      this.#handleDiscovery(connection, request);
+      return;
+    }
     this.received.push(request);
     const script = this.#scripts.get(request.op);
     if (script !== undefined) script(request, connection);
     else if (this.responds) connection.reply(request.xid, 0, defaultResponse(request));
+  }
+
+  #handleDiscovery(connection: ServerConnection, request: ReceivedRequest): void {
+    this.discoveries++;
+    const script = this.#scripts.get("discovery");
+    if (script !== undefined) return script(request, connection);
+    connection.reply(request.xid, this.features === undefined ? ErrorCode.NONODE : 0, (writer) => {
+      writer.ustring(this.features?.join("\n") ?? "");
+      StatCodec.write(writer, { ...sampleStat, czxid: -1 });
+    });
   }
 }
 

@@ -1,0 +1,73 @@
+import type { Request } from "../request.ts";
+import { errorForResponse } from "../request-failures.ts";
+import type { RequestQueue } from "../request-queue.ts";
+import { FEATURES_PATH, type Features, meansNoFeatures, NO_FEATURES, readFeatures } from "./features.ts";
+import { InternalRequest } from "./internal-request.ts";
+
+/** Work that an extension does on a new connection before the client sends any queued call. */
+export interface OpeningStep {
+  /** Whether to run on the connection that is being opened. Never called if extensions are disabled. */
+  isNeeded(resumed: boolean): boolean;
+  /**
+   * Called when the server has answered the credentials, setWatches and the discovery read, and earlier steps are done.
+   * The step sends its requests with `RequestQueue.sendAhead`. It must not call `done` after a connection loss.
+   */
+  run(features: Features, done: () => void): void;
+}
+
+/**
+ * Discovers the features of each connection, and holds the request queue until the opening steps have run.
+ *
+ * Discovery waits until a step or a call needs it. A server that enforces authentication closes the session at the first
+ * request without credentials, so an earlier read would break a caller that connects and then calls `addAuth`.
+ */
+export class Negotiation {
+  /** The features of the current connection, or undefined until they are discovered. */
+  features: Features | undefined;
+  readonly #queue: RequestQueue;
+  readonly #steps: readonly OpeningStep[];
+  readonly #isEnabled: boolean;
+
+  constructor(queue: RequestQueue, steps: readonly OpeningStep[], isEnabled: boolean) {
+    this.#queue = queue;
+    this.#steps = steps;
+    this.#isEnabled = isEnabled;
+  }
+
+  /** Starts on a new connection, after the credentials and setWatches have been written. */
+  open(resumed: boolean): void {
+    this.features = this.#isEnabled ? undefined : NO_FEATURES;
+    const steps = this.#isEnabled ? this.#steps.filter((step) => step.isNeeded(resumed)) : [];
+    if (steps.length > 0) this.#discover(() => this.#run(steps));
+  }
+
+  /** Whether the request can be sent without calling `prepareFor` first. */
+  isReadyFor(request: Request): boolean {
+    return this.features !== undefined || request.operation.feature === undefined;
+  }
+
+  /** Holds the queue until the connection is ready for its first request. */
+  prepareFor(request: Request): void {
+    this.#discover((code) => {
+      // The server would have refused the request itself in the same way, for example for lack of authentication.
+      if (code !== undefined) request.fail(() => errorForResponse(request, code));
+      this.#queue.release();
+    });
+  }
+
+  /** Holds the queue and reads the features. After an error they stay unknown, and `then` gets its code. */
+  #discover(then: (code?: number) => void): void {
+    const onReply = (names: string[]): void => {
+      this.features = new Set(names);
+      then();
+    };
+    const onError = (code: number): void => (meansNoFeatures(code) ? onReply([]) : then(code));
+    this.#queue.hold();
+    this.#queue.sendAhead(new InternalRequest(readFeatures, FEATURES_PATH, { onReply, onError }));
+  }
+
+  #run([step, ...laterSteps]: readonly OpeningStep[]): void {
+    if (step === undefined) this.#queue.release();
+    else step.run(this.features ?? NO_FEATURES, () => this.#run(laterSteps));
+  }
+}
