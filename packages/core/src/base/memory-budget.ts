@@ -3,7 +3,7 @@ import { invariant } from "./invariant.ts";
 const TURNOVER_BYTES = 4 << 20;
 
 /** The kinds of memory consumer. Metrics report the budget by these names. */
-export const MEMORY_KINDS = ["clients", "admin", "gateway", "replication"] as const;
+export const MEMORY_KINDS = ["clients", "admin", "gateway", "replication", "history"] as const;
 export type MemoryKind = (typeof MEMORY_KINDS)[number];
 
 /**

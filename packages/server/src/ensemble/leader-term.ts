@@ -406,7 +406,7 @@ export class LeaderTerm implements Term {
       endOfTurn: () => server.endOfTurn(),
     });
     sessions.adopt(server.tree.sessions, this.#nowMs);
-    server.tree.digests.markConsistent();
+    server.tree.markExact();
     this.#digests.activate(epoch);
     this.#server = server;
     this.#expiry = new SessionExpiry(server, () => this.#reportedSessions.creditStalls(this.#nowMs));

@@ -84,6 +84,8 @@ export class LearnerTerm implements Term {
   readonly #uncommittedTxns = new Fifo<Txn>();
   /** True while the tree holds the leader's snapshot but the files on disk still hold the old history. */
   #hasUnstoredSnapshot = false;
+  /** True from UPTODATE until the tree is marked as exact. */
+  #isExactDue = false;
   #isEnded = false;
   readonly #heartbeats: HeartbeatSchedule;
   /**
@@ -125,11 +127,27 @@ export class LearnerTerm implements Term {
     const isForwardingBehind = (this.#stream?.queuedBytes ?? 0) > this.#peer.limits.outstandingBytes;
     this.#flow?.check(this.#observerPort?.limitBuffers(isForwardingBehind) ?? 0);
     if (this.#server === null || this.#isEnded) return;
-    // The tree is consistent now. The leader's snapshot may contain parts of later transactions (it is fuzzy), but all
-    // of those were committed before UPTODATE.
-    this.#peer.database.tree.digests.markConsistent();
+    this.#markExactIfDue();
     this.#server.endOfTurn();
     leaveIfDiskIsBehind(this.#peer);
+  }
+
+  /**
+   * Arranges for the tree to be marked as exact. Its snapshot may contain parts of later transactions (it is fuzzy). The
+   * leader sends all of those before UPTODATE. An observer master may not have them yet, because the snapshot may have
+   * come from another server in an earlier term, so its observer first syncs with the leader.
+   */
+  #awaitExactTree(path: LearnerPath): void {
+    const { tree } = this.#peer.database;
+    if (this.masterId === this.leaderId || !tree.exactness.isLoading) this.#isExactDue = true;
+    else path.catchUp(() => tree.markExact());
+  }
+
+  /** Called after the step that handled UPTODATE, which applies the commits that arrived before that packet. */
+  #markExactIfDue(): void {
+    if (!this.#isExactDue || !this.#driver.isIdle) return;
+    this.#isExactDue = false;
+    this.#peer.database.tree.markExact();
   }
 
   readonly metrics = undefined;
@@ -142,6 +160,7 @@ export class LearnerTerm implements Term {
     this.#flow = new LearnerFlow(this.#peer, this.#machine, stream);
     this.#connectedMs = this.#peer.environment.clock.monotonicMs();
     stream.onPacket = (packet) => {
+      this.#markExactIfDue();
       if (packet.type === QuorumPacketType.DIGEST) this.#digestReceived(packet);
       else this.#driver.input({ type: "packet", packet: this.#retain(packet) });
     };
@@ -162,8 +181,6 @@ export class LearnerTerm implements Term {
 
   #digestReceived(packet: QuorumPacket): void {
     if (this.#digests === null) return;
-    // The comparison may follow UPTODATE within one turn, before `#onIdle` has marked the digests as consistent.
-    this.#peer.database.tree.digests.markConsistent();
     try {
       this.#digests.fromMaster(packet);
     } catch (error) {
@@ -492,6 +509,7 @@ export class LearnerTerm implements Term {
       relay: (packet) => this.#observerPort?.relayDigest(packet),
     });
     this.#server = server;
+    this.#awaitExactTree(this.#path);
     const { stats, environment } = this.#peer;
     const syncMs = environment.clock.monotonicMs() - this.#connectedMs;
     (this.name === "observer" ? stats.observerSync : stats.followerSync).add(syncMs);

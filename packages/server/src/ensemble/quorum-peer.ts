@@ -562,6 +562,7 @@ export class QuorumPeer implements RunningServer {
     this.#memberIdentity?.endService();
     await this.#memberIdentity?.saved();
     await this.#database?.digestAlarm.saved();
+    this.#database?.tree.exactness.end();
     await this.#database?.storage.close();
     await this.#audit.close();
     this.#buffers.close();

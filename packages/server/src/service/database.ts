@@ -58,9 +58,9 @@ const COLLECTED_TREE_BYTES = 8 << 20;
 export class Database {
   readonly storage: Storage;
   readonly digestAlarm: DigestAlarm;
-  tree: DataTree;
   /** The zxid and wall-clock time of the last durable snapshot. */
   lastSnapshot: { readonly zxid: Zxid; readonly wallMs: number } | null = null;
+  #tree: DataTree;
   readonly #options: DatabaseOptions;
   readonly #treeOptions: DataTreeOptions;
   /** The mismatches since the latest `load` began. */
@@ -137,7 +137,22 @@ export class Database {
         this.digestAlarm.open("mismatch", zxid);
       },
     };
-    this.tree = new DataTree(this.#treeOptions);
+    this.#tree = this.#withHistories(new DataTree(this.#treeOptions));
+  }
+
+  get tree(): DataTree {
+    return this.#tree;
+  }
+
+  /** Replaces the tree, and discards the histories of the previous one. */
+  set tree(tree: DataTree) {
+    this.#tree.exactness.end();
+    this.#tree = this.#withHistories(tree);
+  }
+
+  /** Attaches the histories that the protocol extensions record while the tree is exact. */
+  #withHistories(tree: DataTree): DataTree {
+    return tree;
   }
 
   /** Whether the tree was discarded and not replaced, so that it must be loaded before it is used. */

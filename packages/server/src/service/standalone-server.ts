@@ -116,7 +116,7 @@ export class StandaloneServer implements RunningServer {
     await refuseUnfinishedRepair(environment.disk, database.storage.directories);
     const { needsSnapshot } = await database.load();
     database.digestAlarm.refuseIfQuarantined();
-    database.tree.digests.markConsistent();
+    database.tree.markExact();
     if (needsSnapshot) await database.takeSnapshot();
     this.#clusterId = await loadStandaloneId(database, environment);
     const auth = await buildAuth({ config, environment, logger });
@@ -157,7 +157,7 @@ export class StandaloneServer implements RunningServer {
       database.tree = tree;
       this.#clusterId = await renewStandaloneId(database, this.#options.environment);
       await database.replaceFiles();
-      tree.digests.markConsistent();
+      tree.markExact();
       if (this.#stats.digestMismatches === mismatchesBefore) database.digestAlarm.close("a snapshot was restored");
       await this.#serve(database, auth);
     } catch (error) {
@@ -213,6 +213,7 @@ export class StandaloneServer implements RunningServer {
     this.#options.environment.handshakes.close();
     this.#server?.log.flush();
     await this.#database?.digestAlarm.saved();
+    this.#database?.tree.exactness.end();
     await this.#database?.storage.close();
     await this.#audit.close();
     this.#termination.done();

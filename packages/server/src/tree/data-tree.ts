@@ -25,6 +25,7 @@ import type { Roles } from "./auth/roles.ts";
 import type { Crc32 } from "./crc32.ts";
 import { DigestHistory, type DigestMismatch } from "./digest-history.ts";
 import type { DigestScan } from "./digest-scan.ts";
+import { Exactness } from "./exactness.ts";
 import type { Hints } from "./hints.ts";
 import { NONE, type NodeStore, ROOT } from "./node-store.ts";
 import type { OwnedNodes } from "./owned-nodes.ts";
@@ -77,12 +78,15 @@ export class DataTree {
   readonly owned: OwnedNodes;
   readonly quotas: QuotaStats;
   readonly digests: DigestHistory;
+  readonly exactness = new Exactness();
   readonly digestEnabled: boolean;
   readonly hashSeed: number | undefined;
   readonly whileBusy: () => void;
   /** Timeout in milliseconds by session id. */
   readonly sessions = new Map<bigint, number>();
   lastProcessedZxid: Zxid = 0;
+  /** Set if `markExact` was called before the tree reached the zxid of its snapshot's digest. */
+  #isExactPending = false;
   readonly #znodes: Znodes;
   readonly #peakSize: { bytes: number };
   readonly #onApplied: DataTreeOptions["onApplied"];
@@ -97,7 +101,10 @@ export class DataTree {
     this.watches = znodes.watches;
     this.owned = znodes.owned;
     this.quotas = znodes.quotas;
-    this.digests = new DigestHistory(this.nodes.treeDigest, onDigestMismatch);
+    this.digests = new DigestHistory(this.nodes.treeDigest, (zxid, expected, actual) => {
+      this.exactness.end();
+      onDigestMismatch?.(zxid, expected, actual);
+    });
     this.#onApplied = options.onApplied;
     this.#peakSize = options.peakSize ?? { bytes: 0 };
     this.whileBusy = options.whileBusy ?? (() => {});
@@ -159,6 +166,7 @@ export class DataTree {
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
     // Ignore the digest of an error record, because Apache can attach the digest of an earlier request to it.
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
+    if (this.#isExactPending) this.markExact();
     if (this.#onApplied !== undefined) this.#onApplied(txn, this);
     return result;
   }
@@ -229,6 +237,13 @@ export class DataTree {
   }
 
   // Changes outside transactions
+
+  /** Call once every transaction that the tree's snapshot may include has been applied. See {@link Exactness}. */
+  markExact(): void {
+    this.digests.markConsistent();
+    this.#isExactPending = this.digests.isFuzzy;
+    if (!this.#isExactPending) this.exactness.begin(this.lastProcessedZxid);
+  }
 
   /**
    * Stores the configuration in its node. Each server does this locally.

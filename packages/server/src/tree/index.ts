@@ -12,6 +12,7 @@ export { type Crc32, crc32 } from "./crc32.ts";
 export { DataTree, type DataTreeOptions, type TxnResult, ZNODE_BYTES } from "./data-tree.ts";
 export type { DigestScan, RecomputedDigest } from "./digest-scan.ts";
 export { EntryMemory } from "./entry-memory.ts";
+export type { ExactnessListener } from "./exactness.ts";
 export type { Hints } from "./hints.ts";
 export { Kind } from "./node-record.ts";
 export { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";
