@@ -3,6 +3,7 @@ import { BufferPool, FrameBuffer } from "@vivarium/core/jute";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { type Connection, freeMemory } from "@vivarium/core/runtime";
 import type { AuditedRequest } from "../auth/index.ts";
+import type { WritePlan } from "../extensions/index.ts";
 import { PendingLoad } from "./pending-load.ts";
 import { ReadControl } from "./read-control.ts";
 
@@ -27,6 +28,8 @@ export interface PendingRequest {
   isHeld: boolean;
   /** The audit log entry of a write; null if the request is not audited. */
   audited: AuditedRequest | null;
+  /** Null unless the request is a write that uses ClickHouse Keeper's operations. */
+  plan: WritePlan | null;
 }
 
 export function newRequest(): PendingRequest {
@@ -41,6 +44,7 @@ export function newRequest(): PendingRequest {
     isSyncing: false,
     isHeld: false,
     audited: null,
+    plan: null,
   };
 }
 

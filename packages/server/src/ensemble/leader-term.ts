@@ -3,6 +3,7 @@ import {
   Capability,
   CLUSTER_ID_BYTES,
   ErrorCode,
+  ExtendedOp,
   ForwardedRequestHeader,
   formatClusterId,
   formatMembership,
@@ -56,6 +57,7 @@ const FORWARDED_TYPES: ReadonlySet<number> = new Set([
   OpCode.multi,
   OpCode.createSession,
   OpCode.closeSession,
+  ExtendedOp.extendedWrite,
 ]);
 
 /** The limit on queued forwarded requests, as a multiple of the bytes that one learner may have in flight. */

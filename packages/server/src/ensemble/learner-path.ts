@@ -1,6 +1,14 @@
 import { internalSizes } from "@vivarium/core/base";
 import { encode, type Reader, Writer } from "@vivarium/core/jute";
-import { ErrorCode, ForwardedRequestHeader, type Id, OpCode, type Txn, type TxnHeader } from "@vivarium/core/protocol";
+import {
+  ErrorCode,
+  ForwardedRequestHeader,
+  type Id,
+  OpCode,
+  type Txn,
+  type TxnHeader,
+  txnTypeOf,
+} from "@vivarium/core/protocol";
 import type { ClientConnection, OwnedWrite, PendingRequest, WriteHost, WritePath } from "../service/index.ts";
 import { replyToWrite } from "../service/index.ts";
 import type { TxnResult } from "../tree/index.ts";
@@ -21,6 +29,7 @@ export interface Forwarding {
 /** A forwarded request whose transaction has not been committed yet. */
 interface PendingForward {
   readonly sessionId: bigint;
+  /** The type of its transaction if it succeeds. */
   readonly type: number;
   readonly connection: ClientConnection | null;
   readonly request: PendingRequest | null;
@@ -52,7 +61,7 @@ export class LearnerPath implements WritePath {
   submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
     const { sessionId, type, reader } = write;
     const cxid = this.#cxids.next();
-    this.#waiting.set(cxid, { sessionId, type, connection, request });
+    this.#waiting.set(cxid, { sessionId, type: txnTypeOf(type), connection, request });
     this.#forwarding.request(this.#forwardedRequest({ sessionId, cxid, type }, reader), write.authInfo);
   }
 

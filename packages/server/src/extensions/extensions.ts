@@ -1,8 +1,10 @@
 import { ProtocolError, type Reader, type Writer } from "@vivarium/core/jute";
-import { ErrorCode, type Feature, OpCode } from "@vivarium/core/protocol";
+import { ErrorCode, ExtendedOp, Feature, OpCode } from "@vivarium/core/protocol";
 import type { ServerConfig } from "../config/index.ts";
 import type { AuthRegistry, DataTree, Reads } from "../tree/index.ts";
 import { type DiscoverySource, type ExtendedCaller, readVirtualNode } from "./discovery.ts";
+import { KeeperChecks } from "./keeper-checks.ts";
+import { planWrite, type WritePlan } from "./write-plan.ts";
 
 /** What the rest of the ensemble supports during one term. */
 export interface TermSupport {
@@ -30,19 +32,22 @@ export class Extensions implements DiscoverySource {
   readonly supportsTtlNodes: boolean;
   readonly maxRequestBytes: number;
   readonly #reads: Reads;
+  readonly #keeperChecks: KeeperChecks;
   readonly #support: TermSupport;
 
-  constructor({ config, reads, support }: ExtensionsOptions) {
+  constructor({ config, tree, auth, reads, support }: ExtensionsOptions) {
     this.hasCapableLeader = support.hasCapableLeader;
     this.supportsTtlNodes = config.extendedTypesEnabled;
     this.maxRequestBytes = config.maxBufferBytes;
     this.#reads = reads;
+    this.#keeperChecks = new KeeperChecks({ tree, auth });
     this.#support = support;
   }
 
   /** The features that this connection can use. */
   features(_caller: ExtendedCaller): Feature[] {
     const features: Feature[] = [];
+    if (this.hasCapableLeader) features.push(Feature.keeperWrites);
     return features;
   }
 
@@ -71,10 +76,18 @@ export class Extensions implements DiscoverySource {
     }
   }
 
+  /** Returns the plan of a write that uses Keeper's operations, or null for any other write. */
+  planWrite(type: number, caller: ExtendedCaller, reader: Reader): WritePlan | null {
+    return planWrite(type, caller.dialect, reader);
+  }
+
   #dispatch(type: number, caller: ExtendedCaller, reader: Reader, writer: Writer): number {
     switch (type) {
       case OpCode.getData:
         return this.#getData(caller, reader, writer);
+      case ExtendedOp.checkNotExists:
+      case ExtendedOp.checkStat:
+        return this.#keeperChecks.check(type, caller, reader);
       default:
         return this.#reads.execute(type, caller, reader, writer);
     }

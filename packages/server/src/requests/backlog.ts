@@ -6,6 +6,8 @@ import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "../tree/index.ts"
 
 /** The maximum weight (estimated cost) of one connection's queued requests. It equals a few milliseconds of work. */
 const MAX_QUEUED_WEIGHT = 8 << 20;
+/** A recursive delete can take milliseconds, however small its request is. */
+const RECURSIVE_DELETE_WEIGHT = MAX_QUEUED_WEIGHT / 2;
 /**
  * The weight at which the connection is closed. It is reached only if nodes grew much larger while reads of them were
  * queued.
@@ -37,9 +39,11 @@ export class Backlog {
     this.#maxUnweighedReads = Math.floor(UNWEIGHED_BYTES / maxBufferBytes);
   }
 
-  admitsWrite({ receiveBuffer }: ClientConnection, { size }: PendingRequest): boolean {
+  admitsWrite({ receiveBuffer }: ClientConnection, { size, plan }: PendingRequest): boolean {
     receiveBuffer.load.recordWrite(size);
-    return receiveBuffer.syncs === 0 || receiveBuffer.load.add(size * PARSED_BYTE_WEIGHT, MAX_QUEUED_WEIGHT);
+    if (receiveBuffer.syncs === 0) return true;
+    const weight = size * PARSED_BYTE_WEIGHT + (plan?.deletesSubtree ? RECURSIVE_DELETE_WEIGHT : 0);
+    return receiveBuffer.load.add(weight, MAX_QUEUED_WEIGHT);
   }
 
   admitsRead(caller: ClientConnection, { type, size }: PendingRequest, reader: Reader): boolean {

@@ -67,9 +67,11 @@ export class HeavyWrites {
 
   /** Whether the write may proceed now. If not, the connection is queued. */
   hasCapacity(connection: ClientConnection, request: PendingRequest, record: Reader): boolean {
-    const { type, size } = request;
+    const { type, size, plan } = request;
+    // The size of a subtree is known only to the leader.
+    const deletedBytes = plan?.deletesSubtree ? this.#options.limits.maxBufferBytes : 0;
     // The client's identities are forwarded to the leader with the write.
-    const bytes = size + connection.identityBytes + this.#growth(connection, type, record);
+    const bytes = size + deletedBytes + connection.identityBytes + this.#growth(connection, type, record);
     if (bytes <= this.#options.limits.lightWriteBytes) return true;
     request.heavyBytes = bytes;
     if (!this.#isFull || this.hasReservation(connection)) return true;

@@ -13,6 +13,7 @@ import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { TurnBudget } from "../connections/turn-budget.ts";
+import { prepareKeeperWrite } from "../extensions/index.ts";
 import { SampledTimer } from "../metrics/sampled-timer.ts";
 import type { SessionTracker } from "../sessions/session-tracker.ts";
 import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "../tree/index.ts";
@@ -152,6 +153,9 @@ export class LeaderPath implements WritePath {
       nextZxid: () => replication.nextZxid(),
       reconfig: config.reconfigEnabled
         ? (request, zxid) => replication.reconfig?.(request, zxid) ?? ErrorCode.UNIMPLEMENTED
+        : undefined,
+      extendedWrite: config.extensionsEnabled
+        ? (context, request) => prepareKeeperWrite(context, request, config)
         : undefined,
       crc32,
       released: () => replication.released(),

@@ -22,7 +22,8 @@ export function replyToWrite(
   }
   invariant(connection.receiveBuffer.pending.shift() === request, "a session's writes are answered in order");
   server.meter.dequeued(request.type, connection.receiveBuffer.pending.length);
-  const { zxid, result } = applied;
+  const { zxid } = applied;
+  const result = request.plan === null ? applied.result : request.plan.resultOf(applied.result);
   const at = connection.sendBuffer.beginReply();
   const err = writeResult(connection.sendBuffer.out, server.tree.nodes, request.type, result);
   if (err === ErrorCode.SESSIONMOVED) {

@@ -220,6 +220,7 @@ export class RequestDispatcher {
   #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route): boolean {
     const { receiveBuffer } = connection;
     if (route === "write" || request.type === OpCode.sync) {
+      request.plan = this.#host.extensions?.planWrite(request.type, connection, this.#reader) ?? null;
       receiveBuffer.load.isBlocked = !this.#backlog.admitsWrite(connection, request);
       return !receiveBuffer.load.isBlocked && this.heavyWrites.hasCapacity(connection, request, this.#reader);
     }

@@ -1,5 +1,5 @@
 /** How the dispatcher handles a request type. */
-import { OpCode } from "@vivarium/core/protocol";
+import { ExtendedOp, OpCode } from "@vivarium/core/protocol";
 
 export type Route = "read" | "write" | "auth" | "sasl" | "unimplemented";
 
@@ -47,7 +47,13 @@ routes[OpCode.auth - LOWEST_TYPE] = "auth";
 routes[OpCode.sasl - LOWEST_TYPE] = "sasl";
 
 /** The routes of the protocol extensions' request types. */
-const extendedRoutes = new Map<number, Route>([]);
+const extendedRoutes = new Map<number, Route>([
+  [ExtendedOp.checkNotExists, "read"],
+  [ExtendedOp.createIfNotExists, "write"],
+  [ExtendedOp.removeRecursive, "write"],
+  [ExtendedOp.checkStat, "read"],
+  [ExtendedOp.tryRemove, "write"],
+]);
 
 /** The route of a request on a server whose protocol extensions are disabled. */
 export function standardRouteOf(type: number): Route {

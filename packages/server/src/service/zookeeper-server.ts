@@ -1,6 +1,16 @@
 import { limitInBytes, unreachable } from "@vivarium/core/base";
 import { encode, int, Reader } from "@vivarium/core/jute";
-import { type ClusterId, type Id, OpCode, PathRequest, Perms, type Txn, type Zxid } from "@vivarium/core/protocol";
+import {
+  type ClusterId,
+  ErrorCode,
+  ExtendedOp,
+  type Id,
+  OpCode,
+  PathRequest,
+  Perms,
+  type Txn,
+  type Zxid,
+} from "@vivarium/core/protocol";
 import type { Clock, MemoryGauge, Random } from "@vivarium/core/runtime";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { AuditTrail, ServerAuth } from "../auth/index.ts";
@@ -330,9 +340,14 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // Construction of components
 
-  #createDispatcher({ traffic, writeWindowBytes }: ZooKeeperServerOptions, reads: Reads): RequestDispatcher {
+  #createDispatcher(
+    { traffic, writeWindowBytes, isReadOnly }: ZooKeeperServerOptions,
+    reads: Reads,
+  ): RequestDispatcher {
     const { tree, extensions } = this;
     const { limitBytes } = this.listener.memoryBudget;
+    // An Apache leader would never answer such a write. In read-only mode, the write path gives a more exact error.
+    const refusesExtendedWrites = !extensions?.hasCapableLeader && !isReadOnly;
     return new RequestDispatcher({
       tree,
       clock: this.clock,
@@ -345,13 +360,16 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       submit: (connection, request, reader) => {
         const { session, authInfo } = connection;
         if (session === null) return;
+        const { plan } = request;
+        if (plan !== null && refusesExtendedWrites)
+          return this.dispatcher.answer(connection, request, ErrorCode.UNIMPLEMENTED);
         const write = {
           sessionId: session.id,
           cxid: request.xid,
-          type: request.type,
+          type: plan === null ? request.type : ExtendedOp.extendedWrite,
           owner: OWN_CLIENTS,
           authInfo,
-          reader,
+          reader: plan === null ? reader : plan.wrap(reader),
         };
         if (this.audit !== null) request.audited = this.audit.captureRequest(connection, request.type, reader);
         this.#path.submit(write, connection, request);

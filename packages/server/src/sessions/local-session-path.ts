@@ -58,7 +58,11 @@ export class LocalSessionPath implements WritePath {
       session.closing = true;
       return dispatcher.answer(connection, request, ErrorCode.OK);
     }
-    if (this.#host.sessions.canUpgrade && createsEphemeral(write.type, write.reader)) this.#upgrade(session);
+    if (
+      this.#host.sessions.canUpgrade &&
+      (request.plan?.createsEphemeral ?? createsEphemeral(write.type, write.reader))
+    )
+      this.#upgrade(session);
     this.#path.submit(write, connection, request);
   }
 

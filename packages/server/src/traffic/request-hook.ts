@@ -1,6 +1,6 @@
 /** The result of a request, as reported to hooks. */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
-import { type Id, MultiRequest, OpCode, type Zxid } from "@vivarium/core/protocol";
+import { ExtendedOp, type Id, MultiRequest, OpCode, type Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection, PendingRequest } from "../service/index.ts";
 
 export interface RequestOutcome {
@@ -41,6 +41,11 @@ const beginsWithPath = new Set<number>([
   OpCode.removeWatches,
   OpCode.getEphemerals,
   OpCode.getAllChildrenNumber,
+  ExtendedOp.checkNotExists,
+  ExtendedOp.createIfNotExists,
+  ExtendedOp.removeRecursive,
+  ExtendedOp.checkStat,
+  ExtendedOp.tryRemove,
 ]);
 
 /**

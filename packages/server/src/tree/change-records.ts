@@ -140,6 +140,16 @@ export class ChangeRecords {
     return this.#byPath.size;
   }
 
+  /** The number of changes that are prepared but not applied. A node can have several. */
+  get queueLength(): number {
+    return this.#records.length - this.#oldest;
+  }
+
+  /** The record of a queued change, where 0 is the oldest. It shows the node's newest pending state. */
+  queued(index: number): ChangeRecord {
+    return this.#records[this.#oldest + index] as ChangeRecord;
+  }
+
   /** Call before each request. If no changes are outstanding, resets the digest to the tree's. */
   refresh(): void {
     if (this.#byPath.size === 0) this.digest.assign(this.#tree.nodes.treeDigest);

@@ -3,12 +3,14 @@ import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
   ErrorCode,
+  ExtendedOp,
   OpCode,
   opName,
   Perms,
   ReconfigRequest,
   type TxnBody,
   type TxnHeader,
+  txnTypeOf,
   type Zxid,
 } from "@vivarium/core/protocol";
 import type { AuthRegistry } from "./auth/auth-registry.ts";
@@ -16,8 +18,7 @@ import { type ChangeCounts, ChangeRecords } from "./change-records.ts";
 import type { Crc32 } from "./crc32.ts";
 import type { DataTree } from "./data-tree.ts";
 import type { Released } from "./entry-memory.ts";
-import type { Hints } from "./hints.ts";
-import { NONE } from "./node-store.ts";
+import { MultiDraft, type PrepareContext } from "./multi-draft.ts";
 import { type Prepared, TxnDraft } from "./txn-draft.ts";
 import { isSingleWrite, readMultiOps, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
@@ -34,6 +35,11 @@ export interface PrepareOptions {
    * it. If omitted, every reconfig fails with RECONFIGDISABLED.
    */
   reconfig?: ((request: WriteRequest, zxid: Zxid) => Uint8Array | number) | undefined;
+  /**
+   * Prepares an extendedWrite request as a multi, or returns an ErrorCode. It may throw ProtocolError before its first
+   * change. If omitted, every such request fails with UNIMPLEMENTED.
+   */
+  extendedWrite?: ((context: PrepareContext, request: WriteRequest) => TxnBody | number) | undefined;
   crc32?: Crc32 | undefined;
   /**
    * Returns the zxid up to which entries are no longer referenced, so that their memory can be reused. If omitted,
@@ -62,6 +68,8 @@ export class Prepare {
   readonly #rules: WriteRules;
   readonly #nextZxid: () => Zxid;
   readonly #reconfig: PrepareOptions["reconfig"];
+  readonly #extendedWrite: PrepareOptions["extendedWrite"];
+  readonly #context: PrepareContext;
   readonly #records: ChangeRecords;
   readonly #validator: WriteValidator;
   readonly #draft: TxnDraft;
@@ -75,6 +83,8 @@ export class Prepare {
     this.#draft = new TxnDraft(options.released);
     this.#records = new ChangeRecords({ tree, crc32: options.crc32, stats: options.stats });
     this.#validator = new WriteValidator({ tree, records: this.#records, auth, rules });
+    this.#extendedWrite = options.extendedWrite;
+    this.#context = { tree, rules, records: this.#records, validator: this.#validator, draft: this.#draft };
   }
 
   /** The number of nodes with changes that are prepared but not applied. */
@@ -92,7 +102,7 @@ export class Prepare {
     const requestBytes = request.reader.remaining;
     const op = isSingleWrite(type) ? tryReadWriteOp(request) : null;
     if (op === undefined || (type === OpCode.reconfig && !isReconfig(request.reader))) return undefined;
-    const header: TxnHeader = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type };
+    const header: TxnHeader = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type: txnTypeOf(type) };
     this.#records.refresh();
     this.#draft.begin(header, requestBytes);
     const body = op === null ? this.#prepareBody(request) : this.#validator.perform(op, request, this.#draft);
@@ -129,6 +139,8 @@ export class Prepare {
           return this.#closeSession(this.#draft.header);
         case OpCode.reconfig:
           return this.#prepareReconfig(request);
+        case ExtendedOp.extendedWrite:
+          return this.#extendedWrite?.(this.#context, request) ?? ErrorCode.UNIMPLEMENTED;
       }
     } catch (error) {
       if (error instanceof ProtocolError) return ErrorCode.MARSHALLINGERROR;
@@ -142,33 +154,12 @@ export class Prepare {
    * of them back. A marshalling error in one operation fails the whole request.
    */
   #multi(ops: readonly WriteOp[], request: WriteRequest): TxnBody | number {
-    const draft = this.#draft;
-    const { writer } = draft;
-    const bodyStart = writer.length;
-    const txns: TxnBody[] = [];
-    const parts: (Hints | undefined)[] = [];
-    this.#records.begin();
-    writer.int(ops.length);
-    for (const op of ops) {
-      writer.int(op.type);
-      const sizeAt = writer.claim(4);
-      draft.hints = undefined;
-      const body = this.#validator.perform(op, request, draft);
-      if (typeof body === "number") {
-        this.#records.rollback(draft.header.zxid);
-        this.#validator.pendingRoles.rollback(draft.header.zxid);
-        writer.truncate(bodyStart);
-        if (body === ErrorCode.MARSHALLINGERROR) return body;
-        draft.hints = undefined;
-        return draft.write({ type: OpCode.multi, txns: failedParts(ops.length, txns.length, body) });
-      }
-      writer.setSize(sizeAt);
-      txns.push(body);
-      parts.push(draft.hints);
+    const multi = new MultiDraft(this.#context, request);
+    for (let index = 0; index < ops.length; index++) {
+      const err = multi.perform(ops[index] as WriteOp);
+      if (err !== ErrorCode.OK) return multi.fail({ partCount: ops.length, failedAt: index, err });
     }
-    this.#records.commit();
-    draft.hints = { node: NONE, removals: 0, prefixCrc: 0, digest: 0, parentDigest: 0, parts };
-    return { type: OpCode.multi, txns };
+    return multi.finish();
   }
 
   /**
@@ -214,14 +205,6 @@ function isReconfig(reader: Reader): boolean {
   } finally {
     reader.offset = at;
   }
-}
-
-/** The results of a failed multi: OK before the failed operation, and RUNTIMEINCONSISTENCY after it. */
-function failedParts(count: number, failedAt: number, err: number): TxnBody[] {
-  return Array.from({ length: count }, (_, i): TxnBody => {
-    if (i === failedAt) return { type: OpCode.error, err };
-    return { type: OpCode.error, err: i < failedAt ? ErrorCode.OK : ErrorCode.RUNTIMEINCONSISTENCY };
-  });
 }
 
 function multiError(body: TxnBody): number {

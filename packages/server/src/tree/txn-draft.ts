@@ -52,6 +52,11 @@ export class TxnDraft {
     return this.#memory.writer;
   }
 
+  /** The size of the entry so far. */
+  get sizeBytes(): number {
+    return this.writer.length - this.#start;
+  }
+
   begin(header: TxnHeader, requestBytes: number): void {
     this.#memory.reserve(requestBytes + MARGIN_BYTES, header.zxid);
     this.#start = this.writer.length;

@@ -131,7 +131,8 @@ export function readMultiOps(reader: Reader): WriteOp[] {
   return ops;
 }
 
-function readMultiOp(type: number, reader: Reader): WriteOp {
+/** @throws ProtocolError if the operation is malformed, or if a multi does not allow it */
+export function readMultiOp(type: number, reader: Reader): WriteOp {
   switch (type) {
     case OpCode.create:
     case OpCode.create2:

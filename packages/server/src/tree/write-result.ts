@@ -6,7 +6,7 @@
  */
 import { unreachable } from "@vivarium/core/base";
 import type { Writer } from "@vivarium/core/jute";
-import { ErrorCode, MultiHeader, OpCode } from "@vivarium/core/protocol";
+import { ErrorCode, ExtendedOp, MultiHeader, OpCode } from "@vivarium/core/protocol";
 import { writeData, writeStat } from "./node-reply.ts";
 import { NONE, type NodeId, type NodeStore } from "./node-store.ts";
 
@@ -32,6 +32,7 @@ export function writeResult(writer: Writer, nodes: NodeStore, requestType: numbe
   if (result.err !== ErrorCode.OK) return result.err;
   switch (requestType) {
     case OpCode.create:
+    case ExtendedOp.createIfNotExists:
       writer.ustring(result.path ?? "");
       break;
     case OpCode.create2:
@@ -64,7 +65,8 @@ function writePart(writer: Writer, nodes: NodeStore, part: AppliedTxn): void {
   const type = resultType(part.type);
   MultiHeader.write(writer, { type, done: false, err: part.err });
   if (type === OpCode.error) writer.int(part.err);
-  if (type === OpCode.create || type === OpCode.create2) writer.ustring(part.path ?? "");
+  const hasPath = type === OpCode.create || type === OpCode.create2 || type === ExtendedOp.createIfNotExists;
+  if (hasPath) writer.ustring(part.path ?? "");
   if (type !== OpCode.create2 && type !== OpCode.setData) return;
   writeStatOf(writer, nodes, part);
 }

@@ -10,10 +10,12 @@ import {
   CreateTTLRequest,
   DeleteRequest,
   ErrorCode,
+  ExtendedOp,
   type Id,
   type MultiOp,
   MultiRequest,
   OpCode,
+  opName,
   Perms,
   SetACLRequest,
   SetDataRequest,
@@ -30,7 +32,7 @@ export interface AuditedRequest {
 
 /** The audit fields that are known before the result. */
 export interface AuditedWrite extends Pick<AuditEvent, "operation" | "znode" | "znodeType" | "acl"> {
-  /** For a multi: the requested node type of each create, by path. */
+  /** For a write that is logged as a multi: the requested node type of each create, by path. */
   readonly types?: ReadonlyMap<string, string>;
 }
 
@@ -78,6 +80,13 @@ function read(type: number, reader: Reader): AuditedWrite | undefined {
     }
     case OpCode.multi:
       return { operation: "multiOperation", types: typesIn(MultiRequest.read(reader)) };
+    case ExtendedOp.createIfNotExists: {
+      const request = CreateRequest.read(reader);
+      return { ...auditedCreate(request), operation: "createIfNotExists", types: typesIn([{ type, ...request }]) };
+    }
+    case ExtendedOp.removeRecursive:
+    case ExtendedOp.tryRemove:
+      return { operation: opName(type), znode: reader.ustring(), types: new Map() };
     case OpCode.reconfig:
       return { operation: "reconfig" };
     default:
@@ -100,7 +109,7 @@ function aclText({ perms, id }: ACL): string {
 function typesIn(ops: readonly MultiOp[]): Map<string, string> {
   const types = new Map<string, string>();
   for (const op of ops) {
-    if (op.type !== OpCode.create && op.type !== OpCode.create2 && op.type !== OpCode.createContainer) continue;
+    if (!("flags" in op) || op.type === OpCode.createTTL) continue;
     types.set(op.path, typeNames.get(op.flags) ?? "");
   }
   return types;
@@ -115,7 +124,10 @@ const operations = new Map<number, string>([
   [OpCode.setData, "setData"],
 ]);
 
-/** Returns one event, or for a successful multi one event per operation that changed a node. */
+/**
+ * Returns one event, or for a successful multi one event per operation that changed a node. One of Keeper's writes that
+ * was sent alone gets both: an event for the request, then one for each change.
+ */
 export function eventsOf(write: AuditedWrite, { err, path, results }: TxnResult): AuditEvent[] {
   const { types, ...requested } = write;
   if (types === undefined) {
@@ -126,10 +138,11 @@ export function eventsOf(write: AuditedWrite, { err, path, results }: TxnResult)
   if (err !== ErrorCode.OK || results === undefined || results.some((part) => part.err !== ErrorCode.OK)) {
     return [{ ...requested, result: "failure" }];
   }
-  return results.flatMap((part): AuditEvent[] => {
+  const changes = results.flatMap((part): AuditEvent[] => {
     const operation = operations.get(part.type);
     if (operation === undefined) return [];
     const znodeType = operation === "create" ? types.get(part.path ?? "") : undefined;
     return [{ operation, znode: part.path, znodeType, result: "success" }];
   });
+  return requested.znode === undefined ? changes : [{ ...requested, result: "success" }, ...changes];
 }
