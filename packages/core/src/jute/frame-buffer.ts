@@ -163,6 +163,23 @@ export class FrameBuffer {
   }
 
   /**
+   * Extends the current frame by `size` bytes that its length prefix does not count. If they have not arrived yet, puts
+   * the frame back and returns false.
+   */
+  extend(size: number): boolean {
+    const length = this.end - this.start + size;
+    const hasArrived = this.pending >= size;
+    this.putBack();
+    if (!hasArrived) return false;
+    // The additional bytes may be in another chunk than the frame.
+    this.keep();
+    this.start = this.#read + 4;
+    this.end = this.start + length;
+    this.#read = this.end;
+    return true;
+  }
+
+  /**
    * Consumes `size` unframed bytes, such as the argument of a four-letter word. Returns undefined if they have not
    * arrived yet.
    */

@@ -22,6 +22,12 @@ export const extensionSettings = {
     default: "16777216",
     doc: "Memory for recent watch events, which are replayed to persistent watches after a connection loss. A client that missed older events gets a gap event. Capped at an eighth of `bufferMemoryLimit`. 0 disables watch replay. Vivarium only.",
   }),
+  listMaxNodes: withDefault("listMaxNodes", {
+    form: "property",
+    kind: integer({ min: 1 }),
+    default: "100000",
+    doc: "Maximum number of nodes that one request may examine for filtered lists, lists with data and recursive lists. Each distinct ACL and each lookup in the roles counts as several nodes. A request that exceeds it fails with MARSHALLINGERROR. Vivarium only.",
+  }),
   recursiveDeleteMaxNodes: withDefault("recursiveDeleteMaxNodes", {
     form: "property",
     kind: integer({ min: 1 }),

@@ -153,6 +153,7 @@ const vivariumOnly = [
   "extensionsEnabled",
   "writeHistoryBytes",
   "watchHistoryBytes",
+  "listMaxNodes",
   "recursiveDeleteMaxNodes",
   "busyPollMicros",
   "useNodeInternals",

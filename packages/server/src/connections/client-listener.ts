@@ -42,6 +42,11 @@ export interface ListenerLimits extends IdleLimits {
 export interface ClientService {
   readonly mayReceiveEvent: ConnectionHost["mayReceiveEvent"];
   readonly watchBytesOf: ConnectionHost["watchBytesOf"];
+  /**
+   * Checks the first frame for a variant of the ConnectRequest. Returns false if the connection has been refused, or if
+   * more bytes must arrive first.
+   */
+  readHandshake(connection: ClientConnection): boolean;
   /** Handles the current frame as a ConnectRequest. */
   connect(connection: ClientConnection, nowMs: number): void;
   /** Processes the requests that have arrived on an open connection. */
@@ -431,6 +436,7 @@ export class ClientListener implements ConnectionHost {
       if (first >>> 16 === TLS_HANDSHAKE) throw new ProtocolError(TLS_REFUSED);
       if (this.#parked.tryPark(connection)) return;
       if (!connection.receiveBuffer.frames.next()) return;
+      if (this.service?.readHandshake(connection) === false) return;
       connection.countReceived();
       this.touch(connection, nowMs);
       if (this.service === null) {

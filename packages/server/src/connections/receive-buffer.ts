@@ -10,6 +10,8 @@ import { ReadControl } from "./read-control.ts";
 /** A request that has arrived and is not yet answered. */
 export interface PendingRequest {
   xid: number;
+  /** The other 32 bits of a 64-bit xid, as `long-xids.ts` defines them. Unused on other connections. */
+  xidRest: number;
   type: number;
   receivedMs: number;
   /** The request body, kept while the request waits. Null for a write that has been submitted. */
@@ -35,6 +37,7 @@ export interface PendingRequest {
 export function newRequest(): PendingRequest {
   return {
     xid: 0,
+    xidRest: 0,
     type: 0,
     receivedMs: 0,
     frame: null,

@@ -3,6 +3,7 @@ import { REPLY_HEADER_BYTES } from "@vivarium/core/protocol";
 import { type Connection, freeMemory } from "@vivarium/core/runtime";
 import type { ConnectionStats } from "../metrics/connection-stats.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
+import { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";
 
 /** The parts of the server that a send buffer uses. */
 export interface SendBufferHost {
@@ -54,6 +55,10 @@ export class SendBuffer {
   /** The capacity of `#out` when `#memory` was last notified. */
   #reportedBytes = FIRST_OUTPUT_BYTES;
   #socketBytes = 0;
+  /** The additional size of each header: 4 with 64-bit xids, otherwise 0. */
+  #extraXidBytes = 0;
+  /** The `xidRest` of the request that was read last. Replies that bypass the pending requests answer that one. */
+  latestXidRest = 0;
 
   constructor({ socket, host, stats, memory }: SendBufferOptions) {
     this.#memory = memory;
@@ -72,30 +77,60 @@ export class SendBuffer {
     return this.#socketBytes;
   }
 
+  /** Whether the request and reply headers of this connection have 64-bit xids. */
+  get hasLongXids(): boolean {
+    return this.#extraXidBytes !== 0;
+  }
+
+  /** Switches to 64-bit xids. Called during the handshake. */
+  useLongXids(): void {
+    this.#extraXidBytes = 4;
+  }
+
   /** Reserves space for a reply's length and header. Append the body to `out`, then call `finishReply`. */
   beginReply(): number {
-    return this.#out.claim(REPLY_START_BYTES);
+    return this.#out.claim(REPLY_START_BYTES + this.#extraXidBytes);
   }
 
   /**
    * Completes the reply that starts at offset `at`. The body of an error reply is discarded. This is a hot path, so the
    * header is passed as plain numbers to avoid an allocation.
    */
-  finishReply(at: number, xid: number, zxid: number, err: number): void {
+  finishReply(at: number, xid: number, zxid: number, err: number, xidRest: number): void {
     const out = this.#out;
-    if (err !== 0) out.truncate(at + REPLY_START_BYTES);
+    const extra = this.#extraXidBytes;
+    if (err !== 0) out.truncate(at + extra + REPLY_START_BYTES);
     out.setSize(at);
-    out.setInt(at + 4, xid);
-    out.setNumber(at + 8, zxid);
-    out.setInt(at + 16, err);
+    if (extra === 0) out.setInt(at + 4, xid);
+    else this.#setLongXid(at + 4, xid, xidRest);
+    out.setNumber(at + extra + 8, zxid);
+    out.setInt(at + extra + 16, err);
     this.#stats.sent++;
     this.#host.stats.recordResponse(out.length - at - 4);
     this.#scheduleFlush();
   }
 
+  #setLongXid(at: number, xid: number, xidRest: number): void {
+    this.#out.setInt(at, withSignOf(xidRest, xid));
+    this.#out.setInt(at + 4, withSignOf(xid, xidRest));
+  }
+
+  /** Answers the request that was read last, without a body. */
   reply(reply: { xid: number; zxid: number; err: number }): void {
     if (this.#isClosed) return;
-    this.finishReply(this.beginReply(), reply.xid, reply.zxid, reply.err);
+    this.finishReply(this.beginReply(), reply.xid, reply.zxid, reply.err, this.latestXidRest);
+  }
+
+  /** Answers the request that was read last with an error that, unusually, has a body. */
+  replyWithBody(reply: { xid: number; zxid: number; err: number }, body: Uint8Array): void {
+    if (this.#isClosed) return;
+    const out = this.#out;
+    const at = this.beginReply();
+    const errAt = out.length - 4;
+    out.raw(body);
+    this.finishReply(at, reply.xid, reply.zxid, 0, this.latestXidRest);
+    // Finishing the reply can shed this connection, which replaces the writer.
+    if (out === this.#out) out.setInt(errAt, reply.err);
   }
 
   /** Sends a packet that is neither a reply nor an event: a ConnectResponse or the response to a four-letter word. */
@@ -106,11 +141,19 @@ export class SendBuffer {
     this.#host.stats.sent++;
   }
 
-  /** Sends a watch event. */
+  /** Sends a watch event, given as a frame with a 32-bit xid. */
   notify(packet: Uint8Array): void {
-    this.append(packet);
+    if (this.#extraXidBytes === 0) this.append(packet);
+    else this.#appendWidened(packet);
     this.#stats.sent++;
-    this.#host.stats.recordWatchEvent(packet.length - 4);
+    this.#host.stats.recordWatchEvent(packet.length - 4 + this.#extraXidBytes);
+  }
+
+  #appendWidened(event: Uint8Array): void {
+    if (this.#isClosed) return;
+    this.#out.int(event.length);
+    this.#out.int(RESERVED_XID_REST);
+    this.append(event.subarray(4));
   }
 
   /** Appends part of a packet. The last part is passed to `send`. */

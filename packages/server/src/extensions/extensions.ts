@@ -4,6 +4,7 @@ import type { ServerConfig } from "../config/index.ts";
 import type { AuthRegistry, DataTree, Reads } from "../tree/index.ts";
 import { type DiscoverySource, type ExtendedCaller, readVirtualNode } from "./discovery.ts";
 import { KeeperChecks } from "./keeper-checks.ts";
+import { KeeperReads } from "./keeper-reads.ts";
 import { planWrite, type WritePlan } from "./write-plan.ts";
 
 /** What the rest of the ensemble supports during one term. */
@@ -20,6 +21,7 @@ export interface ExtensionsOptions {
   readonly auth: AuthRegistry;
   /** Executes Apache's reads. */
   readonly reads: Reads;
+  readonly replyLimits: { readonly getChildrenMaxBytes: number; readonly multiReadMaxBytes: number };
   readonly support: TermSupport;
 }
 
@@ -33,20 +35,22 @@ export class Extensions implements DiscoverySource {
   readonly maxRequestBytes: number;
   readonly #reads: Reads;
   readonly #keeperChecks: KeeperChecks;
+  readonly #keeperReads: KeeperReads;
   readonly #support: TermSupport;
 
-  constructor({ config, tree, auth, reads, support }: ExtensionsOptions) {
+  constructor({ config, tree, auth, reads, replyLimits, support }: ExtensionsOptions) {
     this.hasCapableLeader = support.hasCapableLeader;
     this.supportsTtlNodes = config.extendedTypesEnabled;
     this.maxRequestBytes = config.maxBufferBytes;
     this.#reads = reads;
     this.#keeperChecks = new KeeperChecks({ tree, auth });
+    this.#keeperReads = new KeeperReads({ tree, auth, maxNodes: config.listMaxNodes, ...replyLimits });
     this.#support = support;
   }
 
   /** The features that this connection can use. */
   features(_caller: ExtendedCaller): Feature[] {
-    const features: Feature[] = [];
+    const features: Feature[] = [Feature.keeperReads];
     if (this.hasCapableLeader) features.push(Feature.keeperWrites);
     return features;
   }
@@ -88,6 +92,13 @@ export class Extensions implements DiscoverySource {
       case ExtendedOp.checkNotExists:
       case ExtendedOp.checkStat:
         return this.#keeperChecks.check(type, caller, reader);
+      case OpCode.multiRead:
+        if (caller.dialect === "apache") return this.#reads.execute(type, caller, reader, writer);
+        return this.#keeperReads.multiRead(caller, reader, writer);
+      case ExtendedOp.filteredList:
+      case ExtendedOp.listWithData:
+      case ExtendedOp.listRecursive:
+        return this.#keeperReads.list(type, caller, reader, writer);
       default:
         return this.#reads.execute(type, caller, reader, writer);
     }

@@ -1,5 +1,5 @@
 /** Metrics for request latency, throttling and counts by type. */
-import { OpCode } from "@vivarium/core/protocol";
+import { ExtendedOp, OpCode } from "@vivarium/core/protocol";
 import { counter, distribution, fraction, gauge, labeledBy, type MetricDefinition } from "./metric.ts";
 
 export const requestMetrics: readonly MetricDefinition[] = [
@@ -82,7 +82,7 @@ export const requestMetrics: readonly MetricDefinition[] = [
   ),
 ];
 
-/** Request types under their metric names in Apache ZooKeeper 3.10. */
+/** Request types under their metric names in Apache ZooKeeper 3.10, and those of the protocol extensions. */
 const OPERATIONS = {
   add_watch: [OpCode.addWatch],
   check_watches: [OpCode.checkWatches],
@@ -96,6 +96,9 @@ const OPERATIONS = {
   get_children: [OpCode.getChildren, OpCode.getChildren2],
   get_data: [OpCode.getData],
   get_ephemerals: [OpCode.getEphemerals],
+  list_filtered: [ExtendedOp.filteredList],
+  list_recursive: [ExtendedOp.listRecursive],
+  list_with_data: [ExtendedOp.listWithData],
   multi: [OpCode.multi],
   multi_read: [OpCode.multiRead],
   ping: [OpCode.ping],

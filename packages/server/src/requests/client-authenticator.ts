@@ -1,5 +1,5 @@
 import { errorMessage } from "@vivarium/core/base";
-import { buffer, encode, int, number, ProtocolError, type Reader, record } from "@vivarium/core/jute";
+import { encode, ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
   AuthPacket,
   ErrorCode,
@@ -30,9 +30,6 @@ export interface ClientAuthenticatorOptions {
   warn(message: string, fields: Record<string, unknown>): void;
 }
 
-/** A framed error reply that, unusually, has a body: Java clients read a token from every SASL response. */
-const RefusedToken = record({ size: int, xid: int, zxid: number, err: int, token: buffer });
-const REFUSED_TOKEN_BYTES = 20;
 const TOO_MANY_IDENTITIES = `a connection may have at most ${MAX_IDENTITIES} identities, of ${MAX_IDENTITIES_BYTES} bytes in total`;
 
 interface AuthRequest {
@@ -203,7 +200,8 @@ export class ClientAuthenticator {
       return sendSaslReply(connection, xid, null);
     }
     const err = isRequired ? ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH : ErrorCode.AUTHFAILED;
-    connection.sendBuffer.send(encode(RefusedToken, { size: REFUSED_TOKEN_BYTES, xid, zxid: 0, err, token: null }));
+    // Java clients read a token from every SASL response, also from an error.
+    connection.sendBuffer.replyWithBody({ xid, zxid: 0, err }, encode(SaslToken, { token: null }));
     this.#failAuthentication(connection, "a SASL login failed", reason);
   }
 
@@ -230,5 +228,5 @@ function saslStateBytes(token: Uint8Array): number {
 function sendSaslReply(connection: ClientConnection, xid: number, token: Uint8Array | null): void {
   const at = connection.sendBuffer.beginReply();
   SaslToken.write(connection.sendBuffer.out, { token });
-  connection.sendBuffer.finishReply(at, xid, 0, ErrorCode.OK);
+  connection.sendBuffer.finishReply(at, xid, 0, ErrorCode.OK, connection.sendBuffer.latestXidRest);
 }

@@ -33,7 +33,7 @@ export function replyToWrite(
     server.answered(connection, request, zxid);
     return;
   }
-  connection.sendBuffer.finishReply(at, request.xid, zxid, err);
+  connection.sendBuffer.finishReply(at, request.xid, zxid, err, request.xidRest);
   server.dispatcher.traffic?.onResponse(request, err, zxid);
   server.answered(connection, request, zxid);
   if (request.type === OpCode.closeSession) connection.close("closed by its client");

@@ -2,6 +2,7 @@ import { ProtocolError, Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
+import { RESERVED_XID_REST, withSignOf } from "../connections/long-xids.ts";
 import { PauseReason } from "../connections/read-control.ts";
 import { newRequest, type PendingRequest, type RequestFrame } from "../connections/receive-buffer.ts";
 import type { Extensions } from "../extensions/index.ts";
@@ -192,12 +193,14 @@ export class RequestDispatcher {
     const { bytes, start, end } = connection.receiveBuffer.frames;
     const reader = this.#reader;
     reader.reset(bytes, start, end);
-    const xid = reader.int();
+    const { sendBuffer } = connection;
+    const xid = sendBuffer.hasLongXids ? readLongXid(reader, connection) : reader.int();
     const type = reader.int();
     const route = this.#host.extensions === null ? standardRouteOf(type) : routeOf(type);
     const isImmediate = route === "read" && type !== OpCode.sync && connection.receiveBuffer.pending.length === 0;
     const request = isImmediate ? this.#immediate : newRequest();
     request.xid = xid;
+    request.xidRest = sendBuffer.latestXidRest;
     request.type = type;
     request.receivedMs = connection.receiveBuffer.arrivedMs;
     request.size = end - start;
@@ -391,11 +394,12 @@ export class RequestDispatcher {
   #answerRead(connection: ClientConnection, request: PendingRequest, reader: Reader): void {
     const { type } = request;
     const xid = type === OpCode.ping ? SpecialXid.ping : request.xid;
+    const xidRest = type === OpCode.ping ? RESERVED_XID_REST : request.xidRest;
     // A request that may send watch events runs before its reply is started, because packets cannot be nested.
     const at = sendsEvents(type) ? -1 : connection.sendBuffer.beginReply();
     const err = this.#executeRead(connection, request, reader);
     const zxid = this.#host.lastProcessedZxid();
-    connection.sendBuffer.finishReply(at === -1 ? connection.sendBuffer.beginReply() : at, xid, zxid, err);
+    connection.sendBuffer.finishReply(at === -1 ? connection.sendBuffer.beginReply() : at, xid, zxid, err, xidRest);
     this.traffic?.onResponse(request, err, zxid);
     this.#finish(connection, request, zxid);
   }
@@ -413,6 +417,14 @@ export class RequestDispatcher {
     this.throttle.release(connection, request);
     this.#host.answered(connection, request, zxid);
   }
+}
+
+/** Reads a 64-bit xid. Returns its `xid` part, and stores the other part for the reply. */
+function readLongXid(reader: Reader, { sendBuffer }: ClientConnection): number {
+  const high = reader.int();
+  const low = reader.int();
+  sendBuffer.latestXidRest = withSignOf(high, low);
+  return withSignOf(low, high);
 }
 
 /** Whether a request that still has its body must not be executed yet. */

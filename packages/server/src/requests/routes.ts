@@ -53,6 +53,9 @@ const extendedRoutes = new Map<number, Route>([
   [ExtendedOp.removeRecursive, "write"],
   [ExtendedOp.checkStat, "read"],
   [ExtendedOp.tryRemove, "write"],
+  [ExtendedOp.filteredList, "read"],
+  [ExtendedOp.listWithData, "read"],
+  [ExtendedOp.listRecursive, "read"],
 ]);
 
 /** The route of a request on a server whose protocol extensions are disabled. */
@@ -66,6 +69,7 @@ export function routeOf(type: number): Route {
 
 /** Whether a request of this type can take milliseconds even if the request and its reply are small. */
 export function mayTakeLong(type: number): boolean {
+  if (type >= ExtendedOp.filteredList && routeOf(type) === "read") return true;
   return type === OpCode.multiRead || type === OpCode.getEphemerals || type === OpCode.closeSession;
 }
 

@@ -21,7 +21,7 @@ import { type ConnectionKind, ConnectionThrottle } from "../connections/connecti
 import { PauseReason } from "../connections/read-control.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { WatchLimit } from "../connections/watch-limit.ts";
-import { Extensions, type TermSupport } from "../extensions/index.ts";
+import { Extensions, readKeeperHandshake, type TermSupport } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { ClientAuthenticator } from "../requests/client-authenticator.ts";
 import { PipelineMeter } from "../requests/pipeline-meter.ts";
@@ -145,9 +145,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       warn: (message, fields) => this.log.warn(message, fields),
     });
     const { auth } = this;
-    const reads = new Reads({ tree, auth, ...replyLimits(config, listener.memoryBudget.limitBytes) });
+    const limits = replyLimits(config, listener.memoryBudget.limitBytes);
+    const reads = new Reads({ tree, auth, ...limits });
     const { support } = options;
-    this.extensions = config.extensionsEnabled ? new Extensions({ config, tree, auth, reads, support }) : null;
+    this.extensions = config.extensionsEnabled
+      ? new Extensions({ config, tree, auth, reads, replyLimits: limits, support })
+      : null;
     this.dispatcher = this.#createDispatcher(options, reads);
     const random = () => options.random.int(2 ** 32) / 2 ** 32;
     this.connectionThrottle = new ConnectionThrottle(throttleOptions(config), clock.monotonicMs(), random);
@@ -224,6 +227,17 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   watchBytesOf(watcher: Watcher): number {
     return this.tree.watches.heapBytesOf(watcher);
+  }
+
+  readHandshake(connection: ClientConnection): boolean {
+    if (this.extensions === null) return true;
+    const handshake = readKeeperHandshake(connection.receiveBuffer.frames);
+    if (handshake.kind === "longXids") connection.sendBuffer.useLongXids();
+    if (handshake.kind !== "unsupported") return handshake.kind !== "incomplete";
+    this.stats.connectionsRejected++;
+    this.log.warn("refused an unsupported handshake", { client: connection.describe(), reason: handshake.reason });
+    connection.close(handshake.reason);
+    return false;
   }
 
   connect(connection: ClientConnection, nowMs: number): void {

@@ -3,6 +3,7 @@ import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, sessionHex, TRACES_BYT
 import type { SessionPasswords } from "../auth/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { ConnectionKind } from "../connections/connection-throttle.ts";
+import { LONG_XID_VERSION } from "../extensions/index.ts";
 import type { Session } from "./session.ts";
 import type { SessionFloodLimit } from "./session-flood-limit.ts";
 import type { ResumeResult, Resumption } from "./session-policy.ts";
@@ -165,7 +166,8 @@ export class SessionEstablisher {
     connection: ClientConnection,
     answer: { timeOut: number; sessionId: bigint; passwd: Uint8Array },
   ): void {
-    const record = encode(ConnectResponse, { protocolVersion: 0, ...answer });
+    const protocolVersion = connection.sendBuffer.hasLongXids ? LONG_XID_VERSION : 0;
+    const record = encode(ConnectResponse, { protocolVersion, ...answer });
     const tail = this.#oldClients.has(connection) ? [] : [this.#host.isReadOnly ? 1 : 0];
     if (this.#tracing.has(connection)) tail.push(TRACES_BYTE);
     const packet = new Uint8Array(4 + record.length + tail.length);

@@ -1,11 +1,12 @@
 import { Reader, utf8Read, type Writer } from "@vivarium/core/jute";
-import { ErrorCode, MultiResponse, OpCode, type TxnBody } from "@vivarium/core/protocol";
+import { ErrorCode, ExtendedOp, OpCode, readPartResult, type TxnBody } from "@vivarium/core/protocol";
 import { Distribution, type Read, type ServerStats } from "../service/index.ts";
 import { pathsOf, truncatedCopy } from "./request-hook.ts";
 
 const STAT_BYTES = 68;
 const SIZE_BYTES = 4;
 const SLASH = 0x2f;
+const MULTI_HEADER_BYTES = 9;
 const OTHERS = "_others";
 
 type Sums = Map<string, Distribution>;
@@ -66,11 +67,16 @@ export class NamespaceBytes {
   }
 
   #countParts(paths: readonly string[], reply: Reader): void {
-    for (const [at, part] of MultiResponse.read(reply).entries()) {
-      if (part.type !== OpCode.getData && part.type !== OpCode.getChildren) continue;
-      const path = paths[at] ?? "/";
-      const content = part.type === OpCode.getData ? part.data : part.children.join("");
-      this.#find(this.#stats.readBytes, path).sum?.add(path.length + (content?.length ?? 0) + STAT_BYTES);
+    for (const path of paths) {
+      const bodyAt = reply.offset + MULTI_HEADER_BYTES;
+      const part = readPartResult(reply);
+      if (part === undefined) return;
+      if (part.type === OpCode.error) continue;
+      let bytes = reply.offset - bodyAt;
+      if (part.type === OpCode.getData) bytes = (part.data?.length ?? 0) + STAT_BYTES;
+      if (part.type === OpCode.getChildren || part.type === OpCode.getChildren2)
+        bytes = part.children.join("").length + STAT_BYTES;
+      this.#find(this.#stats.readBytes, path).sum?.add(path.length + bytes);
     }
   }
 
@@ -125,6 +131,8 @@ function bytesOfReply(type: number, out: Writer, bodyAt: number): number {
   const bodyBytes = out.length - bodyAt;
   if (type === OpCode.getData) return bodyBytes - SIZE_BYTES;
   if (type === OpCode.exists) return bodyBytes;
+  if (type === ExtendedOp.filteredList || type === ExtendedOp.listWithData || type === ExtendedOp.listRecursive)
+    return bodyBytes;
   if (type !== OpCode.getChildren && type !== OpCode.getChildren2) return 0;
   return bodyBytes - SIZE_BYTES * (1 + out.view.getInt32(bodyAt)) + (type === OpCode.getChildren ? STAT_BYTES : 0);
 }

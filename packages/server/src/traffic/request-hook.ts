@@ -1,6 +1,13 @@
 /** The result of a request, as reported to hooks. */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
-import { ExtendedOp, type Id, MultiRequest, OpCode, type Zxid } from "@vivarium/core/protocol";
+import {
+  ExtendedMultiReadRequest,
+  ExtendedOp,
+  type Id,
+  MultiRequest,
+  OpCode,
+  type Zxid,
+} from "@vivarium/core/protocol";
 import type { ClientConnection, PendingRequest } from "../service/index.ts";
 
 export interface RequestOutcome {
@@ -46,6 +53,9 @@ const beginsWithPath = new Set<number>([
   ExtendedOp.removeRecursive,
   ExtendedOp.checkStat,
   ExtendedOp.tryRemove,
+  ExtendedOp.filteredList,
+  ExtendedOp.listWithData,
+  ExtendedOp.listRecursive,
 ]);
 
 /**
@@ -56,7 +66,8 @@ export function pathsOf(type: number, reader: Reader): string[] {
   const { offset } = reader;
   try {
     if (beginsWithPath.has(type)) return [reader.ustring()];
-    const parts = type === OpCode.multi || type === OpCode.multiRead ? MultiRequest.read(reader) : [];
+    if (type !== OpCode.multi && type !== OpCode.multiRead) return ["/"];
+    const parts = type === OpCode.multi ? MultiRequest.read(reader) : ExtendedMultiReadRequest.read(reader);
     return parts.length === 0 ? ["/"] : parts.map(({ path }) => path ?? "/");
   } catch (error) {
     // The code that executes the request reports the malformed body.

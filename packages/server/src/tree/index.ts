@@ -17,6 +17,7 @@ export type { ExactnessListener } from "./exactness.ts";
 export type { Hints } from "./hints.ts";
 export { MultiDraft, type PrepareContext } from "./multi-draft.ts";
 export { Kind } from "./node-record.ts";
+export { writeChildren, writeData, writeStat } from "./node-reply.ts";
 export { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";
 export { PathMap } from "./path-map.ts";
 export { Prepare, type PrepareOptions } from "./prepare.ts";

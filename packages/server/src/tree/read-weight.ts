@@ -1,5 +1,5 @@
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
-import { MultiHeader, OpCode } from "@vivarium/core/protocol";
+import { ExtendedOp, ListFilter, MultiHeader, OpCode } from "@vivarium/core/protocol";
 import { bytesOfAcl, bytesOfIds } from "./auth/auth-registry.ts";
 import type { DataTree } from "./data-tree.ts";
 import { NONE } from "./node-store.ts";
@@ -8,6 +8,12 @@ import type { Caller } from "./reads.ts";
 const CHILD_WEIGHT = 64;
 /** The weight of a byte that must be decoded or encoded rather than copied. */
 export const PARSED_BYTE_WEIGHT = 8;
+
+/**
+ * The weight of a read whose cost depends on the ACLs or data of many nodes. Such a read is never queued: it waits until
+ * its connection has no pending request.
+ */
+const UNKNOWN_WEIGHT = Number.POSITIVE_INFINITY;
 
 export interface ReadToWeigh {
   readonly type: number;
@@ -29,9 +35,8 @@ export function readWeight(tree: DataTree, read: ReadToWeigh): number {
   try {
     if (read.type !== OpCode.multiRead) return weight + weightOfResponse(tree, read.type, read);
     for (let part = MultiHeader.read(reader); !part.done; part = MultiHeader.read(reader)) {
-      if (part.type !== OpCode.getData && part.type !== OpCode.getChildren) break;
-      weight += weightOfResponse(tree, part.type, read);
-      reader.bool();
+      weight += weightOfPart(tree, part.type, read);
+      if (weight === UNKNOWN_WEIGHT) break;
     }
     return weight;
   } catch (error) {
@@ -43,6 +48,22 @@ export function readWeight(tree: DataTree, read: ReadToWeigh): number {
   }
 }
 
+/** Weighs one part of a multiRead, and moves the reader to the next part. */
+function weightOfPart(tree: DataTree, type: number, read: ReadToWeigh): number {
+  if (type === OpCode.getData || type === OpCode.getChildren || type === OpCode.getChildren2) {
+    const weight = weightOfResponse(tree, type, read);
+    read.reader.bool();
+    return weight;
+  }
+  if (type === OpCode.exists) {
+    read.reader.skip(Math.max(0, read.reader.size()) + 1);
+    return 0;
+  }
+  if (type === ExtendedOp.filteredList || type === ExtendedOp.listWithData || type === ExtendedOp.listRecursive)
+    return weightOfResponse(tree, type, read);
+  throw new ProtocolError(`${type} cannot be part of a multiRead`);
+}
+
 function weightOfResponse(tree: DataTree, type: number, { caller, reader, growthBytes }: ReadToWeigh): number {
   switch (type) {
     case OpCode.getData:
@@ -50,6 +71,14 @@ function weightOfResponse(tree: DataTree, type: number, { caller, reader, growth
     case OpCode.getChildren2:
     case OpCode.getACL:
       return growthBytes + weightOfNode(tree, type, reader);
+    case ExtendedOp.filteredList: {
+      const weight = growthBytes + weightOfNode(tree, type, reader);
+      reader.bool();
+      return reader.byte() === ListFilter.all ? weight : UNKNOWN_WEIGHT;
+    }
+    case ExtendedOp.listWithData:
+    case ExtendedOp.listRecursive:
+      return UNKNOWN_WEIGHT;
     case OpCode.getEphemerals:
       return (growthBytes + tree.owned.ephemeralPathBytes(caller.sessionId)) * PARSED_BYTE_WEIGHT;
     case OpCode.whoAmI:

@@ -1,0 +1,283 @@
+import { ProtocolError, type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
+import { ErrorCode, ExtendedOp, ListFilter, MultiHeader, OpCode, opName, STAT_BYTES } from "@vivarium/core/protocol";
+import {
+  type AuthRegistry,
+  NONE,
+  type NodeId,
+  type NodeStore,
+  type ReadableTree,
+  writeChildren,
+  writeData,
+  writeStat,
+} from "../tree/index.ts";
+import type { ExtendedCaller } from "./discovery.ts";
+import { ListAccess } from "./list-access.ts";
+
+export interface KeeperReadsOptions {
+  readonly tree: ReadableTree;
+  readonly auth: AuthRegistry;
+  /** `listMaxNodes`. */
+  readonly maxNodes: number;
+  readonly getChildrenMaxBytes: number;
+  readonly multiReadMaxBytes: number;
+}
+
+/** One read: a request, or a part of a multiRead. Fields that its type does not have keep their defaults. */
+interface Read {
+  readonly type: number;
+  /** The position of the path in the request. The path is decoded only to set a watch. */
+  readonly pathStart: number;
+  readonly pathEnd: number;
+  watch: boolean;
+  filter: number;
+  withStat: boolean;
+  withData: boolean;
+  limit: number;
+}
+
+/** The state of one request, which all parts of a multiRead share. */
+interface Execution {
+  readonly request: Uint8Array;
+  readonly writer: Writer;
+  readonly access: ListAccess;
+  /** The length of `writer` at which the response reaches `multiReadMaxBytes`. */
+  readonly maxLength: number;
+  /** The reads whose watches are set if the whole request succeeds. */
+  readonly watched: Read[];
+}
+
+const PART_TYPES = new Set<number>([
+  OpCode.exists,
+  OpCode.getData,
+  OpCode.getChildren,
+  OpCode.getChildren2,
+  ExtendedOp.filteredList,
+  ExtendedOp.listWithData,
+  ExtendedOp.listRecursive,
+]);
+const SLASH = 0x2f;
+
+/**
+ * Executes ClickHouse Keeper's list requests (ops 500, 506 and 507), and the multiRead of a connection that has opted in
+ * to the extensions.
+ *
+ * Both methods return an ErrorCode, and throw a ProtocolError if the request is malformed or exceeds a limit. The caller
+ * then discards what they have written. Such a request sets no watch.
+ */
+export class KeeperReads {
+  readonly #options: KeeperReadsOptions;
+  readonly #nodes: NodeStore;
+
+  constructor(options: KeeperReadsOptions) {
+    this.#options = options;
+    this.#nodes = options.tree.nodes;
+  }
+
+  /** Executes op 500, 506 or 507. */
+  list(type: number, caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+    const execution = this.#begin(caller, reader, writer);
+    const err = this.#execute(parseRead(type, reader), execution);
+    this.#setWatches(caller, execution);
+    return err;
+  }
+
+  /** Executes a multiRead. Each part succeeds or fails separately, and its watch flag takes effect. */
+  multiRead(caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+    const execution = this.#begin(caller, reader, writer);
+    for (let header = MultiHeader.read(reader); !header.done; header = MultiHeader.read(reader)) {
+      const { type } = header;
+      checkFits(execution, 0);
+      const start = writer.length;
+      MultiHeader.write(writer, { type, done: false, err: ErrorCode.OK });
+      const err = this.#execute(parseRead(type, reader), execution);
+      if (err === ErrorCode.OK) continue;
+      writer.truncate(start);
+      // ClickHouse cannot parse Apache's form of a failed part, and Apache's clients cannot parse Keeper's.
+      const isKeeper = caller.dialect === "keeper";
+      MultiHeader.write(writer, { type: isKeeper ? type : OpCode.error, done: false, err });
+      if (!isKeeper) writer.int(err);
+    }
+    MultiHeader.write(writer, { type: -1, done: true, err: -1 });
+    this.#setWatches(caller, execution);
+    return ErrorCode.OK;
+  }
+
+  #begin(caller: ExtendedCaller, reader: Reader, writer: Writer): Execution {
+    const access = new ListAccess(this.#options, caller.authInfo);
+    const maxLength = writer.length + this.#options.multiReadMaxBytes;
+    return { request: reader.bytes, writer, access, maxLength, watched: [] };
+  }
+
+  #setWatches({ watcher }: ExtendedCaller, { request, watched }: Execution): void {
+    const { watches } = this.#options.tree;
+    for (const { type, pathStart, pathEnd } of watched) {
+      const path = utf8Read(request, pathStart, pathEnd);
+      if (type === OpCode.exists || type === OpCode.getData) watches.addData(path, watcher);
+      else watches.addChild(path, watcher);
+    }
+  }
+
+  #execute(read: Read, execution: Execution): number {
+    const { type, pathStart, pathEnd } = read;
+    const { request } = execution;
+    if (read.filter > ListFilter.ephemeral) return ErrorCode.BADARGUMENTS;
+    if (type === OpCode.exists && request.subarray(pathStart, pathEnd).includes(0)) return ErrorCode.BADARGUMENTS;
+    const node = this.#nodes.find(request, pathStart, pathEnd);
+    let err = execution.access.check(node);
+    if (err === ErrorCode.OK) err = this.#writeResult(read, node, execution);
+    const awaitsCreation = type === OpCode.exists && err === ErrorCode.NONODE;
+    if (read.watch && (err === ErrorCode.OK || awaitsCreation)) execution.watched.push(read);
+    return err;
+  }
+
+  #writeResult(read: Read, node: NodeId, execution: Execution): number {
+    const { writer } = execution;
+    switch (read.type) {
+      case OpCode.exists:
+        writeStat(writer, this.#nodes, node);
+        return ErrorCode.OK;
+      case OpCode.getData:
+        writeData(writer, this.#nodes, node);
+        writeStat(writer, this.#nodes, node);
+        return ErrorCode.OK;
+      case ExtendedOp.listRecursive:
+        this.#writeDescendants(node, read.limit, execution);
+        return ErrorCode.OK;
+      default:
+        return this.#writeList(read, node, execution);
+    }
+  }
+
+  #writeList(read: Read, node: NodeId, execution: Execution): number {
+    const nodes = this.#nodes;
+    const { writer } = execution;
+    const hasVectors = read.type === ExtendedOp.listWithData;
+    if (read.filter === ListFilter.all && !read.withStat && !read.withData) {
+      // Like getChildren, this reveals only names and needs no permission on the children.
+      const bytes = 4 * nodes.numChildren(node) + nodes.childNameBytes(node);
+      this.#checkNameBytes(bytes);
+      if (hasVectors) checkFits(execution, bytes);
+      writeChildren(writer, nodes, node);
+      if (read.type !== OpCode.getChildren) writeStat(writer, nodes, node);
+      if (hasVectors) this.#writeVectors(read, [], writer);
+      return ErrorCode.OK;
+    }
+    const children = this.#select(node, read.filter, execution.access);
+    if (children === null) return ErrorCode.NOAUTH;
+    this.#checkListSize(read, children, execution);
+    writer.int(children.length);
+    for (const child of children) {
+      const size = nodes.nameLength(child);
+      writer.int(size);
+      const at = writer.claim(size);
+      nodes.copyName(child, writer.bytes, at);
+    }
+    writeStat(writer, nodes, node);
+    if (hasVectors) this.#writeVectors(read, children, writer);
+    return ErrorCode.OK;
+  }
+
+  /**
+   * Returns the children that pass the filter, or null if the caller may not read one of the children. That includes
+   * those that the filter drops, because their absence would reveal whether they are ephemeral.
+   */
+  #select(parent: NodeId, filter: number, access: ListAccess): NodeId[] | null {
+    const nodes = this.#nodes;
+    const mayRead = access.childrenOf(parent);
+    const children: NodeId[] = [];
+    for (let child = nodes.firstChild(parent); child !== NONE; child = nodes.nextSibling(child)) {
+      if (!mayRead(child)) return null;
+      if (filter === ListFilter.all || nodes.isNormalEphemeral(child) === (filter === ListFilter.ephemeral))
+        children.push(child);
+    }
+    return children;
+  }
+
+  #checkListSize(read: Read, children: readonly NodeId[], execution: Execution): void {
+    let nameBytes = 0;
+    let contentBytes = read.withStat ? STAT_BYTES * children.length : 0;
+    for (const child of children) {
+      nameBytes += 4 + this.#nodes.nameLength(child);
+      if (read.withData) contentBytes += 4 + Math.max(0, this.#nodes.dataLength(child));
+    }
+    this.#checkNameBytes(nameBytes);
+    if (read.type === ExtendedOp.listWithData) checkFits(execution, nameBytes + contentBytes);
+  }
+
+  #checkNameBytes(bytes: number): void {
+    if (bytes > this.#options.getChildrenMaxBytes) throw new ProtocolError("the list exceeds getChildrenMaxBytes");
+  }
+
+  #writeVectors({ withStat, withData }: Read, children: readonly NodeId[], writer: Writer): void {
+    writer.int(withStat ? children.length : 0);
+    if (withStat) for (const child of children) writeStat(writer, this.#nodes, child);
+    writer.int(withData ? children.length : 0);
+    if (withData) for (const child of children) writeData(writer, this.#nodes, child);
+  }
+
+  /**
+   * Writes the paths below `top` breadth first, up to `limit`, and skips unreadable subtrees. Each path starts with a
+   * copy of its parent's path from earlier in the response, so its cost does not depend on its depth.
+   */
+  #writeDescendants(top: NodeId, limit: number, execution: Execution): void {
+    const nodes = this.#nodes;
+    const { writer, access } = execution;
+    const countAt = writer.claim(4);
+    let count = 0;
+    const parents = [{ node: top, pathAt: -1, pathLength: nodes.pathLength(top) }];
+    for (const parent of parents) {
+      if (count === limit) break;
+      const mayRead = access.childrenOf(parent.node);
+      for (let node = nodes.firstChild(parent.node); node !== NONE && count < limit; node = nodes.nextSibling(node)) {
+        if (!mayRead(node)) continue;
+        const pathLength = parent.pathLength + 1 + nodes.nameLength(node);
+        checkFits(execution, 4 + pathLength);
+        this.#checkNameBytes(writer.length - countAt + pathLength);
+        writer.int(pathLength);
+        const pathAt = writer.claim(pathLength);
+        const { bytes } = writer;
+        if (parent.pathAt === -1) {
+          nodes.copyPath(top, bytes, pathAt);
+          parent.pathAt = pathAt;
+        } else {
+          bytes.copyWithin(pathAt, parent.pathAt, parent.pathAt + parent.pathLength);
+        }
+        bytes[pathAt + parent.pathLength] = SLASH;
+        nodes.copyName(node, bytes, pathAt + parent.pathLength + 1);
+        count++;
+        if (nodes.numChildren(node) > 0) parents.push({ node, pathAt, pathLength });
+      }
+    }
+    writer.setInt(countAt, count);
+  }
+}
+
+function parseRead(type: number, reader: Reader): Read {
+  if (!PART_TYPES.has(type)) throw new ProtocolError(`${opName(type)} cannot be part of a multiRead`);
+  const size = reader.size();
+  if (size === -1) throw new ProtocolError("the path is null, but a path is required");
+  const pathStart = reader.skip(size);
+  const read: Read = {
+    type,
+    pathStart,
+    pathEnd: pathStart + size,
+    watch: false,
+    filter: ListFilter.all,
+    withStat: false,
+    withData: false,
+    limit: 0,
+  };
+  // No response can hold 2³¹ paths, so larger values of the unsigned limit mean the same.
+  if (type === ExtendedOp.listRecursive) read.limit = Math.min(reader.int() >>> 0, 0x7fffffff);
+  else read.watch = reader.bool();
+  if (type === ExtendedOp.filteredList || type === ExtendedOp.listWithData) read.filter = reader.byte() & 0xff;
+  if (type === ExtendedOp.listWithData) {
+    read.withStat = reader.bool();
+    read.withData = reader.bool();
+  }
+  return read;
+}
+
+function checkFits({ writer, maxLength }: Execution, moreBytes: number): void {
+  if (writer.length + moreBytes > maxLength) throw new ProtocolError("the response exceeds multiReadMaxBytes");
+}

@@ -1,0 +1,83 @@
+import { ProtocolError } from "@vivarium/core/jute";
+import { ErrorCode, type Id, Perms } from "@vivarium/core/protocol";
+import { type AuthRegistry, NONE, type NodeId, OPEN_ACL_ID, type ReadableTree } from "../tree/index.ts";
+
+// The cost of permission checks, in units of one listed node.
+const ACL_ENTRY_COST = 8;
+const ROLE_CHECK_COST = 16;
+const PATH_CHARS_PER_COST = 8;
+
+/** No path contains this name, so only the role patterns `*` and `**` match it. */
+const ANY_NAME = "\0";
+
+/**
+ * Checks READ permission for one request that lists many nodes, and limits the work of that request to `listMaxNodes`.
+ * Each examined child counts as one node. A check that takes longer counts as several: the first check of each ACL, and
+ * each lookup in the roles.
+ */
+export class ListAccess {
+  readonly #tree: ReadableTree;
+  readonly #auth: AuthRegistry;
+  readonly #authInfo: readonly Id[];
+  #remainingNodes: number;
+  #verdictByAclId: Map<number, boolean> | undefined;
+
+  constructor(options: { tree: ReadableTree; auth: AuthRegistry; maxNodes: number }, authInfo: readonly Id[]) {
+    this.#tree = options.tree;
+    this.#auth = options.auth;
+    this.#remainingNodes = options.maxNodes;
+    this.#authInfo = authInfo;
+  }
+
+  /** Checks a node that the request names. Returns NONODE, NOAUTH or OK. The request's size already limits this work. */
+  check(node: NodeId): number {
+    if (node === NONE) return ErrorCode.NONODE;
+    const { nodes, roles } = this.#tree;
+    if (!this.#aclGrants(nodes.aclId(node))) return ErrorCode.NOAUTH;
+    if (roles === null) return ErrorCode.OK;
+    return this.#auth.checkRoles(roles, nodes.path(node), Perms.READ, this.#authInfo) ? ErrorCode.OK : ErrorCode.NOAUTH;
+  }
+
+  /**
+   * Returns a function that tells whether the caller may read a child of `parent`. Both throw a ProtocolError when the
+   * request exceeds `listMaxNodes`.
+   */
+  childrenOf(parent: NodeId): (child: NodeId) => boolean {
+    const { nodes, roles } = this.#tree;
+    if (roles === null) return this.#childAclGrants;
+    const path = nodes.path(parent);
+    const prefix = path === "/" ? path : `${path}/`;
+    // Roles only grant. If one covers every possible name, the children need no lookups of their own.
+    if (this.#roleGrants(prefix + ANY_NAME)) return this.#childAclGrants;
+    return (child) => this.#childAclGrants(child) && this.#roleGrants(prefix + nodes.name(child));
+  }
+
+  readonly #childAclGrants = (child: NodeId): boolean => {
+    this.#spend(1);
+    const aclId = this.#tree.nodes.aclId(child);
+    if (aclId === OPEN_ACL_ID) return true;
+    this.#verdictByAclId ??= new Map();
+    let verdict = this.#verdictByAclId.get(aclId);
+    if (verdict === undefined) {
+      this.#spend(ACL_ENTRY_COST * this.#tree.acls.get(aclId).length);
+      verdict = this.#aclGrants(aclId);
+      this.#verdictByAclId.set(aclId, verdict);
+    }
+    return verdict;
+  };
+
+  #aclGrants(aclId: number): boolean {
+    return aclId === OPEN_ACL_ID || this.#auth.checkACL(this.#tree.acls.get(aclId), Perms.READ, this.#authInfo);
+  }
+
+  #roleGrants(path: string): boolean {
+    const { roles } = this.#tree;
+    this.#spend(ROLE_CHECK_COST + path.length / PATH_CHARS_PER_COST);
+    return roles === null || this.#auth.checkRoles(roles, path, Perms.READ, this.#authInfo);
+  }
+
+  #spend(nodes: number): void {
+    this.#remainingNodes -= nodes;
+    if (this.#remainingNodes < 0) throw new ProtocolError("the request examines more nodes than listMaxNodes allows");
+  }
+}
