@@ -119,6 +119,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the memory at which writes fail"
 
+      - alert: ZooKeeperCounterOverflow
+        expr: max by (cluster, namespace, job, ensemble) (znode_counter_usage{job=~".*zookeeper.*"}) >= 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A znode in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.ensemble $labels.job }} has used {{ $value | humanizePercentage }} of its sequence numbers or versions; run vivarium doctor"
+
       - alert: ZooKeeperDigestMismatch
         expr: increase(digest_mismatches_count{job=~".*zookeeper.*"}[10m]) > 0
         labels: { severity: critical }

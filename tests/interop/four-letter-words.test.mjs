@@ -39,6 +39,7 @@ const vivariumOnlyMetrics = [
   "wall_time_ms",
   "archive_error_count",
   "containers_deleted_count",
+  "znode_counter_usage",
   "digest_alarm",
   "digest_quarantined",
   "digest_comparisons_count",

@@ -9,6 +9,16 @@ export interface CallOptions {
   timeoutMs?: number;
 }
 
+/** Options that every read of the tree accepts. */
+export interface ConsistencyOptions extends CallOptions {
+  /**
+   * Makes the read see every write that was acknowledged, to any client, before the call. It costs a round trip from
+   * the server to a quorum. On a read-only server, the call fails with `NotReadOnlyError`. An Apache ZooKeeper leader
+   * does not ask a quorum, so the result can still be stale if that leader has just been replaced. Default: false.
+   */
+  linearizable?: boolean;
+}
+
 /** Options for a create inside a `multi`. */
 export interface MultiCreateOptions {
   /** The kind of node. Default: `CreateMode.PERSISTENT`. */
@@ -20,7 +30,7 @@ export interface MultiCreateOptions {
 }
 
 /** Options for `getData`, `exists`, `getChildren` and `getConfig`. */
-export interface ReadOptions extends CallOptions {
+export interface ReadOptions extends ConsistencyOptions {
   /** Sets a one-shot watch that fires at the next change. A listener set twice on one path is called once. */
   watch?: WatchListener;
 }

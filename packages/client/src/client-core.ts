@@ -2,7 +2,7 @@ import process from "node:process";
 import { ADVICE } from "@vivarium/core/base";
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
 import { AbortListeners } from "./abort-listeners.ts";
-import type { CallOptions } from "./call-options.ts";
+import type { CallOptions, ConsistencyOptions } from "./call-options.ts";
 import { type ConnectTarget, formatHost, type Host } from "./connect-string.ts";
 import { type AuthCredential, Credential } from "./credentials.ts";
 import { sessionEventWhere, type WaitOptions, withDeadline } from "./deadline.ts";
@@ -83,8 +83,9 @@ export class ClientCore {
 
   // --- requests
 
-  submit(request: Request, options: CallOptions | undefined): Promise<unknown> {
+  submit(request: Request, options: ConsistencyOptions | undefined): Promise<unknown> {
     if (request.settled) return request.promise;
+    if (options?.linearizable === true) request.isLinearizable = true;
     if (options?.signal !== undefined && !this.#attachSignal(request, options.signal)) return request.promise;
     if (tracing()) traceRequest(request, this.machine);
     if (this.settings.tracer !== undefined) beginSpan(request, this.settings.tracer);

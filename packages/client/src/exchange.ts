@@ -22,7 +22,7 @@ import { Negotiation, type OpeningStep } from "./extensions/negotiation.ts";
 import { GapCheck } from "./gap-check.ts";
 import { operations } from "./operations.ts";
 import type { Request } from "./request.ts";
-import { badArguments, errorForResponse, malformedResponse, tooLarge } from "./request-failures.ts";
+import { badArguments, errorForResponse, malformedResponse, syncRefused, tooLarge } from "./request-failures.ts";
 import { RequestQueue, type RequestQueueOptions } from "./request-queue.ts";
 import { splitWatchLists, writeSetWatches } from "./set-watches.ts";
 import { writeSpan } from "./spans.ts";
@@ -221,6 +221,7 @@ export class Exchange {
     if (!this.#chooseOperation(request)) return;
     const writer = this.output;
     const start = writer.length;
+    if (request.isLinearizable) this.#writeSyncBefore(request);
     const xid = this.#xid === MAX_XID ? 1 : this.#xid + 1;
     if (this.#serverAcceptsTraces && request.traceParent !== undefined) writeSpan(writer, xid, request.traceParent);
     const offset = writer.claim(HEADER_BYTES);
@@ -245,6 +246,21 @@ export class Exchange {
     writer.setInt(offset + 4, this.#xid);
     writer.setInt(offset + 8, request.operation.code);
     this.queue.markSent(request);
+  }
+
+  /**
+   * Writes the sync of a linearizable read. The two packets belong to one request, so a retry repeats both, and the read
+   * is always answered by the server that has just synced.
+   */
+  #writeSyncBefore(request: Request): void {
+    const writer = this.output;
+    this.#xid = this.#xid === MAX_XID ? 1 : this.#xid + 1;
+    request.syncXid = this.#xid;
+    const offset = writer.claim(HEADER_BYTES);
+    writer.ustring(request.path || "/");
+    writer.setSize(offset);
+    writer.setInt(offset + 4, this.#xid);
+    writer.setInt(offset + 8, OpCode.sync);
   }
 
   ping(nowMs: number): void {
@@ -388,6 +404,7 @@ export class Exchange {
 
   #handleResponse(reader: Reader, xid: number, err: number): void {
     const request = this.queue.first();
+    if (request !== undefined && request.syncXid !== 0 && this.#handleSyncResponse(request, xid, err)) return;
     if (err === ErrorCode.UNIMPLEMENTED && request?.xid !== xid && this.#failUnknownOperation(xid)) return;
     if (request === undefined || request.xid !== xid) {
       const expected =
@@ -407,6 +424,17 @@ export class Exchange {
       this.counters.refused++;
       this.#handleErrorResponse(request, err);
     }
+  }
+
+  /** Handles the response to the sync of a linearizable read. Returns false if the response belongs to another packet. */
+  #handleSyncResponse(request: Request, xid: number, err: number): boolean {
+    if (xid === request.xid && err !== ErrorCode.UNIMPLEMENTED)
+      throw new ProtocolError(`request ${xid} (${request.operation.name}) was answered before its sync`);
+    if (xid !== request.syncXid) return false;
+    request.syncXid = 0;
+    // The server still answers the read. Its result is ignored, because it may be stale.
+    if (err !== ErrorCode.OK) request.fail(() => syncRefused(request, err));
+    return true;
   }
 
   /**

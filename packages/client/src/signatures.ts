@@ -11,6 +11,7 @@ import { CreateMode } from "@vivarium/core/protocol";
 import type {
   AddWatchOptions,
   CallOptions,
+  ConsistencyOptions,
   CreateOptions,
   DeleteOptions,
   MultiCreateOptions,
@@ -51,7 +52,8 @@ export function signature(usage: string, maxArguments: number, options: Signatur
 
 const CALL: OptionTypes<CallOptions> = { signal: SIGNAL, timeoutMs: POSITIVE };
 const WAIT: OptionTypes<CallOptions> = { signal: SIGNAL, timeoutMs: NON_NEGATIVE };
-const READ: OptionTypes<ReadOptions> = { ...CALL, watch: FUNCTION };
+const CONSISTENCY: OptionTypes<ConsistencyOptions> = { ...CALL, linearizable: BOOLEAN };
+const READ: OptionTypes<ReadOptions> = { ...CONSISTENCY, watch: FUNCTION };
 const NODE: OptionTypes<MultiCreateOptions> = {
   mode: { ...NUMBER, expected: "a CreateMode, such as CreateMode.EPHEMERAL" },
   acl: ACL_LIST,
@@ -88,13 +90,13 @@ export const SIGNATURES = {
   getData: signature("await zk.getData(path, { watch: listener })", 2, { ...READ, codec: CODEC }),
   setData: signature("await zk.setData(path, data, { version: stat.version })", 3, { ...SET_DATA, codec: CODEC }),
   getChildren: signature("await zk.getChildren(path, { watch: listener })", 2, READ),
-  getAllChildrenNumber: signature("await zk.getAllChildrenNumber(path, { timeoutMs })", 2, CALL),
-  getEphemerals: signature('await zk.getEphemerals("/", { timeoutMs })', 2, CALL),
-  getACL: signature("await zk.getACL(path, { timeoutMs })", 2, CALL),
+  getAllChildrenNumber: signature("await zk.getAllChildrenNumber(path, { timeoutMs })", 2, CONSISTENCY),
+  getEphemerals: signature('await zk.getEphemerals("/", { timeoutMs })', 2, CONSISTENCY),
+  getACL: signature("await zk.getACL(path, { timeoutMs })", 2, CONSISTENCY),
   setACL: signature("await zk.setACL(path, acl, { version: stat.aversion })", 3, { ...CALL, version: NUMBER }),
   sync: signature('await zk.sync("/", { timeoutMs })', 2, CALL),
   ensurePath: signature("await zk.ensurePath(path, { acl })", 2, { ...CALL, mode: PARENT_MODE, acl: ACL_LIST }),
-  listSubtree: signature("await zk.listSubtree(path, { timeoutMs })", 2, CALL),
+  listSubtree: signature("await zk.listSubtree(path, { timeoutMs })", 2, CONSISTENCY),
   deleteSubtree: signature("await zk.deleteSubtree(path, { timeoutMs })", 2, CALL),
   addWatch: signature("await zk.addWatch(path, { recursive: true, listener })", 2, ADD_WATCH),
   removeWatches: signature('await zk.removeWatches(path, "any", { timeoutMs })', 3, CALL),
@@ -128,6 +130,7 @@ export const SIGNATURES = {
   multiRead: { ...signature("await zk.multiRead().getData(path).commit()", 0), name: "multiRead" },
   multiGetData: signature("zk.multiRead().getData(path, { codec })", 2, { codec: CODEC }),
   multiGetChildren: signature("zk.multiRead().getChildren(path)", 1),
+  commitReads: signature("await transaction.commit({ linearizable: true })", 1, CONSISTENCY),
   commit: signature("await transaction.commit({ timeoutMs })", 1, CALL),
 } satisfies Record<string, Signature>;
 

@@ -11,7 +11,7 @@ import {
   type Stat,
 } from "@vivarium/core/protocol";
 import { createProblem, encodeOrThrow, type MaybeCodec, versionProblem } from "./arguments.ts";
-import type { CallOptions, MultiCreateOptions } from "./call-options.ts";
+import type { CallOptions, ConsistencyOptions, MultiCreateOptions } from "./call-options.ts";
 import type { CodecError, DataCodec } from "./codec.ts";
 import { type RequestError, requestError } from "./errors.ts";
 import { type CreateResult, type GetDataResult, withoutChroot } from "./operations.ts";
@@ -25,7 +25,7 @@ export interface TransactionHost {
   readonly defaultAcl: ACL[];
   /** Validates a path and prepends the chroot. @throws BadArgumentsError */
   resolve(op: string, path: string, sequential: boolean): string;
-  send(writes: boolean, ops: MultiOp[], options: CallOptions | undefined): Promise<MultiResult[]>;
+  send(writes: boolean, ops: MultiOp[], options: ConsistencyOptions | undefined): Promise<MultiResult[]>;
 }
 
 /**
@@ -199,8 +199,8 @@ export class ReadTransaction<Results extends readonly unknown[] = []> {
   }
 
   /** Sends the reads. A failed read yields a "rejected" entry. The call itself rejects only if the request fails. */
-  async commit(options?: CallOptions): Promise<Results> {
-    throwIfError(callError(SIGNATURES.commit, arguments.length, options));
+  async commit(options?: ConsistencyOptions): Promise<Results> {
+    throwIfError(callError(SIGNATURES.commitReads, arguments.length, options));
     const results = await this.#host.send(false, this.#ops, options);
     return Promise.allSettled(
       results.map((result, index) => this.#read(result, index)),

@@ -1,6 +1,6 @@
 import { batches } from "@vivarium/core/base";
 import type { ACL, CreateMode, Stat } from "@vivarium/core/protocol";
-import type { CallOptions } from "./call-options.ts";
+import type { CallOptions, ConsistencyOptions } from "./call-options.ts";
 import { childPath } from "./child-path.ts";
 import { NoAuthError, NodeExistsError, NoNodeError, NotEmptyError, RequestError } from "./errors.ts";
 import type { CreateResult, GetChildrenResult } from "./operations.ts";
@@ -132,8 +132,9 @@ async function inBatches<T, R>(items: readonly T[], call: (item: T) => Promise<R
 }
 
 /** Returns `path` and all its descendants in breadth-first order. */
-export async function listSubtree(zk: TreeClient, path: string, options: CallOptions = {}): Promise<string[]> {
-  const limits = limitsOf(zk, options);
+export async function listSubtree(zk: TreeClient, path: string, options: ConsistencyOptions = {}): Promise<string[]> {
+  const remaining = limitsOf(zk, options);
+  const limits = options.linearizable === true ? () => ({ ...remaining(), linearizable: true }) : remaining;
   const paths = [path];
   for (let level = [path]; level.length > 0; ) {
     level = await childrenOfAll(zk, level, limits);

@@ -26,6 +26,7 @@ import {
 import type {
   AddWatchOptions,
   CallOptions,
+  ConsistencyOptions,
   CreateOptions,
   DeleteOptions,
   ReadOptions,
@@ -334,14 +335,14 @@ export class ZooKeeper implements AsyncDisposable {
    * Returns the number of descendants of a node. Requires ZooKeeper 3.6 or later.
    * @throws {@link NoNodeError} or {@link NoAuthError}.
    */
-  getAllChildrenNumber(path: string, options?: CallOptions): Promise<number> {
+  getAllChildrenNumber(path: string, options?: ConsistencyOptions): Promise<number> {
     const misuse = pathCallError(SIGNATURES.getAllChildrenNumber, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
     return this.#core.submit(this.#request(operations.getAllChildrenNumber, path), options) as Promise<number>;
   }
 
   /** Returns the paths of this session's ephemeral nodes that start with `prefix`. Requires ZooKeeper 3.6 or later. */
-  getEphemerals(prefix = "/", options?: CallOptions): Promise<string[]> {
+  getEphemerals(prefix = "/", options?: ConsistencyOptions): Promise<string[]> {
     const misuse = pathCallError(SIGNATURES.getEphemerals, arguments.length, prefix, options);
     if (misuse !== undefined) return Promise.reject(misuse);
     return this.#core.submit(this.#request(operations.getEphemerals, prefix), options) as Promise<string[]>;
@@ -351,7 +352,7 @@ export class ZooKeeper implements AsyncDisposable {
    * Returns the node's ACL and Stat.
    * @throws {@link NoNodeError} or {@link NoAuthError}.
    */
-  getACL(path: string, options?: CallOptions): Promise<GetAclResult> {
+  getACL(path: string, options?: ConsistencyOptions): Promise<GetAclResult> {
     const misuse = pathCallError(SIGNATURES.getACL, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
     return this.#core.submit(this.#request(operations.getACL, path), options) as Promise<GetAclResult>;
@@ -396,7 +397,7 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /** Returns `path` and all its descendants, parents first. Not atomic. The timeout covers the entire traversal. */
-  listSubtree(path: string, options?: CallOptions): Promise<string[]> {
+  listSubtree(path: string, options?: ConsistencyOptions): Promise<string[]> {
     const misuse = pathCallError(SIGNATURES.listSubtree, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
     return listSubtree(this.#basicOperations(), path, options);

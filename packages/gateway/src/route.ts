@@ -123,20 +123,28 @@ export function bytesRoute<Query extends z.ZodType = typeof NoQuery>(
 export const flag = z.enum(["true", "false"]).transform((text) => text === "true");
 export const integerParameter = (from: number, to: number) => z.coerce.number().int().min(from).max(to);
 
-export const consistency = z
-  .enum(["local", "sync"])
-  .default("local")
-  .describe("local: read from the connected server, which may be slightly stale. sync: sync with the leader first.");
+/** The query parameters of every route that reads the tree. */
+export const consistencyParameters = {
+  linearizable: flag
+    .default(false)
+    .describe("Reflect every write that was acknowledged before the request. By default, a read may be stale."),
+  consistency: z.enum(["local", "sync"]).default("local").describe("sync is equivalent to linearizable=true."),
+};
+
+interface ConsistencyQuery {
+  readonly linearizable: boolean;
+  readonly consistency: "local" | "sync";
+}
+
+/** Returns the client options for a route that makes one read. */
+export function consistencyOf({ linearizable, consistency }: ConsistencyQuery): { linearizable: boolean } {
+  return { linearizable: linearizable || consistency === "sync" };
+}
 
 /**
- * Runs a read with the requested consistency. The sync and the read are pipelined, because a session's requests are
- * processed in order.
+ * Syncs if the request asks for it, for a route that makes several reads. One sync is enough: a session never reads
+ * an older state than it has seen, and the gateway does not use read-only servers.
  */
-export function readWithConsistency<T>(
-  { zk, path }: { zk: ZooKeeper; path: string },
-  level: "local" | "sync",
-  read: () => Promise<T>,
-): Promise<T> {
-  if (level === "local") return read();
-  return Promise.all([zk.sync(path), read()]).then(([, result]) => result);
+export async function syncIfRequested(zk: ZooKeeper, path: string, query: ConsistencyQuery): Promise<void> {
+  if (consistencyOf(query).linearizable) await zk.sync(path);
 }

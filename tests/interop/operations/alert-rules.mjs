@@ -49,6 +49,8 @@ const serverCases = [
   [["MemoryHigh"], { 'jvm_memory_bytes_used{area="heap"}': "81+0" }],
   [["MemoryHigh"], { 'jvm_memory_bytes_used{area="heap"}': null, resident_memory_bytes: "81+0" }],
   [["MemoryHigh"], { 'jvm_memory_bytes_used{area="heap"}': "81+0", resident_memory_bytes: "81+0" }],
+  [["CounterOverflow"], { znode_counter_usage: "0.5+0" }],
+  [[], { znode_counter_usage: "0.49+0" }],
   [["DigestMismatch"], { digest_mismatches_count: "0+1" }],
   [["DigestAlarm"], { digest_alarm: "1+0" }],
   [["Quarantined"], { digest_quarantined: "1+0" }],

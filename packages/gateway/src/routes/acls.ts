@@ -4,7 +4,7 @@ import { type ACL, acl } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
-import { route } from "../route.ts";
+import { consistencyOf, consistencyParameters, route } from "../route.ts";
 
 const address = "/v1/acl";
 const LETTERS = "rwcda";
@@ -30,9 +30,10 @@ const read = route({
   address,
   takesNodePath: true,
   summary: "Get the ACL of a node",
+  query: z.strictObject(consistencyParameters),
   responses: { 200: { doc: "The ACL. Use its ETag for a conditional PUT.", schema: List } },
-  async run({ zk, path }) {
-    const { acl: entries, stat } = await zk.getACL(path);
+  async run({ zk, path, query }) {
+    const { acl: entries, stat } = await zk.getACL(path, consistencyOf(query));
     return jsonReply({ acl: aclJson(entries) }, 200, { etag: `"${stat.aversion}"` });
   },
 });

@@ -5,7 +5,7 @@ import { z } from "zod";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { childOf } from "../node-url.ts";
 import { jsonReply, type Reply } from "../reply.ts";
-import { consistency, flag, integerParameter, readWithConsistency, route } from "../route.ts";
+import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
 import { bytesOfNames, namesBelow } from "../walk.ts";
 import { aclJson, Entry } from "./acls.ts";
 
@@ -31,7 +31,7 @@ const list = route({
   takesNodePath: true,
   summary: "List the children or descendants of a node",
   query: z.strictObject({
-    consistency,
+    ...consistencyParameters,
     recursive: flag.default(false).describe("List all descendants, parents before their children."),
     limit: integerParameter(1, 1_000_000)
       .default(1000)
@@ -56,6 +56,7 @@ const list = route({
   },
   async run({ zk, path, query, walks, exchange }) {
     const { limit, after, recursive, include } = query;
+    await syncIfRequested(zk, path, query);
     const zxid = zk.session.lastZxid ?? 0;
     const reserveMemory = (bytes: number) => exchange.reserveMemory(bytes);
     const walk = {
@@ -64,7 +65,7 @@ const list = route({
       recursive,
       limit: include === "names" ? limit : Math.min(limit, MAX_READS),
     };
-    const list = () => readWithConsistency({ zk, path }, query.consistency, () => namesBelow(zk, path, walk));
+    const list = () => namesBelow(zk, path, walk);
     const { names, isLastPage } = await (recursive ? walks.run(exchange, list) : list());
     if (include === "names") {
       return pageOf(path, zxid, {

@@ -8,7 +8,7 @@ import { sessionText } from "../node-json.ts";
 import { childOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
-import { flag, integerParameter, route } from "../route.ts";
+import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
 import type { GatewaySession } from "../sessions.ts";
 import { parentOf } from "../visible-paths.ts";
 import { areLeaves, BATCH_SIZE, bytesOfNames, visibleChildren } from "../walk.ts";
@@ -46,11 +46,15 @@ const read = route({
   address,
   takesNodePath: true,
   summary: "Get the holders and waiters of a lock",
-  query: z.strictObject({ recursive: flag.default(false).describe("Report all locks in the subtree.") }),
+  query: z.strictObject({
+    ...consistencyParameters,
+    recursive: flag.default(false).describe("Report all locks in the subtree."),
+  }),
   responses: { 200: { doc: "Covers every lock format that the recipes support.", schema: Report } },
   run: ({ zk, path, query, walks, exchange, accounts }) =>
     walks.run(exchange, async () => {
       checkPath(path);
+      await syncIfRequested(zk, path, query);
       const limit = { timeoutMs: accounts.requestTimeoutMs };
       if (!query.recursive)
         return jsonReply({ ...reportJson(await inspectLocks(zk, [path], limit)), isComplete: true });

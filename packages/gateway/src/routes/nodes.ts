@@ -7,7 +7,7 @@ import { dataJson, etagOf, statHeaders, statJson, statText } from "../node-json.
 import { childOf, NODE_PATH, nodeUrl } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import type { Reply } from "../reply.ts";
-import { bytesRoute, consistency, flag, integerParameter, readWithConsistency, route } from "../route.ts";
+import { bytesRoute, consistencyOf, consistencyParameters, flag, integerParameter, route } from "../route.ts";
 import { kind, MAX_TTL_MS, modeOf } from "./node-modes.ts";
 
 const address = "/v1/nodes";
@@ -30,7 +30,7 @@ const read = route({
   address,
   takesNodePath: true,
   summary: "Get the data and Stat of a node",
-  query: z.strictObject({ consistency }),
+  query: z.strictObject(consistencyParameters),
   headers: {
     Accept: {
       doc: "application/json returns the path, the Stat, and the data as text or base64. Any other type returns the raw data.",
@@ -42,7 +42,7 @@ const read = route({
     304: { doc: "Unchanged." },
   },
   async run({ zk, path, query, header }) {
-    const { data, stat } = await readWithConsistency({ zk, path }, query.consistency, () => zk.getData(path));
+    const { data, stat } = await zk.getData(path, consistencyOf(query));
     const wantsJson = header("accept")?.includes("application/json") === true;
     const headers = {
       "content-type": wantsJson ? "application/json" : "application/octet-stream",

@@ -1,4 +1,7 @@
-/** The `dump` command: lists sessions by expiry time, ephemerals by session, and connections by expiry time. */
+/**
+ * The `dump` command: lists sessions by expiry time, ephemerals by session, and connections by expiry time. Unlike
+ * Apache ZooKeeper's, it ends with the nodes whose counters are approaching overflow, if there are any.
+ */
 
 import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
@@ -6,6 +9,8 @@ import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { Session } from "../sessions/session.ts";
 import type { FourLetterWordContext } from "./context.ts";
+
+const MAX_HIGH_COUNTERS = 20;
 
 export function* dump({ server }: FourLetterWordContext): Generator<string, void, void> {
   if (server === null) return;
@@ -25,6 +30,11 @@ export function* dump({ server }: FourLetterWordContext): Generator<string, void
   }
   yield "Connections dump:\n";
   yield* expirySets(server.clock, "Connections", listener.expirySets(), describe);
+  const highCounters = tree.highCounters.top(MAX_HIGH_COUNTERS);
+  if (highCounters.length > 0) yield "High counters dump:\n";
+  for (const { sequence, version, aversion, path } of highCounters) {
+    yield `sequence=${sequence} version=${version} aversion=${aversion} path=${escapeControls(path)}\n`;
+  }
 }
 
 /**

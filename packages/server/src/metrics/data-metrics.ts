@@ -1,6 +1,6 @@
 /** Metrics for the server's data: the tree, watches, quotas, the log and snapshots. */
 import type { DataTree } from "../tree/index.ts";
-import { counter, distribution, gauge, labeledBy, type MetricDefinition, summary } from "./metric.ts";
+import { counter, distribution, fraction, gauge, labeledBy, type MetricDefinition, summary } from "./metric.ts";
 
 const hasDigest = (tree: DataTree): boolean => tree.digestEnabled && !tree.digests.isFuzzy;
 
@@ -17,6 +17,12 @@ export const treeMetrics: readonly MetricDefinition[] = [
     "bytes",
     "Total size of the paths and data of all nodes.",
     ({ server }) => server?.tree.nodes.approximateDataSize,
+  ),
+  fraction(
+    "znode_counter_usage",
+    "",
+    "The highest sequence counter, data version or ACL version of any node, as a fraction of its limit. 0 below 0.25, and 1 after an overflow.",
+    ({ server }) => server?.tree.highCounters.usage,
   ),
   counter(
     "containers_deleted_count",

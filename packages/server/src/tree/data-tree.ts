@@ -26,6 +26,7 @@ import type { Crc32 } from "./crc32.ts";
 import { DigestHistory, type DigestMismatch } from "./digest-history.ts";
 import type { DigestScan } from "./digest-scan.ts";
 import { Exactness } from "./exactness.ts";
+import type { HighCounters } from "./high-counters.ts";
 import type { Hints } from "./hints.ts";
 import { NONE, type NodeStore, ROOT } from "./node-store.ts";
 import type { OwnedNodes } from "./owned-nodes.ts";
@@ -77,6 +78,7 @@ export class DataTree {
   readonly watches: WatchTable;
   readonly owned: OwnedNodes;
   readonly quotas: QuotaStats;
+  readonly highCounters: HighCounters;
   readonly digests: DigestHistory;
   readonly exactness = new Exactness();
   readonly digestEnabled: boolean;
@@ -101,6 +103,7 @@ export class DataTree {
     this.watches = znodes.watches;
     this.owned = znodes.owned;
     this.quotas = znodes.quotas;
+    this.highCounters = znodes.highCounters;
     this.digests = new DigestHistory(this.nodes.treeDigest, (zxid, expected, actual) => {
       this.exactness.end();
       onDigestMismatch?.(zxid, expected, actual);

@@ -69,6 +69,7 @@ export class NodeChanges {
     copyPath(memory, id, path, 0);
     index.remove(path, 0, pathEnd, id);
     memory.removals++;
+    this.#parts.highCounters.removing(id);
     links.detach(id, pathEnd);
     digests.ofTree.subtract(nodes.digest(id));
     cells.free(id);
@@ -86,6 +87,7 @@ export class NodeChanges {
     const { extras } = this.#memory;
     extras.setInt(extra, at.PREFIX_CRC, crc);
     extras.setInt(extra, at.VERSION, version);
+    this.#parts.highCounters.changed(id, version);
     extras.setNumber(extra, at.MZXID, zxid);
     extras.setNumber(extra, at.MTIME, time);
     digests.update(id, crc, hints?.digest);
@@ -107,6 +109,7 @@ export class NodeChanges {
     extras.setInt(extra, at.ACL_ID, aclId);
     if (aversion === extras.int(extra, at.AVERSION)) return;
     extras.setInt(extra, at.AVERSION, aversion);
+    this.#parts.highCounters.changed(id, aversion);
     this.#parts.digests.update(id);
   }
 
@@ -116,6 +119,7 @@ export class NodeChanges {
     const { extras } = this.#memory;
     const extra = this.#parts.extras.ensure(id);
     extras.setInt(extra, at.CVERSION, cversion);
+    this.#parts.highCounters.changed(id, cversion);
     extras.setNumber(extra, at.PZXID, pzxid);
     this.#parts.digests.update(id, undefined, digest);
   }

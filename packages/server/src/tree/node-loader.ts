@@ -96,6 +96,9 @@ export class NodeLoader {
     const hasExtra = (record[r + at.EXTRA] as number) !== at.NO_EXTRA || snapshotNode.dataLength > LARGE_DATA_BYTES;
     if (hasExtra || isUndigested || aclId !== OPEN_ACL_ID || !isInitialStat(view, statAt)) {
       this.#readExtra(extras.ensure(id, crc), snapshotNode, { crc, isUndigested });
+      // The version, cversion and aversion. Their union has a high bit if any of them has.
+      const counterBits = view.getInt32(statAt + 32) | view.getInt32(statAt + 36) | view.getInt32(statAt + 40);
+      this.#parts.highCounters.changed(id, counterBits);
     }
     digests.update(id, crc);
   }

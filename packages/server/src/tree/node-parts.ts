@@ -1,5 +1,6 @@
 import type { OwnerRules } from "@vivarium/core/protocol";
 import type { Crc32 } from "./crc32.ts";
+import { HighCounters } from "./high-counters.ts";
 import { NodeCells } from "./node-cells.ts";
 import { NodeDigests } from "./node-digests.ts";
 import { NodeExtras } from "./node-extras.ts";
@@ -27,6 +28,7 @@ export class NodeParts {
   readonly links: NodeLinks;
   readonly cells: NodeCells;
   readonly nodes: NodeStore;
+  readonly highCounters: HighCounters;
 
   constructor(options: NodeOptions) {
     const { memory } = this;
@@ -40,6 +42,7 @@ export class NodeParts {
     this.links = new NodeLinks(memory, this.extras);
     this.cells = new NodeCells(memory, this.links);
     this.nodes = new NodeStore(this);
+    this.highCounters = new HighCounters(this.nodes);
     this.extras.ensure(ROOT);
     this.digests.update(ROOT);
   }

@@ -19,6 +19,7 @@ import {
 import { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
 import { DigestScan } from "./digest-scan.ts";
+import type { HighCounters } from "./high-counters.ts";
 import type { Hints } from "./hints.ts";
 import { type ChangeStamp, NodeChanges } from "./node-changes.ts";
 import { NodeLoader } from "./node-loader.ts";
@@ -75,6 +76,7 @@ export class Znodes {
   readonly watches: WatchTable;
   readonly owned: OwnedNodes;
   readonly quotas: QuotaStats;
+  readonly highCounters: HighCounters;
   /** Null if the tree has no roles. */
   roles: Roles | null = null;
   readonly walks = new Set<NodeWalk>();
@@ -91,6 +93,7 @@ export class Znodes {
     this.#parts = new NodeParts(options);
     this.#changes = new NodeChanges(this.#parts);
     this.nodes = this.#parts.nodes;
+    this.highCounters = this.#parts.highCounters;
     this.acls = new AclTable(options.hashSeed);
     this.watches = new WatchTable(options.hashSeed);
     this.owned = new OwnedNodes(this.#parts);

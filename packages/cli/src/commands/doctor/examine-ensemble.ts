@@ -12,6 +12,7 @@ import { formatHostAndPort } from "@vivarium/core/protocol";
 import { inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { compareMembers } from "./compare-members.ts";
+import { countersOf, reportedCounterFindings } from "./counter-findings.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding } from "./finding.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
 import { sampleMembers } from "./member-states.ts";
@@ -20,6 +21,7 @@ import { serverChecks } from "./server-findings.ts";
 import { sessionFindings } from "./session-findings.ts";
 import { examineLivePasswords } from "./session-passwords.ts";
 import { TreeSurvey } from "./tree-survey.ts";
+import { examineVirtualPaths } from "./virtual-paths.ts";
 import { walkTree } from "./walk-tree.ts";
 
 export interface ExamineOptions {
@@ -80,7 +82,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
       if (!(error instanceof RequestError)) throw error;
       return couldNotCheck(`The tree could not be read: ${adviceFor("cli", error.message)}`);
     });
-    return diagnosisOf([...parts, tree]);
+    return diagnosisOf([...parts, tree, { findings: reportedCounterFindings(members, tree.findings), notes: [] }]);
   } finally {
     await zk.close();
   }
@@ -156,7 +158,7 @@ async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
   let next = await walk.next();
   for (; next.done !== true; next = await walk.next()) {
     for (const { path, stat, children } of next.value) {
-      survey.add({ path, dataBytes: stat.dataLength, children });
+      survey.add({ path, dataBytes: stat.dataLength, counters: countersOf(stat), children });
       // Collect the paths that may be locks: a lock's holder and waiters each have an ephemeral sequential node.
       if (stat.ephemeralOwner !== 0n && /\d{10}$/.test(path)) parents.add(path.slice(0, path.lastIndexOf("/")) || "/");
     }
@@ -164,7 +166,8 @@ async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
   const notes = next.value
     ? []
     : [`Only the first ${limit.toLocaleString("en-US")} nodes were scanned. Use --nodes to scan more.`];
-  return { findings: [...survey.findings(), ...(await deadlocks(zk, [...parents]))], notes };
+  const atVirtualPaths = zk.chrootPath === "/" ? await examineVirtualPaths(zk) : [];
+  return { findings: [...survey.findings(), ...atVirtualPaths, ...(await deadlocks(zk, [...parents]))], notes };
 }
 
 async function deadlocks(zk: ZooKeeper, paths: readonly string[]): Promise<Finding[]> {

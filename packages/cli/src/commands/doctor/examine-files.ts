@@ -28,6 +28,7 @@ import {
   REPAIR_ADVICE,
 } from "./finding.ts";
 import { orphanedEphemerals, TreeSurvey } from "./tree-survey.ts";
+import { virtualPathFindings } from "./virtual-paths.ts";
 
 export interface ExaminedFiles {
   /** The version-2 directories. */
@@ -319,8 +320,11 @@ async function directoryInfoOf(directory: string, isPurged: boolean | undefined)
 function examineTree(past: PastTree, files: ExaminedFiles): Finding[] {
   const survey = new TreeSurvey(files.maxBufferBytes);
   const owners = new Map<string, string[]>();
+  const atVirtualPaths: Finding[] = [];
   for (const [path, { data, stat, kind }] of past.subtree("/")) {
-    survey.add({ path, dataBytes: data?.length ?? 0 });
+    const counters = { sequence: stat.cversion, version: stat.version, aversion: stat.aversion };
+    survey.add({ path, dataBytes: data?.length ?? 0, counters });
+    atVirtualPaths.push(...virtualPathFindings(path));
     if (kind !== "ephemeral") continue;
     const owner = BigInt.asUintN(64, stat.ephemeralOwner).toString(16);
     const paths = owners.get(owner) ?? [];
@@ -328,5 +332,5 @@ function examineTree(past: PastTree, files: ExaminedFiles): Finding[] {
     owners.set(owner, paths);
   }
   const alive = new Set([...past.sessions].map((id) => BigInt.asUintN(64, id).toString(16)));
-  return [...survey.findings(), ...orphanedEphemerals(files.snapshots, owners, alive)];
+  return [...survey.findings(), ...atVirtualPaths, ...orphanedEphemerals(files.snapshots, owners, alive)];
 }

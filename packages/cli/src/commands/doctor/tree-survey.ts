@@ -1,4 +1,5 @@
 import { baseName, parentPath } from "@vivarium/core/protocol";
+import { type Counters, counterFindings } from "./counter-findings.ts";
 import { bytesText, type Finding, plural } from "./finding.ts";
 
 /** The length prefix of each name in a child list. */
@@ -11,16 +12,18 @@ const WARNING_RATIO = 0.7;
 export interface SurveyedNode {
   readonly path: string;
   readonly dataBytes: number;
+  readonly counters: Counters;
   /** The child names, if known. Otherwise each child is counted when it is added. */
   readonly children?: readonly string[];
 }
 
-/** Finds nodes whose data or child list is close to the `jute.maxbuffer` packet limit. */
+/** Finds nodes whose data or child list is close to the `jute.maxbuffer` packet limit, or whose counters are high. */
 export class TreeSurvey {
   readonly #maxBufferBytes: number;
   /** The number of children and the encoded size of their names, by parent path. */
   readonly #parents = new Map<string, { count: number; sizeBytes: number }>();
   readonly #large: SurveyedNode[] = [];
+  readonly #highCounters: Finding[] = [];
 
   constructor(maxBufferBytes = MAX_BUFFER_BYTES) {
     this.#maxBufferBytes = maxBufferBytes;
@@ -28,6 +31,7 @@ export class TreeSurvey {
 
   add(node: SurveyedNode): void {
     const { path, dataBytes, children } = node;
+    this.#highCounters.push(...counterFindings(path, node.counters));
     if (dataBytes >= WARNING_RATIO * this.#maxBufferBytes) this.#large.push(node);
     if (children !== undefined) for (const name of children) this.#addChild(path, name);
     else if (path !== "/") this.#addChild(parentPath(path) || "/", baseName(path));
@@ -46,6 +50,7 @@ export class TreeSurvey {
       ([, { sizeBytes }]) => sizeBytes >= WARNING_RATIO * this.#maxBufferBytes,
     );
     return [
+      ...this.#highCounters,
       ...largeParents.map(([path, { count, sizeBytes }]): Finding => {
         const isOver = sizeBytes >= this.#maxBufferBytes;
         return {
