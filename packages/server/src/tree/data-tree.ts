@@ -43,6 +43,8 @@ export interface DataTreeOptions extends OwnerRules {
   crc32?: Crc32 | undefined;
   /** A secret random integer that prevents hash flooding with chosen paths. */
   hashSeed?: number | undefined;
+  /** Whether the children of large parents are kept sorted, which paged listings need to be fast. Default: false. */
+  indexesChildren?: boolean | undefined;
   /** Called when the tree does not match the digest in a transaction or snapshot. */
   onDigestMismatch?: DigestMismatch | undefined;
   onRoles?: OnRoles | undefined;
@@ -94,9 +96,9 @@ export class DataTree {
   readonly #onApplied: DataTreeOptions["onApplied"];
 
   constructor(options: DataTreeOptions) {
-    const { extendedTypes, emulate353Ttl, digest, crc32, hashSeed, onDigestMismatch } = options;
+    const { extendedTypes, emulate353Ttl, digest, crc32, hashSeed, indexesChildren, onDigestMismatch } = options;
     const rules = { extendedTypes, emulate353Ttl };
-    const znodes = new Znodes({ rules, digest, crc32, hashSeed }, options.onRoles);
+    const znodes = new Znodes({ rules, digest, crc32, hashSeed, indexesChildren }, options.onRoles);
     this.#znodes = znodes;
     this.nodes = znodes.nodes;
     this.acls = znodes.acls;

@@ -58,6 +58,7 @@ export class NodeChanges {
     if (owner !== 0n) extras.setOwner(extras.ensure(id, crc), owner);
     if (memory.records.int(id, at.DATA_LENGTH) > LARGE_DATA_BYTES) extras.ensure(id, crc);
     digests.update(id, crc, digest);
+    this.#parts.childIndex.added(id);
   }
 
   /** Removes a node without children. It updates the parent's child count, but not its cversion or pzxid. */
@@ -70,6 +71,7 @@ export class NodeChanges {
     index.remove(path, 0, pathEnd, id);
     memory.removals++;
     this.#parts.highCounters.removing(id);
+    this.#parts.childIndex.removing(id);
     links.detach(id, pathEnd);
     digests.ofTree.subtract(nodes.digest(id));
     cells.free(id);

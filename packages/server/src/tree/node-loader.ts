@@ -46,6 +46,7 @@ export class NodeLoader {
     const { hashState, crc, hasUndigested } = this.#lastParent;
     this.#readStat(id, snapshotNode, crc32OfView(view, nameStart - 1, pathEnd, crc), hasUndigested);
     index.insertLater(extendHash(hashState, bytes, nameStart - 1, pathEnd), id);
+    this.#parts.childIndex.added(id);
     this.#loaded = id;
     return id;
   }

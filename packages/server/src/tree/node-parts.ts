@@ -1,4 +1,5 @@
 import type { OwnerRules } from "@vivarium/core/protocol";
+import { ChildIndex } from "./child-index.ts";
 import type { Crc32 } from "./crc32.ts";
 import { HighCounters } from "./high-counters.ts";
 import { NodeCells } from "./node-cells.ts";
@@ -17,12 +18,15 @@ export interface NodeOptions {
   crc32?: Crc32 | undefined;
   /** A secret random integer that prevents hash flooding with chosen paths. */
   hashSeed?: number | undefined;
+  /** Whether the children of large parents are kept sorted. Default: false. */
+  indexesChildren?: boolean | undefined;
 }
 
 /** Creates and connects the components of the node storage, which all code that changes nodes shares. */
 export class NodeParts {
   readonly memory = new NodeMemory();
   readonly index: PathIndex;
+  readonly childIndex: ChildIndex;
   readonly digests: NodeDigests;
   readonly extras: NodeExtras;
   readonly links: NodeLinks;
@@ -37,6 +41,7 @@ export class NodeParts {
       hasSamePath: (id: number, other: number) => hasSamePath(memory, id, other),
     };
     this.index = new PathIndex(matcher, options.hashSeed);
+    this.childIndex = new ChildIndex(memory, options.indexesChildren ?? false);
     this.digests = new NodeDigests(memory, options);
     this.extras = new NodeExtras(memory, this.digests, options.rules);
     this.links = new NodeLinks(memory, this.extras);

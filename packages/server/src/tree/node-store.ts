@@ -1,5 +1,6 @@
 import { asciiWrite, copyBytes, decode, utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
 import { STAT_BYTES, Stat } from "@vivarium/core/protocol";
+import type { ChildIndex } from "./child-index.ts";
 import type { NodeDigests } from "./node-digests.ts";
 import { NONE, type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
 import { copyName, copyPath, nameOf, pathLength } from "./node-path.ts";
@@ -8,6 +9,7 @@ import { Kind } from "./node-record.ts";
 import { copyPersistedStat, copyStat } from "./node-stat.ts";
 import type { PathIndex } from "./path-index.ts";
 import { copyWords, WORDS_MAX_BYTES } from "./slab.ts";
+import type { SortedChildren } from "./sorted-children.ts";
 import type { TreeDigest } from "./tree-digest.ts";
 
 export { NONE, type NodeId, ROOT } from "./node-memory.ts";
@@ -26,11 +28,13 @@ export class NodeStore {
   readonly #memory: NodeMemory;
   readonly #index: PathIndex;
   readonly #digests: NodeDigests;
+  readonly #childIndex: ChildIndex;
 
-  constructor({ memory, index, digests }: { memory: NodeMemory; index: PathIndex; digests: NodeDigests }) {
-    this.#memory = memory;
-    this.#index = index;
-    this.#digests = digests;
+  constructor(parts: { memory: NodeMemory; index: PathIndex; digests: NodeDigests; childIndex: ChildIndex }) {
+    this.#memory = parts.memory;
+    this.#index = parts.index;
+    this.#digests = parts.digests;
+    this.#childIndex = parts.childIndex;
   }
 
   /** Returns the node at the path `bytes[start, end)`, or NONE if it does not exist or the path is malformed. */
@@ -60,7 +64,7 @@ export class NodeStore {
 
   /** The bytes allocated for nodes, including free slots. */
   get memoryBytes(): number {
-    return this.#memory.bytes + this.#index.bytes;
+    return this.#memory.bytes + this.#index.bytes + this.#childIndex.bytes;
   }
 
   /** The number of nodes removed so far. All NodeIds stay valid while it is unchanged. */
@@ -122,6 +126,11 @@ export class NodeStore {
 
   nextSibling(id: NodeId): NodeId {
     return this.#memory.records.int(id, at.NEXT_SIBLING);
+  }
+
+  /** The children ordered by czxid and name, which is the same order on every server. Valid until the next change. */
+  sortedChildren(id: NodeId): Pick<SortedChildren, "after" | "last"> {
+    return this.#childIndex.of(id);
   }
 
   /** The next node in a pre-order traversal of the subtree at `top`; NONE at the end. */

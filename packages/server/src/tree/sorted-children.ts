@@ -1,0 +1,232 @@
+import { invariant } from "@vivarium/core/base";
+import { NONE, type NodeId, type NodeMemory } from "./node-memory.ts";
+import * as at from "./node-record.ts";
+
+/** The capacity of a block. An insert or delete moves at most this many node IDs. */
+export const BLOCK_CHILDREN = 512;
+const HALF_BLOCK = BLOCK_CHILDREN / 2;
+
+/** A run of consecutive children in `ids[0, length)`. It is never empty. */
+interface Block {
+  readonly ids: Int32Array;
+  length: number;
+}
+
+/** A position in the order of children. No child needs to have it. The empty name precedes all other names. */
+export interface ChildKey {
+  readonly czxid: number;
+  /** The name is `bytes[start, end)`, in UTF-8. */
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+}
+
+/**
+ * The children of one node, ordered by czxid and then by the bytes of their names. Both are replicated and never
+ * change, so every server has the same order.
+ *
+ * It is an array of sorted blocks of node IDs. A search is a binary search over the blocks and then within one.
+ * Invariant: two adjacent blocks hold more than half a block together, which bounds the memory per child.
+ */
+export class SortedChildren {
+  readonly #memory: NodeMemory;
+  readonly #blocks: Block[] = [];
+
+  /** @param isFinal whether no child will be added, so that a few children need no whole block */
+  constructor(memory: NodeMemory, children: NodeId[], isFinal: boolean) {
+    this.#memory = memory;
+    const { records } = memory;
+    children.sort(
+      (a, b) => records.number(a, at.CZXID) - records.number(b, at.CZXID) || compare(memory, a, keyOf(memory, b)),
+    );
+    const capacity = isFinal ? children.length : BLOCK_CHILDREN;
+    for (const child of children) this.#append(child, capacity);
+  }
+
+  /** The last child, or NONE. */
+  get last(): NodeId {
+    const block = this.#blocks[this.#blocks.length - 1];
+    return block === undefined ? NONE : (block.ids[block.length - 1] as NodeId);
+  }
+
+  /** The allocated bytes, including empty slots. */
+  get bytes(): number {
+    return this.#blocks.length * BLOCK_CHILDREN * Int32Array.BYTES_PER_ELEMENT;
+  }
+
+  /** Returns an iterator at the first child after `key`. It is valid until the next change. */
+  after(key: ChildKey): ChildIterator {
+    const index = this.#blockOf(key);
+    const block = this.#blocks[index];
+    return new ChildIterator(this.#blocks, index, block === undefined ? 0 : this.#slotAfter(block, key));
+  }
+
+  /** Adds a child whose name and czxid are stored. */
+  insert(child: NodeId): void {
+    const memory = this.#memory;
+    const { last } = this;
+    if (last === NONE || memory.records.number(last, at.CZXID) < memory.records.number(child, at.CZXID)) {
+      this.#append(child, BLOCK_CHILDREN);
+      return;
+    }
+    const key = keyOf(this.#memory, child);
+    if (compare(memory, last, key) < 0) {
+      this.#append(child, BLOCK_CHILDREN);
+      return;
+    }
+    const index = this.#blockOf(key);
+    const block = this.#blocks[index] as Block;
+    const slot = this.#slotAfter(block, key);
+    if (block.length < BLOCK_CHILDREN) {
+      insertAt(block, slot, child);
+      return;
+    }
+    const upper = this.#split(index);
+    if (slot <= block.length) insertAt(block, slot, child);
+    else insertAt(upper, slot - block.length, child);
+  }
+
+  /** Removes a child whose name and czxid are still stored. */
+  remove(child: NodeId): void {
+    const blocks = this.#blocks;
+    let index = 0;
+    let slot = 0;
+    // Queues, locks and recursive deletes remove the oldest child, which needs no search.
+    if (blocks[0]?.ids[0] !== child) {
+      const key = keyOf(this.#memory, child);
+      index = this.#blockOf(key);
+      // Scanning the IDs is faster than a binary search, which reads one node record per step.
+      slot = blocks[index]?.ids.indexOf(child) ?? -1;
+    }
+    const block = blocks[index];
+    invariant(block !== undefined && slot >= 0 && slot < block.length, "a child that is removed is in its index");
+    block.ids.copyWithin(slot, slot + 1, block.length--);
+    if (block.length > HALF_BLOCK) return;
+    if (block.length === 0) blocks.splice(index, 1);
+    else this.#mergeWithNext(index);
+    this.#mergeWithNext(index - 1);
+  }
+
+  #append(child: NodeId, capacity: number): void {
+    let block = this.#blocks[this.#blocks.length - 1];
+    if (block === undefined || block.length === block.ids.length) {
+      block = { ids: new Int32Array(capacity), length: 0 };
+      this.#blocks.push(block);
+    }
+    block.ids[block.length++] = child;
+  }
+
+  /** Moves the upper half of a full block into a new block, and returns that. */
+  #split(index: number): Block {
+    const block = this.#blocks[index] as Block;
+    const upper = { ids: new Int32Array(BLOCK_CHILDREN), length: HALF_BLOCK };
+    upper.ids.set(block.ids.subarray(HALF_BLOCK));
+    block.length = HALF_BLOCK;
+    this.#blocks.splice(index + 1, 0, upper);
+    return upper;
+  }
+
+  /** Merges two adjacent blocks if they fit into half a block. */
+  #mergeWithNext(index: number): void {
+    if (index < 0 || index + 1 >= this.#blocks.length) return;
+    const block = this.#blocks[index] as Block;
+    const next = this.#blocks[index + 1] as Block;
+    if (block.length + next.length > HALF_BLOCK) return;
+    block.ids.set(next.ids.subarray(0, next.length), block.length);
+    block.length += next.length;
+    this.#blocks.splice(index + 1, 1);
+  }
+
+  /** Returns the index of the last block whose first child is not after `key`, or 0 if there is none. */
+  #blockOf(key: ChildKey): number {
+    let low = 0;
+    for (let high = this.#blocks.length - 1; low < high; ) {
+      const middle = (low + high + 1) >>> 1;
+      if (compare(this.#memory, (this.#blocks[middle] as Block).ids[0] as NodeId, key) <= 0) low = middle;
+      else high = middle - 1;
+    }
+    return low;
+  }
+
+  /** Returns the slot of the block's first child after `key`, or the block's length. */
+  #slotAfter({ ids, length }: Block, key: ChildKey): number {
+    let low = 0;
+    for (let high = length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if (compare(this.#memory, ids[middle] as NodeId, key) <= 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** Iterates over {@link SortedChildren}. */
+export class ChildIterator {
+  readonly #blocks: readonly Block[];
+  #index: number;
+  #slot: number;
+
+  constructor(blocks: readonly Block[], index: number, slot: number) {
+    this.#blocks = blocks;
+    const isPastBlock = slot === blocks[index]?.length;
+    this.#index = isPastBlock ? index + 1 : index;
+    this.#slot = isPastBlock ? 0 : slot;
+  }
+
+  /** The current child, or NONE at the end. */
+  get child(): NodeId {
+    return this.#index < this.#blocks.length ? ((this.#blocks[this.#index] as Block).ids[this.#slot] as NodeId) : NONE;
+  }
+
+  /** Moves to the next child. The iterator must not be at the end. */
+  advance(): void {
+    this.#advanceInBlock(1);
+  }
+
+  /** Skips up to `count` children, a block at a time, but does not pass `end`. Returns how many it skipped. */
+  skip(count: number, end: ChildIterator): number {
+    let skipped = 0;
+    while (skipped < count && (this.#index < end.#index || (this.#index === end.#index && this.#slot < end.#slot))) {
+      const endSlot = this.#index === end.#index ? end.#slot : (this.#blocks[this.#index] as Block).length;
+      const step = Math.min(count - skipped, endSlot - this.#slot);
+      this.#advanceInBlock(step);
+      skipped += step;
+    }
+    return skipped;
+  }
+
+  #advanceInBlock(count: number): void {
+    this.#slot += count;
+    if (this.#slot < (this.#blocks[this.#index] as Block).length) return;
+    this.#index++;
+    this.#slot = 0;
+  }
+}
+
+function insertAt(block: Block, slot: number, child: NodeId): void {
+  block.ids.copyWithin(slot + 1, slot, block.length++);
+  block.ids[slot] = child;
+}
+
+/** Returns a child's key. It refers to the child's name in the slab, so it is valid until the next change. */
+function keyOf(memory: NodeMemory, child: NodeId): ChildKey {
+  const length = memory.locate(child);
+  const { slab, records } = memory;
+  return { czxid: records.number(child, at.CZXID), bytes: slab.memory.bytes, start: slab.at, end: slab.at + length };
+}
+
+/** Negative if `child` is before `key`, zero if it has that key, and positive if it is after it. */
+function compare(memory: NodeMemory, child: NodeId, key: ChildKey): number {
+  const byCzxid = memory.records.number(child, at.CZXID) - key.czxid;
+  if (byCzxid !== 0) return byCzxid < 0 ? -1 : 1;
+  const { bytes, start, end } = key;
+  const length = memory.locate(child);
+  const name = memory.slab.memory.bytes;
+  const nameAt = memory.slab.at;
+  const commonLength = Math.min(length, end - start);
+  for (let i = 0; i < commonLength; i++) {
+    const difference = (name[nameAt + i] as number) - (bytes[start + i] as number);
+    if (difference !== 0) return difference;
+  }
+  return length - (end - start);
+}
