@@ -474,7 +474,7 @@ export class Exchange {
 
   #setWatch(request: Request, missing: boolean): void {
     const { operation, path } = request;
-    const kind = missing ? "exist" : operation === operations.getChildren ? "child" : "data";
+    const kind = missing ? "exist" : operation.watchesChildren === true ? "child" : "data";
     if (operation === operations.addWatch) this.watches.addPersistent(request.watcher as PersistentWatcher);
     else this.watches.addOneShot(kind, path, request.watcher as Watcher);
   }

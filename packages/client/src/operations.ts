@@ -190,6 +190,7 @@ export const operations = {
     code: OpCode.getChildren2,
     name: "getChildren",
     writes: false,
+    watchesChildren: true,
     encode: writeWatchedPath,
     decode: (reader): GetChildrenResult => {
       const children = readNames(reader);

@@ -35,6 +35,7 @@ const PERMISSIONS: Readonly<Record<string, string>> = {
   exists: "READ",
   getData: "READ",
   getChildren: "READ",
+  listChildren: "READ",
   getACL: "READ or ADMIN",
   setData: "WRITE",
   setACL: "ADMIN",
@@ -69,6 +70,9 @@ export function explainErrorCode(code: number, failedRequest: FailedRequest): st
   const { op, path, chroot } = failedRequest;
   if (code === ErrorCode.UNIMPLEMENTED) return REQUIREMENTS[op];
   if (code === ErrorCode.RECONFIGDISABLED) return "reconfigEnabled is not true on the servers";
+  if (code === ErrorCode.BADVERSION && op === "listChildren") {
+    return "the cursor is newer than this server's data; after a restore or on another cluster, start a new listing";
+  }
   if (code === ErrorCode.NOAUTH) return explainForbidden(failedRequest);
   if (code !== ErrorCode.NONODE) return undefined;
   const missingPath = CREATES.includes(op) ? parentOf(path) : path;

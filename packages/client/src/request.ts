@@ -10,6 +10,8 @@ export interface Operation {
   readonly name: string;
   /** Whether it modifies the tree. Writes are never resent automatically. */
   readonly writes: boolean;
+  /** Whether the watch that it can set is on the children, and not on the data. */
+  readonly watchesChildren?: boolean;
   /** The protocol extension that the server must offer. It is checked each time the request is sent. */
   readonly feature?: string;
   /** Replaces this operation on a server without `feature`. Without one, the call fails with UNIMPLEMENTED, unsent. */

@@ -22,7 +22,8 @@ import {
   RequestTimeoutError,
   SessionExpiredError,
 } from "./errors.ts";
-import type { CreateResult, GetChildrenResult, GetDataResult } from "./operations.ts";
+import type { ChildListing } from "./extensions/list-children.ts";
+import type { CreateResult, GetDataResult } from "./operations.ts";
 import type { Data } from "./request.ts";
 
 export interface CallLimits {
@@ -36,7 +37,7 @@ export interface SafeWriteClient<Options extends CallLimits> {
   setData(path: string, data: Data, options: CallLimits & { version?: number }): Promise<Stat>;
   delete(path: string, options: CallLimits & { version?: number }): Promise<void>;
   getData(path: string, options: CallLimits): Promise<GetDataResult>;
-  getChildren(path: string, options: CallLimits): Promise<GetChildrenResult>;
+  listChildren(path: string, options: CallLimits): ChildListing;
   exists(path: string, options: CallLimits): Promise<Stat | null>;
   sync(path: string, options: CallLimits): Promise<void>;
   sessionId(): bigint;
@@ -110,7 +111,7 @@ async function findMarked<Options extends CallLimits>(
   limits: CallLimits,
 ): Promise<CreateResult | undefined> {
   await zk.sync(parent, limits);
-  const { children } = await zk.getChildren(parent, limits);
+  const { children } = await zk.listChildren(parent, limits).all();
   const name = children.find((child) => child.startsWith(marker));
   if (name === undefined) return undefined;
   const path = childPath(parent, name);

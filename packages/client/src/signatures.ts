@@ -20,6 +20,7 @@ import type {
   SetDataOptions,
 } from "./call-options.ts";
 import { ClientOptionError } from "./errors.ts";
+import type { ListChildrenOptions } from "./extensions/list-children.ts";
 import {
   ACL_LIST,
   BOOLEAN,
@@ -54,6 +55,11 @@ const CALL: OptionTypes<CallOptions> = { signal: SIGNAL, timeoutMs: POSITIVE };
 const WAIT: OptionTypes<CallOptions> = { signal: SIGNAL, timeoutMs: NON_NEGATIVE };
 const CONSISTENCY: OptionTypes<ConsistencyOptions> = { ...CALL, linearizable: BOOLEAN };
 const READ: OptionTypes<ReadOptions> = { ...CONSISTENCY, watch: FUNCTION };
+const LIST_CHILDREN: OptionTypes<ListChildrenOptions> = {
+  ...READ,
+  pageSize: { expected: "an integer of 1 or more", accepts: (size) => Number.isInteger(size) && (size as number) > 0 },
+  cursor: { ...STRING, expected: "a string from listing.cursor or page.next" },
+};
 const NODE: OptionTypes<MultiCreateOptions> = {
   mode: { ...NUMBER, expected: "a CreateMode, such as CreateMode.EPHEMERAL" },
   acl: ACL_LIST,
@@ -90,6 +96,7 @@ export const SIGNATURES = {
   getData: signature("await zk.getData(path, { watch: listener })", 2, { ...READ, codec: CODEC }),
   setData: signature("await zk.setData(path, data, { version: stat.version })", 3, { ...SET_DATA, codec: CODEC }),
   getChildren: signature("await zk.getChildren(path, { watch: listener })", 2, READ),
+  listChildren: signature("for await (const name of zk.listChildren(path, { pageSize, cursor }))", 2, LIST_CHILDREN),
   getAllChildrenNumber: signature("await zk.getAllChildrenNumber(path, { timeoutMs })", 2, CONSISTENCY),
   getEphemerals: signature('await zk.getEphemerals("/", { timeoutMs })', 2, CONSISTENCY),
   getACL: signature("await zk.getACL(path, { timeoutMs })", 2, CONSISTENCY),

@@ -3,7 +3,8 @@ import type { ACL, CreateMode, Stat } from "@vivarium/core/protocol";
 import type { CallOptions, ConsistencyOptions } from "./call-options.ts";
 import { childPath } from "./child-path.ts";
 import { NoAuthError, NodeExistsError, NoNodeError, NotEmptyError, RequestError } from "./errors.ts";
-import type { CreateResult, GetChildrenResult } from "./operations.ts";
+import type { ChildListing } from "./extensions/list-children.ts";
+import type { CreateResult } from "./operations.ts";
 import type { Data } from "./request.ts";
 
 /** The client operations needed by the helpers that create parents and list or delete subtrees. */
@@ -11,7 +12,7 @@ export interface TreeClient {
   create(path: string, data: Data, options: CallOptions & { mode?: CreateMode; acl?: ACL[] }): Promise<CreateResult>;
   setData(path: string, data: Data, options: CallOptions & { idempotent?: boolean }): Promise<Stat>;
   delete(path: string, options: CallOptions): Promise<void>;
-  getChildren(path: string, options: CallOptions): Promise<GetChildrenResult>;
+  listChildren(path: string, options: CallOptions): ChildListing;
   exists(path: string, options: CallOptions): Promise<Stat | null>;
   nowMs(): number;
 }
@@ -153,7 +154,7 @@ async function childrenOfAll(zk: TreeClient, parents: readonly string[], limits:
 
 async function childrenOf(zk: TreeClient, path: string, limits: CallOptions): Promise<string[]> {
   try {
-    const { children } = await zk.getChildren(path, limits);
+    const { children } = await zk.listChildren(path, limits).all();
     return children.map((name) => childPath(path, name));
   } catch (error) {
     if (error instanceof NoNodeError) return [];

@@ -43,6 +43,7 @@ import type { WaitOptions } from "./deadline.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
 import { abortError, NoNodeError, RequestError, requestError } from "./errors.ts";
 import { FEATURES_PATH, meansNoFeatures, readFeatures } from "./extensions/features.ts";
+import { ChildListing, type ListChildrenOptions, type ListingHost } from "./extensions/list-children.ts";
 import { ACL_LIST, FUNCTION, OBJECT, POSITIVE, SIGNAL, type ValueType } from "./known-options.ts";
 import type { ClientLogger } from "./logger.ts";
 import {
@@ -222,7 +223,7 @@ export class ZooKeeper implements AsyncDisposable {
       setData: (path, data, options) => this.setData(path, data, options),
       delete: (path, options) => this.delete(path, options),
       getData: (path, options) => this.getData(path, options),
-      getChildren: (path, options) => this.getChildren(path, options),
+      listChildren: (path, options) => this.listChildren(path, options),
       exists: (path, options) => this.exists(path, options),
       sync: (path, options) => this.sync(path, options),
       isTerminated: () => this.#core.machine.rejectsCalls,
@@ -322,13 +323,44 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /**
-   * Returns the names of the node's children, in no particular order, and its Stat.
+   * Returns the names of the node's children, in no particular order, and its Stat. They arrive in one response; for
+   * a node that can have very many children, use {@link listChildren}.
    * @throws {@link NoNodeError} or {@link NoAuthError}.
    */
   getChildren(path: string, options?: ReadOptions): Promise<GetChildrenResult> {
     const misuse = pathCallError(SIGNATURES.getChildren, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
     return this.#read(operations.getChildren, path, options) as Promise<GetChildrenResult>;
+  }
+
+  /**
+   * Lists the node's children a page at a time, oldest first, so that no list is too large to read or holds up the
+   * server. Nothing is sent until the listing is read. A `watch` is set with the first page.
+   *
+   * On a server without paged children, such as Apache ZooKeeper, it sends one getChildren. The names then have no
+   * particular order and no cursor.
+   *
+   * Reading the listing throws {@link NoNodeError}, {@link NoAuthError}, {@link BadArgumentsError} for an invalid cursor,
+   * or {@link UnimplementedError} if it must continue from a cursor on a server without paged children.
+   * @throws {@link ClientOptionError} if an argument has the wrong type.
+   * @example
+   * for await (const name of zk.listChildren("/jobs")) console.log(name);
+   */
+  listChildren(path: string, options?: ListChildrenOptions): ChildListing {
+    throwIfError(pathCallError(SIGNATURES.listChildren, arguments.length, path, options));
+    const host: ListingHost = {
+      path,
+      fullPath: this.#fullPath(path),
+      read: (operation, detail, readOptions) => {
+        const request = this.#request(operation, path);
+        request.detail = detail;
+        this.#attachWatch(request, readOptions.watch);
+        return this.#core.submit(request, readOptions);
+      },
+      sync: (limits) => this.sync(path, limits),
+      nowMs: () => this.#core.driver.nowMs,
+    };
+    return new ChildListing(host, { ...options });
   }
 
   /**

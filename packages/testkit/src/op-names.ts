@@ -1,4 +1,4 @@
-import { OpCode } from "@vivarium/core/protocol";
+import { ExtendedOp, OpCode } from "@vivarium/core/protocol";
 
 /** The opcodes that a client may use for each operation. */
 const TYPES = {
@@ -10,6 +10,8 @@ const TYPES = {
   getData: [OpCode.getData],
   setData: [OpCode.setData],
   getChildren: [OpCode.getChildren, OpCode.getChildren2],
+  /** One page. On a server without extensions, the client sends getChildren instead. */
+  listChildren: [ExtendedOp.listChildren],
   getAllChildrenNumber: [OpCode.getAllChildrenNumber],
   getEphemerals: [OpCode.getEphemerals],
   getACL: [OpCode.getACL],
@@ -26,7 +28,7 @@ const TYPES = {
   reconfig: [OpCode.reconfig],
   ping: [OpCode.ping],
   close: [OpCode.closeSession],
-} as const satisfies Record<string, readonly OpCode[]>;
+} as const satisfies Record<string, readonly number[]>;
 
 /** An operation that a fault can target. Most are named after the client's methods. */
 export type OpName = keyof typeof TYPES;

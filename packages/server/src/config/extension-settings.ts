@@ -22,6 +22,12 @@ export const extensionSettings = {
     default: "16777216",
     doc: "Memory for recent watch events, which are replayed to persistent watches after a connection loss. A client that missed older events gets a gap event. Capped at an eighth of `bufferMemoryLimit`. 0 disables watch replay. Vivarium only.",
   }),
+  childrenPageMaxBytes: withDefault("childrenPageMaxBytes", {
+    form: "property",
+    kind: integer({ min: 1, max: 1048576, unit: "bytes" }),
+    default: "131072",
+    doc: "Maximum size of one page of a paged listing of children. A page has at least one name and at most 10,000, whatever their size. Vivarium only.",
+  }),
   listMaxNodes: withDefault("listMaxNodes", {
     form: "property",
     kind: integer({ min: 1 }),

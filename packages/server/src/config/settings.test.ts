@@ -153,6 +153,7 @@ const vivariumOnly = [
   "extensionsEnabled",
   "writeHistoryBytes",
   "watchHistoryBytes",
+  "childrenPageMaxBytes",
   "listMaxNodes",
   "recursiveDeleteMaxNodes",
   "busyPollMicros",

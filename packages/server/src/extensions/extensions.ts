@@ -5,6 +5,7 @@ import type { AuthRegistry, DataTree, Reads } from "../tree/index.ts";
 import { type DiscoverySource, type ExtendedCaller, readVirtualNode } from "./discovery.ts";
 import { KeeperChecks } from "./keeper-checks.ts";
 import { KeeperReads } from "./keeper-reads.ts";
+import { PagedChildren } from "./paged-children.ts";
 import { planWrite, type WritePlan } from "./write-plan.ts";
 
 /** What the rest of the ensemble supports during one term. */
@@ -37,6 +38,7 @@ export class Extensions implements DiscoverySource {
   readonly #keeperChecks: KeeperChecks;
   readonly #keeperReads: KeeperReads;
   readonly #support: TermSupport;
+  readonly #pagedChildren: PagedChildren;
 
   constructor({ config, tree, auth, reads, replyLimits, support }: ExtensionsOptions) {
     this.hasCapableLeader = support.hasCapableLeader;
@@ -46,11 +48,13 @@ export class Extensions implements DiscoverySource {
     this.#keeperChecks = new KeeperChecks({ tree, auth });
     this.#keeperReads = new KeeperReads({ tree, auth, maxNodes: config.listMaxNodes, ...replyLimits });
     this.#support = support;
+    const { childrenPageMaxBytes: pageMaxBytes, maxBufferBytes } = config;
+    this.#pagedChildren = new PagedChildren({ tree, reads, pageMaxBytes, maxBufferBytes });
   }
 
   /** The features that this connection can use. */
   features(_caller: ExtendedCaller): Feature[] {
-    const features: Feature[] = [Feature.keeperReads];
+    const features: Feature[] = [Feature.pagedChildren, Feature.keeperReads];
     if (this.hasCapableLeader) features.push(Feature.keeperWrites);
     return features;
   }
@@ -99,6 +103,10 @@ export class Extensions implements DiscoverySource {
       case ExtendedOp.listWithData:
       case ExtendedOp.listRecursive:
         return this.#keeperReads.list(type, caller, reader, writer);
+      case ExtendedOp.listChildren:
+        return this.#pagedChildren.listChildren(caller, reader, writer);
+      case ExtendedOp.getChildrenPaginated:
+        return this.#pagedChildren.getChildrenPaginated(caller, reader, writer);
       default:
         return this.#reads.execute(type, caller, reader, writer);
     }

@@ -77,6 +77,8 @@ const ABBREVIATIONS: Record<string, string> = {
   setACL: "SETA",
   getChildren: "GETC",
   getChildren2: "GETC",
+  listChildren: "GETC",
+  getChildrenPaginated: "GETC",
   sync: "SYNC",
   multi: "MULT",
   multiRead: "MLTR",

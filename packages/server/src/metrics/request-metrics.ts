@@ -93,7 +93,7 @@ const OPERATIONS = {
   exists: [OpCode.exists],
   get_acl: [OpCode.getACL],
   get_all_children_number: [OpCode.getAllChildrenNumber],
-  get_children: [OpCode.getChildren, OpCode.getChildren2],
+  get_children: [OpCode.getChildren, OpCode.getChildren2, ExtendedOp.listChildren, ExtendedOp.getChildrenPaginated],
   get_data: [OpCode.getData],
   get_ephemerals: [OpCode.getEphemerals],
   list_filtered: [ExtendedOp.filteredList],

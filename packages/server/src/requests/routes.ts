@@ -48,6 +48,8 @@ routes[OpCode.sasl - LOWEST_TYPE] = "sasl";
 
 /** The routes of the protocol extensions' request types. */
 const extendedRoutes = new Map<number, Route>([
+  [ExtendedOp.listChildren, "read"],
+  [ExtendedOp.getChildrenPaginated, "read"],
   [ExtendedOp.checkNotExists, "read"],
   [ExtendedOp.createIfNotExists, "write"],
   [ExtendedOp.removeRecursive, "write"],
@@ -69,6 +71,7 @@ export function routeOf(type: number): Route {
 
 /** Whether a request of this type can take milliseconds even if the request and its reply are small. */
 export function mayTakeLong(type: number): boolean {
+  if (type === ExtendedOp.getChildrenPaginated) return true;
   if (type >= ExtendedOp.filteredList && routeOf(type) === "read") return true;
   return type === OpCode.multiRead || type === OpCode.getEphemerals || type === OpCode.closeSession;
 }

@@ -115,6 +115,7 @@ export class Database {
       digest: config.digestEnabled,
       crc32,
       hashSeed: environment.random.int(2 ** 32),
+      indexesChildren: config.extensionsEnabled,
       onApplied: environment.onApplied,
       whileBusy: options.whileBusy,
       peakSize: { bytes: 0 },

@@ -42,6 +42,8 @@ const beginsWithPath = new Set<number>([
   OpCode.getACL,
   OpCode.getChildren,
   OpCode.getChildren2,
+  ExtendedOp.listChildren,
+  ExtendedOp.getChildrenPaginated,
   OpCode.sync,
   OpCode.addWatch,
   OpCode.checkWatches,

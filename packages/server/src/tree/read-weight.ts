@@ -3,6 +3,7 @@ import { ExtendedOp, ListFilter, MultiHeader, OpCode } from "@vivarium/core/prot
 import { bytesOfAcl, bytesOfIds } from "./auth/auth-registry.ts";
 import type { DataTree } from "./data-tree.ts";
 import { NONE } from "./node-store.ts";
+import { pageWeight } from "./page-weight.ts";
 import type { Caller } from "./reads.ts";
 
 const CHILD_WEIGHT = 64;
@@ -79,6 +80,9 @@ function weightOfResponse(tree: DataTree, type: number, { caller, reader, growth
     case ExtendedOp.listWithData:
     case ExtendedOp.listRecursive:
       return UNKNOWN_WEIGHT;
+    case ExtendedOp.listChildren:
+    case ExtendedOp.getChildrenPaginated:
+      return growthBytes + pageWeight(tree.nodes, type, reader);
     case OpCode.getEphemerals:
       return (growthBytes + tree.owned.ephemeralPathBytes(caller.sessionId)) * PARSED_BYTE_WEIGHT;
     case OpCode.whoAmI:

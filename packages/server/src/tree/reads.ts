@@ -113,7 +113,7 @@ export class Reads {
     this.#readPath(reader);
     const watch = reader.bool();
     const node = this.#find(reader);
-    const err = this.#check(node, Perms.READ, caller);
+    const err = this.checkAccess(node, Perms.READ, caller);
     if (err !== ErrorCode.OK) return err;
     if (watch) this.#tree.watches.addData(this.#path(reader), caller.watcher);
     writeData(writer, this.#nodes, node);
@@ -127,7 +127,7 @@ export class Reads {
     const watch = reader.bool();
     if (this.#pathHasNul(reader)) return ErrorCode.BADARGUMENTS;
     const node = this.#find(reader);
-    const err = this.#check(node, Perms.READ, caller);
+    const err = this.checkAccess(node, Perms.READ, caller);
     if (err === ErrorCode.NOAUTH) return err;
     if (watch) this.#tree.watches.addData(this.#path(reader), caller.watcher);
     if (err === ErrorCode.OK) writeStat(writer, this.#nodes, node);
@@ -138,7 +138,7 @@ export class Reads {
     this.#readPath(reader);
     const watch = reader.bool();
     const node = this.#find(reader);
-    const err = this.#check(node, Perms.READ, caller);
+    const err = this.checkAccess(node, Perms.READ, caller);
     if (err !== ErrorCode.OK) return err;
     this.#checkListable(node);
     if (watch) this.#tree.watches.addChild(this.#path(reader), caller.watcher);
@@ -155,10 +155,10 @@ export class Reads {
   #getACL(caller: Caller, reader: Reader, writer: Writer): number {
     this.#readPath(reader);
     const node = this.#find(reader);
-    const err = this.#check(node, Perms.READ | Perms.ADMIN, caller);
+    const err = this.checkAccess(node, Perms.READ | Perms.ADMIN, caller);
     if (err !== ErrorCode.OK) return err;
     const acl = this.#tree.acls.get(this.#nodes.aclId(node));
-    const maySeeAll = this.#check(node, Perms.ADMIN, caller) === ErrorCode.OK;
+    const maySeeAll = this.checkAccess(node, Perms.ADMIN, caller) === ErrorCode.OK;
     GetACLResponse.fields.acl.write(writer, maySeeAll ? [...acl] : maskDigests(acl));
     writeStat(writer, this.#nodes, node);
     return ErrorCode.OK;
@@ -167,7 +167,7 @@ export class Reads {
   #getAllChildrenNumber(caller: Caller, reader: Reader, writer: Writer): number {
     this.#readPath(reader);
     const node = this.#find(reader);
-    const err = this.#check(node, Perms.READ, caller);
+    const err = this.checkAccess(node, Perms.READ, caller);
     if (err !== ErrorCode.OK) return err;
     // Apache stores the root twice, as "" and as "/". A request for "" counts "/" as a descendant.
     const otherRoot = this.#pathStart === this.#pathEnd ? 1 : 0;
@@ -211,7 +211,7 @@ export class Reads {
 
   #readOne(type: number, caller: Caller, reader: Reader, writer: Writer): void {
     const node = this.#find(reader);
-    const err = this.#check(node, Perms.READ, caller);
+    const err = this.checkAccess(node, Perms.READ, caller);
     MultiHeader.write(writer, { type: err === ErrorCode.OK ? type : OpCode.error, done: false, err });
     if (err !== ErrorCode.OK) {
       writer.int(err);
@@ -245,7 +245,7 @@ export class Reads {
   }
 
   /** Checks that the node exists and that the caller has one of `perms`. Returns NONODE, NOAUTH or OK. */
-  #check(node: NodeId, perms: number, caller: Caller): number {
+  checkAccess(node: NodeId, perms: number, caller: Caller): number {
     if (node === NONE) return ErrorCode.NONODE;
     const { acls, roles } = this.#tree;
     const aclId = this.#nodes.aclId(node);
