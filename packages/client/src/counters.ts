@@ -8,6 +8,12 @@ export interface Counters {
   refused: number;
   /** Reads that were resent after a connection loss. */
   resent: number;
+  /** Writes that were in flight at a connection loss, and that a server then reported as applied or not applied. */
+  resolvedWrites: number;
+  /** The resolved writes that had not been applied and were sent again. */
+  resentWrites: number;
+  /** Writes that failed with `ConnectionLossError` and an unknown outcome. */
+  unresolvedWrites: number;
   /** Bytes written to servers. */
   sentBytes: number;
   /** Bytes received from servers. */
@@ -32,6 +38,9 @@ export function createCounters(): Counters {
     succeeded: 0,
     refused: 0,
     resent: 0,
+    resolvedWrites: 0,
+    resentWrites: 0,
+    unresolvedWrites: 0,
     sentBytes: 0,
     receivedBytes: 0,
     flushes: 0,

@@ -63,6 +63,8 @@ function bytesOf(value: string | Uint8Array): Uint8Array {
 export class Credentials {
   readonly #credentials: Credential[] = [];
   readonly #pending = new Fifo<Credential>();
+  /** Changes whenever a credential is added or withdrawn. */
+  version = 0;
 
   get renewable(): Credential[] {
     return this.#credentials.filter(({ isRenewable }) => isRenewable);
@@ -70,12 +72,14 @@ export class Credentials {
 
   add(credential: Credential): void {
     this.#credentials.push(credential);
+    this.version++;
   }
 
   /** Stops sending the credential on later connections. A pending response on this connection is still expected. */
   withdraw(credential: Credential): void {
     const offset = this.#credentials.indexOf(credential);
     if (offset !== -1) this.#credentials.splice(offset, 1);
+    this.version++;
   }
 
   writeAll(writer: Writer): void {

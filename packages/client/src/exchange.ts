@@ -19,9 +19,10 @@ import { ReplyTooLargeError } from "./errors.ts";
 import { missingFeature } from "./extensions/features.ts";
 import { InternalRequest } from "./extensions/internal-request.ts";
 import { Negotiation, type OpeningStep } from "./extensions/negotiation.ts";
+import { WriteResolver, type WriteResolverOptions } from "./extensions/write-resolver.ts";
 import { GapCheck } from "./gap-check.ts";
 import { operations } from "./operations.ts";
-import type { Request } from "./request.ts";
+import { Request } from "./request.ts";
 import { badArguments, errorForResponse, malformedResponse, syncRefused, tooLarge } from "./request-failures.ts";
 import { RequestQueue, type RequestQueueOptions } from "./request-queue.ts";
 import { splitWatchLists, writeSetWatches } from "./set-watches.ts";
@@ -29,7 +30,7 @@ import { writeSpan } from "./spans.ts";
 import { nodeEventType } from "./watch-event.ts";
 import { type PersistentWatcher, type Watcher, WatchRegistry } from "./watch-registry.ts";
 
-export interface ExchangeOptions extends RequestQueueOptions {
+export interface ExchangeOptions extends RequestQueueOptions, WriteResolverOptions {
   /** The server's jute.maxbuffer. The server closes the connection on a larger request. */
   maxRequestBytes: number;
   maxReplyBytes: number;
@@ -58,6 +59,20 @@ const MAX_XID = 0x7fffffff;
 const HEADER_BYTES = 12;
 const LOGIN_XID = 0;
 
+/** Keeps the place of an auth packet in the queue. It is never sent as a request. */
+class QueuedCredential extends Request {
+  readonly credential: Credential;
+  /** The value of `Counters.connects` when the credential was added. */
+  readonly connection: number;
+
+  constructor(credential: Credential, connection: number) {
+    super(operations.whoAmI, "", 0);
+    this.credential = credential;
+    this.connection = connection;
+    this.promise.catch(() => undefined);
+  }
+}
+
 /**
  * The wire protocol of a session across its connections. It encodes requests in call order and decodes responses and
  * watch events. The session machine decides when to connect, ping or give up.
@@ -76,6 +91,7 @@ export class Exchange {
   readonly watches = new WatchRegistry();
   readonly credentials = new Credentials();
   readonly counters: Counters = createCounters();
+  readonly resolver: WriteResolver;
   /** True while the socket applies backpressure. Requests stay queued until it drains. */
   blocked = false;
   /** The highest zxid seen in a response. */
@@ -100,7 +116,8 @@ export class Exchange {
     this.#owner = owner;
     this.queue = new RequestQueue(options);
     const steps: OpeningStep[] = [];
-    this.#negotiation = new Negotiation(this.queue, steps, options.extensions);
+    this.resolver = new WriteResolver(options, this);
+    this.#negotiation = new Negotiation(this.queue, steps, this.resolver, options.extensions);
     this.#frames = new FrameBuffer(options.maxReplyBytes, "maxReplyBytes");
   }
 
@@ -149,7 +166,7 @@ export class Exchange {
     }
   }
 
-  onConnectionLost(server: string, error: Error): void {
+  onConnectionLost(server: string, error: Error, nowMs: number): void {
     this.output.reset();
     this.blocked = false;
     this.#frames = new FrameBuffer(this.#options.maxReplyBytes, "maxReplyBytes");
@@ -157,7 +174,7 @@ export class Exchange {
     this.#pendingSetWatches = 0;
     this.credentials.connectionLost();
     for (const watcher of this.watches.persistentWatchers()) watcher.missedSince ??= this.lastZxid;
-    this.counters.resent += this.queue.connectionLost(server, error);
+    this.resolver.connectionLost(this.queue.connectionLost(), { server, cause: error }, nowMs);
   }
 
   /** Resets the last zxid, because the next session may connect to servers that are behind the expired one. */
@@ -171,6 +188,7 @@ export class Exchange {
   /** Sends the request now if the connection is open and nothing is queued. Otherwise queues it. */
   submit(request: Request, open: boolean, nowMs: number): void {
     this.counters.requests++;
+    request.credentialsVersion = this.credentials.version;
     if (!open || !this.canSendNow) {
       this.queue.enqueue(request);
     } else if (this.#negotiation.isReadyFor(request)) {
@@ -179,6 +197,12 @@ export class Exchange {
       this.queue.enqueue(request);
       this.sendQueued(nowMs);
     }
+  }
+
+  /** Sends a new credential on the open connection, after the calls that are waiting for discovery or a stream. */
+  sendCredential(credential: Credential): void {
+    if (this.queue.isHeld) this.queue.enqueueUnlimited(new QueuedCredential(credential, this.counters.connects));
+    else this.credentials.write(this.output, credential);
   }
 
   /** Whether a request on an open connection would bypass the queue. */
@@ -195,7 +219,10 @@ export class Exchange {
     while (this.#hasCapacity) {
       const request = this.queue.nextToSend();
       if (request === undefined) break;
-      if (this.#negotiation.isReadyFor(request)) {
+      if (request instanceof QueuedCredential) {
+        // A later connection has already sent all credentials.
+        if (request.connection === this.counters.connects) this.credentials.write(this.output, request.credential);
+      } else if (this.#negotiation.isReadyFor(request)) {
         this.#send(request, nowMs);
       } else {
         this.queue.putBack(request);
@@ -209,7 +236,7 @@ export class Exchange {
   #chooseOperation(request: Request): boolean {
     const { feature, fallback } = request.operation;
     if (feature === undefined || this.#negotiation.features?.has(feature) === true) return true;
-    if (fallback === undefined) {
+    if (fallback === undefined || request.record !== undefined) {
       request.fail(() => missingFeature(request, this.#options.extensions));
       return false;
     }
@@ -226,14 +253,16 @@ export class Exchange {
     if (this.#serverAcceptsTraces && request.traceParent !== undefined) writeSpan(writer, xid, request.traceParent);
     const offset = writer.claim(HEADER_BYTES);
     try {
-      request.operation.encode(writer, request);
+      const { record, recordAt } = request;
+      if (record === undefined) request.operation.encode(writer, request);
+      else writer.raw(record.subarray(recordAt, recordAt + request.requestBytes - (HEADER_BYTES - 4)));
     } catch (error) {
       writer.truncate(start);
       request.fail(() => badArguments(request, errorMessage(error)));
       return;
     }
     const size = writer.length - offset - 4;
-    if (size > this.#options.maxRequestBytes) {
+    if (size > this.#options.maxRequestBytes && !(request instanceof InternalRequest)) {
       writer.truncate(start);
       request.fail(() => tooLarge(request, size, this.#options.maxRequestBytes));
       return;
@@ -245,6 +274,8 @@ export class Exchange {
     writer.setSize(offset);
     writer.setInt(offset + 4, this.#xid);
     writer.setInt(offset + 8, request.operation.code);
+    if (request.operation.writes && this.resolver.hasStream)
+      this.resolver.retain(request, writer, offset + HEADER_BYTES);
     this.queue.markSent(request);
   }
 
@@ -322,7 +353,7 @@ export class Exchange {
         this.#handleSetWatchesResponse(zxid);
         break;
       default:
-        this.#handleResponse(reader, xid, err);
+        this.#handleResponse(reader, xid, zxid, err);
     }
     if (zxid > this.lastZxid) this.lastZxid = zxid;
     return true;
@@ -402,7 +433,7 @@ export class Exchange {
     }
   }
 
-  #handleResponse(reader: Reader, xid: number, err: number): void {
+  #handleResponse(reader: Reader, xid: number, zxid: Zxid, err: number): void {
     const request = this.queue.first();
     if (request !== undefined && request.syncXid !== 0 && this.#handleSyncResponse(request, xid, err)) return;
     if (err === ErrorCode.UNIMPLEMENTED && request?.xid !== xid && this.#failUnknownOperation(xid)) return;
@@ -411,10 +442,16 @@ export class Exchange {
         request === undefined ? "none is in flight" : `${request.xid} (${request.operation.name}) is next`;
       throw new ProtocolError(`unexpected response (${errorName(err)}) to request ${xid}: ${expected}`);
     }
+    if (request.operation.writes) {
+      if (this.resolver.hasStream) this.resolver.writeAnswered(zxid, err);
+    } else if (request.attempts > 0) {
+      this.resolver.checkResentRead(request, err === ErrorCode.OK ? reader : undefined);
+    }
     this.queue.takeInFlight();
     request.replyBytes = reader.remaining + REPLY_HEADER_BYTES;
     this.#owner.acknowledged(request.sentAtMs);
     if (request instanceof InternalRequest) {
+      request.replyZxid = zxid;
       if (err === ErrorCode.OK) this.#succeed(request, reader);
       else request.handler.onError(err);
     } else if (err === ErrorCode.OK) {

@@ -96,6 +96,19 @@ export interface ClientOptions {
    * requests, and behaves as it does with an Apache server. Default: true.
    */
   extensions?: boolean;
+  /**
+   * After a connection loss, asks the next server what happened to each write in flight, and resends those that were
+   * not applied. With false, or on an Apache server, such writes fail with `ConnectionLossError`. Default: true.
+   * @see docs/guide/write-resolution.md
+   */
+  resolveWrites?: boolean;
+  /**
+   * How long after a connection loss a write waits for its outcome before it fails with `ConnectionLossError`, in
+   * milliseconds. Default: `sessionTimeoutMs`.
+   */
+  resolveTimeoutMs?: number;
+  /** How many times a write is resent after a server has reported that it was not applied. Default: 3. */
+  writeRetries?: number;
   /** Maximum events buffered for each watch. On overflow they are replaced by one `gap` event. Default: 10,000. */
   maxQueuedEvents?: number;
   /** The backoff between rounds of connection attempts. Default: 100 ms, doubling up to 10 s. */
@@ -182,6 +195,9 @@ export const CLIENT_OPTION_TYPES: OptionTypes<ClientOptions> = {
   maxReplyBytes: POSITIVE,
   readRetries: NON_NEGATIVE,
   extensions: BOOLEAN,
+  resolveWrites: BOOLEAN,
+  resolveTimeoutMs: POSITIVE,
+  writeRetries: NON_NEGATIVE,
   maxQueuedEvents: POSITIVE,
   backoff: { ...OBJECT, expected: "an object such as { firstMs: 100, maxMs: 10_000 }" },
   tls: { ...OBJECT, expected: "an object such as {} or { caFile }" },
@@ -226,6 +242,9 @@ export function resolveSettings(options: ClientOptions): Settings {
     maxReplyBytes: options.maxReplyBytes ?? 64 * 1024 * 1024,
     readRetries: options.readRetries ?? 3,
     extensions: options.extensions ?? true,
+    resolveWrites: options.resolveWrites ?? true,
+    resolveTimeoutMs: options.resolveTimeoutMs ?? sessionTimeoutMs,
+    writeRetries: options.writeRetries ?? 3,
     maxQueuedEvents: options.maxQueuedEvents ?? 10_000,
     backoff: options.backoff,
     tls: options.tls,

@@ -1,7 +1,7 @@
 import { ADVICE, errorMessage } from "@vivarium/core/base";
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
-import { BadArgumentsError, requestError } from "./errors.ts";
-import type { Request } from "./request.ts";
+import { BadArgumentsError, ConnectionLossError, requestError } from "./errors.ts";
+import type { ErrorSource, Request } from "./request.ts";
 
 /** The context used to explain an error response, for example by naming the missing node or the required setting. */
 export interface FailedRequest {
@@ -107,4 +107,28 @@ export function malformedResponse(request: Request, cause: unknown): Error {
     detail: `cannot decode the response: ${errorMessage(cause)}`,
     cause,
   });
+}
+
+/** The end of a connection. */
+export interface ConnectionLoss {
+  /** The server's "host:port". */
+  readonly server: string;
+  readonly cause: Error;
+}
+
+/** Creates the error for a request that was in flight when its connection was lost. */
+export function connectionLost(
+  request: Request,
+  { server, cause }: ConnectionLoss,
+  { mayHaveHappened = false, remark }: { mayHaveHappened?: boolean; remark?: string | undefined } = {},
+): ErrorSource {
+  const problem = `the connection to ${server} was lost before the response arrived: ${cause.message}`;
+  return () =>
+    new ConnectionLossError(ErrorCode.CONNECTIONLOSS, {
+      op: request.operation.name,
+      path: request.callerPath,
+      mayHaveHappened,
+      detail: remark === undefined ? problem : `${problem}; ${remark}`,
+      cause,
+    });
 }

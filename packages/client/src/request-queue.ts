@@ -1,6 +1,6 @@
 import { ADVICE, Fifo } from "@vivarium/core/base";
-import { ErrorCode } from "@vivarium/core/protocol";
-import { ConnectionLossError, QueueFullError, RequestTimeoutError } from "./errors.ts";
+import { ErrorCode, OPEN_ACL_UNSAFE } from "@vivarium/core/protocol";
+import { QueueFullError, RequestTimeoutError } from "./errors.ts";
 import type { Request } from "./request.ts";
 
 export interface RequestQueueOptions {
@@ -18,6 +18,8 @@ export interface RequestQueueOptions {
  * exceeded. At most `maxQueued` requests wait to be sent.
  */
 export class RequestQueue {
+  /** The requests that were in flight on a lost connection, while they wait for the outcomes of their writes. */
+  interrupted: Request[] = [];
   readonly #options: RequestQueueOptions;
   readonly #waiting = new Fifo<Request>();
   /** The client's own requests for the current connection. They are sent first, even while the queue is held. */
@@ -47,6 +49,10 @@ export class RequestQueue {
   /** True when a new request may be sent at once without overtaking another. */
   get canSendNow(): boolean {
     return this.waiting === 0 && !this.#isHeld && this.#inFlight.length < this.#options.maxInFlight;
+  }
+
+  get isHeld(): boolean {
+    return this.#isHeld;
   }
 
   /** Keeps calls waiting until `release` or the end of the connection. */
@@ -80,10 +86,18 @@ export class RequestQueue {
       request.fail(() => queueFull(request, this.#options.maxQueued));
       return;
     }
-    // Copy the data, because the caller may reuse it after the call returns. Buffer's `slice` would not copy.
-    if (request.data instanceof Uint8Array) request.data = Uint8Array.prototype.slice.call(request.data);
+    if (request.operation.writes) {
+      // The caller may reuse its buffers and ACLs after the call returns.
+      request.data = copyArgument(request.data);
+      request.detail = copyArgument(request.detail);
+    }
     this.#waiting.push(request);
     this.#noteDeadline(request);
+  }
+
+  /** Queues an internal request after all calls, even if the queue is full. */
+  enqueueUnlimited(request: Request): void {
+    this.#waiting.push(request);
   }
 
   /** Queues an internal request ahead of all calls. It is discarded if the connection ends before it is sent. */
@@ -125,7 +139,7 @@ export class RequestQueue {
 
   /** Whether a waiting or in-flight request will set a watch on the full path. */
   willWatch(path: string): boolean {
-    for (const requests of [this.#inFlight, this.#waiting]) {
+    for (const requests of [this.interrupted, this.#inFlight, this.#waiting]) {
       for (const request of requests) {
         if (request.watcher !== undefined && request.path === path && !request.settled) return true;
       }
@@ -150,7 +164,7 @@ export class RequestQueue {
   failTimedOut(nowMs: number): void {
     if (nowMs < this.#earliestDeadlineMs) return;
     this.#earliestDeadlineMs = Number.POSITIVE_INFINITY;
-    for (const request of this.#inFlight.toArray()) this.#checkDeadline(request, nowMs);
+    for (const request of [...this.interrupted, ...this.#inFlight]) this.#checkDeadline(request, nowMs);
     for (const request of this.#waiting) this.#checkDeadline(request, nowMs);
     this.dropSettled();
   }
@@ -161,32 +175,32 @@ export class RequestQueue {
     else request.fail(timedOut(request, Math.round(nowMs - request.submittedAtMs)));
   }
 
-  /**
-   * Requeues in-flight reads that have retries left, at the front, and fails all other requests in flight. Returns the
-   * number of requeued reads.
-   */
-  connectionLost(server: string, cause: Error): number {
+  /** Removes and returns the requests in flight. The caller must fail them, `resend` them or set `interrupted`. */
+  connectionLost(): Request[] {
     this.#ahead.drain();
     this.#isHeld = false;
-    const retries: Request[] = [];
-    for (const request of this.#inFlight.drain()) {
-      if (request.settled) continue;
-      if (!request.operation.writes && request.attempts < this.#options.readRetries) {
-        request.attempts++;
-        request.xid = 0;
-        retries.push(request);
-      } else {
-        request.fail(connectionLost(request, server, cause));
-      }
+    return this.#inFlight.drain();
+  }
+
+  /** Whether the request is a read that has retries left. */
+  mayRetryRead(request: Request): boolean {
+    return !request.operation.writes && request.attempts < this.#options.readRetries;
+  }
+
+  /** Queues requests that were in flight again, at the front. A write among them must be known not to have applied. */
+  resend(requests: readonly Request[]): void {
+    for (const request of requests) {
+      request.attempts++;
+      request.xid = 0;
     }
-    this.#waiting.unshiftAll(retries);
-    return retries.length;
+    this.#waiting.unshiftAll(requests);
   }
 
   failAll(error: (request: Request) => Error): void {
     this.#ahead.drain();
     this.#isHeld = false;
-    const requests = [...this.#inFlight.drain(), ...this.#waiting.drain()];
+    const requests = [...this.interrupted, ...this.#inFlight.drain(), ...this.#waiting.drain()];
+    this.interrupted = [];
     this.#earliestDeadlineMs = Number.POSITIVE_INFINITY;
     for (const request of requests) {
       if (!request.settled) request.fail(() => error(request));
@@ -219,14 +233,14 @@ function timedOut(request: Request, afterMs: number): () => Error {
     });
 }
 
-function connectionLost(request: Request, server: string, cause: Error): () => Error {
-  const isWrite = request.operation.writes;
-  return () =>
-    new ConnectionLossError(ErrorCode.CONNECTIONLOSS, {
-      op: request.operation.name,
-      path: request.callerPath,
-      mayHaveHappened: isWrite,
-      detail: `the connection to ${server} was lost before the response arrived: ${cause.message}`,
-      cause,
-    });
+/** Returns a deep copy of bytes, arrays and plain objects. */
+function copyArgument<T>(value: T): T {
+  if (typeof value !== "object" || value === null || value === OPEN_ACL_UNSAFE) return value;
+  // Buffer's own `slice` would not copy.
+  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value) as T;
+  if (Array.isArray(value)) return value.map(copyArgument) as T;
+  if (Object.getPrototypeOf(value) !== Object.prototype) return value;
+  const copy = { ...value };
+  for (const key in copy) copy[key] = copyArgument(copy[key]);
+  return copy;
 }

@@ -8,7 +8,7 @@ export interface Operation {
   readonly code: number;
   /** The name used in errors and traces. */
   readonly name: string;
-  /** Whether it modifies the tree. Writes are never resent automatically. */
+  /** Whether it modifies the tree. A write is resent only if the server reports that it was not applied. */
   readonly writes: boolean;
   /** Whether the watch that it can set is on the children, and not on the data. */
   readonly watchesChildren?: boolean;
@@ -62,6 +62,11 @@ export class Request {
   deadlineMs = Number.POSITIVE_INFINITY;
   /** How many times the request was in flight during a connection loss. */
   attempts = 0;
+  /** For a write that may have to be resent: the buffer with a copy of its encoded record, and the offset there. */
+  record: Uint8Array | undefined = undefined;
+  recordAt = 0;
+  /** `Credentials.version` at the time of the call. */
+  credentialsVersion = 0;
   /** Sizes on the wire without the length prefix; 0 until known. */
   requestBytes = 0;
   replyBytes = 0;

@@ -141,7 +141,7 @@ test("a call that is aborted while queued is never sent", async () => {
 });
 
 test("after a connection loss, reads are resent in order and writes fail with mayHaveHappened", async () => {
-  const { zk, server, run } = await startHarness();
+  const { zk, server, run } = await startHarness({ resolveWrites: false });
   server.responds = false;
   const read = zk.getData("/r");
   const write = zk.setData("/w", "");
@@ -218,10 +218,11 @@ for (const [description, send] of malformedResponses) {
 test("a request above maxRequestBytes, including a multi, is rejected without being sent", async () => {
   const { zk, server, run } = await startHarness({ maxRequestBytes: 1000 });
   const calls = [zk.setData("/a", Buffer.alloc(990)), zk.multi().setData("/a", Buffer.alloc(990)).commit()];
-  for (const call of calls) {
-    await assert.rejects(call, (error) => error instanceof BadArgumentsError && /maxRequestBytes/.test(error.message));
-  }
+  const rejections = calls.map((call) =>
+    assert.rejects(call, (error) => error instanceof BadArgumentsError && /maxRequestBytes/.test(error.message)),
+  );
   await run(1);
+  await Promise.all(rejections);
   assert.equal(server.received.length, 0);
 });
 

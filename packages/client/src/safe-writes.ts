@@ -1,6 +1,7 @@
 /**
  * Writes that survive a connection loss. Without a response, the outcome of a write is unknown. These functions
- * determine the outcome, and retry only if the write was not applied.
+ * determine the outcome, and retry only if the write was not applied. They are the fallback for the cases in which the
+ * server cannot report the outcome; see extensions/write-resolver.ts.
  *
  * - Protected create puts a GUID in the name (Curator's `_c_<guid>-name` format) and searches for it before a retry. It
  *   calls `sync` first, because the new server may lag behind. If the call finally fails, any node it created is
@@ -48,19 +49,22 @@ export interface SafeWriteClient<Options extends CallLimits> {
   nowMs(): number;
 }
 
-/** Retries `attempt` on connection loss until the call's deadline. */
+/**
+ * Retries `attempt` on connection loss until the call's deadline. `isInDoubt` tells it whether an earlier attempt may
+ * have been applied.
+ */
 async function retryUntilDeadline<T>(
   now: () => number,
   call: CallLimits,
-  attempt: (call: CallLimits, isRetry: boolean) => Promise<T>,
+  attempt: (call: CallLimits, isInDoubt: boolean) => Promise<T>,
 ): Promise<T> {
   const untilMs = call.timeoutMs === undefined ? Number.POSITIVE_INFINITY : now() + call.timeoutMs;
   let isInDoubt = false;
-  for (let isRetry = false; ; isRetry = true) {
+  for (;;) {
     const limits: CallLimits = call.signal === undefined ? {} : { signal: call.signal };
     if (call.timeoutMs !== undefined) limits.timeoutMs = Math.max(1, untilMs - now());
     try {
-      return await attempt(limits, isRetry);
+      return await attempt(limits, isInDoubt);
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       isInDoubt ||= error.mayHaveHappened;
@@ -83,8 +87,8 @@ export async function protectedCreate<Options extends CallLimits>(
   let marker = `_c_${zk.guid()}-`;
   let session = zk.sessionId();
   try {
-    return await retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
-      const existingNode = isRetry ? await findMarked(zk, parent, marker, limits) : undefined;
+    return await retryUntilDeadline(zk.nowMs, options, async (limits, isInDoubt) => {
+      const existingNode = isInDoubt ? await findMarked(zk, parent, marker, limits) : undefined;
       if (existingNode !== undefined) {
         const { ephemeralOwner } = existingNode.stat;
         if (ephemeralOwner === 0n || ephemeralOwner === zk.sessionId()) return existingNode;
@@ -135,11 +139,11 @@ export function idempotentCreate<Options extends CallLimits>(
   data: Data,
   options: Options,
 ): Promise<CreateResult> {
-  return retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
+  return retryUntilDeadline(zk.nowMs, options, async (limits, isInDoubt) => {
     try {
       return await zk.create(path, data, { ...options, ...limits });
     } catch (error) {
-      if (!isRetry || !(error instanceof NodeExistsError)) throw error;
+      if (!isInDoubt || !(error instanceof NodeExistsError)) throw error;
       const existingNode = await zk.getData(path, limits);
       const isOwnNode = existingNode.stat.ephemeralOwner === 0n || existingNode.stat.ephemeralOwner === zk.sessionId();
       if (!isOwnNode || existingNode.stat.version !== 0 || !sameData(existingNode.data, data)) throw error;
@@ -154,11 +158,11 @@ export function idempotentSetData<Options extends CallLimits>(
   data: Data,
   options: CallLimits & { version?: number },
 ): Promise<Stat> {
-  return retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
+  return retryUntilDeadline(zk.nowMs, options, async (limits, isInDoubt) => {
     try {
       return await zk.setData(path, data, { ...options, ...limits });
     } catch (error) {
-      if (!isRetry || options.version === undefined || !(error instanceof BadVersionError)) throw error;
+      if (!isInDoubt || options.version === undefined || !(error instanceof BadVersionError)) throw error;
       const currentNode = await zk.getData(path, limits);
       const next = (options.version + 1) | 0;
       if (currentNode.stat.version !== next || !sameData(currentNode.data, data)) throw error;
@@ -172,11 +176,11 @@ export function idempotentDelete<Options extends CallLimits>(
   path: string,
   options: CallLimits & { version?: number },
 ): Promise<void> {
-  return retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
+  return retryUntilDeadline(zk.nowMs, options, async (limits, isInDoubt) => {
     try {
       await zk.delete(path, { ...options, ...limits });
     } catch (error) {
-      if (!isRetry || !(error instanceof NoNodeError)) throw error;
+      if (!isInDoubt || !(error instanceof NoNodeError)) throw error;
     }
   });
 }

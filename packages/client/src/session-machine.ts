@@ -178,7 +178,7 @@ export class SessionMachine implements ExchangeOwner {
 
   /** Returns when the driver must next call `tick`. The machine remembers this time to detect process pauses. */
   wakeAtMs(): number {
-    let at = Math.min(this.#phaseEndsMs, this.#exchange.queue.earliestDeadlineMs);
+    let at = Math.min(this.#phaseEndsMs, this.#exchange.queue.earliestDeadlineMs, this.#exchange.resolver.deadlineMs);
     if (this.#phase === "open") at = Math.min(at, this.#clock.pingAtMs, this.#clock.unresponsiveAtMs, this.#probeAtMs);
     if (this.#hasSession) {
       if (this.#state !== "maybeExpired") at = Math.min(at, this.#clock.safeUntilMs);
@@ -288,6 +288,8 @@ export class SessionMachine implements ExchangeOwner {
     if (this.#phase === "open") this.#tickOpen(nowMs);
     else if (nowMs >= this.#phaseEndsMs) this.#handlePhaseTimeout(nowMs);
     this.#exchange.queue.failTimedOut(nowMs);
+    const { resolver } = this.#exchange;
+    if (nowMs >= resolver.deadlineMs) resolver.giveUp("no server reported it within resolveTimeoutMs");
   }
 
   // --- inputs from the client
@@ -305,7 +307,7 @@ export class SessionMachine implements ExchangeOwner {
       return;
     }
     this.#exchange.credentials.add(credential);
-    if (this.#phase === "open") this.#exchange.credentials.write(this.output, credential);
+    if (this.#phase === "open") this.#exchange.sendCredential(credential);
   }
 
   /** Sends a renewed credential on the open connection. */
@@ -418,14 +420,15 @@ export class SessionMachine implements ExchangeOwner {
     this.#driver.event({ type: this.#state, sessionId: this.#sessionId, timeoutMs, server: this.server, resumed });
   }
 
-  /** Closes the connection and moves on to the next server. Requests in flight fail or are requeued. */
+  /** Closes the connection and moves on to the next server. Requests in flight wait to be resolved, are requeued or fail. */
   #drop(error: Error, nowMs: number): void {
     const phase = this.#phase;
     if (phase === "terminated" || phase === "idle" || phase === "waiting") return;
     this.#phase = "waiting";
     this.#driver.disconnect();
-    this.#exchange.onConnectionLost(this.server, error);
+    this.#exchange.onConnectionLost(this.server, error, nowMs);
     if (this.#closing) {
+      this.#exchange.resolver.giveUp();
       this.#finish("closed");
       return;
     }
@@ -542,7 +545,7 @@ export class SessionMachine implements ExchangeOwner {
     this.#exchange.sessionEnded();
     this.#state = "connecting";
     if (this.#phase !== "waiting") this.#driver.disconnect();
-    this.#exchange.onConnectionLost(this.server, new Error("the session expired"));
+    this.#exchange.onConnectionLost(this.server, new Error("the session expired"), nowMs);
     this.#phase = "waiting";
     this.#driver.event({ type: "expired", sessionId, by });
     if (this.#phase === "waiting") this.#connectNext(nowMs);

@@ -1,11 +1,11 @@
 import type { Reader } from "@vivarium/core/jute";
-import { ErrorCode, OpCode } from "@vivarium/core/protocol";
+import { ErrorCode, OpCode, VIRTUAL_CZXID, VirtualPath } from "@vivarium/core/protocol";
 import { requestError } from "../errors.ts";
 import { operations } from "../operations.ts";
 import type { Operation, Request } from "../request.ts";
 
 /** The virtual node in which a Vivarium server lists its protocol extensions. */
-export const FEATURES_PATH = "/zookeeper/extensions";
+export const FEATURES_PATH = VirtualPath.extensions;
 
 /** The feature names that a server announced. */
 export type Features = ReadonlySet<string>;
@@ -20,8 +20,8 @@ export const readFeatures: Operation = {
   encode: operations.getData.encode,
   decode(reader: Reader): string[] {
     const { data, stat } = operations.getData.decode(reader);
-    // Any client can create a real node at this path on an Apache server. Only a virtual node has czxid -1.
-    if (data === null || stat.czxid !== -1) return [];
+    // Any client can create a real node at this path on an Apache server. Only a virtual node has this czxid.
+    if (data === null || stat.czxid !== VIRTUAL_CZXID) return [];
     return data
       .toString("utf8")
       .split("\n")

@@ -12,6 +12,8 @@ export interface ReplyHandler<T> {
  */
 export class InternalRequest<T = unknown> extends Request {
   readonly handler: ReplyHandler<T>;
+  /** The zxid in the header of the response. It is set before the handler is called. */
+  replyZxid = 0;
 
   constructor(operation: Operation, path: string, handler: ReplyHandler<T>) {
     super(operation, path, 0);

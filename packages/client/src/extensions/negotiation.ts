@@ -1,3 +1,4 @@
+import { ErrorCode } from "@vivarium/core/protocol";
 import type { Request } from "../request.ts";
 import { errorForResponse } from "../request-failures.ts";
 import type { RequestQueue } from "../request-queue.ts";
@@ -15,6 +16,11 @@ export interface OpeningStep {
   run(features: Features, done: () => void): void;
 }
 
+/** The last step. It also runs before the first write of a connection on which it was not needed at first. */
+export interface WriteStep extends OpeningStep {
+  mustOpenStreamFor(request: Request): boolean;
+}
+
 /**
  * Discovers the features of each connection, and holds the request queue until the opening steps have run.
  *
@@ -26,11 +32,13 @@ export class Negotiation {
   features: Features | undefined;
   readonly #queue: RequestQueue;
   readonly #steps: readonly OpeningStep[];
+  readonly #resolver: WriteStep;
   readonly #isEnabled: boolean;
 
-  constructor(queue: RequestQueue, steps: readonly OpeningStep[], isEnabled: boolean) {
+  constructor(queue: RequestQueue, steps: readonly OpeningStep[], resolver: WriteStep, isEnabled: boolean) {
     this.#queue = queue;
-    this.#steps = steps;
+    this.#steps = [...steps, resolver];
+    this.#resolver = resolver;
     this.#isEnabled = isEnabled;
   }
 
@@ -43,19 +51,21 @@ export class Negotiation {
 
   /** Whether the request can be sent without calling `prepareFor` first. */
   isReadyFor(request: Request): boolean {
+    if (this.#resolver.mustOpenStreamFor(request)) return false;
     return this.features !== undefined || request.operation.feature === undefined;
   }
 
-  /** Holds the queue until the connection is ready for its first request. */
+  /** Holds the queue until the connection is ready for the request at its front. */
   prepareFor(request: Request): void {
     this.#discover((code) => {
-      // The server would have refused the request itself in the same way, for example for lack of authentication.
-      if (code !== undefined) request.fail(() => errorForResponse(request, code));
-      this.#queue.release();
+      // Without authentication, the server would have refused the request itself in the same way.
+      const isFatal = code === ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH || request.operation.feature !== undefined;
+      if (code !== undefined && isFatal) request.fail(() => errorForResponse(request, code));
+      this.#run(!request.settled && this.#resolver.mustOpenStreamFor(request) ? [this.#resolver] : []);
     });
   }
 
-  /** Holds the queue and reads the features. After an error they stay unknown, and `then` gets its code. */
+  /** Holds the queue and reads the features if they are unknown. After an error they stay unknown, and `then` gets its code. */
   #discover(then: (code?: number) => void): void {
     const onReply = (names: string[]): void => {
       this.features = new Set(names);
@@ -63,7 +73,8 @@ export class Negotiation {
     };
     const onError = (code: number): void => (meansNoFeatures(code) ? onReply([]) : then(code));
     this.#queue.hold();
-    this.#queue.sendAhead(new InternalRequest(readFeatures, FEATURES_PATH, { onReply, onError }));
+    if (this.features !== undefined) then();
+    else this.#queue.sendAhead(new InternalRequest(readFeatures, FEATURES_PATH, { onReply, onError }));
   }
 
   #run([step, ...laterSteps]: readonly OpeningStep[]): void {
