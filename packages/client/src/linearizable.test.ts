@@ -10,6 +10,7 @@ const READS: Record<string, (zk: ZooKeeper) => Promise<unknown>> = {
   exists: (zk) => zk.exists("/a", LINEARIZABLE),
   getData: (zk) => zk.getData("/a", LINEARIZABLE),
   getChildren: (zk) => zk.getChildren("/a", LINEARIZABLE),
+  listChildren: (zk) => zk.listChildren("/a", LINEARIZABLE).all(),
   getACL: (zk) => zk.getACL("/a", LINEARIZABLE),
   getAllChildrenNumber: (zk) => zk.getAllChildrenNumber("/a", LINEARIZABLE),
   getEphemerals: (zk) => zk.getEphemerals("/", LINEARIZABLE),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { digestAcl, worldAcl } from "@vivarium/client";
+import { digestAcl, fourLetterWord, worldAcl } from "@vivarium/client";
 import { errorOf, startGateway } from "./testing/gateway-fixture.ts";
 
 const PROBLEM = "application/problem+json";
@@ -201,5 +201,20 @@ test("weak ETags and lists match, and an unusable precondition never becomes an 
   ];
   for (const [method, url, headers, status] of cases) {
     assert.equal((await fixture.send(method, url, { headers })).status, status, `${method} ${JSON.stringify(headers)}`);
+  }
+});
+
+test("a read syncs if and only if it asks to be linearizable", async (t) => {
+  const { send, server } = await startGateway(t);
+  await send("PUT", "/v1/nodes/a");
+  const syncs = async () =>
+    Number(/^zk_op_count_sync\t(\d+)$/m.exec(await fourLetterWord(server.connectString, "mntr"))?.[1]);
+  const queries = { "": 0, "linearizable=false": 0, "linearizable=true": 1, "consistency=sync": 1 };
+  for (const route of ["nodes", "children", "acl", "locks"]) {
+    for (const [query, expected] of Object.entries(queries)) {
+      const before = await syncs();
+      const { status } = await send("GET", `/v1/${route}/a?${query}`);
+      assert.deepEqual([status, (await syncs()) - before], [200, expected], `${route}?${query}`);
+    }
   }
 });

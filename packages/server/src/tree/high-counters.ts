@@ -76,10 +76,17 @@ export class HighCounters {
     this.#floor = Math.min(1.01 * this.#highestOf(lowest), MAX_COUNTER);
   }
 
-  /** A negative counter has overflowed. A version that has wrapped around to a low value counts as 0 again. */
   #highestOf(id: NodeId): number {
     const nodes = this.#nodes;
-    const highest = Math.max(nodes.cversion(id) >>> 0, nodes.version(id) >>> 0, nodes.aversion(id) >>> 0);
-    return highest >>> TRACKED_SHIFT === 0 ? 0 : Math.min(highest, MAX_COUNTER);
+    return Math.max(usedOf(nodes.cversion(id)), usedOf(nodes.version(id)), usedOf(nodes.aversion(id)));
   }
+}
+
+/**
+ * How much of its range a counter has used, or 0 if it is too low to be tracked. A negative counter has overflowed,
+ * except for -1, which ZooKeeper gives to the versions of /zookeeper/config.
+ */
+function usedOf(counter: number): number {
+  if (counter < -1) return MAX_COUNTER;
+  return counter < 1 << TRACKED_SHIFT ? 0 : counter;
 }

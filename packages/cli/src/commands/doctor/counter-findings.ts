@@ -41,7 +41,8 @@ const percent = (usage: number): string => `${Math.floor(100 * usage)}%`;
 export function counterFindings(path: string, counters: Counters): Finding[] {
   return COUNTERS.flatMap(({ field, name, remedy }): Finding[] => {
     const value = counters[field];
-    const usage = value < 0 ? 1 : value / MAX_COUNTER;
+    // ZooKeeper sets the versions of /zookeeper/config to -1. Any other negative value has overflowed.
+    const usage = value < -1 ? 1 : value / MAX_COUNTER;
     if (usage < WARNING_USAGE) return [];
     return [
       {

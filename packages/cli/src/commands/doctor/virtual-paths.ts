@@ -1,13 +1,14 @@
 /** Finds real znodes at the paths where a server announces its protocol extensions. */
 
 import { NoAuthError, type ZooKeeper } from "@vivarium/client";
+import { VirtualPath } from "@vivarium/core/protocol";
 import type { Finding } from "./finding.ts";
 
 /** The effect of a real node at each virtual path. */
-const EFFECTS = new Map([
-  ["/zookeeper/extensions", "Vivarium's client finds no extensions, and uses its fallbacks for Apache ZooKeeper."],
-  ["/keeper/feature_flags", "ClickHouse takes this node's data for the server's feature flags."],
-  ["/keeper/max_request_size", "ClickHouse takes this node's data for the server's request size limit."],
+const EFFECTS = new Map<string, string>([
+  [VirtualPath.extensions, "Vivarium's client finds no extensions, and uses its fallbacks for Apache ZooKeeper."],
+  [VirtualPath.keeperFeatureFlags, "ClickHouse takes this node's data for the server's feature flags."],
+  [VirtualPath.keeperMaxRequestSize, "ClickHouse takes this node's data for the server's request size limit."],
 ]);
 
 /** Returns a finding if `path`, the path of an existing node, is a virtual path. */
