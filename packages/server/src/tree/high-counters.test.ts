@@ -8,7 +8,12 @@ const MAX = 0x7fff_ffff;
 const acl = [...OPEN_ACL_UNSAFE];
 
 function newTree() {
-  const tree = new DataTree({ extendedTypes: true, emulate353Ttl: false, digest: true, onDigestMismatch: assert.fail });
+  const tree = new DataTree({
+    extendedTypes: true,
+    emulate353Ttl: false,
+    digest: true,
+    onDigestMismatch: () => assert.fail(),
+  });
   const apply = (body: object): void => {
     const header = { clientId: 1n, cxid: 0, zxid: tree.lastProcessedZxid + 1, time: 1, type: (body as TxnBody).type };
     assert.equal(tree.apply({ header, body: body as TxnBody, digest: null }).err, 0);

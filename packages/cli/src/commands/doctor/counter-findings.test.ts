@@ -39,7 +39,7 @@ async function start(t: TestContext, dataDir: string, words = "*") {
     value: String(value),
   }));
   const server = await startServer({ config: parseConfig({ overrides }).config, logger: silentLogger });
-  const host = `127.0.0.1:${server.clientPort}`;
+  const host = `127.0.0.1:${server.address.port}`;
   const zk = await connect(host);
   const stop = async () => {
     await zk.close();
