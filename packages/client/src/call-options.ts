@@ -99,6 +99,12 @@ export interface AddWatchOptions extends CallOptions {
   recursive?: boolean;
   /** Receives each event. When set, events are not delivered through the watch's iterator. */
   listener?: WatchListener;
+  /**
+   * Starts with the past events whose zxid is above this one, such as a stored `watch.zxid`. The call resolves when the
+   * watch has received them. If the server cannot replay them all, the watch gets a `gap` in place of the rest; Apache
+   * ZooKeeper can replay none. Default: only future events.
+   */
+  since?: number;
 }
 
 /** Options for `reconfig`. Set either `joining` and `leaving`, or `newMembers`. */

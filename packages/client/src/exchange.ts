@@ -20,15 +20,14 @@ import { missingFeature } from "./extensions/features.ts";
 import { InternalRequest } from "./extensions/internal-request.ts";
 import { Negotiation, type OpeningStep } from "./extensions/negotiation.ts";
 import { WriteResolver, type WriteResolverOptions } from "./extensions/write-resolver.ts";
-import { GapCheck } from "./gap-check.ts";
 import { operations } from "./operations.ts";
 import { Request } from "./request.ts";
 import { badArguments, errorForResponse, malformedResponse, syncRefused, tooLarge } from "./request-failures.ts";
 import { RequestQueue, type RequestQueueOptions } from "./request-queue.ts";
-import { splitWatchLists, writeSetWatches } from "./set-watches.ts";
 import { writeSpan } from "./spans.ts";
 import { nodeEventType } from "./watch-event.ts";
 import { type PersistentWatcher, type Watcher, WatchRegistry } from "./watch-registry.ts";
+import { WatchRestorer } from "./watch-restorer.ts";
 
 export interface ExchangeOptions extends RequestQueueOptions, WriteResolverOptions {
   /** The server's jute.maxbuffer. The server closes the connection on a larger request. */
@@ -94,28 +93,27 @@ export class Exchange {
   readonly resolver: WriteResolver;
   /** True while the socket applies backpressure. Requests stay queued until it drains. */
   blocked = false;
-  /** The highest zxid seen in a response. */
+  /** The highest zxid seen in a response or a notification. */
   lastZxid: Zxid = 0;
 
   readonly #options: ExchangeOptions;
   readonly #owner: ExchangeOwner;
   readonly #negotiation: Negotiation;
+  readonly #restorer: WatchRestorer;
   readonly #reader = new Reader(new Uint8Array(0));
   #frames: FrameBuffer;
   #xid = 0;
   #pingSentMs: number | undefined;
-  /** The number of setWatches packets awaiting a response. */
-  #pendingSetWatches = 0;
-  #resumed = true;
+  #isReadOnly = false;
   #serverAcceptsTraces = false;
-  /** The last zxid of an expired session, kept until the watches are restored on the next session. */
-  #watchZxid: Zxid | undefined;
 
   constructor(options: ExchangeOptions, owner: ExchangeOwner) {
     this.#options = options;
     this.#owner = owner;
     this.queue = new RequestQueue(options);
-    const steps: OpeningStep[] = [];
+    const features = () => this.#negotiation.features;
+    this.#restorer = new WatchRestorer({ watches: this.watches, queue: this.queue, settings: options, features });
+    const steps: OpeningStep[] = [this.#restorer];
     this.resolver = new WriteResolver(options, this);
     this.#negotiation = new Negotiation(this.queue, steps, this.resolver, options.extensions);
     this.#frames = new FrameBuffer(options.maxReplyBytes, "maxReplyBytes");
@@ -143,27 +141,14 @@ export class Exchange {
   }
 
   /**
-   * Starts using a connection. Sends, in this order: the credentials, the watches to restore, the {@link GapCheck}
-   * requests that detect missed events, the requests of each {@link OpeningStep}, and the queued requests.
+   * Starts using a connection. Sends, in this order: the credentials, the watches to restore, the
+   * requests of each {@link OpeningStep}, and the queued requests.
    */
   open(nowMs: number, resumed: boolean): void {
     this.credentials.writeAll(this.output);
-    this.#restoreWatches(resumed);
+    this.#restorer.open(this.output, { resumed, isReadOnly: this.#isReadOnly });
     this.#negotiation.open(resumed);
     this.sendQueued(nowMs);
-  }
-
-  #restoreWatches(resumed: boolean): void {
-    this.#resumed = resumed;
-    for (const chunk of splitWatchLists(this.watches.listWatches())) {
-      writeSetWatches(this.output, chunk, this.#watchZxid ?? this.lastZxid);
-      this.#pendingSetWatches++;
-    }
-    this.#watchZxid = undefined;
-    if (!resumed) return;
-    for (const watcher of this.watches.persistentWatchers()) {
-      if (!watcher.recursive && watcher.missedSince !== undefined) this.queue.sendAhead(new GapCheck(watcher));
-    }
   }
 
   onConnectionLost(server: string, error: Error, nowMs: number): void {
@@ -171,15 +156,13 @@ export class Exchange {
     this.blocked = false;
     this.#frames = new FrameBuffer(this.#options.maxReplyBytes, "maxReplyBytes");
     this.#pingSentMs = undefined;
-    this.#pendingSetWatches = 0;
     this.credentials.connectionLost();
-    for (const watcher of this.watches.persistentWatchers()) watcher.missedSince ??= this.lastZxid;
+    this.#restorer.connectionLost();
     this.resolver.connectionLost(this.queue.connectionLost(), { server, cause: error }, nowMs);
   }
 
   /** Resets the last zxid, because the next session may connect to servers that are behind the expired one. */
   sessionEnded(): void {
-    this.#watchZxid ??= this.lastZxid;
     this.lastZxid = 0;
   }
 
@@ -317,6 +300,7 @@ export class Exchange {
     const reader = this.#nextReader();
     const { timeOut, sessionId, passwd } = ConnectResponse.read(reader);
     const readOnly = reader.remaining > 0 && reader.bool();
+    this.#isReadOnly = readOnly;
     this.#serverAcceptsTraces = reader.remaining === 1 && reader.byte() === TRACES_BYTE;
     return { timeoutMs: timeOut, sessionId, password: passwd ?? new Uint8Array(16), readOnly };
   }
@@ -339,10 +323,13 @@ export class Exchange {
     const xid = reader.int();
     const zxid = reader.number();
     const err = reader.int();
+    // Notifications count too, so that the next server is not behind an event that a watcher has received.
+    if (zxid > this.lastZxid) this.lastZxid = zxid;
+    if (xid !== SpecialXid.notification) this.#restorer.replied(zxid);
     switch (xid) {
       case SpecialXid.notification:
         this.#handleNotification(reader, zxid);
-        return true;
+        break;
       case SpecialXid.ping:
         this.#handlePingResponse(nowMs);
         break;
@@ -350,12 +337,11 @@ export class Exchange {
         this.#handleAuthResponse(err);
         break;
       case SpecialXid.setWatches:
-        this.#handleSetWatchesResponse(zxid);
+        this.#restorer.setWatchesAnswered(zxid, err);
         break;
       default:
         this.#handleResponse(reader, xid, zxid, err);
     }
-    if (zxid > this.lastZxid) this.lastZxid = zxid;
     return true;
   }
 
@@ -394,7 +380,7 @@ export class Exchange {
     const path = reader.ustring();
     const type = nodeEventType(code);
     this.counters.watchEvents++;
-    if (type !== undefined) this.watches.dispatch(type, path, zxid > 0 ? zxid : null);
+    if (type !== undefined) this.#restorer.notified(type, path, zxid > 0 ? zxid : null);
   }
 
   #handlePingResponse(nowMs: number): void {
@@ -413,24 +399,6 @@ export class Exchange {
     }
     credential.markRejected(() => authFailed(credential.scheme));
     this.#owner.authRefused(credential);
-  }
-
-  /**
-   * Handles a setWatches response. After the last one, reports a gap to the watches that may have missed events.
-   *
-   * For a recursive watch, the client only knows whether the zxid has advanced. After a new session, zxids cannot be
-   * compared at all, because the ensemble may be a different one.
-   */
-  #handleSetWatchesResponse(zxid: Zxid): void {
-    this.#pendingSetWatches--;
-    if (this.#pendingSetWatches > 0) return;
-    for (const watcher of this.watches.persistentWatchers()) {
-      const since = watcher.missedSince;
-      if (since === undefined || (this.#resumed && !watcher.recursive)) continue;
-      watcher.missedSince = undefined;
-      if (!this.#resumed) watcher.missed(since, "newSession");
-      else if (zxid !== since) watcher.missed(since, "reconnected");
-    }
   }
 
   #handleResponse(reader: Reader, xid: number, zxid: Zxid, err: number): void {
@@ -512,7 +480,7 @@ export class Exchange {
   #setWatch(request: Request, missing: boolean): void {
     const { operation, path } = request;
     const kind = missing ? "exist" : operation.watchesChildren === true ? "child" : "data";
-    if (operation === operations.addWatch) this.watches.addPersistent(request.watcher as PersistentWatcher);
+    if (operation.code === OpCode.addWatch) this.#restorer.added(request.watcher as PersistentWatcher);
     else this.watches.addOneShot(kind, path, request.watcher as Watcher);
   }
 }

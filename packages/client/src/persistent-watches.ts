@@ -11,26 +11,37 @@ import { addWatchMode, type Watcher } from "./watch-registry.ts";
 
 /** Sets a persistent watch. `request` is an addWatch request whose path has been validated. */
 export async function setWatch(core: ClientCore, request: Request, options: AddWatchOptions): Promise<PersistentWatch> {
-  const { recursive = false, listener, signal } = options;
+  const { recursive = false, listener, signal, since } = options;
   const { watches } = core.machine.exchange;
   const onAbort = (): void => void watch.close();
+  let endWait = (): void => undefined;
+  const liveOrEnded = new Promise<void>((resolve) => {
+    endWait = resolve;
+  });
   const watch = new PersistentWatch({
     fullPath: request.path,
     chrootLength: request.chrootLength,
     recursive,
+    since,
     listener,
     maxQueuedEvents: core.settings.maxQueuedEvents,
     remove: (removed, limits) => removeWatch(core, removed, limits),
-    onEnd: () => signal?.removeEventListener("abort", onAbort),
+    onEnd: () => {
+      signal?.removeEventListener("abort", onAbort);
+      endWait();
+    },
     lostError: (reason, at) => {
       const code = reason === "authFailed" ? ErrorCode.AUTHFAILED : ErrorCode.SESSIONEXPIRED;
       return requestError(code, { op: "watch", path: at });
     },
   });
+  watch.position.onLive = endWait;
+  const startedMs = core.driver.nowMs;
   request.number = addWatchMode(recursive);
   request.watcher = watch;
   watches.addPending(watch);
   try {
+    if (since !== undefined && !request.settled) syncIfAhead(core, request.path, since, options);
     const response = core.submit(request, options);
     if (!recursive && !request.settled) recordInitialExistence(core, watch);
     await response;
@@ -45,14 +56,33 @@ export async function setWatch(core: ClientCore, request: Request, options: AddW
     }
     throw error;
   }
+  if (since !== undefined && !watch.position.isLive) {
+    const { timeoutMs: totalMs = core.settings.requestTimeoutMs } = options;
+    const limits = { signal, timeoutMs: Math.max(0, totalMs - Math.round(core.driver.nowMs - startedMs)) };
+    try {
+      await withDeadline(core, limits, { op: "addWatch", path: watch.path }, (deadline) => deadline.wait(liveOrEnded));
+    } catch (error) {
+      void watch.close();
+      throw error;
+    }
+  }
   if (signal?.aborted === true) onAbort();
   else if (!watch.closed) signal?.addEventListener("abort", onAbort, { once: true });
   return watch;
 }
 
 /**
- * Records whether the node exists right after addWatch, so that the check for missed events after a reconnect
- * (`GapCheck`) can detect the node's deletion.
+ * `since` may come from a server that is ahead of this one, which would report a gap. A sync before the addWatch lets
+ * this server catch up. If the sync fails, the gap is still correct.
+ */
+function syncIfAhead(core: ClientCore, fullPath: string, since: number, options: AddWatchOptions): void {
+  if (since <= core.machine.exchange.lastZxid) return;
+  core.submit(new Request(operations.sync, fullPath, 0), options).catch(() => undefined);
+}
+
+/**
+ * Records whether the node exists right after addWatch, so that the check for missed events on a server without watch
+ * replay can detect the node's deletion.
  */
 function recordInitialExistence(core: ClientCore, watch: PersistentWatch): void {
   const request = new Request(operations.exists, watch.fullPath, 0);

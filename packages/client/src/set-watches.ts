@@ -7,7 +7,7 @@ import type { WatchLists } from "./watch-registry.ts";
  * The size limit for the paths in one setWatches packet. A server rejects packets above its jute.maxbuffer, so without
  * chunking a session with many watches could never be resumed (ZOOKEEPER-706).
  */
-const SET_WATCHES_CHUNK_BYTES = 128 * 1024;
+export const SET_WATCHES_CHUNK_BYTES = 128 * 1024;
 const KINDS = ["data", "exist", "child", "persistent", "recursive"] as const;
 
 /** Splits the lists into chunks with at most `limitBytes` of paths each. Returns no chunks if there are no watches. */

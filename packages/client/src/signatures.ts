@@ -75,7 +75,11 @@ const CREATE: OptionTypes<CreateOptions> = {
 };
 const SET_DATA: OptionTypes<SetDataOptions> = { ...CALL, version: NUMBER, idempotent: BOOLEAN };
 const DELETE: OptionTypes<DeleteOptions> = { ...SET_DATA, guaranteed: BOOLEAN, ifExists: BOOLEAN };
-const ADD_WATCH: OptionTypes<AddWatchOptions> = { ...CALL, recursive: BOOLEAN, listener: FUNCTION };
+const ZXID: ValueType = {
+  expected: "a zxid: an integer of 0 or more, such as watch.zxid or stat.mzxid",
+  accepts: (value) => Number.isSafeInteger(value) && (value as number) >= 0,
+};
+const ADD_WATCH: OptionTypes<AddWatchOptions> = { ...CALL, recursive: BOOLEAN, listener: FUNCTION, since: ZXID };
 const RECONFIG: OptionTypes<ReconfigOptions> = {
   ...CALL,
   joining: STRING,

@@ -18,8 +18,11 @@ export interface GapEvent {
   path: string;
   /** All events up to this zxid were delivered. */
   zxid: number;
-  /** The cause: a reconnect, a renewed session, or more than `maxQueuedEvents` unconsumed events. */
-  reason: "reconnected" | "newSession" | "overflow";
+  /**
+   * The cause: a reconnect after which the events could not be replayed, a renewed session, more than `maxQueuedEvents`
+   * unconsumed events, or a `since` option whose events are not available.
+   */
+  reason: "reconnected" | "newSession" | "overflow" | "unavailable";
 }
 
 /** The final event that a listener receives when the client terminates. */

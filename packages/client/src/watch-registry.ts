@@ -1,5 +1,6 @@
 import { AddWatchMode, type Stat, WatcherType } from "@vivarium/core/protocol";
-import type { NodeEvent } from "./watch-event.ts";
+import type { GapEvent, NodeEvent } from "./watch-event.ts";
+import type { WatchPosition } from "./watch-position.ts";
 
 /** A receiver of watch events. `deliver` must not throw. */
 export interface Watcher {
@@ -13,10 +14,9 @@ export interface PersistentWatcher extends Watcher {
   /** The path including the chroot. */
   readonly fullPath: string;
   readonly recursive: boolean;
-  /** The zxid after which events may have been missed. Undefined while the watch is set on a live connection. */
-  missedSince: number | undefined;
+  readonly position: WatchPosition;
   /** Reports that unknown events after `sinceZxid` may have been missed. */
-  missed(sinceZxid: number, reason: "reconnected" | "newSession"): void;
+  missed(sinceZxid: number, reason: GapEvent["reason"]): void;
   /**
    * Delivers the events that the watch missed after `sinceZxid`, derived from the node's current Stat. `stat` is null
    * if the node does not exist.
@@ -134,7 +134,7 @@ export class WatchRegistry {
     return sizeOf(this.#data) + sizeOf(this.#exist) + sizeOf(this.#child) + this.persistentWatchers().length;
   }
 
-  /** Delivers an event to each matching watcher once. */
+  /** Delivers a notification to each matching watcher once. Persistent watchers that are behind do not get it. */
   dispatch(type: NodeEvent["type"], path: string, zxid: number | null): void {
     const recipients = new Set<Watcher>();
     if (type === "childrenChanged") {
@@ -144,16 +144,21 @@ export class WatchRegistry {
       moveWatchers(this.#exist, path, recipients);
       if (type === "deleted") moveWatchers(this.#child, path, recipients);
     }
-    for (const watcher of this.#persistent.get(path) ?? []) recipients.add(watcher);
-    if (type !== "childrenChanged" && this.#recursive.size > 0) this.#addRecursive(path, recipients);
     for (const watcher of recipients) watcher.deliver(type, path, zxid);
+    for (const watcher of this.persistentWatchersOf(type, path)) {
+      if (!watcher.position.isLive) continue;
+      watcher.position.received(type, path, zxid);
+      watcher.deliver(type, path, zxid);
+    }
   }
 
-  /** Adds the recursive watchers on the path and its ancestors. */
-  #addRecursive(path: string, recipients: Set<Watcher>): void {
+  /** Returns the persistent watchers that an event matches: those on its path, and recursive ones on its ancestors. */
+  persistentWatchersOf(type: NodeEvent["type"], path: string): PersistentWatcher[] {
+    const watchers = [...(this.#persistent.get(path) ?? [])];
+    if (type === "childrenChanged" || this.#recursive.size === 0) return watchers;
     for (let ancestor = path; ; ancestor = ancestor.slice(0, ancestor.lastIndexOf("/")) || "/") {
-      for (const watcher of this.#recursive.get(ancestor) ?? []) recipients.add(watcher);
-      if (ancestor === "/") return;
+      for (const watcher of this.#recursive.get(ancestor) ?? []) watchers.push(watcher);
+      if (ancestor === "/") return watchers;
     }
   }
 

@@ -4,6 +4,7 @@ import type { WaitOptions } from "./deadline.ts";
 import { withoutChroot } from "./operations.ts";
 import { callError, SIGNATURES, throwIfError } from "./signatures.ts";
 import type { GapEvent, LostEvent, NodeEvent, WatchEvent, WatchListener } from "./watch-event.ts";
+import { WatchPosition } from "./watch-position.ts";
 import type { PersistentWatcher, Watcher } from "./watch-registry.ts";
 
 /** Adapts the `watch` listener of a read. It strips the chroot from event paths. */
@@ -41,6 +42,8 @@ export interface WatchSettings {
   fullPath: string;
   chrootLength: number;
   recursive: boolean;
+  /** The `since` option of `addWatch`. */
+  since?: number | undefined;
   /** The maximum number of buffered events. On overflow they are replaced by one `gap`. */
   maxQueuedEvents: number;
   listener: WatchListener | undefined;
@@ -75,6 +78,12 @@ export interface Watch extends AsyncIterableIterator<WatchEvent, undefined>, Asy
   /** Whether the watch was closed or its session has ended. */
   readonly closed: boolean;
   /**
+   * Every event up to this zxid has been given to the listener or returned by `next`, or was covered by a `gap`. Pass it
+   * as `since` to continue later. The last transaction's events may then be delivered again, because the watch cannot
+   * know that a transaction has no more events until the server sends something newer.
+   */
+  readonly zxid: number;
+  /**
    * Returns the next event, or `done` after `close`.
    * @throws {@link SessionExpiredError} or {@link AuthFailedError} if the session has ended.
    */
@@ -93,18 +102,22 @@ export interface Watch extends AsyncIterableIterator<WatchEvent, undefined>, Asy
 
 /** Delivers the session's events for one persistent watch to an iterator or a listener. */
 export class PersistentWatch implements Watch, PersistentWatcher {
-  missedSince: number | undefined = undefined;
+  readonly position: WatchPosition;
   readonly #settings: WatchSettings;
-  readonly #events = new Fifo<WatchEvent>();
+  /** The buffered events, each with the watch's position before it. */
+  readonly #events = new Fifo<{ event: WatchEvent; afterZxid: number }>();
   readonly #consumers = new Fifo<PendingNext>();
   /** Whether the node exists, as far as this watch knows. */
   #exists: boolean | undefined;
   #lastZxid = 0;
   #closed = false;
+  /** The position at which the watch ended. */
+  #endZxid: number | undefined;
   #error: Error | undefined;
 
   constructor(settings: WatchSettings) {
     this.#settings = settings;
+    this.position = new WatchPosition(settings.since);
   }
 
   get fullPath(): string {
@@ -123,6 +136,10 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     return this.#closed;
   }
 
+  get zxid(): number {
+    return this.#events.peek()?.afterZxid ?? this.#endZxid ?? this.position.zxid;
+  }
+
   // --- called by the consumer
 
   [Symbol.asyncIterator](): this {
@@ -130,7 +147,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
   }
 
   next(): Promise<IteratorResult<WatchEvent, undefined>> {
-    const event = this.#events.shift();
+    const event = this.#events.shift()?.event;
     if (event !== undefined) return Promise.resolve({ done: false, value: event });
     if (this.#error !== undefined) return Promise.reject(this.#error);
     if (this.#closed) return Promise.resolve(DONE);
@@ -146,6 +163,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     // biome-ignore lint/complexity/noArguments: surplus arguments must be rejected.
     throwIfError(callError(SIGNATURES.closeWatch, arguments.length, options));
     if (this.#closed) return;
+    this.#endZxid = this.zxid;
     this.#end();
     this.#events.drain();
     await this.#settings.remove(this, options);
@@ -157,6 +175,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
 
   #end(): void {
     this.#closed = true;
+    this.#endZxid ??= this.position.zxid;
     this.#settings.onEnd();
     for (const consumer of this.#consumers.drain()) {
       if (this.#error === undefined) consumer.resolve(DONE);
@@ -222,15 +241,14 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     }
     const consumer = this.#consumers.shift();
     if (consumer !== undefined) consumer.resolve({ done: false, value: event });
-    else if (this.#events.length < maxQueuedEvents) this.#events.push(event);
+    else if (this.#events.length < maxQueuedEvents) this.#events.push({ event, afterZxid: this.position.zxid });
     else this.#overflow();
   }
 
   /** Replaces all buffered events with one `gap`, because the consumer has to read again anyway. */
   #overflow(): void {
-    const first = this.#events.peek();
-    const zxid = first === undefined || first.zxid === null ? this.#lastZxid : first.zxid - 1;
+    const { zxid } = this;
     this.#events.drain();
-    this.#events.push({ type: "gap", path: this.path, zxid, reason: "overflow" });
+    this.#events.push({ event: { type: "gap", path: this.path, zxid, reason: "overflow" }, afterZxid: zxid });
   }
 }

@@ -42,6 +42,7 @@ import type { AuthCredential } from "./credentials.ts";
 import type { WaitOptions } from "./deadline.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
 import { abortError, NoNodeError, RequestError, requestError } from "./errors.ts";
+import { addWatchSince } from "./extensions/watch-replay.ts";
 import { FEATURES_PATH, meansNoFeatures, readFeatures } from "./extensions/features.ts";
 import { ChildListing, type ListChildrenOptions, type ListingHost } from "./extensions/list-children.ts";
 import { ACL_LIST, FUNCTION, OBJECT, POSITIVE, SIGNAL, type ValueType } from "./known-options.ts";
@@ -484,7 +485,8 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Sets a persistent watch, which lasts until it is closed, its loop exits or `signal` is aborted. After a reconnect,
-   * it delivers the changes that it missed or a `gap` event. Requires ZooKeeper 3.6 or later.
+   * it delivers the events that it missed or a `gap` event. With `since`, it starts in the past. Requires ZooKeeper 3.6
+   * or later; replaying events requires a Vivarium server.
    * @example
    * const watch = await zk.addWatch("/services", { recursive: true });
    * for await (const event of watch) console.log(event.type, event.path);
@@ -492,7 +494,7 @@ export class ZooKeeper implements AsyncDisposable {
   addWatch(path: string, options: AddWatchOptions = {}): Promise<Watch> {
     const misuse = pathCallError(SIGNATURES.addWatch, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    return setWatch(this.#core, this.#request(operations.addWatch, path), options);
+    return setWatch(this.#core, this.#request(options.since === undefined ? operations.addWatch : addWatchSince, path), options);
   }
 
   /**

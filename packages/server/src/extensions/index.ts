@@ -1,5 +1,6 @@
 /** The additions to ZooKeeper's client protocol. Pure: no I/O, no clock. See docs/internals/protocol-extensions.md. */
 export type { Dialect, ExtendedCaller } from "./discovery.ts";
+export { EventHistory } from "./event-history.ts";
 export { Extensions, type TermSupport } from "./extensions.ts";
 export { LONG_XID_VERSION, readKeeperHandshake } from "./keeper-handshake.ts";
 export { prepareKeeperWrite } from "./keeper-writes.ts";

@@ -81,6 +81,25 @@ export const watchMetrics: readonly MetricDefinition[] = [
   summary("node_deleted_watch_count", "watches", "Watches fired by one node's deletion.", "watchersOfDeleted"),
   summary("node_changed_watch_count", "watches", "Watches fired by one change of data.", "watchersOfChanged"),
   summary("node_children_watch_count", "watches", "Watches fired by one change of children.", "watchersOfChildren"),
+  gauge(
+    "watch_history_bytes",
+    "bytes",
+    "Memory of the recent changes that are kept for watch replay.",
+    ({ server }) => server?.extensions?.watchReplay?.history.sizeBytes,
+  ),
+  gauge(
+    "watch_history_changes",
+    "changes",
+    "Creates, deletes and data changes that are kept for watch replay. Divide by the write rate for the longest disconnection without a gap.",
+    ({ server }) => server?.extensions?.watchReplay?.history.recordCount,
+  ),
+  counter("watch_replay_event_count", "events", "Watch events replayed to clients.", "watchEventsReplayed"),
+  counter(
+    "watch_replay_gap_count",
+    "requests",
+    "Replays that ended in a gap, usually because the events were older than the history (`watchHistoryBytes`).",
+    "watchReplayGaps",
+  ),
 ];
 
 /** Summed by top-level path: `/a/b` and `/a/c` both count for `a`. */

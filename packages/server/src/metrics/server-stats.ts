@@ -108,6 +108,8 @@ export class ServerStats {
   readonly watchersOfDeleted = new Distribution();
   readonly watchersOfChanged = new Distribution();
   readonly watchersOfChildren = new Distribution();
+  watchEventsReplayed = 0;
+  watchReplayGaps = 0;
   /** Writes refused by a quota, by top-level path. */
   readonly quotaExceeded = new Map<string, number>();
   /** Empty containers and expired TTL nodes that were deleted. */

@@ -22,6 +22,7 @@ import {
 } from "@vivarium/core/protocol";
 import { type AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import type { Roles } from "./auth/roles.ts";
+import type { ChangeRecorder } from "./change-recorder.ts";
 import type { Crc32 } from "./crc32.ts";
 import { DigestHistory, type DigestMismatch } from "./digest-history.ts";
 import type { DigestScan } from "./digest-scan.ts";
@@ -134,6 +135,15 @@ export class DataTree {
     return this.#znodes.roles;
   }
 
+  /** Receives the changes that transactions make. Null if watch replay is disabled. */
+  get changeRecorder(): ChangeRecorder | null {
+    return this.#znodes.recorder;
+  }
+
+  set changeRecorder(recorder: ChangeRecorder | null) {
+    this.#znodes.recorder = recorder;
+  }
+
   /** The approximate heap usage of ACLs and quotas. Nodes and their data are stored off-heap. */
   get heapBytes(): number {
     return this.acls.heapBytes + this.quotas.heapBytes;
@@ -238,7 +248,10 @@ export class DataTree {
       if (index % BUSY_NODES === BUSY_NODES - 1) this.whileBusy();
       this.#znodes.delete(path, zxid, owned.first);
     }
-    for (const path of this.ephemerals(sessionId)) this.#znodes.delete(path, zxid);
+    const unlisted = this.ephemerals(sessionId);
+    // Servers may delete these nodes in different orders.
+    if (unlisted.length > 0) this.changeRecorder?.forgetThrough(zxid);
+    for (const path of unlisted) this.#znodes.delete(path, zxid);
   }
 
   // Changes outside transactions
@@ -257,7 +270,11 @@ export class DataTree {
   setConfig(data: Uint8Array, version: Zxid, timeMs: number): void {
     if (this.nodes.findPath(CONFIG_PATH) === NONE) this.#addConfigNode();
     const body: SetDataTxn = { type: OpCode.reconfig, path: CONFIG_PATH, data, version: -1 };
+    // This is no transaction, and its zxid would be out of order among the recorded changes.
+    const { changeRecorder } = this;
+    this.changeRecorder = null;
     this.#znodes.setData(body, { zxid: version, time: timeMs });
+    this.changeRecorder = changeRecorder;
   }
 
   /** Deletes the ephemeral nodes of sessions that no longer exist. A server calls this after loading its state. */

@@ -35,3 +35,6 @@ export { WatchTable } from "./watch-table.ts";
 export { createsEphemeral, readMultiOp, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
 export { type AppliedTxn, writeResult } from "./write-result.ts";
 export type { WriteRules } from "./write-rules.ts";
+export type { ChangeRecorder } from "./change-recorder.ts";
+export { heapOfAcl } from "./heap-size.ts";
+export { SubtreeMap } from "./subtree-map.ts";

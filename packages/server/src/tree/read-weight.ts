@@ -79,6 +79,7 @@ function weightOfResponse(tree: DataTree, type: number, { caller, reader, growth
     }
     case ExtendedOp.listWithData:
     case ExtendedOp.listRecursive:
+    case ExtendedOp.getEvents:
       return UNKNOWN_WEIGHT;
     case ExtendedOp.listChildren:
     case ExtendedOp.getChildrenPaginated:

@@ -18,6 +18,7 @@ import {
 } from "@vivarium/core/protocol";
 import { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
+import type { ChangeRecorder } from "./change-recorder.ts";
 import { DigestScan } from "./digest-scan.ts";
 import type { HighCounters } from "./high-counters.ts";
 import type { Hints } from "./hints.ts";
@@ -79,6 +80,7 @@ export class Znodes {
   readonly highCounters: HighCounters;
   /** Null if the tree has no roles. */
   roles: Roles | null = null;
+  recorder: ChangeRecorder | null = null;
   readonly walks = new Set<NodeWalk>();
   readonly #parts: NodeParts;
   readonly #changes: NodeChanges;
@@ -146,7 +148,8 @@ export class Znodes {
     const result: TxnResult = { type, err: ErrorCode.OK, path, node };
     if (path.startsWith(QUOTA_PATH)) result.stat = this.statOf(node);
     this.quotas.created(path, data === null ? 0 : data.length);
-    if (path === ROLES_PATH) this.#readRoles();
+    if (path === ROLES_PATH) this.#rolesChanged(zxid);
+    this.recorder?.changed(EventType.NodeCreated, path, zxid, aclId, nodes.aclId(parent));
     if (!this.watches.isEmpty) {
       this.watches.trigger(path, EventType.NodeCreated, zxid, aclId);
       this.watches.trigger(parentPath(path), EventType.NodeChildrenChanged, zxid, nodes.aclId(parent));
@@ -198,7 +201,8 @@ export class Znodes {
     this.removeDescendants(node);
     this.#removeNode(node);
     this.quotas.deleted(path, dataLength);
-    if (path === ROLES_PATH) this.#readRoles();
+    if (path === ROLES_PATH) this.#rolesChanged(zxid);
+    this.recorder?.changed(EventType.NodeDeleted, path, zxid, aclId, nodes.aclId(parent));
     if (!this.watches.isEmpty) {
       this.watches.trigger(path, EventType.NodeDeleted, zxid, aclId);
       this.watches.trigger(parentPath(path), EventType.NodeChildrenChanged, zxid, nodes.aclId(parent));
@@ -248,8 +252,10 @@ export class Znodes {
     const before = Math.max(0, nodes.dataLength(node));
     this.#changes.setData(node, data, version, stamp, hints);
     this.quotas.resized(path, (data === null ? 0 : data.length) - before);
-    if (path === ROLES_PATH) this.#readRoles();
-    this.watches.trigger(path, EventType.NodeDataChanged, stamp.zxid, nodes.aclId(node));
+    if (path === ROLES_PATH) this.#rolesChanged(stamp.zxid);
+    const aclId = nodes.aclId(node);
+    this.recorder?.changed(EventType.NodeDataChanged, path, stamp.zxid, aclId, OPEN_ACL_ID);
+    this.watches.trigger(path, EventType.NodeDataChanged, stamp.zxid, aclId);
     return { type, err: ErrorCode.OK, path, node };
   }
 
@@ -266,6 +272,12 @@ export class Znodes {
     const before = this.nodes.aclId(node);
     this.#changes.setAcl(node, aclId, aversion);
     this.acls.release(before);
+  }
+
+  /** Earlier events are not replayed, because the new roles could reveal them to a client that had no access. */
+  #rolesChanged(zxid: Zxid): void {
+    this.recorder?.forgetThrough(zxid);
+    this.#readRoles();
   }
 
   /**

@@ -1,0 +1,194 @@
+import { type Reader, utf8Length, type Writer } from "@vivarium/core/jute";
+import {
+  type ACL,
+  ErrorCode,
+  EventType,
+  GET_EVENTS_MAX_PATHS,
+  GetEventsRequest,
+  GetEventsResponse,
+  type Id,
+  Perms,
+  parentPath,
+  REPLY_HEADER_BYTES,
+  type ReplayedEvent,
+  ReplayStatus,
+} from "@vivarium/core/protocol";
+import { type AuthRegistry, type Caller, type DataTree, NONE, PARSED_BYTE_WEIGHT, SubtreeMap } from "../tree/index.ts";
+import type { EventHistory, HistoryCursor } from "./event-history.ts";
+
+/**
+ * The work after which a page ends, in bytes of skipped records. That is about 25,000 typical records under other paths,
+ * or 3,000 that must be decoded. The client asks for the next page, so this limits no result.
+ */
+const PAGE_WEIGHT = 1 << 20;
+const ACL_ENTRY_WEIGHT = 128;
+/** The encoded size of a reply without events, and of an event without its path. */
+const EMPTY_REPLY_BYTES = REPLY_HEADER_BYTES + 20;
+const EVENT_BYTES = 16;
+
+/** Running totals for the metrics. */
+export interface ReplayStats {
+  watchEventsReplayed: number;
+  watchReplayGaps: number;
+}
+
+export interface WatchReplayOptions {
+  readonly tree: DataTree;
+  readonly auth: AuthRegistry;
+  readonly history: EventHistory;
+  readonly stats: ReplayStats;
+}
+
+/**
+ * Answers getEvents: the events that persistent watches on the given paths would have received since a zxid. The request
+ * is stateless, and needs no watch on the server.
+ */
+export class WatchReplay {
+  readonly history: EventHistory;
+  readonly #options: WatchReplayOptions;
+
+  constructor(options: WatchReplayOptions) {
+    this.history = options.history;
+    this.#options = options;
+  }
+
+  /** Returns an ErrorCode. @throws ProtocolError if the request cannot be decoded */
+  getEvents(caller: Caller, reader: Reader, writer: Writer): number {
+    const request = GetEventsRequest.read(reader);
+    const pathCount = request.persistentPaths.length + request.recursivePaths.length;
+    if (pathCount > GET_EVENTS_MAX_PATHS || request.fromChange < 0) return ErrorCode.BADARGUMENTS;
+    const response = new PageScan(this.#options, request, caller.authInfo).run();
+    const { stats } = this.#options;
+    stats.watchEventsReplayed += response.events.length;
+    if (response.status === ReplayStatus.gap) stats.watchReplayGaps++;
+    GetEventsResponse.write(writer, response);
+    return ErrorCode.OK;
+  }
+}
+
+/** Collects one page of events. */
+class PageScan {
+  readonly #options: WatchReplayOptions;
+  readonly #request: GetEventsRequest;
+  readonly #authInfo: readonly Id[];
+  readonly #watched: WatchedPaths;
+  readonly #events: ReplayedEvent[] = [];
+  readonly #isReadable = new Map<readonly ACL[], boolean>();
+  #replyBytes = EMPTY_REPLY_BYTES;
+  #weight = 0;
+
+  constructor(options: WatchReplayOptions, request: GetEventsRequest, authInfo: readonly Id[]) {
+    this.#options = options;
+    this.#request = request;
+    this.#authInfo = authInfo;
+    this.#watched = new WatchedPaths(request, options.tree.hashSeed);
+  }
+
+  run(): GetEventsResponse {
+    const { history, tree } = this.#options;
+    const { fromZxid, fromChange } = this.#request;
+    const nextZxid = tree.lastProcessedZxid + 1;
+    if (fromZxid <= history.floorZxid) return this.#end(ReplayStatus.gap, fromZxid, fromChange);
+    if (fromZxid > nextZxid) return this.#end(ReplayStatus.gap, fromZxid, fromChange);
+    const cursor = history.seek(fromZxid, fromChange);
+    while (cursor.next()) {
+      if (cursor.zxid < fromZxid || (cursor.zxid === fromZxid && cursor.change < fromChange)) continue;
+      const status = this.#weight >= PAGE_WEIGHT ? ReplayStatus.more : this.#add(cursor);
+      if (status !== undefined) return this.#end(status, cursor.zxid, cursor.change);
+    }
+    return this.#end(ReplayStatus.done, nextZxid, 0);
+  }
+
+  #end(status: ReplayStatus, nextZxid: number, nextChange: number): GetEventsResponse {
+    return { status, nextZxid, nextChange, events: this.#events };
+  }
+
+  /** Adds the events of one record, or none of them and returns the status with which the page ends. */
+  #add(record: HistoryCursor): ReplayStatus | undefined {
+    this.#weight += record.sizeBytes;
+    if (!record.pathStartsWith(this.#watched.commonPrefix)) return undefined;
+    this.#weight += record.sizeBytes * PARSED_BYTE_WEIGHT;
+    const events = this.#visibleEvents(record);
+    if (events.some(({ path }) => this.#isRevoked(path))) return ReplayStatus.gap;
+    for (const { path } of events) this.#replyBytes += EVENT_BYTES + utf8Length(path);
+    if (this.#replyBytes > this.#request.maxReplyBytes)
+      return this.#events.length > 0 ? ReplayStatus.more : ReplayStatus.gap;
+    this.#events.push(...events);
+    return undefined;
+  }
+
+  /** The events that the caller would have received when the change was applied, in the order of `Znodes`. */
+  #visibleEvents(record: HistoryCursor): ReplayedEvent[] {
+    const { zxid, type } = record;
+    const path = record.readPath() || "/";
+    const events: ReplayedEvent[] = [];
+    if (this.#watched.hasNode(path) && this.#couldRead(path, record.aclId)) events.push({ zxid, type, path });
+    if (type === EventType.NodeDataChanged) return events;
+    const parent = parentPath(path) || "/";
+    if (this.#watched.hasChildrenOf(parent) && this.#couldRead(parent, record.parentAclId))
+      events.push({ zxid, type: EventType.NodeChildrenChanged, path: parent });
+    return events;
+  }
+
+  /** The current roles also applied to every record, because the history forgets its records when the roles change. */
+  #couldRead(path: string, recordedAclId: number): boolean {
+    const { tree, auth, history } = this.#options;
+    if (tree.roles !== null && !auth.checkRoles(tree.roles, path, Perms.READ, this.#authInfo)) return false;
+    return this.#grantsRead(history.aclOf(recordedAclId));
+  }
+
+  /** Whether a node exists at the path now, and the caller may not read it. */
+  #isRevoked(path: string): boolean {
+    const { nodes, acls } = this.#options.tree;
+    const node = nodes.findPath(path);
+    return node !== NONE && !this.#grantsRead(acls.get(nodes.aclId(node)));
+  }
+
+  #grantsRead(acl: readonly ACL[]): boolean {
+    let isReadable = this.#isReadable.get(acl);
+    if (isReadable === undefined) {
+      this.#weight += acl.length * ACL_ENTRY_WEIGHT;
+      isReadable = this.#options.auth.checkACL(acl, Perms.READ, this.#authInfo);
+      this.#isReadable.set(acl, isReadable);
+    }
+    return isReadable;
+  }
+}
+
+/** The paths of a request. They match events as the watches in `WatchTable` do. */
+class WatchedPaths {
+  /** An ASCII prefix of all the paths, and therefore of every change that matters to them. */
+  readonly commonPrefix: string;
+  readonly #persistent: SubtreeMap<true>;
+  readonly #recursive: SubtreeMap<true>;
+
+  constructor({ persistentPaths, recursivePaths }: GetEventsRequest, hashSeed: number | undefined) {
+    this.#persistent = new SubtreeMap(hashSeed);
+    this.#recursive = new SubtreeMap(hashSeed);
+    for (const path of persistentPaths) this.#persistent.set(path, true);
+    for (const path of recursivePaths) this.#recursive.set(path, true);
+    const prefix = commonAsciiPrefix([...persistentPaths, ...recursivePaths]);
+    // A transaction may name the root as "", which does not start with "/".
+    this.commonPrefix = prefix === "/" ? "" : prefix;
+  }
+
+  hasNode(path: string): boolean {
+    return this.hasChildrenOf(path) || this.#recursive.candidates(path).some(({ top }) => path.startsWith(top));
+  }
+
+  /** Recursive watches get no NodeChildrenChanged. */
+  hasChildrenOf(path: string): boolean {
+    return !this.#persistent.isEmpty && this.#persistent.get(path) !== undefined;
+  }
+}
+
+function commonAsciiPrefix(paths: readonly string[]): string {
+  const first = paths[0] ?? "";
+  let length = first.length;
+  for (const path of paths) {
+    let same = 0;
+    while (same < length && path.charCodeAt(same) === first.charCodeAt(same) && path.charCodeAt(same) < 0x80) same++;
+    length = same;
+  }
+  return first.slice(0, length);
+}
