@@ -141,8 +141,8 @@ export class Exchange {
   }
 
   /**
-   * Starts using a connection. Sends, in this order: the credentials, the watches to restore, the
-   * requests of each {@link OpeningStep}, and the queued requests.
+   * Starts using a connection. Sends, in this order: the credentials, the watches to restore, the requests of each
+   * {@link OpeningStep}, and the queued requests.
    */
   open(nowMs: number, resumed: boolean): void {
     this.credentials.writeAll(this.output);

@@ -67,7 +67,8 @@ async function checkInferredTypes(zk: ZooKeeper): Promise<void> {
     event.type === "moved";
     // @ts-expect-error: only a gap has a reason
     event.reason;
-    if (event.type === "gap") assertSameType<typeof event.reason, "reconnected" | "newSession" | "overflow" | "unavailable">(true);
+    if (event.type === "gap")
+      assertSameType<typeof event.reason, "reconnected" | "newSession" | "overflow" | "unavailable">(true);
   }
   for await (const event of zk.sessionEvents()) {
     // @ts-expect-error: only some events have this field

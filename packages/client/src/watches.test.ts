@@ -231,6 +231,7 @@ function newWatch(options: {
 
 test("a slow consumer receives one gap instead of the buffered events", async () => {
   const watch = newWatch({ maxQueuedEvents: 3 });
+  watch.position.replayedThrough(100);
   for (let zxid = 101; zxid <= 104; zxid++) watch.deliver("dataChanged", "/a", zxid);
   watch.deliver("dataChanged", "/a", 105);
   assert.deepEqual((await watch.next()).value, { type: "gap", path: "/a", zxid: 100, reason: "overflow" });

@@ -42,9 +42,9 @@ import type { AuthCredential } from "./credentials.ts";
 import type { WaitOptions } from "./deadline.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
 import { abortError, NoNodeError, RequestError, requestError } from "./errors.ts";
-import { addWatchSince } from "./extensions/watch-replay.ts";
 import { FEATURES_PATH, meansNoFeatures, readFeatures } from "./extensions/features.ts";
 import { ChildListing, type ListChildrenOptions, type ListingHost } from "./extensions/list-children.ts";
+import { addWatchSince } from "./extensions/watch-replay.ts";
 import { ACL_LIST, FUNCTION, OBJECT, POSITIVE, SIGNAL, type ValueType } from "./known-options.ts";
 import type { ClientLogger } from "./logger.ts";
 import {
@@ -494,7 +494,11 @@ export class ZooKeeper implements AsyncDisposable {
   addWatch(path: string, options: AddWatchOptions = {}): Promise<Watch> {
     const misuse = pathCallError(SIGNATURES.addWatch, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    return setWatch(this.#core, this.#request(options.since === undefined ? operations.addWatch : addWatchSince, path), options);
+    return setWatch(
+      this.#core,
+      this.#request(options.since === undefined ? operations.addWatch : addWatchSince, path),
+      options,
+    );
   }
 
   /**

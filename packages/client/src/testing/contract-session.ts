@@ -214,9 +214,11 @@ export const sessionCases: ContractCase[] = [
       proxy.accepts = true;
       await roundTrip(proxied);
       await roundTrip(proxied);
-      for (const expectedEntry of ["created /new", "deleted /gone", "persistent dataChanged /a", "recursive gap /"]) {
-        assert.ok(events.includes(expectedEntry), `${expectedEntry} is missing among ${events.join(", ")}`);
-      }
+      const recursiveEvents = (await proxied.features()).includes("watch-replay")
+        ? ["recursive created /new", "recursive deleted /gone", "recursive dataChanged /a"]
+        : ["recursive gap /"];
+      const expected = ["created /new", "deleted /gone", "persistent dataChanged /a", ...recursiveEvents];
+      assert.deepEqual(events.sort(), expected.sort());
       events.length = 0;
       await zk.setData("/a", "2");
       await proxied.sync();

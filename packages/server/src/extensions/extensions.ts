@@ -3,9 +3,11 @@ import { ErrorCode, ExtendedOp, Feature, OpCode } from "@vivarium/core/protocol"
 import type { ServerConfig } from "../config/index.ts";
 import type { AuthRegistry, DataTree, Reads } from "../tree/index.ts";
 import { type DiscoverySource, type ExtendedCaller, readVirtualNode } from "./discovery.ts";
+import { EventHistory } from "./event-history.ts";
 import { KeeperChecks } from "./keeper-checks.ts";
 import { KeeperReads } from "./keeper-reads.ts";
 import { PagedChildren } from "./paged-children.ts";
+import { type ReplayStats, WatchReplay } from "./watch-replay.ts";
 import { planWrite, type WritePlan } from "./write-plan.ts";
 
 /** What the rest of the ensemble supports during one term. */
@@ -24,6 +26,8 @@ export interface ExtensionsOptions {
   readonly reads: Reads;
   readonly replyLimits: { readonly getChildrenMaxBytes: number; readonly multiReadMaxBytes: number };
   readonly support: TermSupport;
+  readonly isReadOnly: boolean;
+  readonly stats: ReplayStats;
 }
 
 /**
@@ -34,16 +38,21 @@ export class Extensions implements DiscoverySource {
   readonly hasCapableLeader: boolean;
   readonly supportsTtlNodes: boolean;
   readonly maxRequestBytes: number;
+  /** Null if `watchHistoryBytes` is 0, and in read-only mode, where the tree may hold uncommitted transactions. */
+  readonly watchReplay: WatchReplay | null;
   readonly #reads: Reads;
   readonly #keeperChecks: KeeperChecks;
   readonly #keeperReads: KeeperReads;
   readonly #support: TermSupport;
   readonly #pagedChildren: PagedChildren;
 
-  constructor({ config, tree, auth, reads, replyLimits, support }: ExtensionsOptions) {
+  constructor({ config, tree, auth, reads, replyLimits, support, isReadOnly, stats }: ExtensionsOptions) {
     this.hasCapableLeader = support.hasCapableLeader;
     this.supportsTtlNodes = config.extendedTypesEnabled;
     this.maxRequestBytes = config.maxBufferBytes;
+    const history = tree.changeRecorder;
+    this.watchReplay =
+      history instanceof EventHistory && !isReadOnly ? new WatchReplay({ tree, auth, history, stats }) : null;
     this.#reads = reads;
     this.#keeperChecks = new KeeperChecks({ tree, auth });
     this.#keeperReads = new KeeperReads({ tree, auth, maxNodes: config.listMaxNodes, ...replyLimits });
@@ -56,6 +65,7 @@ export class Extensions implements DiscoverySource {
   features(_caller: ExtendedCaller): Feature[] {
     const features: Feature[] = [Feature.pagedChildren, Feature.keeperReads];
     if (this.hasCapableLeader) features.push(Feature.keeperWrites);
+    if (this.watchReplay !== null) features.push(Feature.watchReplay);
     return features;
   }
 
@@ -103,6 +113,8 @@ export class Extensions implements DiscoverySource {
       case ExtendedOp.listWithData:
       case ExtendedOp.listRecursive:
         return this.#keeperReads.list(type, caller, reader, writer);
+      case ExtendedOp.getEvents:
+        return this.watchReplay?.getEvents(caller, reader, writer) ?? ErrorCode.UNIMPLEMENTED;
       case ExtendedOp.listChildren:
         return this.#pagedChildren.listChildren(caller, reader, writer);
       case ExtendedOp.getChildrenPaginated:

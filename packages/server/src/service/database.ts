@@ -3,6 +3,7 @@ import { ProtocolError } from "@vivarium/core/jute";
 import { type Txn, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
+import { EventHistory } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { type SnapshotFile, SnapshotParser, Storage } from "../storage/index.ts";
 import {
@@ -153,6 +154,13 @@ export class Database {
 
   /** Attaches the histories that the protocol extensions record while the tree is exact. */
   #withHistories(tree: DataTree): DataTree {
+    const { config, environment } = this.#options;
+    if (config.extensionsEnabled && config.watchHistoryBytes > 0) {
+      const { budget } = environment;
+      const events = new EventHistory({ acls: tree.acls, limitBytes: config.watchHistoryBytes, budget });
+      tree.changeRecorder = events;
+      tree.exactness.listen(events);
+    }
     return tree;
   }
 

@@ -13,6 +13,7 @@ export type ServerInService = Pick<
   | "config"
   | "connectionOf"
   | "connectionThrottle"
+  | "extensions"
   | "lastProcessedZxid"
   | "lastZxid"
   | "latestCommitted"

@@ -147,9 +147,9 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     const { auth } = this;
     const limits = replyLimits(config, listener.memoryBudget.limitBytes);
     const reads = new Reads({ tree, auth, ...limits });
-    const { support } = options;
+    const { support, stats, isReadOnly = false } = options;
     this.extensions = config.extensionsEnabled
-      ? new Extensions({ config, tree, auth, reads, replyLimits: limits, support })
+      ? new Extensions({ config, tree, auth, reads, replyLimits: limits, support, isReadOnly, stats })
       : null;
     this.dispatcher = this.#createDispatcher(options, reads);
     const random = () => options.random.int(2 ** 32) / 2 ** 32;
