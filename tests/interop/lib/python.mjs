@@ -3,8 +3,13 @@ import { join } from "node:path";
 import { must, needPrograms } from "./command.mjs";
 import { cached } from "./paths.mjs";
 
-/** Installs a command-line tool from PyPI into its own virtual environment in the cache, and returns the program's path. */
+/** Installs a command-line tool from PyPI, and returns the program's path. */
 export async function pipProgram(name, version) {
+  return join(await pipEnvironment(name, version), "bin", name);
+}
+
+/** Installs a package from PyPI into its own virtual environment in the cache, and returns that directory. */
+export async function pipEnvironment(name, version, pipFlags = []) {
   await needPrograms(["python3"], ["python3", "python3-venv"]);
   const venv = cached(name);
   const stamp = join(venv, "installed");
@@ -13,8 +18,8 @@ export async function pipProgram(name, version) {
   if (!existsSync(stamp) || readFileSync(stamp, "utf8") !== expected) {
     console.log(`interop: fetching ${name} with pip`);
     await must("python3", ["-m", "venv", "--clear", venv]);
-    await must(join(venv, "bin", "python"), ["-m", "pip", "install", "-q", `${name}==${version}`]);
+    await must(join(venv, "bin", "python"), ["-m", "pip", "install", "-q", ...pipFlags, `${name}==${version}`]);
     writeFileSync(stamp, expected);
   }
-  return join(venv, "bin", name);
+  return venv;
 }

@@ -1,0 +1,133 @@
+// Runs a current ClickHouse against Vivarium, and checks that it uses ClickHouse Keeper's operations. The embedded engine
+// has no interserver port, so it cannot insert into replicated tables. `--systems` covers those with an older version.
+
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { startEnsemble } from "../lib/ensemble.mjs";
+import { until } from "../lib/net.mjs";
+import { RawClient } from "../lib/raw-client.mjs";
+import { temporaryDir } from "../lib/suite.mjs";
+import { startVivarium } from "../lib/vivarium.mjs";
+import { ClickHouse, installClickHouse, startBucket } from "./clickhouse.mjs";
+import { startCountingProxy } from "./counting-proxy.mjs";
+
+const NONODE = -101;
+const EXPECTED_OPS = { multiRead: 22, checkNotExists: 501, createIfNotExists: 502, removeRecursive: 503 };
+
+const python = await installClickHouse();
+const bucket = await startBucket();
+const standalone = await startVivarium({ dataDir: temporaryDir() });
+// Long timeouts keep a busy machine from causing an election, which would end ClickHouse's session.
+const config = { tickTime: 2000 };
+const ensemble = await startEnsemble({ kind: () => "vivarium", dir: temporaryDir(), config });
+after(async () => {
+  bucket.close();
+  await Promise.all([standalone.kill(), ensemble.kill()]);
+});
+
+/** A step is a statement, a query with its expected rows, or a znode that must not exist. */
+function scenarios(root) {
+  const queue = (mode) => [
+    "set stream_like_engine_allow_direct_select = 1",
+    `create table ${mode}(k Int8) engine = S3Queue('${bucket.url}', NOSIGN, 'CSV') settings mode = '${mode}', keeper_path = '${root}/${mode}', commit_on_select = 1`,
+    [`select count() from ${mode}`, "5"],
+    [`select count() from ${mode}`, "0"],
+    `drop table ${mode} sync`,
+    { deleted: `${root}/${mode}` },
+  ];
+  return {
+    KeeperMap: [
+      "create table m(k Int8, v Int8) engine = KeeperMap('/m') primary key k",
+      "insert into m select number, 1 from numbers(20)",
+      "alter table m update v = 2 where k = 5",
+      "delete from m where k = 6",
+      ["select sum(v) from m", "20"],
+      ["select v from m where k in (5, 6)", "2"],
+      "truncate table m",
+      ["select count() from m", "0"],
+      "drop table m sync",
+    ],
+    generateSerialID: [["select uniqExact(generateSerialID('a')) from numbers(3)", "3"]],
+    "ReplicatedMergeTree is created and dropped": [
+      `create table t(k Int8) engine = ReplicatedMergeTree('${root}/t', 'a') order by k`,
+      ["select count() from t", "0"],
+      "drop table t sync",
+      { deleted: `${root}/t` },
+    ],
+    "unordered S3Queue": queue("unordered"),
+    "ordered S3Queue": queue("ordered"),
+    "user-defined functions": [
+      "create function f as x -> x + 1",
+      "system reload functions",
+      ["select f(0)", "1"],
+      "drop function f",
+    ],
+    "named collections": [
+      "create named collection n as a = 1",
+      "alter named collection n set a = 2",
+      ["select count() from system.named_collections", "1"],
+      "drop named collection n",
+    ],
+    workloads: ["create workload all", ["select count() from system.workloads", "1"], "drop workload all"],
+    transactions: [
+      "create table x(k Int8) engine = MergeTree order by k",
+      ...["begin transaction", "insert into x values (1)", "commit"],
+      ...["begin transaction", "insert into x values (2)", "rollback"],
+      ["select sum(k) from x", "1"],
+      "drop table x sync",
+    ],
+  };
+}
+
+async function runStep(clickHouse, port, step) {
+  if (typeof step === "string") return void (await clickHouse.query(step));
+  if (Array.isArray(step)) return assert.equal(await clickHouse.query(step[0]), step[1], step[0]);
+  const client = await RawClient.connect({ port, timeOut: 20_000 });
+  const { err } = await client.call("exists", { path: step.deleted });
+  await client.close();
+  assert.equal(err, NONODE, `${step.deleted} is deleted`);
+}
+
+const ports = {
+  "a standalone server": async () => standalone.port,
+  "a leader": async () => (await ensemble.leader()).port,
+  "a follower": async () => (await ensemble.followers())[0].port,
+};
+
+let runs = 0;
+for (const [role, portOf] of Object.entries(ports)) {
+  for (const xidBits of [32, 64]) {
+    test(`ClickHouse uses Keeper's operations on ${role}, with ${xidBits}-bit xids`, async (t) => {
+      const port = await portOf();
+      const root = `/clickhouse-${++runs}`;
+      const proxy = await startCountingProxy(port);
+      const clickHouse = new ClickHouse({ python, port: proxy.port, root, zookeeper: { use_xid_64: xidBits === 64 } });
+      t.after(() => clickHouse.kill().then(proxy.close));
+      for (const [title, steps] of Object.entries(scenarios(root))) {
+        await t.test(title, async () => {
+          for (const step of steps) await runStep(clickHouse, port, step);
+        });
+      }
+      for (const [name, op] of Object.entries(EXPECTED_OPS)) assert.ok(proxy.ops.has(op), `${name} was sent`);
+      assert.deepEqual(proxy.versions, [xidBits === 64 ? 11 : 0], "the client kept its first session");
+    });
+  }
+}
+
+for (const zookeeper of [{ use_compression: true }, { use_compression: true, use_xid_64: true }]) {
+  test(`ClickHouse with ${Object.keys(zookeeper).join(" and ")} continues without compression`, async (t) => {
+    const clickHouse = new ClickHouse({ python, port: standalone.port, root: `/clickhouse-${++runs}`, zookeeper });
+    t.after(() => clickHouse.kill());
+    assert.equal(await clickHouse.query("select generateSerialID('a')"), "0");
+  });
+}
+
+test("the server refuses ClickHouse's tracing handshake, and logs the setting to change", async (t) => {
+  // The server throttles repeated log messages, so this case needs its own.
+  const server = await startVivarium({ dataDir: temporaryDir() });
+  const zookeeper = { pass_opentelemetry_tracing_context: true, num_connection_retries: 0 };
+  const clickHouse = new ClickHouse({ python, port: server.port, root: "/refused", zookeeper });
+  t.after(() => Promise.all([clickHouse.kill(), server.kill()]));
+  await assert.rejects(clickHouse.query("select generateSerialID('a')"), /ZooKeeper|Keeper/);
+  await until("the log message", () => server.output.includes("set pass_opentelemetry_tracing_context to false"));
+});
