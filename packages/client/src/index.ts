@@ -86,6 +86,7 @@ export {
   UnimplementedError,
   UnknownSessionError,
 } from "./errors.ts";
+export type { ChildrenWithData, ChildrenWithDataOptions, ChildWithData } from "./extensions/children-with-data.ts";
 export type { ChildListing, ChildrenPage, ListChildrenOptions } from "./extensions/list-children.ts";
 export { type FourLetterWordOptions, fourLetterWord } from "./four-letter-word.ts";
 export type { ClientLogger } from "./logger.ts";

@@ -101,6 +101,11 @@ export const SIGNATURES = {
   setData: signature("await zk.setData(path, data, { version: stat.version })", 3, { ...SET_DATA, codec: CODEC }),
   getChildren: signature("await zk.getChildren(path, { watch: listener })", 2, READ),
   listChildren: signature("for await (const name of zk.listChildren(path, { pageSize, cursor }))", 2, LIST_CHILDREN),
+  getChildrenWithData: signature("await zk.getChildrenWithData(path, { atomic: true, codec })", 2, {
+    ...CONSISTENCY,
+    atomic: BOOLEAN,
+    codec: CODEC,
+  }),
   getAllChildrenNumber: signature("await zk.getAllChildrenNumber(path, { timeoutMs })", 2, CONSISTENCY),
   getEphemerals: signature('await zk.getEphemerals("/", { timeoutMs })', 2, CONSISTENCY),
   getACL: signature("await zk.getACL(path, { timeoutMs })", 2, CONSISTENCY),
@@ -141,6 +146,7 @@ export const SIGNATURES = {
   multiRead: { ...signature("await zk.multiRead().getData(path).commit()", 0), name: "multiRead" },
   multiGetData: signature("zk.multiRead().getData(path, { codec })", 2, { codec: CODEC }),
   multiGetChildren: signature("zk.multiRead().getChildren(path)", 1),
+  multiGetChildrenWithData: signature("zk.multiRead().getChildrenWithData(path, { codec })", 2, { codec: CODEC }),
   commitReads: signature("await transaction.commit({ linearizable: true })", 1, CONSISTENCY),
   commit: signature("await transaction.commit({ timeoutMs })", 1, CALL),
 } satisfies Record<string, Signature>;

@@ -3,17 +3,25 @@ import {
   type ACL,
   CreateMode,
   ErrorCode,
+  ExtendedOp,
   isSequential,
   isTtl,
   type MultiOp,
   type MultiResult,
   OpCode,
+  type ReadPart,
   type Stat,
 } from "@vivarium/core/protocol";
 import { createProblem, encodeOrThrow, type MaybeCodec, versionProblem } from "./arguments.ts";
 import type { CallOptions, ConsistencyOptions, MultiCreateOptions } from "./call-options.ts";
 import type { CodecError, DataCodec } from "./codec.ts";
 import { type RequestError, requestError } from "./errors.ts";
+import {
+  type ChildrenWithData,
+  decodeChildren,
+  type ListWithDataResult,
+  listWithDataPart,
+} from "./extensions/children-with-data.ts";
 import { type CreateResult, type GetDataResult, withoutChroot } from "./operations.ts";
 import type { Data } from "./request.ts";
 import { explainErrorCode } from "./request-failures.ts";
@@ -26,6 +34,11 @@ export interface TransactionHost {
   /** Validates a path and prepends the chroot. @throws BadArgumentsError */
   resolve(op: string, path: string, sequential: boolean): string;
   send(writes: boolean, ops: MultiOp[], options: ConsistencyOptions | undefined): Promise<MultiResult[]>;
+  /** Sends a multiRead that needs the protocol extensions. */
+  sendExtendedReads(
+    parts: ReadPart[],
+    options: ConsistencyOptions | undefined,
+  ): Promise<(MultiResult | ListWithDataResult)[]>;
 }
 
 /**
@@ -167,7 +180,7 @@ export type ReadResult<T> =
  */
 export class ReadTransaction<Results extends readonly unknown[] = []> {
   readonly #host: TransactionHost;
-  readonly #ops: MultiOp[] = [];
+  readonly #ops: ReadPart[] = [];
   /** Codecs by operation index. */
   readonly #codecs = new Map<number, DataCodec<unknown>>();
 
@@ -198,24 +211,52 @@ export class ReadTransaction<Results extends readonly unknown[] = []> {
     return this as unknown as ReadTransaction<[...Results, ReadResult<string[]>]>;
   }
 
+  /**
+   * Adds a read of a node's children with the data and Stat of each. It needs a Vivarium server: on any other, `commit`
+   * fails with {@link UnimplementedError} and sends nothing.
+   */
+  getChildrenWithData(path: string): ReadTransaction<[...Results, ReadResult<ChildrenWithData>]>;
+  /** Adds a read of a node's children with the Stat of each and its data, decoded by `options.codec`. */
+  getChildrenWithData<T>(
+    path: string,
+    options: { codec: DataCodec<T> },
+  ): ReadTransaction<[...Results, ReadResult<ChildrenWithData<T>>]>;
+  getChildrenWithData(path: string, options: MaybeCodec = {}): unknown {
+    throwIfError(pathCallError(SIGNATURES.multiGetChildrenWithData, arguments.length, path, options));
+    const fullPath = this.#host.resolve("getChildrenWithData", path, false);
+    if (options.codec !== undefined) this.#codecs.set(this.#ops.length, options.codec);
+    this.#ops.push(listWithDataPart(fullPath));
+    return this;
+  }
+
   /** Sends the reads. A failed read yields a "rejected" entry. The call itself rejects only if the request fails. */
   async commit(options?: ConsistencyOptions): Promise<Results> {
     throwIfError(callError(SIGNATURES.commitReads, arguments.length, options));
-    const results = await this.#host.send(false, this.#ops, options);
+    const ops = this.#ops;
+    const results = await (ops.every(isStandardRead)
+      ? this.#host.send(false, ops, options)
+      : this.#host.sendExtendedReads(ops, options));
     return Promise.allSettled(
       results.map((result, index) => this.#read(result, index)),
     ) as Promise<unknown> as Promise<Results>;
   }
 
-  async #read(result: MultiResult, index: number): Promise<unknown> {
-    const op = this.#ops[index] as MultiOp;
+  async #read(result: MultiResult | ListWithDataResult, index: number): Promise<unknown> {
+    const op = this.#ops[index] as ReadPart;
     if (result.type === OpCode.error) throw operationError(result, op, index, this.#host);
-    const value = outcomeOf(result, this.#host);
     const codec = this.#codecs.get(index);
+    const path = withoutChroot(op.path, this.#host.chroot.length);
+    if (result.type === ExtendedOp.listWithData)
+      return codec === undefined ? result.list : decodeChildren(result.list, path, codec);
+    const value = outcomeOf(result, this.#host);
     if (codec === undefined) return value;
     const { data, stat } = value as GetDataResult;
-    return { data: await codec.decode(data, withoutChroot(op.path, this.#host.chroot.length)), stat };
+    return { data: await codec.decode(data, path), stat };
   }
+}
+
+function isStandardRead(part: ReadPart): part is ReadPart & MultiOp {
+  return part.type === OpCode.getData || part.type === OpCode.getChildren;
 }
 
 function throwIfInvalid(op: string, path: string, problem: string | undefined): void {
@@ -236,9 +277,15 @@ const OP_NAMES: Record<number, string> = {
   [OpCode.check]: "check",
   [OpCode.getData]: "getData",
   [OpCode.getChildren]: "getChildren",
+  [ExtendedOp.listWithData]: "getChildrenWithData",
 };
 
-function operationError(result: MultiResult, op: MultiOp, index: number, host: TransactionHost): RequestError {
+function operationError(
+  result: MultiResult,
+  op: MultiOp | ReadPart,
+  index: number,
+  host: TransactionHost,
+): RequestError {
   const code = result.type === OpCode.error ? result.err : ErrorCode.SYSTEMERROR;
   const path = withoutChroot(op.path, host.chroot.length);
   const name = OP_NAMES[op.type] ?? "multi";

@@ -21,7 +21,7 @@ export interface TreeClient {
  * Returns a function that gives the options for each request of a multi-step operation: the caller's signal and the
  * remaining part of the caller's timeout.
  */
-function limitsOf(zk: TreeClient, { signal, timeoutMs }: CallOptions): () => CallOptions {
+export function limitsOf(zk: TreeClient, { signal, timeoutMs }: CallOptions): () => CallOptions {
   const signalOption = signal === undefined ? {} : { signal };
   if (timeoutMs === undefined) return () => signalOption;
   const untilMs = zk.nowMs() + timeoutMs;

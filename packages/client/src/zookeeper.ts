@@ -42,6 +42,14 @@ import type { AuthCredential } from "./credentials.ts";
 import type { WaitOptions } from "./deadline.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
 import { abortError, NoNodeError, RequestError, requestError } from "./errors.ts";
+import {
+  type ChildrenWithData,
+  type ChildrenWithDataOptions,
+  decodeChildren,
+  extendedMultiRead,
+  getChildrenWithData,
+  listWithData,
+} from "./extensions/children-with-data.ts";
 import { FEATURES_PATH, meansNoFeatures, readFeatures } from "./extensions/features.ts";
 import { ChildListing, type ListChildrenOptions, type ListingHost } from "./extensions/list-children.ts";
 import { addWatchSince } from "./extensions/watch-replay.ts";
@@ -365,6 +373,39 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /**
+   * Returns the node's children with the data and Stat of each, and the node's own Stat. A Vivarium server reads them in
+   * one request, from one state of the tree.
+   *
+   * If the server cannot, because it is Apache ZooKeeper or the list exceeds its limits, the client lists the children
+   * and reads each one. The result then has `atomic: false`, and omits children that were deleted meanwhile. The timeout
+   * covers all steps.
+   * @throws {@link NoNodeError}, or {@link NoAuthError} if the node or any child is unreadable. With `options.atomic`,
+   * also {@link UnimplementedError}, or {@link MarshallingError} for a list that is too large.
+   * @example
+   * const { children } = await zk.getChildrenWithData("/services");
+   * for (const { name, data } of children) console.log(name, data?.toString());
+   */
+  getChildrenWithData(path: string, options?: ChildrenWithDataOptions): Promise<ChildrenWithData>;
+  /**
+   * Returns the node's children with the Stat of each and its data, decoded by `options.codec`.
+   * @throws the codec's error, usually a {@link CodecError}, or any error of a plain `getChildrenWithData`.
+   */
+  getChildrenWithData<T>(
+    path: string,
+    options: ChildrenWithDataOptions & { codec: DataCodec<T> },
+  ): Promise<ChildrenWithData<T>>;
+  getChildrenWithData(path: string, options: ChildrenWithDataOptions & MaybeCodec = {}): Promise<unknown> {
+    const misuse = pathCallError(SIGNATURES.getChildrenWithData, arguments.length, path, options);
+    if (misuse !== undefined) return Promise.reject(misuse);
+    const listAtomically = (limits: ConsistencyOptions) =>
+      this.#core.submit(this.#request(listWithData, path), limits) as Promise<ChildrenWithData>;
+    const client = { ...this.#basicOperations(), listAtomically };
+    const list = getChildrenWithData(client, path, { ...options });
+    const { codec } = options;
+    return codec === undefined ? list : list.then((result) => decodeChildren(result, path, codec));
+  }
+
+  /**
    * Returns the number of descendants of a node. Requires ZooKeeper 3.6 or later.
    * @throws {@link NoNodeError} or {@link NoAuthError}.
    */
@@ -476,6 +517,11 @@ export class ZooKeeper implements AsyncDisposable {
       send: (writes: boolean, ops: MultiOp[], options) => {
         const request = new Request(writes ? operations.multi : operations.multiRead, "", 0);
         request.detail = ops;
+        return this.#core.submit(request, options) as Promise<MultiResult[]>;
+      },
+      sendExtendedReads: (parts, options) => {
+        const request = new Request(extendedMultiRead, "", 0);
+        request.detail = parts;
         return this.#core.submit(request, options) as Promise<MultiResult[]>;
       },
     };

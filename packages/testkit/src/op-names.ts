@@ -12,6 +12,8 @@ const TYPES = {
   getChildren: [OpCode.getChildren, OpCode.getChildren2],
   /** One page. On a server without extensions, the client sends getChildren instead. */
   listChildren: [ExtendedOp.listChildren],
+  /** On a server without extensions, the client sends getChildren and getData instead. */
+  getChildrenWithData: [ExtendedOp.listWithData],
   getAllChildrenNumber: [OpCode.getAllChildrenNumber],
   getEphemerals: [OpCode.getEphemerals],
   getACL: [OpCode.getACL],

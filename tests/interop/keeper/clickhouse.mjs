@@ -25,7 +25,7 @@ export class ClickHouse {
   #stderr = "";
 
   /**
-   * @param {{python: string, port: number, root: string, zookeeper?: Record<string, boolean | number>}} options `root` is the
+   * @param {{python: string, port: number, root: string, zookeeper?: Record<string, boolean>}} options `root` is the
    *   parent of all znodes, and `zookeeper` has additional settings for the section of that name
    */
   constructor({ python, port, root, zookeeper = {} }) {

@@ -6,7 +6,7 @@ import { after, test } from "node:test";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { until } from "../lib/net.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
-import { temporaryDir } from "../lib/suite.mjs";
+import { includeSlow, temporaryDir } from "../lib/suite.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
 import { ClickHouse, installClickHouse, startBucket } from "./clickhouse.mjs";
 import { startCountingProxy } from "./counting-proxy.mjs";
@@ -122,10 +122,11 @@ for (const zookeeper of [{ use_compression: true }, { use_compression: true, use
   });
 }
 
-test("the server refuses ClickHouse's tracing handshake, and logs the setting to change", async (t) => {
+// ClickHouse retries for several seconds before it gives up.
+test("the server refuses ClickHouse's tracing handshake, and logs the fix", { skip: !includeSlow }, async (t) => {
   // The server throttles repeated log messages, so this case needs its own.
   const server = await startVivarium({ dataDir: temporaryDir() });
-  const zookeeper = { pass_opentelemetry_tracing_context: true, num_connection_retries: 0 };
+  const zookeeper = { pass_opentelemetry_tracing_context: true };
   const clickHouse = new ClickHouse({ python, port: server.port, root: "/refused", zookeeper });
   t.after(() => Promise.all([clickHouse.kill(), server.kill()]));
   await assert.rejects(clickHouse.query("select generateSerialID('a')"), /ZooKeeper|Keeper/);

@@ -1,7 +1,16 @@
 // Tests the traffic features on a complete server with a virtual clock and raw protocol clients.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CreateMode, ErrorCode, OpCode } from "@vivarium/core/protocol";
+import { encode } from "@vivarium/core/jute";
+import {
+  CreateMode,
+  ErrorCode,
+  ExtendedMultiReadRequest,
+  ExtendedOp,
+  ListRecursiveRequest,
+  OpCode,
+  VirtualPath,
+} from "@vivarium/core/protocol";
 import { collectLogs, MemoryDisk, MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import {
   auth,
@@ -61,6 +70,12 @@ const servedCount = ({ replies }: RawClient) => replies.filter(({ err }) => err 
 const multiCreate = (...paths: string[]) =>
   multi(...paths.map((path) => ({ type: OpCode.create, ...createBody(path) })));
 
+const listRecursive = (path: string) => ({ type: ExtendedOp.listRecursive, path, limit: 9 }) as const;
+const KEEPER_READS = [
+  raw(ExtendedOp.listRecursive, encode(ListRecursiveRequest, listRecursive("/a"))),
+  raw(OpCode.multiRead, encode(ExtendedMultiReadRequest, [listRecursive("/none"), listRecursive("/a")])),
+];
+
 // Each row lists how many of 20 requests are served for: a client that impersonates Bob, Bob, Bob at another address,
 // and an unauthenticated client at Bob's address.
 for (const [rule, request, expectedCounts] of [
@@ -72,6 +87,7 @@ for (const [rule, request, expectedCounts] of [
   ["10 reads", create("/a"), [20, 20, 20, 20]],
   ["10 writes below /a", create("/a"), [10, 0, 0, 0]],
   ["10 below /a", exists("/a/b"), [10, 0, 0, 0]],
+  ...KEEPER_READS.map((read) => ["10 below /a", read, [10, 0, 0, 0]] as const),
   ["10 below /a", exists("/ab"), [20, 20, 20, 20]],
   ["10 below /a", multiCreate("/b", "/a/1", "/a/2"), [5, 0, 0, 0]],
   ["10 for digest:bob", exists("/a"), [10, 10, 0, 20]],
@@ -153,6 +169,14 @@ test("bytes are counted for up to metrics.maxNamespaces namespaces, and counting
   stats.reset();
   for (const request of [create("/c", { mode: CreateMode.EPHEMERAL }), closeSession]) await rawClient.call(request);
   assert.deepEqual(sums(stats.writeBytes), ["c 2 4"]);
+});
+
+test("Keeper's reads count towards their namespace, also after a failed part in Keeper's form", async () => {
+  const { client, stats } = await start("metrics.perNamespace=true");
+  const rawClient = await client();
+  for (const request of [getData(VirtualPath.keeperFeatureFlags), create("/a"), ...KEEPER_READS])
+    assert.equal(await rawClient.outcome(request), "OK");
+  assert.deepEqual([stats.readBytes.get("a")?.count, stats.readBytes.has("none")], [2, false]);
 });
 
 test("sampling finds the busy subtrees among thousands of quiet ones, within 10%", async () => {
