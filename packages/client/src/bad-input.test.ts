@@ -159,6 +159,7 @@ const VALID_ARGUMENTS: Record<string, unknown[]> = {
   getData: ["/a"],
   setData: ["/a", ""],
   getChildren: ["/a"],
+  getChildrenWithData: ["/a"],
   getAllChildrenNumber: ["/a"],
   getEphemerals: ["/"],
   getACL: ["/a"],
