@@ -50,7 +50,7 @@ async function start(t: TestContext, dataDir: string, words = "*") {
     await zk.delete((await zk.create(`${path}/${to}.vivarium-raise-sequence`, null, { makeParents: true })).path);
   };
   const usage = async () => Number(/^zk_znode_counter_usage\t(.*)$/m.exec(await fourLetterWord(host, "mntr"))?.[1]);
-  return { host, zk, stop, raise, usage };
+  return { server, host, zk, stop, raise, usage };
 }
 
 test("a high sequence counter is reported by path, also after a restart, until the node is deleted", async (t) => {
@@ -62,10 +62,10 @@ test("a high sequence counter is reported by path, also after a restart, until t
   await first.zk.setACL("/unreadable", [worldAcl("d")]);
   const expected = ["error counter-overflow /unreadable/locks", "warning counter-overflow /queue"];
   assert.deepEqual(await examine(first.host), expected);
+  // The next start then replays none of these writes.
+  await first.server.status().takeSnapshot();
   await first.stop();
   assert.deepEqual(await examine(dataDir), expected);
-  // A server writes a snapshot when it starts, so the start after this one replays none of those writes.
-  await (await start(t, dataDir)).stop();
 
   const { host, zk, usage } = await start(t, dataDir);
   assert.equal((await usage()).toFixed(2), "0.93");
