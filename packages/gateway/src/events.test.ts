@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { fourLetterWord } from "@vivarium/client";
 import { type GatewayFixture, startGateway } from "./testing/gateway-fixture.ts";
 
 interface Change {
@@ -75,8 +76,8 @@ test("a client that reconnects with Last-Event-ID gets each missed event once", 
   await resumedEvents.return();
 });
 
-test("resuming from an old zxid yields a gap, unless the node's Stat shows no change", async (t) => {
-  const fixture = await startGateway(t);
+test("without replay, resuming from an old zxid yields a gap, unless the node's Stat shows no change", async (t) => {
+  const fixture = await startGateway(t, {}, { settings: { extensionsEnabled: false } });
   await put(fixture, "/a", "0");
   const { next } = (await (await fixture.send("GET", "/v1/events/a?wait=0")).json()) as { next: string };
   await put(fixture, "/b", "0");
@@ -114,7 +115,7 @@ test("streams beyond the limit are rejected until a reader disconnects", async (
   assert.equal(status, 200);
 });
 
-test("a change between listing a node and subscribing to it is reported as a gap", async (t) => {
+test("a change between listing a node and subscribing to it is replayed", async (t) => {
   const fixture = await startGateway(t);
   for (const path of ["/here", "/there"]) await put(fixture, path, "0");
   const zxid = Number((await fixture.send("GET", "/v1/children/here")).headers.get("zookeeper-zxid"));
@@ -122,7 +123,11 @@ test("a change between listing a node and subscribing to it is reported as a gap
   const body = JSON.stringify({ paths: ["/here", "/there"], since: { "/here": zxid, "/there": zxid } });
   const events = eventsOf(await fixture.send("POST", "/v1/events", { body }));
   await put(fixture, "/there", "1");
-  assert.deepEqual((await take(events, 3)).map(summarize), ["ready ", "gap /here", "dataChanged /there 1"]);
+  assert.deepEqual((await take(events, 3)).map(summarize), [
+    "ready ",
+    "childrenChanged /here 0",
+    "dataChanged /there 1",
+  ]);
   await events.return();
 });
 
@@ -145,4 +150,89 @@ test("one stream covers several nodes, and a busy node does not starve the other
     "dataChanged /calm",
   ]);
   await events.return();
+});
+
+async function metricOf({ server }: GatewayFixture, name: string): Promise<number> {
+  return Number(new RegExp(`^zk_${name}\\t(\\d+)$`, "m").exec(await fourLetterWord(server.connectString, "mntr"))?.[1]);
+}
+
+async function poll(fixture: GatewayFixture, since: number | string) {
+  const response = await fixture.send("GET", `/v1/events/a?recursive=true&wait=0&since=${since}`);
+  return (await response.json()) as { events: Change[]; next: string };
+}
+
+test("events that the gateway never saw are replayed from within a transaction, reading only the changed nodes", async (t) => {
+  const fixture = await startGateway(t);
+  await fixture.server.seed({ a: Object.fromEntries(Array.from({ length: 50 }, (_, at) => [`n${at}`, "0"])) });
+  const zk = await fixture.server.connect();
+  const [{ mzxid }] = await zk.multi().setData("/a/n0", "1").setData("/a/n1", "1").commit();
+  await zk.delete("/a/n2");
+  await zk.setData("/a/n1", "2");
+  await fixture.send("GET", "/v1/nodes/a");
+  const readsBefore = await metricOf(fixture, "op_count_get_data");
+  const headers = { "last-event-id": `${mzxid}.0` };
+  const events = eventsOf(await fixture.send("GET", "/v1/events/a?recursive=true", { headers }));
+  assert.deepEqual(
+    (await take(events, 4)).map((event) => `${event.id} ${summarize(event)}`),
+    [
+      `${mzxid}.0 ready /a`,
+      `${mzxid}.1 dataChanged /a/n1 2`,
+      `${mzxid + 1}.0 deleted /a/n2`,
+      `${mzxid + 2}.0 dataChanged /a/n1 2`,
+    ],
+  );
+  assert.equal((await metricOf(fixture, "op_count_get_data")) - readsBefore, 1);
+  await zk.delete("/a/n3");
+  assert.deepEqual((await take(events, 1)).map(summarize), ["deleted /a/n3"]);
+  await events.return();
+});
+
+test("a stream that resumes during writes gets each event once and in order", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const { stat } = await zk.create("/a");
+  const paths = Array.from({ length: 300 }, (_, at) => `/a/n${at}`);
+  await zk.create(paths[0] as string);
+  const writing = (async () => {
+    for (const path of paths.slice(1)) await zk.create(path);
+  })();
+  const events = eventsOf(await fixture.send("GET", `/v1/events/a?recursive=true&since=${stat.czxid}`));
+  const received = await take(events, 1 + paths.length);
+  assert.deepEqual(
+    received.map(({ path }) => path),
+    ["/a", ...paths],
+  );
+  await Promise.all([writing, events.return()]);
+});
+
+test("a replay that is longer than one batch arrives completely, in a stream and by long polling", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const paths = Array.from({ length: 2100 }, (_, at) => `/a/n${at}`);
+  const [creates, deletes] = [zk.multi(), zk.multi()];
+  for (const path of paths) creates.create(path);
+  for (const path of paths) deletes.delete(path);
+  await zk.create("/a");
+  await creates.commit();
+  const since = zk.session.lastZxid ?? 0;
+  await deletes.commit();
+  const events = eventsOf(await fixture.send("GET", `/v1/events/a?recursive=true&since=${since}`));
+  assert.deepEqual(
+    (await take(events, 1 + paths.length)).map(({ path }) => path),
+    ["/a", ...paths],
+  );
+  await events.return();
+  const polled: string[] = [];
+  for (let page = await poll(fixture, since); page.events.length > 0; page = await poll(fixture, page.next)) {
+    polled.push(...page.events.map(({ path }) => path));
+  }
+  assert.deepEqual(polled, paths);
+});
+
+test("resuming yields a gap if the server's history does not reach back far enough", async (t) => {
+  const fixture = await startGateway(t, {}, { settings: { watchHistoryBytes: 128 * 1024 } });
+  const zk = await fixture.server.connect();
+  const { stat } = await zk.create("/a");
+  for (let at = 0; at < 10; at++) await zk.create(`/${"x".repeat(40_000)}${at}`);
+  assert.deepEqual((await poll(fixture, stat.czxid)).events.map(summarize), ["gap /a"]);
 });

@@ -57,7 +57,7 @@ function pipeEvents(readers: readonly Reader[], socket: Socket, { budget, client
     socket.uncork();
     account.set(socket.writableLength);
   };
-  const unsubscribers = readers.map((reader) => reader.feed.listen(() => flush(reader, !reader.hasNext)));
+  const unsubscribers = readers.map((reader) => reader.listen(() => flush(reader, !reader.hasNext)));
   socket.once("close", () => {
     account.close();
     for (const unsubscribe of unsubscribers) unsubscribe();

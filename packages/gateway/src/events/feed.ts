@@ -18,7 +18,7 @@ const TURN_MS = 3;
 /**
  * The maximum number of events whose znodes have not been read yet. At the limit, they are replaced by one `gap` event.
  */
-const MAX_PENDING = 10_000;
+export const MAX_PENDING = 10_000;
 /** Estimated memory of a feed with its watch and timers, and of one pending event. */
 const FEED_BYTES = 2048;
 const PENDING_BYTES = 128;
@@ -32,9 +32,9 @@ export interface FeedOptions {
   readonly journals: JournalPool;
 }
 
-type Pending = Pick<WatchEvent, "type" | "path" | "zxid">;
+export type Pending = Pick<WatchEvent, "type" | "path" | "zxid">;
 
-const bytesOf = ({ path }: Pending): number => PENDING_BYTES + 2 * path.length;
+export const bytesOfPending = ({ path }: Pending): number => PENDING_BYTES + 2 * path.length;
 
 /**
  * The changes to one znode or subtree. All readers share one watch. The feed reads the znode once per change and adds
@@ -115,9 +115,9 @@ export class Feed {
 
   #enqueue(event: Pending): void {
     if (this.#pending.length >= MAX_PENDING) {
-      for (const dropped of this.#pending.splice(0)) this.#account.release(bytesOf(dropped));
+      for (const dropped of this.#pending.splice(0)) this.#account.release(bytesOfPending(dropped));
       this.#enqueue({ type: "gap", path: this.#options.path, zxid: event.zxid });
-    } else if (this.#account.charge(bytesOf(event))) {
+    } else if (this.#account.charge(bytesOfPending(event))) {
       this.#pending.push(event);
       void this.#readPending();
     }
@@ -130,8 +130,8 @@ export class Feed {
       for (let event = this.#pending.shift(); event !== undefined; event = this.#pending.shift()) {
         const change = await this.#withNodeState(event);
         if (this.#isClosed) return;
-        this.#account.release(bytesOf(event));
-        this.#journal.push(event.zxid ?? this.#zk.session.lastZxid ?? 0, JSON.stringify(change));
+        this.#account.release(bytesOfPending(event));
+        this.#journal.push(event.zxid ?? this.#zk.session.lastZxid ?? 0, JSON.stringify(change), event.type === "gap");
         // Notify the readers first, so that those that keep up take the event before the JournalPool can drop it.
         this.#wake();
         this.#options.journals.update(this.#journal);
@@ -147,19 +147,7 @@ export class Feed {
   async #withNodeState(event: Pending) {
     const { type, path } = event;
     if (type === "gap" || type === "deleted") return { type, path };
-    try {
-      const { data, stat } = await this.#zk.getData(path);
-      if (stat.dataLength > LARGE_DATA_BYTES && stat.dataLength <= MAX_DATA_BYTES) {
-        this.#account.charge(stat.dataLength);
-        await nextFreeTurn();
-        this.#account.release(stat.dataLength);
-      }
-      return { type, path, stat: statJson(stat), ...(stat.dataLength > MAX_DATA_BYTES ? {} : dataJson(data)) };
-    } catch (error) {
-      // The znode has been deleted, which the next event reports, or this session may not read it.
-      if (error instanceof NoNodeError || error instanceof NoAuthError) return { type, path };
-      throw error;
-    }
+    return { type, path, ...(await nodeStateOf(this.#zk, path, this.#account)) };
   }
 
   #scheduleHeartbeat(): Timer {
@@ -202,6 +190,23 @@ export class Feed {
     this.#account.close();
     this.#options.journals.remove(this.#journal);
     this.#wake();
+  }
+}
+
+/** Reads the Stat and data that an event carries. */
+export async function nodeStateOf(zk: ZooKeeper, path: string, account: MemoryAccount): Promise<object> {
+  try {
+    const { data, stat } = await zk.getData(path);
+    if (stat.dataLength > LARGE_DATA_BYTES && stat.dataLength <= MAX_DATA_BYTES) {
+      account.charge(stat.dataLength);
+      await nextFreeTurn();
+      account.release(stat.dataLength);
+    }
+    return { stat: statJson(stat), ...(stat.dataLength > MAX_DATA_BYTES ? {} : dataJson(data)) };
+  } catch (error) {
+    // The znode has been deleted, which a later event reports, or this session may not read it.
+    if (error instanceof NoNodeError || error instanceof NoAuthError) return {};
+    throw error;
   }
 }
 

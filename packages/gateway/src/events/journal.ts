@@ -4,10 +4,13 @@ export interface EventId {
   readonly nth: number;
 }
 
+export const endOfTransaction = (zxid: number): EventId => ({ zxid, nth: Number.POSITIVE_INFINITY });
+
 export interface Entry {
   readonly id: EventId;
   /** The encoded server-sent event, shared by all readers. */
   readonly bytes: Uint8Array;
+  readonly isGap?: boolean;
 }
 
 interface StoredEntry extends Entry {
@@ -41,7 +44,7 @@ export class Journal {
   #since: EventId;
 
   constructor(zxid: number, limits: JournalLimits) {
-    this.#since = { zxid, nth: Number.POSITIVE_INFINITY };
+    this.#since = endOfTransaction(zxid);
     this.#limits = limits;
   }
 
@@ -65,12 +68,12 @@ export class Journal {
     while (this.#sizeBytes > sizeBytes) this.#dropOldest();
   }
 
-  push(zxid: number, json: string): void {
+  push(zxid: number, json: string, isGap = false): void {
     const { last } = this;
     const nth = last.zxid === zxid && Number.isFinite(last.nth) ? last.nth + 1 : 0;
     const id = { zxid, nth };
     const bytes = eventBytes(id, json);
-    this.#entries.push({ id, bytes, characters: json.length });
+    this.#entries.push({ id, bytes, isGap, characters: json.length });
     this.#sizeBytes += bytes.length + ENTRY_OVERHEAD_BYTES;
     this.#characters += json.length;
     while (this.#entries.length > this.#limits.entries || this.#characters > this.#limits.characters)
@@ -114,7 +117,7 @@ export function eventOf({ bytes }: Entry): unknown {
   return JSON.parse(text.slice(text.indexOf("{")));
 }
 
-function isAfter(a: EventId, b: EventId): boolean {
+export function isAfter(a: EventId, b: EventId): boolean {
   return a.zxid > b.zxid || (a.zxid === b.zxid && a.nth > b.nth);
 }
 

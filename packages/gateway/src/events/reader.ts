@@ -1,12 +1,17 @@
 /** One subscriber's cursor in a feed. */
 import type { Feed } from "./feed.ts";
-import { type Entry, type EventId, eventBytes } from "./journal.ts";
+import { type Entry, type EventId, eventBytes, isAfter } from "./journal.ts";
+import type { Replay } from "./replay.ts";
 
 export class Reader {
   readonly feed: Feed;
   readonly #path: string;
   #position: number;
   #hasMissed: boolean;
+  /** The events to deliver before those of the feed. */
+  #replay: Replay | undefined;
+  /** The feed's events up to this ID are skipped, because a replay has covered them. */
+  #replayedUntil: EventId | undefined;
   /** The ID of the last event that was taken. */
   id: EventId;
 
@@ -28,6 +33,8 @@ export class Reader {
 
   /** Whether `take` would return an event. */
   get hasNext(): boolean {
+    this.#advance();
+    if (this.#replay !== undefined) return this.#replay.hasNext;
     return this.#hasMissed || this.#position < this.feed.journal.end;
   }
 
@@ -35,19 +42,63 @@ export class Reader {
     this.#hasMissed = false;
   }
 
+  /** Delivers the events of `replay` instead of the pending gap. The replay must have started after this reader. */
+  fillGap(replay: Replay): void {
+    this.#hasMissed = false;
+    this.#replay = replay;
+  }
+
+  /** Calls `listener` when there may be new events, and at every heartbeat. Returns a function that unsubscribes. */
+  listen(listener: () => void): () => void {
+    const unsubscribe = this.feed.listen(listener);
+    if (this.#replay !== undefined) this.#replay.onProgress = listener;
+    return () => {
+      unsubscribe();
+      if (this.#replay !== undefined) this.#replay.onProgress = () => undefined;
+    };
+  }
+
   /** Returns the next event, or undefined if there is none yet. Dropped events are replaced by one gap event. */
   take(): Entry | undefined {
+    this.#advance();
+    const entry = this.#replay === undefined ? this.#takeFromFeed() : this.#replay.take();
+    this.id = entry?.id ?? this.id;
+    return entry;
+  }
+
+  #takeFromFeed(): Entry | undefined {
     const { journal } = this.feed;
-    let entry = journal.at(this.#position);
+    const entry = journal.at(this.#position);
     if (this.#hasMissed || entry === "missed") {
       this.#hasMissed = false;
       this.#position = journal.end;
       const json = JSON.stringify({ type: "gap", path: this.#path });
-      entry = { id: journal.last, bytes: eventBytes(journal.last, json) };
-    } else if (entry !== undefined) {
-      this.#position++;
+      return { id: journal.last, bytes: eventBytes(journal.last, json) };
     }
-    this.id = entry?.id ?? this.id;
+    if (entry !== undefined) this.#position++;
     return entry;
+  }
+
+  /** Moves on to the feed once the replay has ended, and skips the events that both contain. */
+  #advance(): void {
+    const replay = this.#replay;
+    if (replay !== undefined) {
+      if (!replay.hasFailed && !replay.isFinished) return;
+      this.#replay = undefined;
+      replay.onProgress = () => undefined;
+      this.#hasMissed = replay.hasFailed;
+      if (!replay.hasFailed) {
+        this.id = replay.until;
+        this.#replayedUntil = replay.until;
+      }
+      replay.close();
+    }
+    while (this.#replayedUntil !== undefined) {
+      const entry = this.feed.journal.at(this.#position);
+      if (entry === undefined) return;
+      if (entry === "missed" || entry.isGap === true || isAfter(entry.id, this.#replayedUntil)) {
+        this.#replayedUntil = undefined;
+      } else this.#position++;
+    }
   }
 }

@@ -3,8 +3,9 @@
 import { NoAuthError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { eventStream } from "../events/event-stream.ts";
-import { type EventId, eventOf, formatEventId, parseEventId } from "../events/journal.ts";
+import { type EventId, endOfTransaction, eventOf, formatEventId, parseEventId } from "../events/journal.ts";
 import { Reader } from "../events/reader.ts";
+import { Replay } from "../events/replay.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { flag, integerParameter, type RouteContext, route } from "../route.ts";
@@ -65,7 +66,16 @@ async function readerOf(
   const { feed, leave } = await feeds.join(path, recursive, exchange);
   exchange.onFinished(leave);
   const reader = new Reader(feed, path, since);
-  if (since !== undefined && reader.hasMissed && !recursive && (await isUnchanged(zk, path, since))) reader.clearGap();
+  if (since === undefined || !reader.hasMissed) return reader;
+  const hasNoChange = !recursive && (await isUnchanged(zk, path, since));
+  // The Stat cannot show whether the reader has seen all events of the transaction at which it stopped.
+  if (!hasNoChange || Number.isFinite(since.nth)) {
+    const replay = new Replay(zk, { path, recursive, since, owner: exchange.client, budget: feeds.budget });
+    exchange.onFinished(() => replay.close());
+    await replay.start();
+    if (!replay.hasFailed) reader.fillGap(replay);
+  }
+  if (hasNoChange) reader.clearGap();
   return reader;
 }
 
@@ -93,7 +103,7 @@ function waitForEvent({ zk, exchange }: StreamContext, reader: Reader, waitMs: n
   return new Promise((resolve) => {
     const check = () => (reader.hasNext || reader.feed.isClosed) && resolve();
     const timer = zk.environment.clock.setTimer(waitMs, resolve);
-    const stopListening = reader.feed.listen(check);
+    const stopListening = reader.listen(check);
     exchange.onFinished(() => {
       timer.cancel();
       stopListening();
@@ -102,8 +112,6 @@ function waitForEvent({ zk, exchange }: StreamContext, reader: Reader, waitMs: n
     check();
   });
 }
-
-const endOfTransaction = (zxid: number): EventId => ({ zxid, nth: Number.POSITIVE_INFINITY });
 
 const eventsOfMany = route({
   method: "POST",

@@ -1,7 +1,7 @@
 /** A test fixture: an in-memory server behind a gateway that listens on a real port. */
 import type { TestContext } from "node:test";
 import { collectLogs } from "@vivarium/core/runtime";
-import { TestServer } from "@vivarium/testkit";
+import { TestServer, type TestServerOptions } from "@vivarium/testkit";
 import { type Gateway, type GatewayOptions, openGateway } from "../index.ts";
 
 export interface GatewayFixture {
@@ -12,8 +12,12 @@ export interface GatewayFixture {
   send(method: string, address: string, options?: Omit<RequestInit, "method">): Promise<Response>;
 }
 
-export async function startGateway(t: TestContext, options: Partial<GatewayOptions> = {}): Promise<GatewayFixture> {
-  const server = await TestServer.start();
+export async function startGateway(
+  t: TestContext,
+  options: Partial<GatewayOptions> = {},
+  serverOptions: TestServerOptions = {},
+): Promise<GatewayFixture> {
+  const server = await TestServer.start(serverOptions);
   const { logger, records } = collectLogs();
   const gateway = await openGateway({ connectString: server.connectString, port: 0, logger, ...options });
   t.after(async () => {

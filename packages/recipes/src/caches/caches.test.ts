@@ -58,7 +58,7 @@ recipeTest("a transaction becomes visible atomically", async ({ zk, connect, adv
 });
 
 recipeTest(
-  "a node re-created during a disconnection is reported as deleted and created, even with the same version",
+  "without replay, a node re-created during a disconnection is reported as deleted and created, even with the same version",
   async ({ server, zk, connect, advance }) => {
     await server.seed({ app: { again: "old", gone: "", kept: "", set: "1" } });
     const cacheClient = await connect();
@@ -82,6 +82,7 @@ recipeTest(
     assert.deepEqual([cache.get("/app/again")?.data, cache.get("/app/set")?.data, cache.isCurrent], ["new", "2", true]);
     await cache.close();
   },
+  { settings: { extensionsEnabled: false } },
 );
 
 recipeTest("staleMs bounds the age of the view", async ({ server, zk, connect, advance }) => {

@@ -40,7 +40,8 @@ const MAX_READS = 500;
  *                    └──── gap ◄───┘
  * ```
  *
- * A view is published within one event-loop turn, so readers never see a partial update. After a gap (missed events),
+ * A view is published within one event-loop turn, so readers never see a partial update. After a reconnect, a Vivarium
+ * server replays the missed events, which are handled like live ones. If the watch reports a gap instead,
  * the subtree is reloaded into a second table and the two are compared by czxid and mzxid. This detects re-created
  * nodes, which a comparison of versions (as in Curator's `CuratorCache`) would miss.
  */
@@ -126,7 +127,7 @@ export class Mirror<T> {
     let watch: Watch | undefined;
     try {
       watch = await addPersistentWatch(zk, deadline, path, { recursive: this.#options.depth > 0, listener });
-      await deadline.wait(this.#follow());
+      await deadline.wait(this.#follow(watch));
     } catch (error) {
       if (!stop.aborted) throw error;
     } finally {
@@ -137,10 +138,10 @@ export class Mirror<T> {
     }
   }
 
-  async #follow(): Promise<void> {
+  async #follow(watch: Watch): Promise<void> {
     while (!this.#isEnded) {
       try {
-        if (this.zxid === 0 || this.#hasGap) await this.#reload();
+        if (this.zxid === 0 || this.#hasGap) await this.#reload(watch);
         await this.#catchUp();
         await this.#waitForEvent();
       } catch (error) {
@@ -195,7 +196,7 @@ export class Mirror<T> {
     return this.#hasGap || this.#isEnded;
   }
 
-  async #reload(): Promise<void> {
+  async #reload(watch: Watch): Promise<void> {
     this.#hasGap = false;
     this.#next = null;
     this.#timeline = new Timeline();
@@ -219,7 +220,7 @@ export class Mirror<T> {
     if (!isComplete) return;
     if (this.zxid === 0 && copy.nodes.size === 0) await checkChroot(this.#zk);
     // A missing root has no Stat to date its deletion. All events up to this zxid have arrived, so the view includes them.
-    copy.since = Math.max(copy.since, this.#zk.session.lastZxid ?? 0);
+    copy.since = Math.max(copy.since, watch.zxid);
     copy.nodes.shrinkToFit();
     this.#timeline.begin(copy.nodes);
     this.#next = copy;

@@ -7,7 +7,8 @@ import {
   type Stat,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { NO_TIMEOUT } from "@vivarium/client/internal";
+import { allChildren } from "./all-children.ts";
 import type { ReadResult } from "./timeline.ts";
 
 export interface ReaderOptions<T> {
@@ -106,7 +107,7 @@ export class NodeReader<T> {
    */
   async childrenOf(path: string): Promise<string[]> {
     try {
-      return (await retryOnConnectionLoss(() => this.#zk.getChildren(path, NO_TIMEOUT))).children;
+      return (await allChildren(this.#zk, path, NO_TIMEOUT)).children;
     } catch (error) {
       if (error instanceof NoNodeError || error instanceof NoAuthError) return [];
       throw error;

@@ -12,7 +12,7 @@ export async function addPersistentWatch(
   zk: ZooKeeper,
   deadline: Deadline,
   path: string,
-  options: Pick<AddWatchOptions, "recursive" | "listener">,
+  options: Pick<AddWatchOptions, "recursive" | "listener" | "since">,
 ): Promise<Watch> {
   for (;;) {
     await deadline.untilConnected();

@@ -127,10 +127,12 @@ export class Timeline<T> {
     this.#floor = 0;
     const completedSteps = this.#steps.slice(0, end);
     this.#steps = this.#steps.slice(end);
-    for (const { path } of completedSteps) {
-      const steps = this.#byPath.get(path);
-      steps?.shift();
-      if (steps?.length === 0) this.#byPath.delete(path);
+    // A replay can queue very many steps for one path, so remove them in one pass.
+    const lastPosition = completedSteps.at(-1)?.position ?? -1;
+    for (const path of new Set(completedSteps.map((step) => step.path))) {
+      const remaining = this.#byPath.get(path)?.filter(({ position }) => position > lastPosition) ?? [];
+      if (remaining.length === 0) this.#byPath.delete(path);
+      else this.#byPath.set(path, remaining);
     }
     return completedSteps;
   }

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeEvent } from "@vivarium/client";
-import { ChangeTracker, type NodeZxids } from "./change-tracker.ts";
+import { ChangeTracker, type NodeZxids, ReplayPosition } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
 
 /** A small seeded random number generator, so that failures are reproducible. */
@@ -91,3 +91,33 @@ test("resuming from a zxid reports the later changes and the possible gaps", () 
   ]);
   assert.deepEqual(new ChangeTracker().beginSince("/a", new Map(), 5), [{ type: "gap", path: "/a", zxid: 5 }]);
 });
+
+const node = (czxid: number, mzxid = czxid) => ({ czxid, mzxid, pzxid: czxid });
+
+/** The events reported of transaction 5, the state of /r/a in the scan after a gap, and the changes still to report. */
+const PARTIAL_TRANSACTIONS = [
+  [["created"], node(5), []],
+  [["created", "dataChanged"], node(5), []],
+  [["created"], node(5, 6), ["dataChanged 6"]],
+  [["created", "deleted"], node(5), ["created 5"]],
+  [["created"], node(6), ["created 6"]],
+  [["dataChanged"], node(2, 5), []],
+  [["dataChanged"], node(2, 6), ["dataChanged 6"]],
+] as const;
+
+for (const [reported, state, expected] of PARTIAL_TRANSACTIONS) {
+  test(`a scan with ${JSON.stringify(state)} does not repeat the replayed events ${reported}`, () => {
+    const position = new ReplayPosition(3);
+    position.observe({ type: "dataChanged", path: "/r", zxid: 4 });
+    for (const type of reported) position.observe({ type, path: "/r/a", zxid: 5 });
+    const scan = new Map([
+      ["/r", node(1, 4)],
+      ["/r/a", state],
+    ]);
+    const changes = position.handOver(new ChangeTracker(), "/r", scan);
+    assert.deepEqual(
+      changes.map(({ type, zxid }) => `${type} ${zxid}`),
+      expected,
+    );
+  });
+}

@@ -10,7 +10,7 @@ export interface ChangeGap {
   readonly type: "gap";
   /** The root of the subtree in which nodes may have been deleted. */
   readonly path: string;
-  /** The `since` zxid from which the iteration resumed. */
+  /** All changes up to this zxid have been reported, or precede `since`. */
   readonly zxid: number;
 }
 
@@ -87,6 +87,50 @@ export class ChangeTracker {
     this.#nodes.clear();
     this.begin(scan);
     return changes;
+  }
+}
+
+/**
+ * Follows a stream that resumed by replay, and so has no scan to compare with. It remembers only how far the reported
+ * changes reach, so that a scan after a gap can continue from there.
+ */
+export class ReplayPosition {
+  /** All changes up to this zxid have been reported. */
+  #completeZxid: number;
+  /** The latest transaction that was reported at least in part, and the last change that it made to each path. */
+  #lastZxid = 0;
+  readonly #lastChanges = new Map<string, NodeChange["type"]>();
+
+  constructor(since: number) {
+    this.#completeZxid = since;
+  }
+
+  complete(zxid: number): void {
+    this.#completeZxid = Math.max(this.#completeZxid, zxid);
+  }
+
+  observe({ type, path, zxid }: NodeEvent & { zxid: number }): NodeChange[] {
+    if (type === "childrenChanged") return [];
+    if (zxid !== this.#lastZxid) this.#lastChanges.clear();
+    this.#lastZxid = zxid;
+    this.complete(zxid - 1);
+    const isNew = type === "dataChanged" && this.#lastChanges.get(path) === "created";
+    if (!isNew) this.#lastChanges.set(path, type);
+    return [{ type, path, zxid, observed: true }];
+  }
+
+  /** Starts `tracker` with a scan, and returns the changes in the scan that have not been reported. */
+  handOver(tracker: ChangeTracker, root: string, scan: ReadonlyMap<string, NodeZxids>): (NodeChange | ChangeGap)[] {
+    const gaps: ChangeGap[] = [];
+    const changes: NodeChange[] = [];
+    for (const change of tracker.beginSince(root, scan, this.#completeZxid)) {
+      const { type, path, zxid } = change;
+      const mzxid = scan.get(path)?.mzxid ?? 0;
+      if (type === "gap") gaps.push(change);
+      else if (zxid !== this.#lastZxid || this.#lastChanges.get(path) !== type) changes.push(change);
+      else if (mzxid > zxid) changes.push(inferredChange("dataChanged", path, mzxid));
+    }
+    return [...gaps, ...changes.sort(byZxid)];
   }
 }
 

@@ -3,6 +3,8 @@ import { SessionExpiredError } from "@vivarium/client";
 import { recipeTest } from "../../testing/recipe-test.ts";
 import { type ChangeEvent, changes } from "../index.ts";
 
+const WITHOUT_REPLAY = { settings: { extensionsEnabled: false } };
+
 const text = (change: ChangeEvent): string =>
   change.type === "caughtUp"
     ? "caughtUp"
@@ -19,7 +21,7 @@ function collect(source: AsyncIterable<ChangeEvent>): { received: ChangeEvent[];
 }
 
 recipeTest(
-  "changes are reported live, and those missed during a disconnection are detected afterwards",
+  "without replay, changes are reported live, and those missed during a disconnection are detected afterwards",
   async ({ server, zk, connect, advance }) => {
     await zk.create("/c");
     for (const name of ["kept", "set", "gone", "again"]) await zk.create(`/c/${name}`);
@@ -53,6 +55,7 @@ recipeTest(
     await advance();
     assert.deepEqual(server.leaks().watches, []);
   },
+  WITHOUT_REPLAY,
 );
 
 recipeTest(
@@ -75,7 +78,7 @@ recipeTest(
     await zk.create("/c/b");
     const second = collect(changes(zk, "/c", { since }));
     await advance();
-    assert.deepEqual(second.received.map(text), ["gap /c", "created /c/b ?", "caughtUp"]);
+    assert.deepEqual(second.received.map(text), ["created /c/b", "caughtUp"]);
     await server.expireSession(zk);
     await assert.rejects(server.advanceUntil(second.ended), SessionExpiredError);
   },
@@ -87,27 +90,35 @@ const ROOT_CHANGES = {
 };
 
 for (const [change, expected] of Object.entries(ROOT_CHANGES)) {
-  recipeTest(`resuming reports a gap if the root was ${change}`, async ({ zk, advance }) => {
-    const { stat } = await zk.create("/c/a", null, { makeParents: true });
-    await zk.deleteSubtree("/c");
-    if (change === "re-created") await zk.create("/c");
-    const { received } = collect(changes(zk, "/c", { since: stat.czxid }));
-    await advance();
-    assert.deepEqual(received.map(text), expected);
-  });
+  recipeTest(
+    `without replay, resuming reports a gap if the root was ${change}`,
+    async ({ zk, advance }) => {
+      const { stat } = await zk.create("/c/a", null, { makeParents: true });
+      await zk.deleteSubtree("/c");
+      if (change === "re-created") await zk.create("/c");
+      const { received } = collect(changes(zk, "/c", { since: stat.czxid }));
+      await advance();
+      assert.deepEqual(received.map(text), expected);
+    },
+    WITHOUT_REPLAY,
+  );
 }
 
-recipeTest("resuming reports a deletion at any moment of the scan", async ({ server, zk, advance }) => {
-  await zk.create("/c");
-  for (let roundTrips = 0; roundTrips < 6; roundTrips++) {
-    const { stat } = await zk.create("/c/a");
-    const { received } = collect(changes(zk, "/c", { since: stat.czxid }));
-    for (let left = roundTrips; left > 0; left--) await zk.exists("/");
-    await server.advanceUntil(zk.delete("/c/a"));
-    await advance();
-    assert.match(received.map(text).join(), /gap \/c|deleted \/c\/a/, `after ${roundTrips} round trips`);
-  }
-});
+recipeTest(
+  "without replay, resuming reports a deletion at any moment of the scan",
+  async ({ server, zk, advance }) => {
+    await zk.create("/c");
+    for (let roundTrips = 0; roundTrips < 6; roundTrips++) {
+      const { stat } = await zk.create("/c/a");
+      const { received } = collect(changes(zk, "/c", { since: stat.czxid }));
+      for (let left = roundTrips; left > 0; left--) await zk.exists("/");
+      await server.advanceUntil(zk.delete("/c/a"));
+      await advance();
+      assert.match(received.map(text).join(), /gap \/c|deleted \/c\/a/, `after ${roundTrips} round trips`);
+    }
+  },
+  WITHOUT_REPLAY,
+);
 
 recipeTest("session expiry while the consumer is busy is thrown at the next event", async ({ server, zk, advance }) => {
   const events = changes(zk, "/c");

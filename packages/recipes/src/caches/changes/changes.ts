@@ -10,8 +10,9 @@ import { Deadline, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/inter
 import { checkRecipeArguments, describeValue } from "../../core/arguments.ts";
 import { awaitCleanUpBriefly } from "../../core/clean-up.ts";
 import { isMarker } from "../../core/markers.ts";
+import { checkChroot } from "../../core/parents.ts";
 import { addPersistentWatch, throwWatchLost } from "../persistent-watch.ts";
-import { type ChangeGap, ChangeTracker } from "./change-tracker.ts";
+import { type ChangeGap, ChangeTracker, ReplayPosition } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
 import { scanSubtree } from "./scan.ts";
 
@@ -39,16 +40,16 @@ const OPTIONS: OptionNames<ChangesOptions> = { ...WAIT_OPTIONS, since: true };
 /**
  * Streams the changes below a path. No change is dropped silently.
  *
- * ZooKeeper does not replay the events that a persistent watch missed (ZOOKEEPER-4698). After a reconnection, this
- * function therefore rescans the subtree and compares it with what it has already reported. Changes that cannot be
- * reconstructed are reported as a `gap`.
+ * A Vivarium server replays the changes after `since`, and those missed during a disconnection. Apache ZooKeeper does not
+ * (ZOOKEEPER-4698), and Vivarium's history is limited. This function then scans the subtree and compares it with what it
+ * has already reported. Changes that cannot be reconstructed are reported as a `gap`.
  *
  * During an outage it waits for a connection. The iteration ends when `signal` is aborted, the loop exits, or the client
  * is closed.
  *
  * @throws RequestTimeoutError when `timeoutMs` has elapsed since the iteration began
  * @throws SessionExpiredError if the session ends and is not renewed
- * @throws NoAuthError if a node is not readable
+ * @throws NoAuthError if `path` is not readable, or a scan finds an unreadable node
  * @throws MissingChrootError, or TypeError if an argument is invalid
  * @example
  * for await (const change of changes(zk, "/config")) {
@@ -64,11 +65,13 @@ export async function* changes(
   const deadline = new Deadline(zk, options, { op: "changes", path, optionNames: OPTIONS });
   let watch: Watch | undefined;
   try {
-    checkSince(options.since);
-    watch = await addPersistentWatch(zk, deadline, path, { recursive: true });
+    const { since } = options;
+    checkSince(since);
+    const resumes = since !== undefined && since > 0;
+    watch = await addPersistentWatch(zk, deadline, path, { recursive: true, ...(resumes && { since }) });
     // Remove the watch at the deadline, even if the consumer never asks for another event.
     deadline.signal?.addEventListener("abort", () => void watch?.close());
-    for await (const event of follow(zk, watch, deadline, options.since)) {
+    for await (const event of follow(zk, watch, deadline, since)) {
       deadline.check();
       yield event;
     }
@@ -96,6 +99,12 @@ async function* follow(
 ): AsyncGenerator<ChangeEvent, void, undefined> {
   const { path } = watch;
   const tracker = new ChangeTracker();
+  let position: ReplayPosition | undefined;
+  if (since !== undefined && since > 0) {
+    position = new ReplayPosition(since);
+    yield* followReplay(zk, watch, deadline, position);
+    if (watch.closed) return;
+  }
   let next = nextEvent(watch);
   for (let isFirst = true; ; isFirst = false) {
     // Discard queued events: the scan that follows includes their effects.
@@ -103,6 +112,7 @@ async function* follow(
     const scan = await deadline.retry((limits) => scanSubtree(zk, path, limits));
     let zxid = zk.session.lastZxid ?? 0;
     if (!isFirst) yield* tracker.compare(scan);
+    else if (position !== undefined) yield* position.handOver(tracker, path, scan);
     else if (since === undefined) tracker.begin(scan);
     else yield* tracker.beginSince(path, scan, since);
     for (let isBehind = true; ; ) {
@@ -120,6 +130,38 @@ async function* follow(
       if (!isMarker(event.value.path)) yield* tracker.observe(event.value);
     }
   }
+}
+
+/** Yields replayed and then live changes, without a scan, until the watch reports a gap or is closed. */
+async function* followReplay(
+  zk: ZooKeeper,
+  watch: Watch,
+  deadline: Deadline,
+  position: ReplayPosition,
+): AsyncGenerator<ChangeEvent, void, undefined> {
+  let caughtUpZxid: number | undefined = zk.session.lastZxid ?? 0;
+  // The response also proves that all events up to `caughtUpZxid` have arrived.
+  await deadline.retry(async (limits) => {
+    if ((await zk.exists(watch.path, limits)) === null) await checkChroot(zk);
+  });
+  for (;;) {
+    const next = nextEvent(watch);
+    if (caughtUpZxid !== undefined && isPast(await ifArrived(next), caughtUpZxid)) {
+      position.complete(caughtUpZxid);
+      yield { type: "caughtUp", zxid: caughtUpZxid };
+      caughtUpZxid = undefined;
+    }
+    const { done, value: event } = await deadline.wait(next);
+    if (done === true) return;
+    if (event.type === "gap") position.complete(event.zxid);
+    if (!hasZxid(event)) return;
+    if (!isMarker(event.path)) yield* position.observe(event);
+  }
+}
+
+/** Whether the next event, which is null if none has arrived, shows that there are no more changes up to `zxid`. */
+function isPast(next: IteratorResult<WatchEvent, undefined> | null, zxid: number): boolean {
+  return next === null || (next.done !== true && hasZxid(next.value) && next.value.zxid > zxid);
 }
 
 /** Requests the next event ahead of time. */

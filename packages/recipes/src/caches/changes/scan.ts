@@ -2,6 +2,7 @@ import { type CallOptions, childPath, NotReadOnlyError, type ZooKeeper } from "@
 import { retryIgnoring, retryIgnoringNoNode } from "@vivarium/client/internal";
 import { isMarker } from "../../core/markers.ts";
 import { checkChroot, parentOf } from "../../core/parents.ts";
+import { allChildren } from "../all-children.ts";
 import type { NodeZxids } from "./change-tracker.ts";
 
 /** The maximum number of concurrent requests. Equals the client's default limit on requests in flight. */
@@ -9,13 +10,13 @@ const MAX_IN_FLIGHT = 1000;
 
 /**
  * Returns the zxids of every node in a subtree, parents first, or an empty map if `root` does not exist. Each node takes
- * one request, so the result is not an atomic snapshot.
+ * at least one request, so the result is not an atomic snapshot.
  * @throws NoAuthError, MissingChrootError
  */
 export async function scanSubtree(zk: ZooKeeper, root: string, limits: CallOptions): Promise<Map<string, NodeZxids>> {
   const scan = new Map<string, NodeZxids>();
   const visit = async (path: string): Promise<string[]> => {
-    const node = await retryIgnoringNoNode(() => zk.getChildren(path, limits));
+    const node = await retryIgnoringNoNode(() => allChildren(zk, path, limits));
     const parent = path === root ? undefined : scan.get(parentOf(path));
     // If the node was deleted or re-created since its parent was read, the parent's pzxid must show that.
     if (parent !== undefined) parent.pzxid = Math.max(parent.pzxid, node?.stat.czxid ?? zk.session.lastZxid ?? 0);
