@@ -168,6 +168,8 @@ const VALID_ARGUMENTS: Record<string, unknown[]> = {
   ensurePath: ["/"],
   listSubtree: ["/a"],
   deleteSubtree: ["/a"],
+  createIfAbsent: ["/a", ""],
+  checkAbsent: ["/a"],
   multi: [],
   multiRead: [],
   addWatch: ["/a"],

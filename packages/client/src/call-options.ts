@@ -90,6 +90,26 @@ export interface DeleteOptions extends VersionOptions {
   ifExists?: boolean;
 }
 
+/** Options for `createIfAbsent` inside a `multi`. They apply only if the node is created. */
+export interface MultiCreateIfAbsentOptions {
+  /** The kind of node. Sequential and TTL modes are not allowed. Default: `CreateMode.PERSISTENT`. */
+  mode?: typeof CreateMode.PERSISTENT | typeof CreateMode.EPHEMERAL | typeof CreateMode.CONTAINER;
+  /** The node's ACL. Default: the client's `defaultAcl`. */
+  acl?: ACL[];
+}
+
+/** Options for `createIfAbsent`. */
+export interface CreateIfAbsentOptions extends MultiCreateIfAbsentOptions, CallOptions {}
+
+/** Options for `deleteSubtree`. */
+export interface DeleteSubtreeOptions extends CallOptions {
+  /**
+   * Deletes the whole subtree in one transaction, or fails and deletes nothing. Vivarium only. Default: false, which
+   * uses several transactions if one is not possible.
+   */
+  atomic?: boolean;
+}
+
 /** Options for `addWatch`. */
 export interface AddWatchOptions extends CallOptions {
   /**

@@ -26,13 +26,14 @@ const REQUIREMENTS: Readonly<Record<string, string>> = {
   reconfig: "this server does not support reconfiguration",
 };
 
-const CREATES: readonly string[] = ["create", "createContainer", "createTTL"];
+const CREATES: readonly string[] = ["create", "createContainer", "createTTL", "createIfAbsent"];
 
 const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/")) || "/";
 
 /** The permission that an operation needs in the node's own ACL. */
 const PERMISSIONS: Readonly<Record<string, string>> = {
   exists: "READ",
+  checkAbsent: "READ",
   getData: "READ",
   getChildren: "READ",
   listChildren: "READ",
@@ -43,6 +44,9 @@ const PERMISSIONS: Readonly<Record<string, string>> = {
 };
 
 function explainForbidden({ op, path }: FailedRequest): string | undefined {
+  if (op === "deleteSubtree") {
+    return `it needs DELETE in the ACLs of ${parentOf(path)} and of every node that it deletes; ${ADVICE.forbidden.client}`;
+  }
   const parentPermission = CREATES.includes(op) ? "CREATE" : op === "delete" ? "DELETE" : undefined;
   const permission = parentPermission ?? PERMISSIONS[op];
   if (permission === undefined) return undefined;
@@ -74,13 +78,17 @@ export function explainErrorCode(code: number, failedRequest: FailedRequest): st
     return "the cursor is newer than this server's data; after a restore or on another cluster, start a new listing";
   }
   if (code === ErrorCode.NOAUTH) return explainForbidden(failedRequest);
+  if (code === ErrorCode.NOTEMPTY && op === "deleteSubtree") {
+    return "the subtree is too large for one transaction; raise the server setting recursiveDeleteMaxNodes, or call deleteSubtree without atomic";
+  }
   if (code !== ErrorCode.NONODE) return undefined;
   const missingPath = CREATES.includes(op) ? parentOf(path) : path;
   if (missingPath === "/" && chroot !== "") {
     return `the chroot ${chroot} does not exist; check the connect string, or ${ADVICE.missingChroot.client}`;
   }
   if (missingPath === path) return undefined;
-  const advice = failedRequest.isInMulti === true ? "create it in an earlier operation" : ADVICE.missingParent.client;
+  const adviceAlone = op === "createIfAbsent" ? "create it with ensurePath" : ADVICE.missingParent.client;
+  const advice = failedRequest.isInMulti === true ? "create it in an earlier operation" : adviceAlone;
   return `its parent ${missingPath} does not exist; ${advice}`;
 }
 

@@ -73,6 +73,7 @@ const CREATE: OptionTypes<CreateOptions> = {
   makeParents: BOOLEAN,
   orSet: BOOLEAN,
 };
+const CREATE_IF_ABSENT = { mode: NODE.mode, acl: ACL_LIST, codec: CODEC };
 const SET_DATA: OptionTypes<SetDataOptions> = { ...CALL, version: NUMBER, idempotent: BOOLEAN };
 const DELETE: OptionTypes<DeleteOptions> = { ...SET_DATA, guaranteed: BOOLEAN, ifExists: BOOLEAN };
 const ZXID: ValueType = {
@@ -113,7 +114,12 @@ export const SIGNATURES = {
   sync: signature('await zk.sync("/", { timeoutMs })', 2, CALL),
   ensurePath: signature("await zk.ensurePath(path, { acl })", 2, { ...CALL, mode: PARENT_MODE, acl: ACL_LIST }),
   listSubtree: signature("await zk.listSubtree(path, { timeoutMs })", 2, CONSISTENCY),
-  deleteSubtree: signature("await zk.deleteSubtree(path, { timeoutMs })", 2, CALL),
+  deleteSubtree: signature("await zk.deleteSubtree(path, { atomic: true })", 2, { ...CALL, atomic: BOOLEAN }),
+  createIfAbsent: signature("await zk.createIfAbsent(path, data, { mode: CreateMode.CONTAINER, acl })", 3, {
+    ...CALL,
+    ...CREATE_IF_ABSENT,
+  }),
+  checkAbsent: signature("await zk.checkAbsent(path, { timeoutMs })", 2, CONSISTENCY),
   addWatch: signature("await zk.addWatch(path, { recursive: true, listener })", 2, ADD_WATCH),
   removeWatches: signature('await zk.removeWatches(path, "any", { timeoutMs })', 3, CALL),
   unwatch: signature("zk.unwatch(path, listener)", 2),
@@ -143,6 +149,13 @@ export const SIGNATURES = {
     codec: CODEC,
   }),
   multiCheck: signature("zk.multi().check(path, { version: stat.version })", 2, { version: NUMBER }),
+  multiCreateIfAbsent: signature(
+    "zk.multi().createIfAbsent(path, data, { mode: CreateMode.CONTAINER, acl })",
+    3,
+    CREATE_IF_ABSENT,
+  ),
+  multiCheckAbsent: signature("zk.multi().checkAbsent(path)", 1),
+  multiDeleteSubtree: signature("zk.multi().deleteSubtree(path)", 1),
   multiRead: { ...signature("await zk.multiRead().getData(path).commit()", 0), name: "multiRead" },
   multiGetData: signature("zk.multiRead().getData(path, { codec })", 2, { codec: CODEC }),
   multiGetChildren: signature("zk.multiRead().getChildren(path)", 1),

@@ -13,7 +13,12 @@ import {
   type Stat,
 } from "@vivarium/core/protocol";
 import { createProblem, encodeOrThrow, type MaybeCodec, versionProblem } from "./arguments.ts";
-import type { CallOptions, ConsistencyOptions, MultiCreateOptions } from "./call-options.ts";
+import type {
+  CallOptions,
+  ConsistencyOptions,
+  MultiCreateIfAbsentOptions,
+  MultiCreateOptions,
+} from "./call-options.ts";
 import type { CodecError, DataCodec } from "./codec.ts";
 import { type RequestError, requestError } from "./errors.ts";
 import {
@@ -22,6 +27,7 @@ import {
   type ListWithDataResult,
   listWithDataPart,
 } from "./extensions/children-with-data.ts";
+import { createIfAbsentProblem, NO_NODE_LIMIT } from "./extensions/keeper-writes.ts";
 import { type CreateResult, type GetDataResult, withoutChroot } from "./operations.ts";
 import type { Data } from "./request.ts";
 import { explainErrorCode } from "./request-failures.ts";
@@ -140,9 +146,48 @@ export class Transaction<Results extends readonly unknown[] = []> {
     return this as unknown as Transaction<[...Results, undefined]>;
   }
 
+  /** Adds a create that leaves an existing node unchanged instead of failing. Vivarium only. */
+  createIfAbsent(path: string, data?: Data, options?: MultiCreateIfAbsentOptions): Transaction<[...Results, undefined]>;
+  /** Adds a `createIfAbsent` with a value that is encoded by `options.codec`. Vivarium only. */
+  createIfAbsent<T>(
+    path: string,
+    data: T,
+    options: MultiCreateIfAbsentOptions & { codec: DataCodec<T> },
+  ): Transaction<[...Results, undefined]>;
+  createIfAbsent(path: string, data: unknown = null, options: MultiCreateIfAbsentOptions & MaybeCodec = {}): unknown {
+    throwIfError(pathCallError(SIGNATURES.multiCreateIfAbsent, arguments.length, path, options));
+    throwIfError(dataError(SIGNATURES.multiCreateIfAbsent, data, options.codec));
+    const { mode = CreateMode.PERSISTENT, acl = this.#host.defaultAcl, codec } = options;
+    const fullPath = this.#host.resolve("createIfAbsent", path, false);
+    throwIfInvalid("createIfAbsent", path, createIfAbsentProblem(mode));
+    const bytes = bytesOf(encodeOrThrow("createIfAbsent", path, data, codec));
+    this.#ops.push({ type: ExtendedOp.createIfNotExists, path: fullPath, data: bytes, acl, flags: mode });
+    return this;
+  }
+
+  /** Adds a check that fails the transaction with a {@link NodeExistsError} if the node exists. Vivarium only. */
+  checkAbsent(path: string): Transaction<[...Results, undefined]> {
+    throwIfError(pathCallError(SIGNATURES.multiCheckAbsent, arguments.length, path));
+    const fullPath = this.#host.resolve("checkAbsent", path, false);
+    this.#ops.push({ type: ExtendedOp.checkNotExists, path: fullPath, version: -1 });
+    return this as unknown as Transaction<[...Results, undefined]>;
+  }
+
+  /**
+   * Adds a delete of a node and all its descendants. A missing node is not an error. The transaction fails with a
+   * {@link NotEmptyError} if its subtrees together exceed the server's `recursiveDeleteMaxNodes`. Vivarium only.
+   */
+  deleteSubtree(path: string): Transaction<[...Results, undefined]> {
+    throwIfError(pathCallError(SIGNATURES.multiDeleteSubtree, arguments.length, path));
+    const fullPath = this.#host.resolve("deleteSubtree", path, false);
+    this.#ops.push({ type: ExtendedOp.removeRecursive, path: fullPath, limit: NO_NODE_LIMIT });
+    return this as unknown as Transaction<[...Results, undefined]>;
+  }
+
   /**
    * Sends the transaction and returns the result of each operation. It can be called only once.
    * @throws {@link RequestError} of the operation that failed, with its `path` and `index`. Nothing is applied.
+   * @throws {@link UnimplementedError} if the server lacks an operation that is marked "Vivarium only". Nothing is sent.
    */
   async commit(options?: CallOptions): Promise<Results> {
     throwIfError(callError(SIGNATURES.commit, arguments.length, options));
@@ -275,6 +320,9 @@ const OP_NAMES: Record<number, string> = {
   [OpCode.delete]: "delete",
   [OpCode.setData]: "setData",
   [OpCode.check]: "check",
+  [ExtendedOp.createIfNotExists]: "createIfAbsent",
+  [ExtendedOp.checkNotExists]: "checkAbsent",
+  [ExtendedOp.removeRecursive]: "deleteSubtree",
   [OpCode.getData]: "getData",
   [OpCode.getChildren]: "getChildren",
   [ExtendedOp.listWithData]: "getChildrenWithData",

@@ -2,7 +2,15 @@ import { batches } from "@vivarium/core/base";
 import type { ACL, CreateMode, Stat } from "@vivarium/core/protocol";
 import type { CallOptions, ConsistencyOptions } from "./call-options.ts";
 import { childPath } from "./child-path.ts";
-import { NoAuthError, NodeExistsError, NoNodeError, NotEmptyError, RequestError } from "./errors.ts";
+import {
+  BadArgumentsError,
+  NoAuthError,
+  NodeExistsError,
+  NoNodeError,
+  NotEmptyError,
+  RequestError,
+  UnimplementedError,
+} from "./errors.ts";
 import type { ChildListing } from "./extensions/list-children.ts";
 import type { CreateResult } from "./operations.ts";
 import type { Data } from "./request.ts";
@@ -163,11 +171,12 @@ async function childrenOf(zk: TreeClient, path: string, limits: CallOptions): Pr
 }
 
 /**
- * The client operations that `deleteSubtree` needs: those of `TreeClient`, plus an atomic delete of several
- * nodes.
+ * The client operations that `deleteSubtree` needs: those of `TreeClient`, plus atomic deletes of several nodes
+ * and of several subtrees.
  */
 export interface TreeDeleteClient extends TreeClient {
   deleteAtomically(paths: readonly string[], options: CallOptions): Promise<unknown>;
+  deleteSubtreesAtomically(paths: readonly string[], options: CallOptions): Promise<unknown>;
 }
 
 /**
@@ -194,13 +203,69 @@ async function deleteSubtrees(
 ): Promise<void> {
   for (let start = 0; start < paths.length; start += MAX_CONCURRENT_CALLS) {
     const batchPaths = paths.slice(start, start + MAX_CONCURRENT_CALLS);
-    let remainingPaths =
+    const subtrees =
       batchPaths.length < MIN_SIBLINGS_FOR_BATCH ? batchPaths : await deleteLeaves(zk, batchPaths, limits);
+    const subtreeBatches = [...batches(subtrees, DELETE_BATCH_LIMITS)];
+    let remainingPaths = (await Promise.all(subtreeBatches.map((batch) => deleteOnServer(zk, batch, limits)))).flat();
     while (remainingPaths.length > 0) {
-      await deleteSubtrees(zk, await childrenOfAll(zk, remainingPaths, limits), limits);
-      remainingPaths = await deleteEach(zk, remainingPaths, limits);
+      // Each round deletes one page of every node's children, so that a huge list is never held in memory.
+      const pages = await Promise.all(remainingPaths.map((parent) => firstPageOf(zk, parent, limits())));
+      await deleteSubtrees(
+        zk,
+        pages.flatMap(({ children }) => children),
+        limits,
+      );
+      const unfinished = remainingPaths.filter((_, index) => pages[index]?.hasMore);
+      const emptied = remainingPaths.filter((_, index) => !pages[index]?.hasMore);
+      remainingPaths = [...unfinished, ...(await deleteEach(zk, emptied, limits))];
     }
   }
+}
+
+/** Returns the paths of a node's oldest children. A missing node has none. */
+async function firstPageOf(
+  zk: TreeClient,
+  path: string,
+  limits: CallOptions,
+): Promise<{ children: string[]; hasMore: boolean }> {
+  try {
+    const { value } = await zk.listChildren(path, limits).pages().next();
+    return { children: value?.children.map((name) => childPath(path, name)) ?? [], hasMore: value?.next !== undefined };
+  } catch (error) {
+    if (error instanceof NoNodeError) return { children: [], hasMore: false };
+    throw error;
+  }
+}
+
+/**
+ * Asks the server to delete whole subtrees, with as many in each transaction as it accepts. Returns the paths of those
+ * that the client must list and delete itself.
+ */
+async function deleteOnServer(
+  zk: TreeDeleteClient,
+  paths: readonly string[],
+  limits: () => CallOptions,
+): Promise<string[]> {
+  const tooLarge: string[] = [];
+  let count = paths.length;
+  for (let start = 0; start < paths.length; ) {
+    try {
+      await zk.deleteSubtreesAtomically(paths.slice(start, start + count), limits());
+      start += count;
+      count = Math.min(2 * count, paths.length);
+    } catch (error) {
+      // A recursive delete refuses some nodes that ordinary deletes accept: leaves whose own ACL lacks DELETE, and
+      // nodes below /zookeeper.
+      if (error instanceof UnimplementedError || error instanceof NoAuthError || error instanceof BadArgumentsError)
+        return [...tooLarge, ...paths.slice(start)];
+      if (!(error instanceof NotEmptyError)) throw error;
+      // The subtrees before the failed one fit into one transaction.
+      const { index = 0 } = error;
+      if (index > 0) count = index;
+      else tooLarge.push(paths[start++] as string);
+    }
+  }
+  return tooLarge;
 }
 
 /**

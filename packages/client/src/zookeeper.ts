@@ -27,8 +27,10 @@ import type {
   AddWatchOptions,
   CallOptions,
   ConsistencyOptions,
+  CreateIfAbsentOptions,
   CreateOptions,
   DeleteOptions,
+  DeleteSubtreeOptions,
   ReadOptions,
   ReconfigOptions,
   SetDataOptions,
@@ -41,7 +43,7 @@ import type { Counters } from "./counters.ts";
 import type { AuthCredential } from "./credentials.ts";
 import type { WaitOptions } from "./deadline.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
-import { abortError, NoNodeError, RequestError, requestError } from "./errors.ts";
+import { abortError, NodeExistsError, NoNodeError, RequestError, requestError } from "./errors.ts";
 import {
   type ChildrenWithData,
   type ChildrenWithDataOptions,
@@ -51,6 +53,13 @@ import {
   listWithData,
 } from "./extensions/children-with-data.ts";
 import { FEATURES_PATH, meansNoFeatures, readFeatures } from "./extensions/features.ts";
+import {
+  createIfAbsentOperationOf,
+  createIfAbsentProblem,
+  keeperOperations,
+  multiOperationOf,
+  NO_NODE_LIMIT,
+} from "./extensions/keeper-writes.ts";
 import { ChildListing, type ListChildrenOptions, type ListingHost } from "./extensions/list-children.ts";
 import { addWatchSince } from "./extensions/watch-replay.ts";
 import { ACL_LIST, FUNCTION, OBJECT, POSITIVE, SIGNAL, type ValueType } from "./known-options.ts";
@@ -225,6 +234,41 @@ export class ZooKeeper implements AsyncDisposable {
     });
   }
 
+  /**
+   * Creates a node unless it exists. An existing node keeps its data, ACL and owner, even if it is an ephemeral node of
+   * another session. To learn whether the node was created, call `create` and catch {@link NodeExistsError} instead.
+   * @throws {@link NoNodeError} if the parent is missing, {@link NoChildrenForEphemeralsError}, {@link NoAuthError},
+   *   {@link InvalidAclError} or {@link QuotaExceededError}.
+   * @example
+   * await zk.createIfAbsent("/config", "defaults");
+   */
+  createIfAbsent(path: string, data?: Data, options?: CreateIfAbsentOptions): Promise<void>;
+  /**
+   * Creates a node unless it exists, with a value that is encoded by `options.codec`.
+   * @throws {@link BadArgumentsError} if the codec cannot encode the value, or any error of a plain `createIfAbsent`.
+   */
+  createIfAbsent<T>(path: string, data: T, options: CreateIfAbsentOptions & { codec: DataCodec<T> }): Promise<void>;
+  async createIfAbsent(
+    path: string,
+    data: unknown = null,
+    options: CreateIfAbsentOptions & MaybeCodec = {},
+  ): Promise<void> {
+    throwIfError(pathCallError(SIGNATURES.createIfAbsent, arguments.length, path, options));
+    throwIfError(dataError(SIGNATURES.createIfAbsent, data, options.codec));
+    const { mode = CreateMode.PERSISTENT, acl = this.#defaultAcl } = options;
+    const request = this.#request(createIfAbsentOperationOf(mode), path);
+    const problem = createIfAbsentProblem(mode);
+    if (problem !== undefined) failWithBadArguments(request, problem);
+    request.number = mode;
+    request.detail = { acl, ttlMs: 0 } satisfies CreateDetail;
+    setRequestData(request, data, options.codec);
+    try {
+      await this.#core.submit(request, options);
+    } catch (error) {
+      if (!(error instanceof NodeExistsError)) throw error;
+    }
+  }
+
   /** Returns the basic operations that safe writes and tree helpers build on. */
   #basicOperations(): SafeWriteClient<CreateOptions> {
     return {
@@ -277,6 +321,22 @@ export class ZooKeeper implements AsyncDisposable {
     const misuse = pathCallError(SIGNATURES.exists, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
     return this.#read(operations.exists, path, options) as Promise<Stat | null>;
+  }
+
+  /**
+   * Resolves if the node does not exist. This is a read, so another client can create the node afterwards. To make a
+   * write depend on the check, use {@link Transaction.checkAbsent}.
+   * @throws {@link NodeExistsError} or {@link NoAuthError}.
+   */
+  async checkAbsent(path: string, options?: ConsistencyOptions): Promise<void> {
+    throwIfError(pathCallError(SIGNATURES.checkAbsent, arguments.length, path, options));
+    const request = this.#request(keeperOperations.checkAbsent, path);
+    setRequestVersion(request);
+    const exists = await this.#core.submit(request, options).catch((error: unknown) => {
+      if (error instanceof NoNodeError) return false;
+      throw error;
+    });
+    if (exists) throw requestError(ErrorCode.NODEEXISTS, { op: "checkAbsent", path });
   }
 
   /**
@@ -478,17 +538,38 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /**
-   * Deletes `path` and all its descendants. A missing node is not an error. Not atomic. The timeout covers all steps.
+   * Deletes `path` and all its descendants, however many there are. A missing node is not an error. The timeout covers
+   * all steps.
+   *
+   * A Vivarium server deletes the subtree in one transaction if it can. Otherwise the client lists the nodes and deletes
+   * them in batches, which is not atomic. With `atomic: true`, the call fails instead.
+   * @throws {@link NoAuthError}. With `atomic`, also {@link NotEmptyError} if the subtree is too large for one
+   *   transaction, and {@link UnimplementedError} if the server cannot delete recursively.
+   * @example
+   * await zk.deleteSubtree("/jobs/42", { atomic: true });
    */
-  deleteSubtree(path: string, options?: CallOptions): Promise<void> {
+  deleteSubtree(path: string, options?: DeleteSubtreeOptions): Promise<void> {
     const misuse = pathCallError(SIGNATURES.deleteSubtree, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
+    if (options?.atomic === true) return this.#deleteSubtreesAtomically([path], options) as Promise<void>;
     const deleteAtomically = (paths: readonly string[], limits: CallOptions): Promise<unknown> => {
       const transaction = this.multi();
       for (const nodePath of paths) transaction.delete(nodePath);
       return transaction.commit(limits);
     };
-    return deleteSubtree({ ...this.#basicOperations(), deleteAtomically }, path, options);
+    const deleteSubtreesAtomically = this.#deleteSubtreesAtomically.bind(this);
+    return deleteSubtree({ ...this.#basicOperations(), deleteAtomically, deleteSubtreesAtomically }, path, options);
+  }
+
+  #deleteSubtreesAtomically(paths: readonly string[], options: CallOptions): Promise<unknown> {
+    if (paths.length === 1) {
+      const request = this.#request(keeperOperations.deleteSubtree, paths[0] as string);
+      request.number = NO_NODE_LIMIT;
+      return this.#core.submit(request, options);
+    }
+    const transaction = this.multi();
+    for (const path of paths) transaction.deleteSubtree(path);
+    return transaction.commit(options);
   }
 
   // --- transactions
@@ -515,7 +596,7 @@ export class ZooKeeper implements AsyncDisposable {
         return this.#fullPath(path);
       },
       send: (writes: boolean, ops: MultiOp[], options) => {
-        const request = new Request(writes ? operations.multi : operations.multiRead, "", 0);
+        const request = new Request(writes ? multiOperationOf(ops) : operations.multiRead, "", 0);
         request.detail = ops;
         return this.#core.submit(request, options) as Promise<MultiResult[]>;
       },

@@ -6,6 +6,10 @@ const TYPES = {
   connect: [OpCode.createSession],
   create: [OpCode.create, OpCode.create2, OpCode.createTTL, OpCode.createContainer],
   delete: [OpCode.delete],
+  /** The requests of these three methods on a server with the protocol extensions. */
+  createIfAbsent: [ExtendedOp.createIfNotExists],
+  checkAbsent: [ExtendedOp.checkNotExists],
+  deleteSubtree: [ExtendedOp.removeRecursive],
   exists: [OpCode.exists],
   getData: [OpCode.getData],
   setData: [OpCode.setData],

@@ -41,7 +41,7 @@ export class RateLimits {
 
   onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void {
     if (exempt.has(request.type) || request.refusal !== ErrorCode.OK) return;
-    const charges = this.#chargesFor(connection, request.type, reader);
+    const charges = this.#chargesFor(connection, request, reader);
     const maxWaitMs = Math.min(this.#maxWaitMs, (connection.session?.timeoutMs ?? 0) * SHARE_OF_TIMEOUT);
     const remainingWaitMs = Math.max(0, request.receivedMs + maxWaitMs - nowMs);
     for (const { rate, account } of charges) {
@@ -57,14 +57,14 @@ export class RateLimits {
     if (pauseMs > 0) this.#pause(connection, pauseMs);
   }
 
-  #chargesFor(connection: ClientConnection, type: number, reader: Reader) {
+  #chargesFor(connection: ClientConnection, { type, plan }: PendingRequest, reader: Reader) {
     const charges = [];
     let paths: string[] | undefined;
     for (const rate of this.#rates) {
       const account = rate.accountOf(connection, type);
       if (account === undefined) continue;
       paths ??= pathsOf(type, reader);
-      const count = rate.count(paths);
+      const count = rate.count(paths, plan?.deletesSubtree === true);
       if (count > 0) charges.push({ rate, account, count });
     }
     return charges;

@@ -36,10 +36,16 @@ export class Rate {
     return cached.account;
   }
 
-  /** Counts the paths that are in the rule's subtree. */
-  count(paths: readonly string[]): number {
+  /**
+   * Counts the paths that are in the rule's subtree.
+   * @param isRecursive whether the request has a recursive delete, which also reaches the subtree from an ancestor
+   */
+  count(paths: readonly string[], isRecursive: boolean): number {
     let count = 0;
-    for (const path of paths) if (path.startsWith(this.#prefix) || path === this.rule.below) count++;
+    for (const path of paths) {
+      const isInSubtree = path.startsWith(this.#prefix) || path === this.rule.below;
+      if (isInSubtree || (isRecursive && this.#prefix.startsWith(`${path}/`))) count++;
+    }
     return count;
   }
 

@@ -13,10 +13,14 @@ import {
 } from "@vivarium/core/protocol";
 import { collectLogs, MemoryDisk, MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import {
+  alone,
   auth,
+  checkNotExists,
+  checkStat,
   closeSession,
   create,
   createBody,
+  createIfNotExists,
   exists,
   getChildren,
   getData,
@@ -26,7 +30,9 @@ import {
   type Request,
   raw,
   remove,
+  removeRecursive,
   setData,
+  tryRemove,
 } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
 import { createEnvironment, type Distribution, StandaloneServer, startOrCleanUp } from "../service/index.ts";
@@ -90,6 +96,13 @@ for (const [rule, request, expectedCounts] of [
   ...KEEPER_READS.map((read) => ["10 below /a", read, [10, 0, 0, 0]] as const),
   ["10 below /a", exists("/ab"), [20, 20, 20, 20]],
   ["10 below /a", multiCreate("/b", "/a/1", "/a/2"), [5, 0, 0, 0]],
+  ["10 reads below /a", alone(checkNotExists("/a")), [10, 0, 0, 0]],
+  ["10 reads below /a", alone(checkStat("/a")), [10, 0, 0, 0]],
+  ["10 writes below /a", alone(createIfNotExists("/a")), [10, 0, 0, 0]],
+  ["10 writes below /a", alone(tryRemove("/a")), [10, 0, 0, 0]],
+  ["10 writes below /a", multi(tryRemove("/a/1"), checkStat("/b"), createIfNotExists("/a/2")), [5, 0, 0, 0]],
+  ["10 writes below /a/b", alone(removeRecursive("/a")), [10, 0, 0, 0]],
+  ["10 writes below /ab", alone(removeRecursive("/a")), [20, 20, 20, 20]],
   ["10 for digest:bob", exists("/a"), [10, 10, 0, 20]],
   ["10 for *", exists("/a"), [10, 10, 0, 10]],
   ["10 for ip:*", exists("/a"), [10, 0, 10, 0]],

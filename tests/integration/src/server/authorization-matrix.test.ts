@@ -15,6 +15,7 @@ import {
   CONFIG_PATH,
   CreateMode,
   CreateRequest,
+  ExtendedOp,
   errorName,
   GetEphemeralsRequest,
   type MultiOp,
@@ -28,6 +29,7 @@ import {
   SaslToken,
   SetWatches,
   SetWatches2,
+  VirtualPath,
   WatchedPathRequest,
   WatcherRequest,
   WatcherType,
@@ -83,6 +85,8 @@ interface Expectation {
   readonly reveals?: readonly string[];
   readonly changesTree?: true;
   readonly notifies?: true;
+  /** Whether the connection first opts in to the extended parts of multi and multiRead. */
+  readonly optsIn?: true;
 }
 
 const encodeRequest = <T>(type: number, codec: Codec<T>, body: T): Request => probe.raw(type, encode(codec, body));
@@ -138,6 +142,13 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
     inMulti("delete", DELETE, (node) => ({ type: OpCode.delete, path: `${node}/${CHILD}`, version: -1 })),
     inMulti("setData", WRITE, (path) => ({ type: OpCode.setData, path, data: null, version: -1 })),
     inMulti("check", READ, (path) => ({ type: OpCode.check, path, version: 0 })),
+    ...[
+      inMulti("checkNotExists", READ, (node) => probe.checkNotExists(node, 7)),
+      inMulti("createIfNotExists", CREATE, (node) => probe.createIfNotExists(`${node}/container`)),
+      inMulti("removeRecursive", DELETE, (node) => probe.removeRecursive(`${node}/${CHILD}`)),
+      inMulti("checkStat", READ, (node) => probe.checkStat(node)),
+      inMulti("tryRemove", DELETE, (node) => probe.tryRemove(`${node}/${CHILD}`)),
+    ].map((expectation): Expectation => ({ ...expectation, optsIn: true })),
   ],
 
   exists: [{ needs: READ, request: (node) => probe.exists(node, true), notifies: true }],
@@ -219,6 +230,27 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
   createSession: notForClients(() => encodeRequest(OpCode.createSession, int, 10_000)),
   notification: notForClients(() => probe.raw(OpCode.notification)),
   error: notForClients(() => encodeRequest(OpCode.error, int, 0)),
+};
+
+const EXTENDED_EXPECTATIONS: Partial<Record<keyof typeof ExtendedOp, readonly Expectation[]>> = {
+  checkNotExists: [{ needs: READ, allowed: "NODEEXISTS", request: (node) => probe.alone(probe.checkNotExists(node)) }],
+  checkStat: [{ needs: READ, request: (node) => probe.alone(probe.checkStat(node)) }],
+  createIfNotExists: [
+    write(CREATE, (node) => probe.alone(probe.createIfNotExists(`${node}/new`))),
+    { name: "existing", needs: CREATE, request: (node) => probe.alone(probe.createIfNotExists(`${node}/container`)) },
+  ],
+  removeRecursive: [
+    write(DELETE, (node) => probe.alone(probe.removeRecursive(`${node}/${CHILD}`))),
+    { name: "missing", needs: DELETE, request: (node) => probe.alone(probe.removeRecursive(`${node}/missing`)) },
+  ],
+  tryRemove: [
+    write(DELETE, (node) => probe.alone(probe.tryRemove(`${node}/${CHILD}`))),
+    { name: "missing", needs: DELETE, request: (node) => probe.alone(probe.tryRemove(`${node}/missing`)) },
+  ],
+
+  // These wrap the writes that one server forwards to another.
+  extendedWrite: notForClients(() => probe.raw(ExtendedOp.extendedWrite)),
+  streamWrite: notForClients(() => probe.raw(ExtendedOp.streamWrite)),
 };
 
 interface Caller {
@@ -337,6 +369,7 @@ async function observe(
   node: string,
   caller: Caller,
   expectation: Expectation,
+  { requiredScheme }: Mode,
 ): Promise<Observation> {
   root.sendBatch(
     probe.multi(
@@ -348,6 +381,9 @@ async function observe(
   );
   const client = await ensemble.client(member);
   if (caller.user !== undefined && caller.scheme !== undefined) await logIn(client, caller.scheme, caller.user);
+  // Without the required authentication, this read would already close the connection.
+  const mayRead = requiredScheme === undefined || caller.scheme === requiredScheme;
+  if (expectation.optsIn && mayRead) assert.equal(await client.outcome(probe.getData(VirtualPath.extensions)), "OK");
   client.take();
 
   const digests = () => ensemble.members.map(stateOf).join();
@@ -395,11 +431,17 @@ for (const [modeName, mode] of Object.entries(MODES)) {
         for (const request of setup) assert.equal(await root.outcome(request), "OK");
 
         let cases = 0;
-        for (const op of Object.keys(OpCode) as (keyof typeof OpCode)[]) {
-          for (const expectation of EXPECTATIONS[op]) {
+        for (const [op, expectations] of Object.entries({ ...EXPECTATIONS, ...EXTENDED_EXPECTATIONS })) {
+          for (const expectation of expectations) {
             for (const caller of mode.callers) {
               const title = `${op} ${expectation.name ?? ""} as ${caller.scheme ?? "world"}:${caller.user ?? "anyone"}`;
-              const actual = await observe({ ensemble, root, member, acl }, `/case-${++cases}`, caller, expectation);
+              const actual = await observe(
+                { ensemble, root, member, acl },
+                `/case-${++cases}`,
+                caller,
+                expectation,
+                mode,
+              );
               assert.deepEqual({ title, ...actual }, { title, ...expected(expectation, caller, mode) });
               if (op === "reconfig") await root.call(probe.reconfig({ leavingServers: "9" }));
             }

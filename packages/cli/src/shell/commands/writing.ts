@@ -153,7 +153,7 @@ const deleteall = command({
     for (const path of paths) {
       if ((await zk.exists(path, { signal })) === null) throw new NoNodeError(ErrorCode.NONODE, { op: "delete", path });
       // The root and the reserved /zookeeper subtree are never deleted.
-      const { children } = path === "/" ? await zk.getChildren(path, { signal }) : { children: [] };
+      const { children } = path === "/" ? await zk.listChildren(path, { signal }).all() : { children: [] };
       const roots = path === "/" ? children.filter((name) => name !== "zookeeper").map((name) => `/${name}`) : [path];
       for (const root of roots) await deleteWithProgress(shell, root);
     }

@@ -77,6 +77,7 @@ export class PrepareFixture {
     options: {
       rules?: Partial<WriteRules>;
       reconfig?: PrepareOptions["reconfig"];
+      extendedWrite?: PrepareOptions["extendedWrite"];
       digest?: boolean;
       releasesApplied?: boolean;
     } = {},
@@ -98,6 +99,7 @@ export class PrepareFixture {
       },
       nextZxid: () => ++this.#zxid,
       reconfig: options.reconfig,
+      extendedWrite: options.extendedWrite,
       released: options.releasesApplied ? () => this.tree.lastProcessedZxid : undefined,
     });
   }
