@@ -1,8 +1,6 @@
-/**
- * Options for listing one page of a subtree. The cost to the servers grows with the page size, not with the subtree.
- */
+/** Lists one page of a subtree in order of name. It reads the child lists on that page, not the whole subtree. */
 import { NoAuthError, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
-import type { Timer } from "@vivarium/core/runtime";
+import { indexFrom, LARGE_LIST_SIZE, type NameWindow, readWindow, type WindowRequest } from "./name-window.ts";
 import { childOf } from "./node-url.ts";
 
 export interface WalkOptions {
@@ -16,21 +14,7 @@ export interface WalkOptions {
 
 /** The number of znodes whose children are requested concurrently. */
 export const BATCH_SIZE = 64;
-/**
- * A child list of at least this size is cached for the next page. It is also checked with `areLeaves`, which can save
- * one request per child.
- */
-const LARGE_LIST_SIZE = 5000;
-const CACHE_MS = 10_000;
-
-/**
- * The most recent large child list. All sessions share this one entry, so an attacker cannot multiply the memory by
- * using many identities.
- */
-let cached:
-  | { readonly zk: ZooKeeper; readonly path: string; readonly pzxid: number; readonly names: string[] }
-  | undefined;
-let cacheTimer: Timer | undefined;
+const NO_CHILDREN: NameWindow = { names: [], isLast: true, numChildren: 0 };
 
 /** The estimated memory of one name besides its characters: the string's header and its slot in an array. */
 const NAME_OVERHEAD_BYTES = 24;
@@ -49,18 +33,19 @@ export async function namesBelow(
 ): Promise<{ names: string[]; isLastPage: boolean }> {
   const { recursive, limit, reserveMemory } = walk;
   const names: string[] = [];
-  const visit = async (
-    prefix: string,
-    children: readonly string[],
-    [from = "", ...remainingCursor]: readonly string[],
-  ) => {
+  let isFull = false;
+  // One more name shows whether this is the last page, and the first can be the cursor's own.
+  const count = limit + 2;
+  const visitWindow = async (prefix: string, window: NameWindow, cursor: readonly string[]) => {
+    const [from = "", ...remainingCursor] = cursor;
     const path = prefix === "" ? top : childOf(top, prefix.slice(0, -1));
-    const descends = recursive && !(await areLeaves(zk, path, children.length));
-    if (descends) reserveMemory(bytesOfNames(children));
-    const first = children.findIndex((name) => name >= from);
-    for (let at = first; at !== -1 && at < children.length && names.length <= limit; at += BATCH_SIZE) {
-      const batch = children.slice(at, at + BATCH_SIZE);
-      const lists = descends ? await Promise.all(batch.map((name) => visibleChildren(zk, childOf(path, name)))) : [];
+    const descends = recursive && !(await areLeaves(zk, path, window.numChildren));
+    if (descends) reserveMemory(bytesOfNames(window.names));
+    const childrenOf = (name: string) =>
+      visibleChildren(zk, childOf(path, name), { from: name === from ? (remainingCursor[0] ?? "") : "", count });
+    for (let at = indexFrom(window.names, from); at < window.names.length && names.length <= limit; at += BATCH_SIZE) {
+      const batch = window.names.slice(at, at + BATCH_SIZE);
+      const windows = descends ? await Promise.all(batch.map(childrenOf)) : [];
       for (const [nth, name] of batch.entries()) {
         if (name !== from) {
           // Charge each name too. It repeats the full prefix, so in a deep tree the page is far larger than the child
@@ -68,21 +53,24 @@ export async function namesBelow(
           if (recursive) reserveMemory(NAME_OVERHEAD_BYTES + prefix.length + name.length);
           if (names.push(prefix + name) > limit) return;
         }
-        const below = lists[nth];
-        if (below?.length) await visit(`${prefix}${name}/`, below, name === from ? remainingCursor : []);
+        const below = windows[nth];
+        if (below?.names.length) await visitWindow(`${prefix}${name}/`, below, name === from ? remainingCursor : []);
+        if (isFull) return;
       }
     }
+    // The next window is left to the next page, which bounds the memory of this one.
+    isFull = !window.isLast;
   };
-  await visit("", await sortedChildren(zk, top), walk.after);
-  return { names: names.slice(0, limit), isLastPage: names.length <= limit };
+  await visitWindow("", await readWindow(zk, top, { from: walk.after[0] ?? "", count }), walk.after);
+  return { names: names.slice(0, limit), isLastPage: names.length <= limit && !isFull };
 }
 
 /**
  * Lists the children of a znode. Returns none if it has been deleted or is unreadable, so that the walk can continue.
  */
-export function visibleChildren(zk: ZooKeeper, path: string): Promise<readonly string[]> {
-  return sortedChildren(zk, path).catch((error) => {
-    if (error instanceof NoNodeError || error instanceof NoAuthError) return [];
+export function visibleChildren(zk: ZooKeeper, path: string, request: WindowRequest): Promise<NameWindow> {
+  return readWindow(zk, path, request).catch((error) => {
+    if (error instanceof NoNodeError || error instanceof NoAuthError) return NO_CHILDREN;
     throw error;
   });
 }
@@ -96,21 +84,4 @@ export async function areLeaves(zk: ZooKeeper, path: string, count: number): Pro
     if (error instanceof NoNodeError || error instanceof UnimplementedError) return false;
     throw error;
   }
-}
-
-async function sortedChildren(zk: ZooKeeper, path: string): Promise<readonly string[]> {
-  const cacheEntry = cached?.zk === zk ? cached : undefined;
-  // Validate the cached list with getData, which needs the same permission as getChildren on every server version.
-  if (cacheEntry?.path === path && cacheEntry.pzxid === (await zk.getData(path)).stat.pzxid) return cacheEntry.names;
-  const { children, stat } = await zk.getChildren(path);
-  const names = children.sort();
-  if (names.length < LARGE_LIST_SIZE) return names;
-  cached = { zk, path, pzxid: stat.pzxid, names };
-  cacheTimer?.cancel();
-  cacheTimer = zk.environment.clock.setTimer(CACHE_MS, clearCache, { background: true });
-  return names;
-}
-
-function clearCache(): void {
-  cached = undefined;
 }

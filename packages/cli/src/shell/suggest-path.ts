@@ -26,5 +26,5 @@ export async function suggestPath(zk: ZooKeeper, path: string): Promise<string |
 async function nearestChild(zk: ZooKeeper, parent: string, name: string): Promise<string | undefined> {
   const stat = await zk.exists(parent, LOOKUP_OPTIONS);
   if (stat === null || stat.numChildren > MAX_CHILDREN) return undefined;
-  return nearestName(name, (await zk.getChildren(parent, LOOKUP_OPTIONS)).children);
+  return nearestName(name, (await zk.listChildren(parent, LOOKUP_OPTIONS).all()).children);
 }

@@ -1,5 +1,5 @@
 /** Typed wrappers for the gateway's znode, children, ACL and multi endpoints. */
-import { request } from "./request.ts";
+import { hasErrorCode, request } from "./request.ts";
 
 export interface Stat {
   readonly czxid: number;
@@ -51,8 +51,10 @@ export type Operation =
   | { op: "delete"; path: string; version?: number };
 export type EncodedData = { text?: string; base64?: string };
 
-/** The largest page size that the gateway accepts, so that one request lists all children. */
-const ALL_NAMES = 1_000_000;
+/** A page of this many names does not hold up a server that runs the gateway in its own process. */
+const PAGE_NAMES = 10_000;
+/** The largest page size that the gateway accepts. */
+const MAX_PAGE_NAMES = 1_000_000;
 
 export const endpointUrl = (kind: string, path: string): string =>
   `/v1/${kind}${path === "/" ? "/" : path.split("/").map(encodeURIComponent).join("/")}`;
@@ -101,16 +103,32 @@ export async function deleteNode(path: string, recursive: boolean): Promise<void
   await request("DELETE", endpointUrl("nodes", path), { query: { recursive } });
 }
 
-/** Lists the children of a znode. The list reflects all transactions up to the returned `zxid`. */
+/** Lists all children of a znode, in any order. The list reflects all transactions up to the returned `zxid`. */
 export async function listNames(path: string): Promise<{ names: string[]; zxid: number }> {
-  const response = await request("GET", endpointUrl("children", path), { query: { limit: ALL_NAMES } });
-  const { children } = (await response.json()) as { children: Child[] };
-  return { names: children.map(({ name }) => name), zxid: Number(response.headers.get("zookeeper-zxid")) };
+  const response = await request("GET", endpointUrl("children", path), { query: { limit: PAGE_NAMES } });
+  const { children, next } = (await response.json()) as { children: Child[]; next?: string };
+  const zxid = Number(response.headers.get("zookeeper-zxid"));
+  if (next === undefined) return { names: children.map(({ name }) => name), zxid };
+  // In order of name, the gateway may have to read the whole list again for each page.
+  const names = await allNames(path, { order: "created", limit: PAGE_NAMES }).catch((error) => {
+    if (!hasErrorCode(error, "UNIMPLEMENTED")) throw error;
+    return allNames(path, { limit: MAX_PAGE_NAMES });
+  });
+  return { names, zxid };
+}
+
+async function allNames(path: string, options: Pick<ListOptions, "order" | "limit">): Promise<string[]> {
+  const names: string[] = [];
+  for await (const page of listPages(path, { recursive: false, include: "names", ...options })) {
+    for (const { name } of page) names.push(name);
+  }
+  return names;
 }
 
 export interface ListOptions {
   readonly recursive: boolean;
   readonly include: "names" | "stat" | "data" | "acl";
+  readonly order?: "name" | "created";
   readonly limit?: number;
   readonly signal?: AbortSignal;
 }

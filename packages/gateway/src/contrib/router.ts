@@ -65,7 +65,7 @@ export function contribRouter({
     withClient(async (c, { zk, path }) => {
       if (c.req.method === "HEAD") return headReply(c, await zk.exists(path));
       if (c.req.query("view") === "children") {
-        const { children } = await zk.getChildren(path);
+        const { children } = await zk.listChildren(path).all();
         const uri = requestUrl(c);
         const template = `${uri.replace(/\/$/, "")}/{child}`;
         return formatReply(c, "child", { path, uri, child_uri_template: template, children });

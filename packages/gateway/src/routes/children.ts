@@ -1,9 +1,11 @@
 /** The route that lists children or descendants, with pagination. */
 
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
+import { Feature } from "@vivarium/core/protocol";
 import { z } from "zod";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { childOf } from "../node-url.ts";
+import { Problem } from "../problem.ts";
 import { jsonReply, type Reply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
 import { bytesOfNames, namesBelow } from "../walk.ts";
@@ -13,7 +15,7 @@ import { aclJson, Entry } from "./acls.ts";
 const FULL_PAGE_BYTES = 1 << 20;
 /** The number of znodes that are read concurrently. It bounds memory, because each read can return a megabyte. */
 const MAX_CONCURRENT_READS = 16;
-/** The maximum size of a page that includes more than names. */
+/** The maximum size of a page that includes more than names, or is in order of creation. */
 const MAX_READS = 10_000;
 
 type Included = "stat" | "data" | "acl";
@@ -33,10 +35,16 @@ const list = route({
   query: z.strictObject({
     ...consistencyParameters,
     recursive: flag.default(false).describe("List all descendants, parents before their children."),
+    order: z
+      .enum(["name", "created"])
+      .default("name")
+      .describe(
+        "With name, a page can require reading all names. With created, the oldest child comes first, a page costs only its own size, and children created after the first page are not listed. created needs Vivarium servers, and excludes recursive.",
+      ),
     limit: integerParameter(1, 1_000_000)
       .default(1000)
       .describe(
-        `The maximum page size. A page is shorter if its data is large, and has at most ${MAX_READS} entries unless include=names.`,
+        `The maximum page size. A page is shorter if its data is large, and has at most ${MAX_READS} entries unless include=names and order=name.`,
       ),
     after: z.string().default("").describe("The `next` value of the previous page."),
     include: z
@@ -46,7 +54,7 @@ const list = route({
   }),
   responses: {
     200: {
-      doc: "Sorted by name. The page reflects all transactions up to the Zookeeper-Zxid header, which can be passed to /v1/events as `since`.",
+      doc: "The page reflects all transactions up to the Zookeeper-Zxid header, which can be passed to /v1/events as `since`. With order=created, use the header of the first page.",
       schema: z.object({
         path: z.string(),
         children: z.array(Child),
@@ -56,9 +64,16 @@ const list = route({
   },
   async run({ zk, path, query, walks, exchange }) {
     const { limit, after, recursive, include } = query;
+    if (recursive && query.order === "created") {
+      throw new Problem(400, "order=created lists the children of one node only; omit either order or recursive");
+    }
     await syncIfRequested(zk, path, query);
     const zxid = zk.session.lastZxid ?? 0;
     const reserveMemory = (bytes: number) => exchange.reserveMemory(bytes);
+    if (query.order === "created") {
+      const options = { after, limit: Math.min(limit, MAX_READS), include, reserveMemory };
+      return pageOf(path, zxid, await pageByCreation(zk, path, options));
+    }
     const walk = {
       reserveMemory,
       after: after === "" ? [] : after.split("/"),
@@ -74,10 +89,57 @@ const list = route({
       });
     }
     reserveMemory(bytesOfNames(names));
-    const { children, read } = await readChildren(zk, path, names, { include, reserveMemory });
+    let read = 0;
+    const take = async (count: number) => {
+      const batch = names.slice(read, read + count);
+      read += batch.length;
+      return batch;
+    };
+    const children = await readChildren(zk, path, take, { include, reserveMemory });
     return pageOf(path, zxid, { children, next: isLastPage && read === names.length ? undefined : names[read - 1] });
   },
 });
+
+/** Reads one page with the server's own cursor. */
+async function pageByCreation(
+  zk: ZooKeeper,
+  path: string,
+  { after, limit, include, reserveMemory }: Omit<ReadOptions, "include"> & CreationPage,
+): Promise<{ children: readonly object[]; next: string | undefined }> {
+  const unsupported = () =>
+    new Problem(501, "order=created needs Vivarium servers with extensionsEnabled=true; use order=name", {
+      members: { code: "UNIMPLEMENTED" },
+    });
+  if (!(await zk.features()).includes(Feature.pagedChildren)) throw unsupported();
+  // One more name shows whether this is the last page.
+  const listing = zk.listChildren(path, { cursor: after === "" ? undefined : after, pageSize: limit + 1 });
+  const names = listing[Symbol.asyncIterator]();
+  let remaining = limit;
+  const take = async (count: number) => {
+    const batch: string[] = [];
+    for (; batch.length < count && remaining > 0; remaining--) {
+      const { done, value } = await names.next();
+      if (done === true) break;
+      reserveMemory(bytesOfNames([value]));
+      batch.push(value);
+    }
+    return batch;
+  };
+  const children =
+    include === "names"
+      ? (await take(limit)).map((name) => ({ name }))
+      : await readChildren(zk, path, take, { include, reserveMemory });
+  const { cursor } = listing;
+  // The client has moved to a server without the feature, and has used getChildren.
+  if (remaining < limit && cursor === undefined) throw unsupported();
+  return { children, next: (await names.next()).done === true ? undefined : cursor };
+}
+
+interface CreationPage {
+  readonly after: string;
+  readonly limit: number;
+  readonly include: Included | "names";
+}
 
 /**
  * Builds the response for one page.
@@ -106,30 +168,29 @@ function bytesOfChild({ text = "", base64 = "", acl = [] }: z.infer<typeof Child
   return acl.reduce((sum, { id }) => sum + ACL_ENTRY_BYTES + id.length, CHILD_BYTES + text.length + base64.length);
 }
 
-/** Reads znodes until the page is full. `read` is the number of names consumed. */
+/** Reads znodes until the page is full. `take` returns up to `count` more names, and none at the end. */
 async function readChildren(
   zk: ZooKeeper,
   path: string,
-  names: readonly string[],
+  take: (count: number) => Promise<readonly string[]>,
   { include, reserveMemory }: ReadOptions,
-) {
+): Promise<object[]> {
   const describe = async (name: string) => {
     const child = await readChild(zk, path, name, include);
     if (child !== undefined) reserveMemory(bytesOfChild(child));
     return child;
   };
   const children: object[] = [];
-  let read = 0;
-  for (let sizeBytes = 0; read < names.length && sizeBytes < FULL_PAGE_BYTES; ) {
-    const batch = names.slice(read, read + MAX_CONCURRENT_READS);
-    read += batch.length;
+  for (let sizeBytes = 0; sizeBytes < FULL_PAGE_BYTES; ) {
+    const batch = await take(MAX_CONCURRENT_READS);
+    if (batch.length === 0) break;
     for (const child of await Promise.all(batch.map(describe))) {
       if (child === undefined) continue;
       children.push(child);
       if (include !== "stat") sizeBytes += child.stat?.dataLength ?? 0;
     }
   }
-  return { children, read };
+  return children;
 }
 
 /** Reads one child. Returns undefined if it has been deleted, and only its name if the caller may not read it. */

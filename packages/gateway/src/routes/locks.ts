@@ -171,11 +171,11 @@ async function locksBelow(
   const searchResult = { paths: [] as string[], isComplete: true };
   const queue = [top];
   const scan = async (path: string) => {
-    const names = await visibleChildren(zk, path);
+    const { names, numChildren } = await visibleChildren(zk, path, { from: "", count: MAX_SCANNED_NODES });
     const sequential = names.filter((name) => /\d{10}$/.test(name));
     if (await mayBeLockNodes(zk, path, sequential)) searchResult.paths.push(path);
-    if (await areLeaves(zk, path, names.length)) return;
-    if (queue.length + names.length > MAX_SCANNED_NODES) {
+    if (await areLeaves(zk, path, numChildren)) return;
+    if (queue.length + numChildren > MAX_SCANNED_NODES) {
       searchResult.isComplete = false;
       return;
     }

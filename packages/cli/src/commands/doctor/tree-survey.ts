@@ -62,7 +62,7 @@ export class TreeSurvey {
             : "This node has almost too many children for clients to list them.",
           evidence: [`${plural(count, "child", "children")}, whose names take ${bytesText(sizeBytes)}.`, limit],
           remedy:
-            "Spread the children over several parents, and find the application that should have deleted them. To delete them now, use a client with a larger jute.maxbuffer.",
+            "Spread the children over several parents, and find the application that should have deleted them. To list or delete them now, use vivarium shell, or a client with a larger jute.maxbuffer.",
         };
       }),
       ...this.#large.map(({ path, dataBytes }): Finding => {

@@ -39,7 +39,7 @@ export async function* walkTree(
 /** Returns undefined if the node has been deleted or its ACL denies access. */
 async function scan(zk: ZooKeeper, path: string): Promise<WalkedNode | undefined> {
   try {
-    return { path, ...(await zk.getChildren(path)) };
+    return { path, ...(await zk.listChildren(path).all()) };
   } catch (error) {
     if (error instanceof NoNodeError || error instanceof NoAuthError) return undefined;
     throw error;

@@ -49,7 +49,7 @@ const ls = command({
       for await (const { path } of walk(zk, root, { signal, progress, options })) yield { kind: "path", path };
       return;
     }
-    const { children, stat } = await zk.getChildren(root, { signal, ...watches.forChildren(root, watch) });
+    const { children, stat } = await zk.listChildren(root, { signal, ...watches.forChildren(root, watch) }).all();
     const names = children.sort();
     if (!long) {
       if (sep !== undefined) yield value(names, names.join(sep));

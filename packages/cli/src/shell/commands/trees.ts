@@ -18,7 +18,7 @@ const tree = command({
   example: "tree /app 2",
   async *run({ path = ".", depth = 0 }, shell) {
     const top = shell.resolve(path);
-    const { children } = await shell.zk.getChildren(top, { signal: shell.signal });
+    const { children } = await shell.zk.listChildren(top, { signal: shell.signal }).all();
     yield value(".");
     let count = 0;
     for await (const { path, name, level } of walkDepthFirst(shell, { parent: top, children, level: 1, depth })) {
@@ -41,7 +41,7 @@ async function* walkDepthFirst(
     yield { path, name, level };
     if (stat.numChildren === 0 || level === depth) continue;
     try {
-      const { children } = await zk.getChildren(path, { signal });
+      const { children } = await zk.listChildren(path, { signal }).all();
       yield* walkDepthFirst(shell, { parent: path, children, level: level + 1, depth });
     } catch (error) {
       if (!(error instanceof NoNodeError)) throw error;
@@ -59,7 +59,7 @@ const childCount = command({
   async *run({ path = ".", depth = 1 }, shell) {
     const { zk, signal } = shell;
     const parent = shell.resolve(path);
-    const { children } = await zk.getChildren(parent, { signal });
+    const { children } = await zk.listChildren(parent, { signal }).all();
     const count = async ({ path }: { path: string }) => ({
       path,
       count: await zk.getAllChildrenNumber(path, { signal }),
@@ -147,8 +147,10 @@ const childMatches = command({
   example: "child_matches /services member_",
   async *run({ path, pattern, inverse }, { zk, signal, progress }) {
     const read = async (node: { path: string }) => {
-      const { children } = await zk.getChildren(node.path, { signal });
-      return { path: node.path, has: children.some((name) => name.startsWith(pattern)) };
+      for await (const name of zk.listChildren(node.path, { signal })) {
+        if (name.startsWith(pattern)) return { path: node.path, has: true };
+      }
+      return { path: node.path, has: false };
     };
     for await (const { path: nodePath, has } of mapPipelined(walk(zk, path, { signal, progress }), read)) {
       if (has !== inverse && nodePath !== path) yield { kind: "path", path: nodePath };
@@ -165,7 +167,7 @@ const summary = command({
   example: "summary /app",
   async *run({ path = ".", top = 0 }, shell) {
     const parent = shell.resolve(path);
-    const { children } = await shell.zk.getChildren(parent, { signal: shell.signal });
+    const { children } = await shell.zk.listChildren(parent, { signal: shell.signal }).all();
     const time = (ms: number): string => new Date(ms).toISOString();
     yield* childrenTable(shell, {
       parent,

@@ -10,7 +10,7 @@ export interface TaskContext {
 export interface WalkOptions extends TaskContext {
   /** The maximum number of levels below the root. The default is unlimited. */
   readonly depth?: number | undefined;
-  /** Returns extra options for the getChildren call of each node. */
+  /** Returns extra options for the listing of each node. */
   readonly options?: (path: string) => ReadOptions;
 }
 
@@ -48,7 +48,11 @@ export async function* walk(
   const { signal, progress, depth: maxDepth = Number.POSITIVE_INFINITY, options: extraOptions } = options;
   const listChildren = async (path: string, depth: number): Promise<ChildList> => {
     try {
-      return { path, depth, names: (await zk.getChildren(path, { signal, ...extraOptions?.(path) })).children.sort() };
+      return {
+        path,
+        depth,
+        names: (await zk.listChildren(path, { signal, ...extraOptions?.(path) }).all()).children.sort(),
+      };
     } catch (error) {
       if (error instanceof NoNodeError && depth > 0) return { path, depth, names: [] };
       throw error;

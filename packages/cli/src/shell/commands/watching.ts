@@ -71,18 +71,21 @@ const childWatch = command({
     stop.signal.onabort = () => watches.childWatches.delete(path);
     let before: string[] = [];
     const refresh = async (signal: AbortSignal): Promise<void> => {
-      const { children } = await zk.getChildren(path, { signal, watch });
+      const { children } = await zk.listChildren(path, { signal, watch }).all();
       shell.show(childrenReport(path, children, verbose ? before : undefined));
       before = children;
     };
+    // The watch can fire before the last page has arrived. The next listing then waits for this one.
     const watch = (): void => {
-      refresh(stop.signal).catch((error: Error) => {
+      listing = listing.then(() => refresh(stop.signal));
+      listing.catch((error: Error) => {
         if (!stop.signal.aborted && !(error instanceof ClosedError))
           shell.show(notice(`child_watch stopped: ${failureText(error)}`));
         stop.abort();
       });
     };
-    await refresh(shell.signal);
+    let listing = refresh(shell.signal);
+    await listing;
     watches.childWatches.set(path, stop);
   },
 });

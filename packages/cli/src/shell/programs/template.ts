@@ -45,7 +45,7 @@ export class Template {
     const nodes = {
       get,
       json: async (path: string): Promise<unknown> => JSON.parse(await get(path)),
-      children: async (path: string): Promise<string[]> => (await zk.getChildren(path, options)).children.sort(),
+      children: async (path: string): Promise<string[]> => (await zk.listChildren(path, options).all()).children.sort(),
       exists: async (path: string): Promise<boolean> => (await zk.exists(path, options)) !== null,
     };
     // The output is not HTML, so disable escaping.

@@ -1,4 +1,5 @@
 import { readdir } from "node:fs/promises";
+import type { ChildListing } from "@vivarium/client";
 import type { Command } from "../commands/command.ts";
 import type { Argument, ArgumentType } from "../commands/parameters.ts";
 import { escapeForTerminal, quoted, type Token, tokenize } from "../language/tokens.ts";
@@ -90,16 +91,21 @@ async function nodesFrom(shell: CommandShell, typed: string, { text }: Token): P
   const parent = shell.resolve(folder);
   const options = { timeoutMs: LOOKUP_TIMEOUT_MS };
   // Offer nothing if the client is disconnected or the parent does not exist.
-  const names = await shell.zk.getChildren(parent, options).then(
-    ({ children }) => children.filter((name) => name.startsWith(start)).sort(),
-    () => [],
-  );
+  const names = await namesStartingWith(shell.zk.listChildren(parent, options), start).catch(() => []);
   const [only] = names;
   if (names.length === 1 && only !== undefined) {
     const stat = await shell.zk.exists(shell.resolve(`${folder}${only}`), options).catch(() => null);
     return [quoteCompletion(`${folder}${only}`, typed, stat !== null && stat.numChildren > 0 ? "/" : " ")];
   }
   return names.map((name) => quoteCompletion(`${folder}${name}`, typed, ""));
+}
+
+async function namesStartingWith(listing: ChildListing, prefix: string): Promise<string[]> {
+  const names: string[] = [];
+  for await (const { children } of listing.pages()) {
+    for (const name of children) if (name.startsWith(prefix)) names.push(name);
+  }
+  return names.sort();
 }
 
 /** Quotes a path with the quote character that the user typed, or as needed if the user typed none. */

@@ -46,8 +46,11 @@ export async function* readTree(
   { signal, progress, lifetimes, recursive = true }: TreeOptions,
 ): AsyncGenerator<[path: string, entry: LiveEntry], void, undefined> {
   const nodes = readNodes(zk, root, { signal, progress, depth: recursive ? undefined : 0 });
-  const hasSequentialChild = async (path: string, { numChildren }: Stat) =>
-    numChildren > 0 && (await zk.getChildren(path, { signal })).children.some(mayBeSequential);
+  const hasSequentialChild = async (path: string, { numChildren }: Stat) => {
+    if (numChildren === 0) return false;
+    for await (const name of zk.listChildren(path, { signal })) if (mayBeSequential(name)) return true;
+    return false;
+  };
   const read = async ({ path, data, stat }: Awaited<ReturnType<typeof nodes.next>>["value"] & object) => {
     if (stat.ephemeralOwner !== 0n || isInside(path, PROC_PATH)) return undefined;
     try {
