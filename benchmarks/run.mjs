@@ -14,6 +14,7 @@ const options = {
   "write-docs": { type: "boolean" },
   from: { type: "string" },
   clients: { type: "boolean" },
+  paging: { type: "boolean" },
   ops: { type: "string" },
   server: { type: "string" },
   help: { type: "boolean" },
@@ -38,7 +39,11 @@ ${suites.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}
 usage: npm run bench -- --clients [--rounds 3] [--ops 20000] [--server vivarium|apache] [--write-docs]
 
 Compares @vivarium/client with node-zookeeper-client and zookeeper on one server.
---write-docs writes the table to docs/guide/client.md.`;
+--write-docs writes the table to docs/guide/client.md.
+
+usage: npm run bench -- --paging [--znodes 2000000]
+
+Lists one parent with that many children during writes, and reports the CPU time of the server's longest turn.`;
 
 const { values } = parseArgs({ options });
 if (values.clients) {
@@ -49,6 +54,11 @@ if (values.clients) {
     serverName: values.server ?? "vivarium",
     writesDocs: values["write-docs"] ?? false,
   });
+} else if (values.paging) {
+  const { setup } = await import("../scripts/setup.mjs");
+  setup();
+  const { benchPaging } = await import("./paging/run.mjs");
+  if (!(await benchPaging({ children: Number(values.znodes ?? 2_000_000) }))) process.exitCode = 1;
 } else {
   const { setup } = await import("../scripts/setup.mjs");
   setup();

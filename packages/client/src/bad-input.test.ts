@@ -160,6 +160,7 @@ const VALID_ARGUMENTS: Record<string, unknown[]> = {
   setData: ["/a", ""],
   getChildren: ["/a"],
   getChildrenWithData: ["/a"],
+  listChildren: ["/a"],
   getAllChildrenNumber: ["/a"],
   getEphemerals: ["/"],
   getACL: ["/a"],
@@ -189,7 +190,16 @@ const VALID_ARGUMENTS: Record<string, unknown[]> = {
   chroot: ["/a"],
   close: [],
 };
-const SYNCHRONOUS = ["multi", "multiRead", "unwatch", "updateServerList", "onSessionEvent", "sessionEvents", "chroot"];
+const SYNCHRONOUS = [
+  "multi",
+  "multiRead",
+  "listChildren",
+  "unwatch",
+  "updateServerList",
+  "onSessionEvent",
+  "sessionEvents",
+  "chroot",
+];
 
 for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(ZooKeeper.prototype))) {
   if (typeof value !== "function" || name === "constructor") continue;

@@ -8,6 +8,7 @@ type Example = (servers: string, print: (line: string) => void) => Promise<unkno
 const examples: { file: string; name: string; result: unknown }[] = [
   { file: "configuration", name: "configuration", result: [10, 11, 12] },
   { file: "linearizable-read", name: "linearizableRead", result: ["v1", "v2", "v3"] },
+  { file: "list-children", name: "listChildren", result: [1, 2, 3, 4, 5, 6, 7].map((number) => `order-${number}`) },
   { file: "presence", name: "presence", result: ["ada grace", "grace"] },
   { file: "work-queue", name: "workQueue", result: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9] },
   { file: "leader-election", name: "leaderElection", result: [0, 1, 2] },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stubFetch } from "../testing/fixtures.ts";
-import { bytesOf, createNode, encodeData, listPages } from "./nodes.ts";
+import { bytesOf, createNode, encodeData, listNames, listPages } from "./nodes.ts";
 
 const newNode = { bytes: new Uint8Array(), kind: "persistent", ttlMs: undefined } as const;
 
@@ -37,3 +37,16 @@ test("a listing follows the cursor to the last page", async (t) => {
   }
   assert.deepEqual(pages, [[{ name: "a" }], [{ name: "b" }]]);
 });
+
+for (const hasPagedChildren of [true, false]) {
+  test(`a large directory is listed completely ${hasPagedChildren ? "by creation" : "by name, as a fallback"}`, async (t) => {
+    const requests = stubFetch(t, (url) => {
+      if (url.includes("order=created") && !hasPagedChildren)
+        return Response.json({ code: "UNIMPLEMENTED" }, { status: 501 });
+      const page = url.endsWith("after=a") ? { children: [{ name: "b" }] } : { children: [{ name: "a" }], next: "a" };
+      return Response.json(page, { headers: { "zookeeper-zxid": "7" } });
+    });
+    assert.deepEqual(await listNames("/"), { names: ["a", "b"], zxid: 7 });
+    assert.equal(requests.at(-1)?.url.includes("order=created"), hasPagedChildren);
+  });
+}
