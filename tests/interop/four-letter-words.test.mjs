@@ -31,10 +31,12 @@ const vivariumOnlyMetrics = [
   "memory_data_limit_bytes",
   "memory_write_limit_bytes",
   "memory_budget_limit_bytes",
-  ...["clients", "admin", "gateway", "replication"].flatMap((kind) => [
+  ...["clients", "admin", "gateway", "replication", "history"].flatMap((kind) => [
     `memory_budget_${kind}_bytes`,
     `memory_budget_${kind}_shed_count`,
   ]),
+  ...["known", "unknown", "outcomes", "fenced"].map((name) => `write_resolution_${name}_count`),
+  "write_history_retention_ms",
   "auth_delayed_count",
   "wall_time_ms",
   "archive_error_count",

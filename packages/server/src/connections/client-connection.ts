@@ -2,7 +2,7 @@ import { Writer } from "@vivarium/core/jute";
 import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
 import { ipId } from "../auth/index.ts";
-import type { Dialect, ExtendedCaller } from "../extensions/index.ts";
+import type { Dialect, ExtendedCaller, WriteStream } from "../extensions/index.ts";
 import { ConnectionStats } from "../metrics/connection-stats.ts";
 import type { Expiring } from "../sessions/expiry-queue.ts";
 import type { Session } from "../sessions/session.ts";
@@ -52,6 +52,7 @@ export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
   state: "new" | "answering" | "establishing" | "open" | "closed" = "new";
   closeReason = "";
   dialect: Dialect = "apache";
+  stream: WriteStream | null = null;
 
   constructor(options: {
     id: number;

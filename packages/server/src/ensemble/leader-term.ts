@@ -8,22 +8,28 @@ import {
   formatClusterId,
   formatMembership,
   OpCode,
+  opName,
   type QuorumPacket,
   QuorumPacketType,
   ReconfigRequest,
   readSessionTouches,
+  StreamWriteHeader,
   type Txn,
   type Zxid,
 } from "@vivarium/core/protocol";
 import type { QuorumListener } from "../quorum-transport/index.ts";
-import type { LeaderMetrics, ObserverLink, Session, ZooKeeperServer } from "../service/index.ts";
 import {
   ContainerReaper,
   crc32,
+  type LeaderMetrics,
   LeaderPath,
   leaderSessionCheck,
+  type ObserverLink,
+  type OwnedWrite,
+  type Session,
   SessionExpiry,
   SessionTracker,
+  type ZooKeeperServer,
 } from "../service/index.ts";
 import type { WriteRequest } from "../tree/index.ts";
 import { applyReconfig, Leader, type LeaderInput, type LeaderOutput, type Link } from "../zab/index.ts";
@@ -340,6 +346,9 @@ export class LeaderTerm implements Term {
         return this.#handleLearnerMessage(output);
       case "synced":
         return this.#completeSync(output.id);
+      case "send":
+        if (output.packet.type === QuorumPacketType.UPTODATE) this.#path?.learnerJoined();
+        return this.#streams.perform(output);
       case "sendSnapshot":
         this.#digests.onSnapshotSend(output.to);
         return this.#streams.perform(output);
@@ -458,7 +467,11 @@ export class LeaderTerm implements Term {
       return;
     }
     const owner = this.#streams.get(link);
-    const write = { sessionId, cxid, type, owner, authInfo: packet.authinfo ?? [], reader };
+    const write = { sessionId, cxid, type, owner, stream: null, authInfo: packet.authinfo ?? [], reader };
+    if (this.#peer.config.extensionsEnabled) {
+      if (type === ExtendedOp.openStream) return this.#path?.submit(write, null, null);
+      if (type === ExtendedOp.streamWrite) return this.#path?.submit(unwrapStreamWrite(write), null, null);
+    }
     if (!FORWARDED_TYPES.has(type)) return this.#path?.refuse(write, ErrorCode.UNIMPLEMENTED);
     if (type === OpCode.createSession) this.#trackNewSession(link, sessionId, reader);
     this.#path?.submit(write, null, null);
@@ -512,4 +525,17 @@ export class LeaderTerm implements Term {
     this.#applyCommitted();
     this.#path?.whenApplied(done);
   }
+}
+
+/**
+ * Returns the write that a forwarded streamWrite request contains, with the client's xid as its cxid.
+ * @throws ProtocolError if that write cannot be part of a stream
+ */
+function unwrapStreamWrite({ sessionId, cxid, owner, authInfo, reader }: OwnedWrite): OwnedWrite {
+  const { streamId, sequence, clientXid, type } = StreamWriteHeader.read(reader);
+  if (!FORWARDED_TYPES.has(type) || type === OpCode.createSession || type === OpCode.closeSession || clientXid <= 0) {
+    throw new ProtocolError(`a write stream cannot contain ${opName(type)} with xid ${clientXid}`);
+  }
+  const stream = { streamId, sequence, refusalCxid: cxid };
+  return { sessionId, cxid: clientXid, type, owner, stream, authInfo, reader };
 }

@@ -1,14 +1,19 @@
 import { internalSizes } from "@vivarium/core/base";
-import { encode, type Reader, Writer } from "@vivarium/core/jute";
+import { encode, Writer } from "@vivarium/core/jute";
 import {
   ErrorCode,
+  ExtendedOp,
   ForwardedRequestHeader,
   type Id,
   OpCode,
+  STREAM_WRITE_HEADER_BYTES,
+  StreamMarker,
+  StreamWriteHeader,
   type Txn,
   type TxnHeader,
   txnTypeOf,
 } from "@vivarium/core/protocol";
+import { ForwardedStreams } from "../extensions/index.ts";
 import type { ClientConnection, OwnedWrite, PendingRequest, WriteHost, WritePath } from "../service/index.ts";
 import { replyToWrite } from "../service/index.ts";
 import type { TxnResult } from "../tree/index.ts";
@@ -41,7 +46,8 @@ const FORWARDED_HEADER_BYTES = 16;
 /**
  * The write path of a follower or observer. The learner forwards each write to the leader under a unique cxid (see
  * `ForwardedCxids`), and replies to the client when it commits the transaction with that cxid. It applies all other
- * transactions without a reply.
+ * transactions without a reply. The writes of a write stream are logged with their client's xid instead, which
+ * `ForwardedStreams` translates back.
  *
  * @see Apache's FollowerRequestProcessor and CommitProcessor
  */
@@ -50,6 +56,7 @@ export class LearnerPath implements WritePath {
   readonly #forwarding: Forwarding;
   readonly #cxids: ForwardedCxids;
   readonly #waiting = new Map<number, PendingForward>();
+  readonly #streams = new ForwardedStreams();
   #requests = new Writer(internalSizes.forwardChunkBytes);
 
   constructor(server: WriteHost, forwarding: Forwarding, cxids: ForwardedCxids) {
@@ -59,25 +66,31 @@ export class LearnerPath implements WritePath {
   }
 
   submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
-    const { sessionId, type, reader } = write;
+    const { sessionId, type, stream } = write;
     const cxid = this.#cxids.next();
     this.#waiting.set(cxid, { sessionId, type: txnTypeOf(type), connection, request });
-    this.#forwarding.request(this.#forwardedRequest({ sessionId, cxid, type }, reader), write.authInfo);
+    if (stream !== null) this.#streams.forwarded(write, stream, cxid);
+    this.#forwarding.request(this.#forwardedRequest(write, cxid), write.authInfo);
   }
 
   /**
    * Encodes a forwarded request into a shared buffer, which is reused once the state machine has consumed all earlier
    * requests.
    */
-  #forwardedRequest(header: ForwardedRequestHeader, record: Reader): Uint8Array {
-    const size = FORWARDED_HEADER_BYTES + record.remaining;
+  #forwardedRequest(write: OwnedWrite, cxid: number): Uint8Array {
+    const { sessionId, type, stream, reader: record } = write;
+    const size = FORWARDED_HEADER_BYTES + (stream === null ? 0 : STREAM_WRITE_HEADER_BYTES) + record.remaining;
     if (this.#forwarding.consumesImmediately) this.#requests.reset();
     if (this.#requests.bytes.length - this.#requests.length < size) {
       this.#requests = new Writer(Math.max(size, internalSizes.forwardChunkBytes));
     }
     const writer = this.#requests;
     const start = writer.length;
-    ForwardedRequestHeader.write(writer, header);
+    ForwardedRequestHeader.write(writer, { sessionId, cxid, type: stream === null ? type : ExtendedOp.streamWrite });
+    if (stream !== null) {
+      const { streamId, sequence } = stream;
+      StreamWriteHeader.write(writer, { streamId, sequence, clientXid: write.cxid, type });
+    }
     writer.raw(record.bytes.subarray(record.offset, record.end));
     return writer.bytes.subarray(start, writer.length);
   }
@@ -109,11 +122,13 @@ export class LearnerPath implements WritePath {
     meter.beginApply();
     const result = tree.apply(txn);
     meter.endApply();
-    const waiting = this.#waitingFor(header);
+    const forwardedCxid = this.#streams.committed(txn);
+    const waiting = this.#waitingFor(header, forwardedCxid);
     this.#server.applied(txn, waiting?.connection ?? null);
     if (waiting === undefined) return;
     this.#closeIfSkipped(waiting);
-    this.#waiting.delete(header.cxid);
+    this.#waiting.delete(forwardedCxid);
+    if (result.err === StreamMarker.open) this.#streams.opened(header.clientId, header.zxid);
     const isLocal = waiting.connection?.session?.isLocal === true;
     replyToWrite(this.#server, waiting, { zxid: header.zxid, result: isLocal ? toLocalSession(result) : result });
   }
@@ -141,7 +156,7 @@ export class LearnerPath implements WritePath {
    * Finds the pending request for a transaction. The session and type must match too, because a client of another
    * server could send an xid that equals one of this server's cxids.
    */
-  #waitingFor({ cxid, clientId, type }: TxnHeader): PendingForward | undefined {
+  #waitingFor({ clientId, type }: TxnHeader, cxid: number): PendingForward | undefined {
     const waiting = this.#waiting.get(cxid);
     if (waiting === undefined || waiting.sessionId !== clientId) return undefined;
     if (type !== waiting.type && type !== OpCode.error) return undefined;

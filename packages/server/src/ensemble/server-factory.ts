@@ -111,6 +111,7 @@ export class ServerFactory {
       sessions,
       isReadOnly,
       writeWindowBytes,
+      outcomes: database.outcomes,
       support: { hasCapableLeader, hasIncapableVoter: () => this.#options.hasVoterWithoutExtensions() },
       clusterId: () => this.#options.clusterId(),
       establishedZxid: makeZxid(epoch, 0),

@@ -1,6 +1,7 @@
 import { type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, Feature, Stat, VIRTUAL_CZXID, VirtualPath } from "@vivarium/core/protocol";
 import type { Caller } from "../tree/index.ts";
+import type { StreamCaller } from "./write-streams.ts";
 
 /**
  * The variant of the protocol that a connection uses for multi and multiRead. It starts as "apache", and changes when
@@ -9,7 +10,7 @@ import type { Caller } from "../tree/index.ts";
 export type Dialect = "apache" | "keeper" | "vivarium";
 
 /** The connection that sent a request, with the state that the extensions keep for it. */
-export interface ExtendedCaller extends Caller {
+export interface ExtendedCaller extends Caller, StreamCaller {
   dialect: Dialect;
 }
 

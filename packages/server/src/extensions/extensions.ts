@@ -6,9 +6,11 @@ import { type DiscoverySource, type ExtendedCaller, readVirtualNode } from "./di
 import { EventHistory } from "./event-history.ts";
 import { KeeperChecks } from "./keeper-checks.ts";
 import { KeeperReads } from "./keeper-reads.ts";
+import type { OutcomeHistory } from "./outcome-history.ts";
 import { PagedChildren } from "./paged-children.ts";
 import { type ReplayStats, WatchReplay } from "./watch-replay.ts";
 import { planWrite, type WritePlan } from "./write-plan.ts";
+import { type ResolutionStats, WriteStreams } from "./write-streams.ts";
 
 /** What the rest of the ensemble supports during one term. */
 export interface TermSupport {
@@ -27,7 +29,8 @@ export interface ExtensionsOptions {
   readonly replyLimits: { readonly getChildrenMaxBytes: number; readonly multiReadMaxBytes: number };
   readonly support: TermSupport;
   readonly isReadOnly: boolean;
-  readonly stats: ReplayStats;
+  readonly stats: ReplayStats & ResolutionStats;
+  readonly outcomes: OutcomeHistory | null;
 }
 
 /**
@@ -40,19 +43,22 @@ export class Extensions implements DiscoverySource {
   readonly maxRequestBytes: number;
   /** Null if `watchHistoryBytes` is 0, and in read-only mode, where the tree may hold uncommitted transactions. */
   readonly watchReplay: WatchReplay | null;
+  readonly streams: WriteStreams;
   readonly #reads: Reads;
   readonly #keeperChecks: KeeperChecks;
   readonly #keeperReads: KeeperReads;
   readonly #support: TermSupport;
   readonly #pagedChildren: PagedChildren;
 
-  constructor({ config, tree, auth, reads, replyLimits, support, isReadOnly, stats }: ExtensionsOptions) {
+  constructor({ config, tree, auth, reads, replyLimits, support, isReadOnly, stats, outcomes }: ExtensionsOptions) {
     this.hasCapableLeader = support.hasCapableLeader;
     this.supportsTtlNodes = config.extendedTypesEnabled;
     this.maxRequestBytes = config.maxBufferBytes;
     const history = tree.changeRecorder;
     this.watchReplay =
       history instanceof EventHistory && !isReadOnly ? new WatchReplay({ tree, auth, history, stats }) : null;
+    const { hasCapableLeader } = support;
+    this.streams = new WriteStreams({ hasCapableLeader, outcomes, maxReplyBytes: config.maxBufferBytes, stats });
     this.#reads = reads;
     this.#keeperChecks = new KeeperChecks({ tree, auth });
     this.#keeperReads = new KeeperReads({ tree, auth, maxNodes: config.listMaxNodes, ...replyLimits });
@@ -62,10 +68,11 @@ export class Extensions implements DiscoverySource {
   }
 
   /** The features that this connection can use. */
-  features(_caller: ExtendedCaller): Feature[] {
+  features(caller: ExtendedCaller): Feature[] {
     const features: Feature[] = [Feature.pagedChildren, Feature.keeperReads];
     if (this.hasCapableLeader) features.push(Feature.keeperWrites);
     if (this.watchReplay !== null) features.push(Feature.watchReplay);
+    if (this.streams.isOfferedTo(caller)) features.push(Feature.writeResolution);
     return features;
   }
 

@@ -12,6 +12,7 @@ import { pipelineMetrics } from "./pipeline-metrics.ts";
 import { processMetrics } from "./process-metrics.ts";
 import { quotaSums } from "./quota-sums.ts";
 import { operationMetrics, requestMetrics } from "./request-metrics.ts";
+import { resolutionMetrics } from "./resolution-metrics.ts";
 import type { ServerStats } from "./server-stats.ts";
 
 export const metricDefinitions: Readonly<Record<string, readonly MetricDefinition[]>> = {
@@ -22,6 +23,7 @@ export const metricDefinitions: Readonly<Record<string, readonly MetricDefinitio
   "Network traffic": packetMetrics,
   "Request latency and throttling": requestMetrics,
   "Request pipeline": pipelineMetrics,
+  "Write resolution": resolutionMetrics,
   "Requests by type": operationMetrics,
   "Znodes and digests": treeMetrics,
   Watches: watchMetrics,

@@ -101,6 +101,7 @@ const OPERATIONS = {
   list_with_data: [ExtendedOp.listWithData],
   multi: [OpCode.multi],
   multi_read: [OpCode.multiRead],
+  open_stream: [ExtendedOp.openStream],
   ping: [OpCode.ping],
   reconfig: [OpCode.reconfig],
   remove_watches: [OpCode.removeWatches],

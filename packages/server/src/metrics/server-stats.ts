@@ -48,6 +48,13 @@ export class ServerStats {
   /** Requests answered, by `operationIndex` of their type. */
   readonly #operations = new Float64Array(1024);
 
+  // Write resolution
+  resolutionsKnown = 0;
+  resolutionsUnknown = 0;
+  outcomesReturned = 0;
+  writesFenced = 0;
+  writeHistoryRetentionMs = 0;
+
   // Connections and sessions
   connectionRequests = 0;
   /** ConnectRequests that resumed a session. */

@@ -31,7 +31,11 @@ for (const { name, checksum, logsMismatch } of [
     const path = new LeaderPath(server, { replication, sessions, crc32: checksum });
     for (let cxid = 1; cxid <= WRITES; cxid++) {
       const { type, record } = create(`/n${cxid}`, { data: "x" });
-      path.submit({ sessionId, cxid, type, owner: null, authInfo: [], reader: new Reader(record) }, null, null);
+      path.submit(
+        { sessionId, cxid, type, owner: null, stream: null, authInfo: [], reader: new Reader(record) },
+        null,
+        null,
+      );
       path.committed(zxid);
     }
     assert.equal(server.tree.nodes.size - before, WRITES);

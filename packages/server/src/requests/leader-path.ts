@@ -1,8 +1,13 @@
 import { Fifo, invariant, limitInBytes, type MemoryBudget } from "@vivarium/core/base";
+import { copyOf, Reader } from "@vivarium/core/jute";
 import {
   assertEntryZxid,
   ErrorCode,
+  ExtendedOp,
+  isStreamMarker,
+  MARKER_CXID,
   OpCode,
+  StreamMarker,
   sessionHex,
   type Txn,
   type Zxid,
@@ -13,7 +18,7 @@ import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { TurnBudget } from "../connections/turn-budget.ts";
-import { prepareKeeperWrite } from "../extensions/index.ts";
+import { prepareKeeperWrite, StreamFence } from "../extensions/index.ts";
 import { SampledTimer } from "../metrics/sampled-timer.ts";
 import type { SessionTracker } from "../sessions/session-tracker.ts";
 import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "../tree/index.ts";
@@ -97,6 +102,7 @@ export class LeaderPath implements WritePath {
   readonly #sessions: SessionTracker;
   readonly #onApplied: (zxid: Zxid) => void;
   readonly #prepare: Prepare;
+  readonly #fence: StreamFence;
   readonly #proposals = new Fifo<Proposal>();
   /** Callbacks that wait until everything up to a zxid is applied. */
   readonly #waiters = new Fifo<{ zxid: Zxid; action: () => void }>();
@@ -117,6 +123,8 @@ export class LeaderPath implements WritePath {
     this.#server = server;
     this.#replication = replication;
     this.#sessions = sessions;
+    // Not `check`, which accepts a closed session of another server because it could be a local one.
+    this.#fence = new StreamFence((sessionId, owner) => sessions.check(sessionId, owner));
     this.#onApplied = applied;
     this.#prepareTimer = new SampledTimer(server.clock);
     this.#proposeTimer = new SampledTimer(server.clock);
@@ -168,7 +176,10 @@ export class LeaderPath implements WritePath {
     return this.#proposals.length;
   }
 
-  submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
+  submit(submitted: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
+    if (submitted.type === ExtendedOp.openStream) return this.#openStream(submitted, connection, request);
+    const write = this.#passFence(submitted, connection, request);
+    if (write === null) return;
     // Client requests can use the wall time cached for the current turn. Forwarded requests arrive outside such turns.
     const nowMs = connection === null ? this.#server.clock.wallMs() : this.#server.listener.turn.wallMs;
     const prepared = this.#prepareTimed(write, nowMs);
@@ -176,10 +187,42 @@ export class LeaderPath implements WritePath {
       this.#server.dispatcher.answer(connection, request, ErrorCode.MARSHALLINGERROR);
       return;
     }
-    if (prepared === undefined) return this.refuse(write, ErrorCode.MARSHALLINGERROR);
+    if (prepared === undefined) return this.#proposeError(write, ErrorCode.MARSHALLINGERROR);
+    invariant(!isStreamMarker(prepared.err), "no write fails with the error code of a marker");
     // Once closeSession is prepared, later requests of the session must fail.
     if (write.type === OpCode.closeSession) this.#sessions.setClosing(write.sessionId);
     this.#propose({ prepared: prepared, connection, request });
+  }
+
+  /** Logs the OPEN marker that starts a write stream and fences the session's previous one. */
+  #openStream(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
+    const err = this.#sessions.check(write.sessionId, write.owner);
+    const prepared = this.#prepareError(write, err === ErrorCode.OK ? StreamMarker.open : err);
+    if (err === ErrorCode.OK) this.#fence.open(write.sessionId, prepared.txn.header.zxid);
+    this.#propose({ prepared, connection, request });
+  }
+
+  /**
+   * Applies the rules of write streams, exactly once per write. Returns the write to prepare, or null if an error
+   * transaction was proposed for it.
+   */
+  #passFence(submitted: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null) {
+    const marker = this.#fence.markerBefore(submitted);
+    // Proposing the marker can close the client's connection, which frees the buffer that holds the record.
+    const write = marker === undefined ? submitted : withCopiedRecord(submitted);
+    if (marker !== undefined) this.#proposeError({ ...write, cxid: MARKER_CXID }, marker);
+    if (write.stream === null) return write;
+    const err = this.#fence.admit(write, this.#proposedZxid + 1);
+    if (err === ErrorCode.OK) return write;
+    this.#server.stats.writesFenced++;
+    const prepared = this.#prepareError({ ...write, cxid: write.stream.refusalCxid }, err);
+    this.#propose({ prepared, connection, request });
+    return null;
+  }
+
+  /** Called when a learner starts serving, so that it is told of the existing write streams. */
+  learnerJoined(): void {
+    this.#fence.learnerJoined();
   }
 
   #prepareTimed(write: OwnedWrite, nowMs: number): Prepared | undefined {
@@ -198,8 +241,15 @@ export class LeaderPath implements WritePath {
    * Refuses a write with an error transaction. That is the only way to answer a server that has forwarded the write.
    */
   refuse(write: OwnedWrite, err: number): void {
-    const prepared = this.#prepare.refuse(write, this.#server.clock.wallMs(), err);
-    this.#propose({ prepared, connection: null, request: null });
+    if (this.#passFence(write, null, null) !== null) this.#proposeError(write, err);
+  }
+
+  #proposeError(write: WriteRequest, err: number): void {
+    this.#propose({ prepared: this.#prepareError(write, err), connection: null, request: null });
+  }
+
+  #prepareError(write: WriteRequest, err: number): Prepared {
+    return this.#prepare.refuse(write, this.#server.clock.wallMs(), err);
   }
 
   #propose(proposal: Proposal): void {
@@ -322,4 +372,9 @@ export class LeaderPath implements WritePath {
     replyToWrite(this.#server, proposal, { zxid, result });
     return proposal.prepared.entry.length;
   }
+}
+
+function withCopiedRecord(write: OwnedWrite): OwnedWrite {
+  const { bytes, offset, end } = write.reader;
+  return { ...write, reader: new Reader(copyOf(bytes, offset, end)) };
 }

@@ -1,6 +1,6 @@
 /** Replies to a write. Call it after its transaction is applied and before the next one is. */
 import { invariant } from "@vivarium/core/base";
-import { ErrorCode, OpCode, type Zxid } from "@vivarium/core/protocol";
+import { ErrorCode, ExtendedOp, OpCode, type Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { type TxnResult, writeResult } from "../tree/index.ts";
@@ -25,9 +25,13 @@ export function replyToWrite(
   const { zxid } = applied;
   const result = request.plan === null ? applied.result : request.plan.resultOf(applied.result);
   const at = connection.sendBuffer.beginReply();
-  const err = writeResult(connection.sendBuffer.out, server.tree.nodes, request.type, result);
+  const { out } = connection.sendBuffer;
+  const err =
+    request.type === ExtendedOp.openStream && server.extensions !== null
+      ? server.extensions.streams.writeReply(connection, applied, out)
+      : writeResult(out, server.tree.nodes, request.type, result);
   if (err === ErrorCode.SESSIONMOVED) {
-    connection.sendBuffer.out.truncate(at);
+    out.truncate(at);
     // Close first: `answered` would reply to the reads behind this write, which itself gets no reply.
     connection.close("the session moved to another connection");
     server.answered(connection, request, zxid);

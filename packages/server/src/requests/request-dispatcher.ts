@@ -18,7 +18,7 @@ import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import type { PipelineMeter } from "./pipeline-meter.ts";
 import { RecordMemory } from "./record-memory.ts";
 import { RequestThrottle } from "./request-throttle.ts";
-import { mayTakeLong, type Route, routeOf, sendsEvents, standardRouteOf } from "./routes.ts";
+import { isWrite, mayTakeLong, type Route, routeOf, sendsEvents, standardRouteOf } from "./routes.ts";
 import type { Read, TrafficMonitor } from "./traffic-monitor.ts";
 
 /** The empty body of a request that is answered with an error without being executed. */
@@ -398,7 +398,9 @@ export class RequestDispatcher {
     // A request that may send watch events runs before its reply is started, because packets cannot be nested.
     const at = sendsEvents(type) ? -1 : connection.sendBuffer.beginReply();
     const err = this.#executeRead(connection, request, reader);
-    const zxid = this.#host.lastProcessedZxid();
+    // A client takes the zxid in the reply to a stream write as its anchor. A refused write has no place in the log.
+    const isRefusedWrite = request.refusal !== ErrorCode.OK && connection.stream !== null && isWrite(type);
+    const zxid = isRefusedWrite ? -1 : this.#host.lastProcessedZxid();
     connection.sendBuffer.finishReply(at === -1 ? connection.sendBuffer.beginReply() : at, xid, zxid, err, xidRest);
     this.traffic?.onResponse(request, err, zxid);
     this.#finish(connection, request, zxid);

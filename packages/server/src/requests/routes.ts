@@ -49,6 +49,7 @@ routes[OpCode.sasl - LOWEST_TYPE] = "sasl";
 /** The routes of the protocol extensions' request types. */
 const extendedRoutes = new Map<number, Route>([
   [ExtendedOp.getEvents, "read"],
+  [ExtendedOp.openStream, "write"],
   [ExtendedOp.listChildren, "read"],
   [ExtendedOp.getChildrenPaginated, "read"],
   [ExtendedOp.checkNotExists, "read"],

@@ -2,6 +2,7 @@ import type { Txn, Zxid } from "@vivarium/core/protocol";
 import type { AuditTrail } from "../auth/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
+import type { Extensions, StreamPosition } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { DataTree, WriteRequest } from "../tree/index.ts";
 import type { PipelineMeter } from "./pipeline-meter.ts";
@@ -11,6 +12,8 @@ import type { TrafficMonitor } from "./traffic-monitor.ts";
 export interface OwnedWrite extends WriteRequest {
   /** The server that the client is connected to. Null for internal writes, which may act for any session. */
   readonly owner: object | null;
+  /** Null unless the write belongs to a write stream. Borrowed for the call to which the write is passed. */
+  readonly stream: StreamPosition | null;
 }
 
 /**
@@ -36,6 +39,8 @@ export interface WriteHost {
   readonly meter: PipelineMeter;
   /** Null if auditing is disabled. */
   readonly audit: AuditTrail | null;
+  /** Null if the protocol extensions are disabled. */
+  readonly extensions: Extensions | null;
   readonly dispatcher: {
     readonly traffic: TrafficMonitor | undefined;
     readonly throttle: { orphanEnded(): void };

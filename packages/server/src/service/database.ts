@@ -3,7 +3,7 @@ import { ProtocolError } from "@vivarium/core/jute";
 import { type Txn, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import { EventHistory } from "../extensions/index.ts";
+import { EventHistory, OutcomeHistory } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { type SnapshotFile, SnapshotParser, Storage } from "../storage/index.ts";
 import {
@@ -62,6 +62,7 @@ export class Database {
   /** The zxid and wall-clock time of the last durable snapshot. */
   lastSnapshot: { readonly zxid: Zxid; readonly wallMs: number } | null = null;
   #tree: DataTree;
+  #outcomes: OutcomeHistory | null = null;
   readonly #options: DatabaseOptions;
   readonly #treeOptions: DataTreeOptions;
   /** The mismatches since the latest `load` began. */
@@ -146,6 +147,11 @@ export class Database {
     return this.#tree;
   }
 
+  /** The outcome history of the current tree; null if it is disabled. */
+  get outcomes(): OutcomeHistory | null {
+    return this.#outcomes;
+  }
+
   /** Replaces the tree, and discards the histories of the previous one. */
   set tree(tree: DataTree) {
     this.#tree.exactness.end();
@@ -161,7 +167,17 @@ export class Database {
       tree.changeRecorder = events;
       tree.exactness.listen(events);
     }
+    this.#outcomes = this.#newOutcomeHistory(tree);
     return tree;
+  }
+
+  #newOutcomeHistory(tree: DataTree): OutcomeHistory | null {
+    const { config, environment, stats } = this.#options;
+    if (!config.extensionsEnabled || config.writeHistoryBytes === 0) return null;
+    const onFilled = (tookMs: number): void => {
+      stats.writeHistoryRetentionMs = tookMs;
+    };
+    return new OutcomeHistory({ tree, limitBytes: config.writeHistoryBytes, budget: environment.budget, onFilled });
   }
 
   /** Whether the tree was discarded and not replaced, so that it must be loaded before it is used. */

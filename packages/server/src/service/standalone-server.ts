@@ -191,6 +191,7 @@ export class StandaloneServer implements RunningServer {
       traffic,
       logger,
       clusterId: () => this.#clusterId,
+      outcomes: database.outcomes,
       support: { hasCapableLeader: true, hasIncapableVoter: () => false },
       // As in Apache ZooKeeper, localSessionsEnabled has no effect on a standalone server.
       sessions: new Sessions({ local: null, global: sessions, canUpgrade: false }),

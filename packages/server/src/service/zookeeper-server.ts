@@ -21,7 +21,7 @@ import { type ConnectionKind, ConnectionThrottle } from "../connections/connecti
 import { PauseReason } from "../connections/read-control.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { WatchLimit } from "../connections/watch-limit.ts";
-import { Extensions, readKeeperHandshake, type TermSupport } from "../extensions/index.ts";
+import { Extensions, type OutcomeHistory, readKeeperHandshake, type TermSupport } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { ClientAuthenticator } from "../requests/client-authenticator.ts";
 import { PipelineMeter } from "../requests/pipeline-meter.ts";
@@ -62,6 +62,8 @@ export interface ZooKeeperServerOptions {
   logger: Logger;
   sessions: Sessions;
   support: TermSupport;
+  /** The outcome history of `tree`; null if it is disabled. */
+  outcomes: OutcomeHistory | null;
   /** Whether the server has no quorum and serves only clients that accept read-only mode. Default false. */
   isReadOnly?: boolean;
   /**
@@ -147,9 +149,9 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     const { auth } = this;
     const limits = replyLimits(config, listener.memoryBudget.limitBytes);
     const reads = new Reads({ tree, auth, ...limits });
-    const { support, stats, isReadOnly = false } = options;
+    const { support, stats, outcomes, isReadOnly = false } = options;
     this.extensions = config.extensionsEnabled
-      ? new Extensions({ config, tree, auth, reads, replyLimits: limits, support, isReadOnly, stats })
+      ? new Extensions({ config, tree, auth, reads, replyLimits: limits, support, isReadOnly, stats, outcomes })
       : null;
     this.dispatcher = this.#createDispatcher(options, reads);
     const random = () => options.random.int(2 ** 32) / 2 ** 32;
@@ -207,7 +209,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     record: Uint8Array,
     connection: ClientConnection | null = null,
   ): void {
-    const write = { sessionId, cxid: 0, type, owner: null, authInfo: [], reader: new Reader(record) };
+    const write = { sessionId, cxid: 0, type, owner: null, stream: null, authInfo: [], reader: new Reader(record) };
     this.#path.submit(write, connection, null);
   }
 
@@ -377,11 +379,14 @@ export class ZooKeeperServer implements ClientService, WriteHost {
         const { plan } = request;
         if (plan !== null && refusesExtendedWrites)
           return this.dispatcher.answer(connection, request, ErrorCode.UNIMPLEMENTED);
+        const refusal = extensions === null ? ErrorCode.OK : extensions.streams.accept(connection, request, reader);
+        if (refusal !== ErrorCode.OK) return this.dispatcher.answer(connection, request, refusal);
         const write = {
           sessionId: session.id,
           cxid: request.xid,
           type: plan === null ? request.type : ExtendedOp.extendedWrite,
           owner: OWN_CLIENTS,
+          stream: connection.stream === null ? null : connection.stream.next(request),
           authInfo,
           reader: plan === null ? reader : plan.wrap(reader),
         };

@@ -69,7 +69,15 @@ export class LocalSessionPath implements WritePath {
   #upgrade(session: Session): void {
     this.#host.sessions.upgrade(session, this.#host.nowMs);
     const reader = new Reader(encode(int, session.timeoutMs));
-    const write = { sessionId: session.id, cxid: 0, type: OpCode.createSession, owner: null, authInfo: [], reader };
+    const write = {
+      sessionId: session.id,
+      cxid: 0,
+      type: OpCode.createSession,
+      owner: null,
+      stream: null,
+      authInfo: [],
+      reader,
+    };
     this.#path.submit(write, null, null);
   }
 }

@@ -90,6 +90,8 @@ export class DataTree {
   /** Timeout in milliseconds by session id. */
   readonly sessions = new Map<bigint, number>();
   lastProcessedZxid: Zxid = 0;
+  /** Receives the result of each transaction before the next one is applied. */
+  resultRecorder: { record(txn: Txn, result: TxnResult): void } | null = null;
   /** Set if `markExact` was called before the tree reached the zxid of its snapshot's digest. */
   #isExactPending = false;
   readonly #znodes: Znodes;
@@ -181,6 +183,7 @@ export class DataTree {
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
     // Ignore the digest of an error record, because Apache can attach the digest of an earlier request to it.
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
+    if (this.resultRecorder !== null) this.resultRecorder.record(txn, result);
     if (this.#isExactPending) this.markExact();
     if (this.#onApplied !== undefined) this.#onApplied(txn, this);
     return result;

@@ -43,8 +43,8 @@ export const scenarios: readonly Scenario[] = [
           },
           {
             file: "ensemble/learner-path.ts",
-            from: "this.#waiting.delete(header.cxid);",
-            to: 'this.#waiting.delete(header.clientId + " " + header.cxid);',
+            from: "this.#waiting.delete(forwardedCxid);",
+            to: 'this.#waiting.delete(header.clientId + " " + forwardedCxid);',
           },
         ],
         fails: /a reply matches its request|programs do not throw/,

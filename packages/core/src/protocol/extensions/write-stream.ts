@@ -3,7 +3,7 @@
  *
  * @see docs/internals/write-resolution.md
  */
-import { bool, bufferView, type Infer, int, number, record, vector } from "../../jute/index.ts";
+import { bool, bufferView, handWritten, type Infer, int, number, record, vector } from "../../jute/index.ts";
 import { ErrorCode } from "../error-code.ts";
 import { OpCode } from "../op-code.ts";
 import type { TxnBody } from "../txn.ts";
@@ -52,3 +52,33 @@ export function isStreamMarker(err: number): err is StreamMarker {
 export function streamMarkerOf(body: TxnBody): StreamMarker | undefined {
   return body.type === OpCode.error && isStreamMarker(body.err) ? body.err : undefined;
 }
+
+/** The cxid of the markers that answer no request: `continue` and `end`. */
+export const MARKER_CXID = -1;
+
+/** Precedes the client's record in a forwarded streamWrite request. */
+export const StreamWriteHeader = handWritten(
+  {
+    streamId: number,
+    /** The number of earlier writes of this stream. */
+    sequence: number,
+    clientXid: int,
+    type: int,
+  },
+  {
+    write(writer, { streamId, sequence, clientXid, type }) {
+      writer.number(streamId);
+      writer.number(sequence);
+      writer.int(clientXid);
+      writer.int(type);
+    },
+    read(reader) {
+      const streamId = reader.number();
+      const sequence = reader.number();
+      const clientXid = reader.int();
+      return { streamId, sequence, clientXid, type: reader.int() };
+    },
+  },
+);
+export type StreamWriteHeader = Infer<typeof StreamWriteHeader>;
+export const STREAM_WRITE_HEADER_BYTES = 24;
