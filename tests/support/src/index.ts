@@ -7,3 +7,4 @@ export * from "./keeper-writes.ts";
 export * from "./raw-client.ts";
 export * from "./requests.ts";
 export { trackStop } from "./track-stop.ts";
+export * from "./write-streams.ts";
