@@ -151,27 +151,29 @@ test("all watches are restored on the next connection with the last seen zxid", 
   });
 });
 
-test("persistent watches are restored with setWatches2 and checked for missed events before any call is sent", async () => {
-  const { zk, server, run } = await startHarness();
-  server.zxid = 41;
-  const watchesSet = Promise.all([zk.addWatch("/p"), zk.addWatch("/r", { recursive: true })]);
-  await run(1);
-  const [plain, recursive] = await watchesSet;
-  server.received.length = 0;
-  server.zxid = 50;
-  server.on("exists", ({ xid }, connection) => {
-    connection.reply(xid, 0, (writer) => Stat.write(writer, { ...sampleStat, mzxid: 45 }));
+for (const extensions of [true, false])
+  test(`without watch replay, persistent watches are checked for missed events before any call is sent (extensions: ${extensions})`, async () => {
+    const { zk, server, run } = await startHarness({ extensions });
+    if (!extensions) server.features = ["watch-replay"];
+    server.zxid = 41;
+    const watchesSet = Promise.all([zk.addWatch("/p"), zk.addWatch("/r", { recursive: true })]);
+    await run(1);
+    const [plain, recursive] = await watchesSet;
+    server.received.length = 0;
+    server.zxid = 50;
+    server.on("exists", ({ xid }, connection) => {
+      connection.reply(xid, 0, (writer) => Stat.write(writer, { ...sampleStat, mzxid: 45 }));
+    });
+    server.last.close();
+    const read = zk.getData("/x");
+    await run(500);
+    await read;
+    assert.deepEqual(server.ops, ["setWatches2", "exists", "getData"]);
+    const lists = SetWatches2.read(new Reader(server.received[0]?.body ?? new Uint8Array()));
+    assert.deepEqual([lists.persistentWatches, lists.persistentRecursiveWatches], [["/p"], ["/r"]]);
+    assert.deepEqual((await plain.next()).value, { type: "dataChanged", path: "/p", zxid: 45 });
+    assert.deepEqual((await recursive.next()).value, { type: "gap", path: "/r", zxid: 41, reason: "reconnected" });
   });
-  server.last.close();
-  const read = zk.getData("/x");
-  await run(500);
-  await read;
-  assert.deepEqual(server.ops, ["setWatches2", "exists", "getData"]);
-  const lists = SetWatches2.read(new Reader(server.received[0]?.body ?? new Uint8Array()));
-  assert.deepEqual([lists.persistentWatches, lists.persistentRecursiveWatches], [["/p"], ["/r"]]);
-  assert.deepEqual((await plain.next()).value, { type: "dataChanged", path: "/p", zxid: 45 });
-  assert.deepEqual((await recursive.next()).value, { type: "gap", path: "/r", zxid: 41, reason: "reconnected" });
-});
 
 const BASE_STAT = { ...sampleStat, czxid: 10, mzxid: 10, pzxid: 10 };
 const gaps: { name: string; existed: boolean | undefined; stat: Stat | null; delivered: string[] }[] = [

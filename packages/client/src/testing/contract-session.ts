@@ -227,6 +227,23 @@ export const sessionCases: ContractCase[] = [
     },
   },
   {
+    name: "a watch with since gets the past events, or a gap from a server without watch replay",
+    run: async ({ zk, connect }) => {
+      const { stat } = await zk.create("/a");
+      await zk.multi().create("/a/b").setData("/a/b", "1").commit();
+      await zk.delete("/a/b");
+      await zk.create("/other");
+      for (const client of [await connect(), await connect({ extensions: false })]) {
+        const events: string[] = [];
+        await client.sync();
+        const listener = (event: AnyEvent): void => void events.push(formatEvent(event));
+        await client.addWatch("/a", { recursive: true, since: stat.czxid, listener });
+        const hasReplay = (await client.features()).includes("watch-replay");
+        assert.deepEqual(events, hasReplay ? ["created /a/b", "dataChanged /a/b", "deleted /a/b"] : ["gap /a"]);
+      }
+    },
+  },
+  {
     name: "a reconnect without changes produces no events",
     run: async ({ zk, connectThrough }) => {
       const { zk: proxied, proxy } = await connectThrough();
