@@ -17,8 +17,8 @@ import { type AuthRegistry, type Caller, type DataTree, NONE, PARSED_BYTE_WEIGHT
 import type { EventHistory, HistoryCursor } from "./event-history.ts";
 
 /**
- * The work after which a page ends, in bytes of skipped records. That is about 25,000 typical records under other paths,
- * or 3,000 that must be decoded. The client asks for the next page, so this limits no result.
+ * The work after which a page ends, in bytes of skipped records. That is about 20,000 typical records under other paths,
+ * or 2,300 that must be decoded. The client asks for the next page, so this limits no result.
  */
 const PAGE_WEIGHT = 1 << 20;
 const ACL_ENTRY_WEIGHT = 128;

@@ -18,6 +18,7 @@ import {
   ExtendedOp,
   errorName,
   GetEphemeralsRequest,
+  GetEventsRequest,
   type MultiOp,
   MultiRequest,
   OPEN_ACL_UNSAFE,
@@ -247,6 +248,17 @@ const EXTENDED_EXPECTATIONS: Partial<Record<keyof typeof ExtendedOp, readonly Ex
     write(DELETE, (node) => probe.alone(probe.tryRemove(`${node}/${CHILD}`))),
     { name: "missing", needs: DELETE, request: (node) => probe.alone(probe.tryRemove(`${node}/missing`)) },
   ],
+  getEvents: (["persistentPaths", "recursivePaths"] as const).map((list) => ({
+    name: list,
+    needs: READ,
+    refused: "OK",
+    reveals: [CHILD],
+    request: (node) => {
+      const paths = { persistentPaths: [], recursivePaths: [], [list]: [`${node}/${CHILD}`] };
+      const fromStartOfEpoch = { fromZxid: 2 ** 32 + 1, fromChange: 0, maxReplyBytes: 1 << 20 };
+      return encodeRequest(ExtendedOp.getEvents, GetEventsRequest, { ...fromStartOfEpoch, ...paths });
+    },
+  })),
 
   // These wrap the writes that one server forwards to another.
   extendedWrite: notForClients(() => probe.raw(ExtendedOp.extendedWrite)),
