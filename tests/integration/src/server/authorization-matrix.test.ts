@@ -67,9 +67,9 @@ interface Expectation {
   readonly name?: string;
   /**
    * Builds the request. `node` is a protected node that holds DATA, and has the ephemeral child CHILD of another
-   * session.
+   * session. `firstZxid` is at or before the creation of `node`.
    */
-  request(node: string): Request;
+  request(node: string, firstZxid?: number): Request;
   /**
    * The caller needs one of these permissions. "session" means that any session may send the request, and "nothing"
    * that the request is part of authentication.
@@ -253,10 +253,10 @@ const EXTENDED_EXPECTATIONS: Partial<Record<keyof typeof ExtendedOp, readonly Ex
     needs: READ,
     refused: "OK",
     reveals: [CHILD],
-    request: (node) => {
+    request: (node, fromZxid = 0) => {
       const paths = { persistentPaths: [], recursivePaths: [], [list]: [`${node}/${CHILD}`] };
-      const fromStartOfEpoch = { fromZxid: 2 ** 32 + 1, fromChange: 0, maxReplyBytes: 1 << 20 };
-      return encodeRequest(ExtendedOp.getEvents, GetEventsRequest, { ...fromStartOfEpoch, ...paths });
+      const start = { fromZxid, fromChange: 0, maxReplyBytes: 1 << 20 };
+      return encodeRequest(ExtendedOp.getEvents, GetEventsRequest, { ...start, ...paths });
     },
   })),
 
@@ -383,6 +383,7 @@ async function observe(
   expectation: Expectation,
   { requiredScheme }: Mode,
 ): Promise<Observation> {
+  const firstZxid = member.tree.lastProcessedZxid + 1;
   root.sendBatch(
     probe.multi(
       { type: OpCode.create, ...probe.createBody(node, { acl, data: DATA }) },
@@ -400,7 +401,7 @@ async function observe(
 
   const digests = () => ensemble.members.map(stateOf).join();
   const before = digests();
-  const reply = await client.call(expectation.request(node));
+  const reply = await client.call(expectation.request(node, firstZxid));
   const changesTree = digests() !== before;
   if (reply.err !== 0) assert.equal(reply.body.length, 0, "an error reply has no body");
 
