@@ -41,7 +41,7 @@ async function treeOf({ port }) {
 }
 
 /** Returns the digests that the `hash` command lists, by zxid. */
-async function digestsOf(member) {
+export async function digestsOf(member) {
   const text = await member.fourLetterWord("hash");
   return new Map(
     [...text.matchAll(/^([0-9a-f]+): (-?\d+)$/gm)].map(([, zxid, digest]) => [BigInt(`0x${zxid}`), digest]),

@@ -18,6 +18,12 @@ export async function installClickHouse() {
   return join(await pipEnvironment("chdb-core", CHDB_VERSION, ["--no-deps"]), "bin", "python");
 }
 
+/** Returns the `<zookeeper>` element for one server, with additional settings. */
+export function sectionFor(port, settings) {
+  const elements = Object.entries(settings).map(([name, value]) => `<${name}>${value}</${name}>`);
+  return `<zookeeper><node><host>127.0.0.1</host><port>${port}</port></node>${elements.join("")}</zookeeper>`;
+}
+
 export class ClickHouse {
   #child;
   #closed;
@@ -25,16 +31,15 @@ export class ClickHouse {
   #stderr = "";
 
   /**
-   * @param {{python: string, port: number, root: string, zookeeper?: Record<string, boolean>}} options `root` is the
-   *   parent of all znodes, and `zookeeper` has additional settings for the section of that name
+   * @param {{python: string, root: string, section: string}} options `root` is the parent of all znodes, and `section`
+   *   the `<zookeeper>` element of the configuration
    */
-  constructor({ python, port, root, zookeeper = {} }) {
+  constructor({ python, root, section }) {
     const dir = temporaryDir();
-    const settings = Object.entries(zookeeper).map(([name, value]) => `<${name}>${value}</${name}>`);
     writeFileSync(
       join(dir, "config.xml"),
       `<clickhouse>
-        <zookeeper><node><host>127.0.0.1</host><port>${port}</port></node>${settings.join("")}</zookeeper>
+        ${section}
         <keeper_map_path_prefix>${root}/map</keeper_map_path_prefix>
         <series_keeper_path>${root}/series</series_keeper_path>
         <user_defined_zookeeper_path>${root}/functions</user_defined_zookeeper_path>

@@ -2,16 +2,20 @@
 // has no interserver port, so it cannot insert into replicated tables. `--systems` covers those with an older version.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, test } from "node:test";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { until } from "../lib/net.mjs";
+import { repoDir } from "../lib/paths.mjs";
 import { RawClient } from "../lib/raw-client.mjs";
 import { includeSlow, temporaryDir } from "../lib/suite.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
-import { ClickHouse, installClickHouse, startBucket } from "./clickhouse.mjs";
+import { ClickHouse, installClickHouse, sectionFor, startBucket } from "./clickhouse.mjs";
 import { startCountingProxy } from "./counting-proxy.mjs";
 
 const NONODE = -101;
+const NOAUTH = -102;
 const EXPECTED_OPS = { multiRead: 22, checkNotExists: 501, createIfNotExists: 502, removeRecursive: 503 };
 
 const python = await installClickHouse();
@@ -101,7 +105,7 @@ for (const [role, portOf] of Object.entries(ports)) {
       const port = await portOf();
       const root = `/clickhouse-${++runs}`;
       const proxy = await startCountingProxy(port);
-      const clickHouse = new ClickHouse({ python, port: proxy.port, root, zookeeper: { use_xid_64: xidBits === 64 } });
+      const clickHouse = new ClickHouse({ python, root, section: sectionFor(proxy.port, { use_xid_64: xidBits === 64 }) });
       t.after(() => clickHouse.kill().then(proxy.close));
       for (const [title, steps] of Object.entries(scenarios(root))) {
         await t.test(title, async () => {
@@ -114,9 +118,24 @@ for (const [role, portOf] of Object.entries(ports)) {
   }
 }
 
+test("the example configuration works, and is the one in the guide", async (t) => {
+  const example = readFileSync(join(repoDir, "examples", "clickhouse", "zookeeper.xml"), "utf8");
+  assert.ok(readFileSync(join(repoDir, "docs", "guide", "clickhouse.md"), "utf8").includes(example));
+  const local = example.replace(/zk(\d)\.example\.com<\/host><port>2181/g, (_, sid) => `127.0.0.1</host><port>${ensemble.member(Number(sid)).port}`);
+  const [section] = /<zookeeper>.*<\/zookeeper>/s.exec(local);
+  const clickHouse = new ClickHouse({ python, root: "/example", section });
+  t.after(() => clickHouse.kill());
+  const { port } = await ensemble.leader();
+  for (const step of scenarios("/example").KeeperMap) await runStep(clickHouse, port, step);
+  const client = await RawClient.connect({ port, timeOut: 20_000 });
+  t.after(() => client.close());
+  await client.request("sync", { path: "/" });
+  assert.equal((await client.call("getChildren", { path: "/example" })).err, NOAUTH, "the identity protects the nodes");
+});
+
 for (const zookeeper of [{ use_compression: true }, { use_compression: true, use_xid_64: true }]) {
   test(`ClickHouse with ${Object.keys(zookeeper).join(" and ")} continues without compression`, async (t) => {
-    const clickHouse = new ClickHouse({ python, port: standalone.port, root: `/clickhouse-${++runs}`, zookeeper });
+    const clickHouse = new ClickHouse({ python, root: `/clickhouse-${++runs}`, section: sectionFor(standalone.port, zookeeper) });
     t.after(() => clickHouse.kill());
     assert.equal(await clickHouse.query("select generateSerialID('a')"), "0");
   });
@@ -127,7 +146,7 @@ test("the server refuses ClickHouse's tracing handshake, and logs the fix", { sk
   // The server throttles repeated log messages, so this case needs its own.
   const server = await startVivarium({ dataDir: temporaryDir() });
   const zookeeper = { pass_opentelemetry_tracing_context: true };
-  const clickHouse = new ClickHouse({ python, port: server.port, root: "/refused", zookeeper });
+  const clickHouse = new ClickHouse({ python, root: "/refused", section: sectionFor(server.port, zookeeper) });
   t.after(() => Promise.all([clickHouse.kill(), server.kill()]));
   await assert.rejects(clickHouse.query("select generateSerialID('a')"), /ZooKeeper|Keeper/);
   await until("the log message", () => server.output.includes("set pass_opentelemetry_tracing_context to false"));

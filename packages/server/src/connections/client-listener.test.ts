@@ -101,6 +101,7 @@ test("input that arrives on many connections at once is processed in order over 
   const { clock, log, listener } = setup(0);
   const processed: string[] = [];
   listener.service = {
+    readHandshake: () => true,
     connect: ({ peer }: ClientConnection) => {
       clock.spentMs += WRITE_MS;
       processed.push(peer);
