@@ -4,7 +4,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ConnectionLossError, connect, NodeExistsError, UnimplementedError } from "../../../packages/client/dist/index.js";
+import {
+  ConnectionLossError,
+  connect,
+  NodeExistsError,
+  UnimplementedError,
+} from "../../../packages/client/dist/index.js";
 import { startApache } from "../lib/apache.mjs";
 import { readLogs } from "../lib/data-dir.mjs";
 import { compareTrees, dumpTree, superProperties } from "../lib/dump-tree.mjs";
@@ -18,6 +23,11 @@ import { compareMembers, digestsOf } from "./consistency.mjs";
 
 const [OK, UNIMPLEMENTED, NONODE, NOTEMPTY] = [0, -6, -101, -111];
 const [ERROR_TXN, MULTI] = [-1, 14];
+const REPLY_HEADER_BYTES = 16;
+const TXN_HEADER_BYTES = 32;
+const OPEN_STREAM = 601;
+/** The error codes of the transactions that delimit write streams in the log. */
+const MARKERS = { open: -4, continue: -7, end: -113 };
 const SESSION_TIMEOUT_MS = 40_000;
 /** The defaults of `recursiveDeleteMaxNodes` and `jute.maxbuffer`. */
 const MAX_DELETED_NODES = 2048;
@@ -39,12 +49,11 @@ const keeper = {
   },
 };
 
-/** Sends a request. Returns its error code, or for a failed multi that of its first part. */
+/** Sends a request. Returns its error code, or "failed" for a multi that was rolled back. */
 async function send(client, [op, raw]) {
   const { err, payload } = await client.call(op, {}, { raw });
   if (op !== MULTI || err !== OK) return err;
-  const firstPart = new In(payload, 16);
-  return firstPart.int() === -1 ? `part 0 of a failed multi: ${payload.readInt32BE(21)}` : OK;
+  return new In(payload, REPLY_HEADER_BYTES).int() === -1 ? "failed" : OK;
 }
 
 /** Opens a raw connection that has opted in to the extensions. */
@@ -126,12 +135,17 @@ async function usesKeeperWrites(t, member) {
     ...[root, root, `${root}/a`, `${root}/a/b`, `${root}/c`].map(createIfNotExists),
     ...[`${root}/a`, `${root}/none`, `${root}/c`].map(tryRemove),
     removeRecursive(`${root}/none/deep`),
-    multi(checkNotExists(`${root}/none`), checkStat(root), createIfNotExists(`${root}/a/new`), removeRecursive(`${root}/a`)),
+    multi(
+      checkNotExists(`${root}/none`),
+      checkStat(root),
+      createIfNotExists(`${root}/a/new`),
+      removeRecursive(`${root}/a`),
+    ),
     multi(createIfNotExists(`${root}/a`), tryRemove(`${root}/a`), createIfNotExists(`${root}/last`)),
   ];
   for (const [at, request] of requests.entries()) assert.equal(await send(client, request), OK, `request ${at}`);
   assert.equal(await send(client, createIfNotExists(`${root}/none/deep`)), NONODE);
-  assert.notEqual(await send(client, multi(removeRecursive(root), checkStat(root))), OK);
+  assert.equal(await send(client, multi(removeRecursive(root), checkStat(root))), "failed");
   assert.deepEqual((await client.request("getChildren", { path: root })).children, ["last"]);
   await client.close();
 }
@@ -144,7 +158,8 @@ async function deletesLargestSubtree(t, member, names) {
   assert.equal((await zk.listChildren("/large", { pageSize: 100 }).all()).children.length, names.length);
   assert.equal((await zk.getChildrenWithData("/large", { atomic: true })).children.length, names.length);
   let removed = 0;
-  while ((await send(client, keeper.removeRecursive("/large"))) === NOTEMPTY) await zk.delete(`/large/${names[removed++]}`);
+  while ((await send(client, keeper.removeRecursive("/large"))) === NOTEMPTY)
+    await zk.delete(`/large/${names[removed++]}`);
   assert.equal(await zk.exists("/large"), null);
   await Promise.all([client.close(), close()]);
   return removed;
@@ -207,14 +222,27 @@ test("the protocol extensions in a mixed ensemble", async (t) => {
   await third.start();
   await apache.kill();
   const leader = await ensemble.leader();
-  await apache.start();
   const follower = leader === first ? third : first;
+  await follower.serving();
+  const stream = await rawClient(t, leader);
+  assert.equal(await send(stream, [OPEN_STREAM, new Out().long(0).int(MAX_BUFFER_BYTES).bytes()]), OK);
+  await apache.start();
   // A follower closes its clients' connections when it loses its leader.
   const apacheClient = await rawClient(t, apache);
 
+  await step(t, "a write stream continues after Apache has joined, and ends when its session moves there", async () => {
+    await stream.request("create", { path: "/continued" });
+    await until("Apache to catch up", async () => (await apache.zxid()) >= stream.lastZxid);
+    const { sessionId, passwd } = stream;
+    const moved = await RawClient.connect({ port: apache.port, sessionId, passwd, timeOut: SESSION_TIMEOUT_MS });
+    await moved.request("create", { path: "/ended" });
+    await moved.close();
+  });
   for (const [role, member] of Object.entries({ leader, follower })) {
     await step(t, `ops 501 to 505 on the ${role}`, () => usesKeeperWrites(t, member));
-    await step(t, `write resolution and watch replay on the ${role}`, () => resolvesAndReplays(t, member, apacheClient));
+    await step(t, `write resolution and watch replay on the ${role}`, () =>
+      resolvesAndReplays(t, member, apacheClient),
+    );
   }
   await step(t, "the recursive delete with the most nodes", async () => {
     assert.equal(await deletesLargestSubtree(t, leader, numbered(MAX_DELETED_NODES)), 1);
@@ -223,7 +251,10 @@ test("the protocol extensions in a mixed ensemble", async (t) => {
     const nameBytes = 2000;
     assert.notEqual(await deletesLargestSubtree(t, follower, numbered(530, nameBytes)), 0);
     const largestBytes = Math.max(...readLogs(leader.dataDir).map(({ entry }) => entry.length));
-    assert.ok(largestBytes <= MAX_BUFFER_BYTES && largestBytes > MAX_BUFFER_BYTES - 2 * nameBytes, `${largestBytes} bytes`);
+    assert.ok(
+      largestBytes <= MAX_BUFFER_BYTES && largestBytes > MAX_BUFFER_BYTES - 2 * nameBytes,
+      `${largestBytes} bytes`,
+    );
   });
 
   let tree;
@@ -232,8 +263,10 @@ test("the protocol extensions in a mixed ensemble", async (t) => {
     await apacheClient.close();
     const comparison = await compareMembers(ensemble);
     assertNoProblems(Object.values(comparison.problems).flat());
-    const isMarker = ({ type, entry }) => type === ERROR_TXN && entry.readInt32BE(32) === OPEN_MARKER;
-    assert.ok(readLogs(apache.dataDir).some(isMarker), "Apache has logged the marker of a write stream");
+    const errors = readLogs(apache.dataDir).filter(({ type }) => type === ERROR_TXN);
+    const codes = new Set(errors.map(({ entry }) => entry.readInt32BE(TXN_HEADER_BYTES)));
+    for (const [name, code] of Object.entries(MARKERS))
+      assert.ok(codes.has(code), `Apache has logged the ${name} marker`);
     tree = comparison.tree;
   });
   await step(t, "Apache loads the leader's data directory with the same digest", () => apacheLoads(t, leader, tree));

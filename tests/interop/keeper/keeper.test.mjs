@@ -105,7 +105,11 @@ for (const [role, portOf] of Object.entries(ports)) {
       const port = await portOf();
       const root = `/clickhouse-${++runs}`;
       const proxy = await startCountingProxy(port);
-      const clickHouse = new ClickHouse({ python, root, section: sectionFor(proxy.port, { use_xid_64: xidBits === 64 }) });
+      const clickHouse = new ClickHouse({
+        python,
+        root,
+        section: sectionFor(proxy.port, { use_xid_64: xidBits === 64 }),
+      });
       t.after(() => clickHouse.kill().then(proxy.close));
       for (const [title, steps] of Object.entries(scenarios(root))) {
         await t.test(title, async () => {
@@ -121,7 +125,10 @@ for (const [role, portOf] of Object.entries(ports)) {
 test("the example configuration works, and is the one in the guide", async (t) => {
   const example = readFileSync(join(repoDir, "examples", "clickhouse", "zookeeper.xml"), "utf8");
   assert.ok(readFileSync(join(repoDir, "docs", "guide", "clickhouse.md"), "utf8").includes(example));
-  const local = example.replace(/zk(\d)\.example\.com<\/host><port>2181/g, (_, sid) => `127.0.0.1</host><port>${ensemble.member(Number(sid)).port}`);
+  const local = example.replace(
+    /zk(\d)\.example\.com<\/host><port>2181/g,
+    (_, sid) => `127.0.0.1</host><port>${ensemble.member(Number(sid)).port}`,
+  );
   const [section] = /<zookeeper>.*<\/zookeeper>/s.exec(local);
   const clickHouse = new ClickHouse({ python, root: "/example", section });
   t.after(() => clickHouse.kill());
@@ -135,7 +142,11 @@ test("the example configuration works, and is the one in the guide", async (t) =
 
 for (const zookeeper of [{ use_compression: true }, { use_compression: true, use_xid_64: true }]) {
   test(`ClickHouse with ${Object.keys(zookeeper).join(" and ")} continues without compression`, async (t) => {
-    const clickHouse = new ClickHouse({ python, root: `/clickhouse-${++runs}`, section: sectionFor(standalone.port, zookeeper) });
+    const clickHouse = new ClickHouse({
+      python,
+      root: `/clickhouse-${++runs}`,
+      section: sectionFor(standalone.port, zookeeper),
+    });
     t.after(() => clickHouse.kill());
     assert.equal(await clickHouse.query("select generateSerialID('a')"), "0");
   });

@@ -31,7 +31,7 @@ export const extensionSettings = {
   listMaxNodes: withDefault("listMaxNodes", {
     form: "property",
     kind: integer({ min: 1 }),
-    default: "100000",
+    default: "50000",
     doc: "Maximum number of nodes that one request may examine for filtered lists, lists with data and recursive lists. Each distinct ACL and each lookup in the roles counts as several nodes. A request that exceeds it fails with MARSHALLINGERROR. Vivarium only.",
   }),
   recursiveDeleteMaxNodes: withDefault("recursiveDeleteMaxNodes", {

@@ -15,10 +15,15 @@ import {
   CONFIG_PATH,
   CreateMode,
   CreateRequest,
+  ExtendedMultiReadRequest,
   ExtendedOp,
   errorName,
+  FilteredListRequest,
   GetEphemeralsRequest,
   GetEventsRequest,
+  ListFilter,
+  ListRecursiveRequest,
+  ListWithDataRequest,
   type MultiOp,
   MultiRequest,
   OPEN_ACL_UNSAFE,
@@ -125,6 +130,13 @@ const setWatchesCases = (type: number, codec: Codec<SetWatches2> | Codec<SetWatc
   (["dataWatches", "existWatches", "childWatches"] as const).map((list) =>
     watch(list, (node) => encodeRequest(type, codec as Codec<SetWatches2>, setWatchesBody({ [list]: [node] }))),
   );
+const keeperList = (path: string) => ({
+  path,
+  watch: true,
+  filter: ListFilter.ephemeral,
+  withStat: true,
+  withData: true,
+});
 const notForClients = (request: Expectation["request"]): Expectation[] => [
   { request, needs: "session", allowed: "UNIMPLEMENTED" },
 ];
@@ -178,6 +190,24 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
         encodeRequest(OpCode.multiRead, MultiRequest, [
           { type: OpCode.getData, path, watch: false },
           { type: OpCode.getChildren, path, watch: false },
+        ]),
+    },
+    {
+      name: "extended",
+      optsIn: true,
+      needs: READ,
+      refused: "OK",
+      reveals: [DATA, CHILD],
+      notifies: true,
+      request: (path) =>
+        encodeRequest(OpCode.multiRead, ExtendedMultiReadRequest, [
+          { type: OpCode.exists, path, watch: true },
+          { type: OpCode.getData, path, watch: true },
+          { type: OpCode.getChildren, path, watch: true },
+          { type: OpCode.getChildren2, path, watch: true },
+          { type: ExtendedOp.filteredList, ...keeperList(path) },
+          { type: ExtendedOp.listWithData, ...keeperList(path) },
+          { type: ExtendedOp.listRecursive, path, limit: 10 },
         ]),
     },
   ],
@@ -259,6 +289,30 @@ const EXTENDED_EXPECTATIONS: Partial<Record<keyof typeof ExtendedOp, readonly Ex
       return encodeRequest(ExtendedOp.getEvents, GetEventsRequest, { ...start, ...paths });
     },
   })),
+
+  filteredList: [
+    {
+      needs: READ,
+      request: (node) => encodeRequest(ExtendedOp.filteredList, FilteredListRequest, keeperList(node)),
+      reveals: [CHILD],
+      notifies: true,
+    },
+  ],
+  listWithData: [
+    {
+      needs: READ,
+      request: (node) => encodeRequest(ExtendedOp.listWithData, ListWithDataRequest, keeperList(node)),
+      reveals: [CHILD],
+      notifies: true,
+    },
+  ],
+  listRecursive: [
+    {
+      needs: READ,
+      request: (path) => encodeRequest(ExtendedOp.listRecursive, ListRecursiveRequest, { path, limit: 10 }),
+      reveals: [CHILD],
+    },
+  ],
 
   // These wrap the writes that one server forwards to another.
   extendedWrite: notForClients(() => probe.raw(ExtendedOp.extendedWrite)),
