@@ -191,7 +191,8 @@ async function apacheLoads(t, member, expectedTree) {
   const server = await startApache({ dataDir: member.dataDir, properties: superProperties });
   t.after(() => server.kill());
   const digests = await digestsOf(server);
-  const latest = [...expectedDigests.keys()].reduce((a, b) => (a > b ? a : b));
+  const latest = [...expectedDigests.keys()].at(-1);
+  assert.ok(latest > BigInt(expectedTree["/"].stat.pzxid), "a digest was recorded after the last delete");
   assert.equal(digests.get(latest), expectedDigests.get(latest), `the digest at 0x${latest.toString(16)}`);
   assert.match(await server.fourLetterWord("mntr"), /^zk_digest_mismatches_count\t0$/m);
   // A standalone server has no membership to store in the config node.
