@@ -11,6 +11,8 @@ const READS: Record<string, (zk: ZooKeeper) => Promise<unknown>> = {
   getData: (zk) => zk.getData("/a", LINEARIZABLE),
   getChildren: (zk) => zk.getChildren("/a", LINEARIZABLE),
   listChildren: (zk) => zk.listChildren("/a", LINEARIZABLE).all(),
+  getChildrenWithData: (zk) => zk.getChildrenWithData("/a", LINEARIZABLE),
+  checkAbsent: (zk) => zk.checkAbsent("/a", LINEARIZABLE),
   getACL: (zk) => zk.getACL("/a", LINEARIZABLE),
   getAllChildrenNumber: (zk) => zk.getAllChildrenNumber("/a", LINEARIZABLE),
   getEphemerals: (zk) => zk.getEphemerals("/", LINEARIZABLE),

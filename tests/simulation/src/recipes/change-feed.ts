@@ -18,25 +18,44 @@ async function writeRandomNode({ zk, rng }: RecipeTestContext): Promise<void> {
   }
 }
 
+interface Checkpoint {
+  readonly zxid: number;
+  readonly names: readonly string[];
+}
+
+/** Follows the feed from the start, and then resumes it from its last checkpoint. */
+async function followAndResume(context: RecipeTestContext): Promise<void> {
+  await follow(context, await follow(context, { zxid: 0, names: [] }));
+}
+
 /** Follows the feed for a random time, and records the resulting view whenever the feed has caught up. */
-async function follow({ zk, rng, sleep, recordResult, fail }: RecipeTestContext): Promise<void> {
+async function follow(
+  { zk, rng, sleep, recordResult, fail }: RecipeTestContext,
+  from: Checkpoint,
+): Promise<Checkpoint> {
+  let checkpoint = from;
   const controller = new AbortController();
   void sleep(rng.ms(0, LONGEST_MS)).then(() => controller.abort());
-  const view = new Set<string>();
-  for await (const change of changesOf(zk, PATH, { since: 0, signal: controller.signal })) {
+  const view = new Set(from.names);
+  for await (const change of changesOf(zk, PATH, { since: from.zxid, signal: controller.signal })) {
     const name = change.path?.slice(PATH.length + 1) ?? "";
-    if (change.type === "caughtUp") recordResult(`${VIEW}${change.zxid} ${[...view].sort().join(" ")}`);
-    else if (change.type === "gap") fail("the change feed reported a gap although it started from zxid 0");
-    else if (name === "") continue;
+    if (change.type === "caughtUp") {
+      checkpoint = { zxid: change.zxid, names: [...view].sort() };
+      recordResult(`${VIEW}${change.zxid} ${checkpoint.names.join(" ")}`);
+    } else if (change.type === "gap") {
+      if (from.zxid === 0) fail("the change feed reported a gap although it started from zxid 0");
+      break;
+    } else if (name === "") continue;
     else if (view.has(name) === (change.type === "created")) fail(`${change.type} ${change.path} was reported twice`);
     else if (change.type === "created") view.add(name);
     else if (change.type === "deleted") view.delete(name);
   }
+  return checkpoint;
 }
 
 export const changes: RecipeTest = {
   setupPaths: [PATH],
-  run: (context) => (context.rng.chance(0.2) ? follow(context) : writeRandomNode(context)),
+  run: (context) => (context.rng.chance(0.2) ? followAndResume(context) : writeRandomNode(context)),
   check: (committedHistory, results) => {
     for (const note of results) {
       if (!note.startsWith(VIEW)) continue;
