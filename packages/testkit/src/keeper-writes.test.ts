@@ -97,6 +97,38 @@ for (const extensionsEnabled of [true, false]) {
       assert.deepEqual([...sizes.values()], [MAX_NODES, MAX_NODES, MAX_NODES, 1]);
     });
 
+    for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
+      test(`after ${fault}, a transaction settles with its original results or error`, async ({ server }) => {
+        const zk = await server.connect();
+        await createAll(zk, ["/t", ...childrenOf("/t", 3), "/u", "/kept"]);
+        const commit = () => {
+          server[fault]("multi");
+          const transaction = zk.multi().deleteSubtree("/t").delete("/u").deleteSubtree("/missing");
+          const created = transaction.createIfAbsent("/kept").createIfAbsent("/u").checkAbsent("/t");
+          return server.advanceUntil(created.create("/t").setData("/t", "x").checkAbsent("/done").create("/done").commit());
+        };
+        const results = await commit();
+        assert.deepEqual(results.slice(0, 6), new Array(6).fill(undefined));
+        assert.deepEqual([results[6].path, results[7].version, results[8], results[9].path], ["/t", 1, undefined, "/done"]);
+        await assert.rejects(commit(), { name: "NodeExistsError", op: "checkAbsent", path: "/done", index: 8 });
+      });
+
+      test(`after ${fault}, a write outside a transaction settles with its original outcome`, async ({ server }) => {
+        const zk = await server.connect();
+        await createAll(zk, ["/t", ...childrenOf("/t", MAX_NODES)]);
+        const deleteAtomically = () => {
+          server[fault]("deleteSubtree");
+          return server.advanceUntil(zk.deleteSubtree("/t", { atomic: true }));
+        };
+        await assert.rejects(deleteAtomically(), { name: "NotEmptyError", mayHaveHappened: false });
+        await zk.delete("/t/0");
+        await deleteAtomically();
+        server[fault]("createIfAbsent");
+        await server.advanceUntil(zk.createIfAbsent("/t"));
+        assert.deepEqual(await zk.listSubtree("/t"), ["/t"]);
+      });
+    }
+
     test("an atomic delete removes the whole subtree or nothing", async ({ server }) => {
       const zk = await server.connect();
       await createAll(zk, ["/t", ...childrenOf("/t", MAX_NODES)]);
@@ -123,3 +155,13 @@ for (const extensionsEnabled of [true, false]) {
     });
   });
 }
+
+serverTest()("the example atomic-cleanup runs", async ({ server }) => {
+  const { atomicCleanup } = await import(new URL("../../../examples/atomic-cleanup.mjs", import.meta.url).href);
+  assert.deepEqual(await atomicCleanup(server.connectString, () => undefined), [
+    "ada: accepted",
+    "grace: accepted",
+    "summary: ada=3 grace=4",
+    "linus: too late",
+  ]);
+});
