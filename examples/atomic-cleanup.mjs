@@ -23,7 +23,10 @@ async function report(zk, job, worker, result) {
 async function finish(zk, job) {
   await zk.createIfAbsent(`/jobs/${job}-finished`);
   const { children } = await zk.getChildrenWithData(`/jobs/${job}`, { codec: text });
-  const summary = children.map(({ name, data }) => `${name}=${data}`).sort().join(" ");
+  const summary = children
+    .map(({ name, data }) => `${name}=${data}`)
+    .sort()
+    .join(" ");
   await zk.multi().deleteSubtree(`/jobs/${job}`).setData(`/jobs/${job}-finished`, summary).commit();
   return summary;
 }

@@ -105,11 +105,16 @@ for (const extensionsEnabled of [true, false]) {
           server[fault]("multi");
           const transaction = zk.multi().deleteSubtree("/t").delete("/u").deleteSubtree("/missing");
           const created = transaction.createIfAbsent("/kept").createIfAbsent("/u").checkAbsent("/t");
-          return server.advanceUntil(created.create("/t").setData("/t", "x").checkAbsent("/done").create("/done").commit());
+          return server.advanceUntil(
+            created.create("/t").setData("/t", "x").checkAbsent("/done").create("/done").commit(),
+          );
         };
         const results = await commit();
         assert.deepEqual(results.slice(0, 6), new Array(6).fill(undefined));
-        assert.deepEqual([results[6].path, results[7].version, results[8], results[9].path], ["/t", 1, undefined, "/done"]);
+        assert.deepEqual(
+          [results[6].path, results[7].version, results[8], results[9].path],
+          ["/t", 1, undefined, "/done"],
+        );
         await assert.rejects(commit(), { name: "NodeExistsError", op: "checkAbsent", path: "/done", index: 8 });
       });
 

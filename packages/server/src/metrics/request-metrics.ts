@@ -86,8 +86,11 @@ export const requestMetrics: readonly MetricDefinition[] = [
 const OPERATIONS = {
   add_watch: [OpCode.addWatch],
   check_watches: [OpCode.checkWatches],
+  check_not_exists: [ExtendedOp.checkNotExists],
+  check_stat: [ExtendedOp.checkStat],
   close_session: [OpCode.closeSession],
   create: [OpCode.create, OpCode.create2, OpCode.createContainer, OpCode.createTTL],
+  create_if_not_exists: [ExtendedOp.createIfNotExists],
   create_session: [OpCode.createSession],
   delete: [OpCode.delete],
   exists: [OpCode.exists],
@@ -104,11 +107,13 @@ const OPERATIONS = {
   open_stream: [ExtendedOp.openStream],
   ping: [OpCode.ping],
   reconfig: [OpCode.reconfig],
+  remove_recursive: [ExtendedOp.removeRecursive],
   remove_watches: [OpCode.removeWatches],
   set_acl: [OpCode.setACL],
   set_data: [OpCode.setData],
   set_watches: [OpCode.setWatches, OpCode.setWatches2],
   sync: [OpCode.sync],
+  try_remove: [ExtendedOp.tryRemove],
   who_am_i: [OpCode.whoAmI],
 } as const;
 
