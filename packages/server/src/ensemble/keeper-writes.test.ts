@@ -14,6 +14,7 @@ import {
   exists,
   getData,
   multi,
+  ping,
   type RawClient,
   removeRecursive,
   tryRemove,
@@ -151,5 +152,25 @@ test("a write of a session that has moved changes nothing and closes its connect
     assert.deepEqual([stale.isClosed, stale.replies], [true, []]);
     assert.equal(await current.outcome(exists("/a")), "NONODE");
   }
+  await ensemble.end();
+});
+
+test("a busy leader serves its clients between forwarded recursive deletes", async () => {
+  const ensemble = await Ensemble.start({ settings: { tickTime: 20_000, "jute.maxbuffer": 10_000 } });
+  const { leader } = ensemble;
+  const [writer, pingClient] = [await ensemble.client(ensemble.followers[0] as Member), await ensemble.client(leader)];
+  const { stats } = leader.peer.status();
+  const proposalsAtPings = [stats.proposals];
+  pingClient.onPacket = () => {
+    if (proposalsAtPings.push(stats.proposals) < 300) pingClient.send(ping);
+  };
+  leader.slowDown();
+  writer.sendBatch(...Array.from({ length: 60 }, () => alone(removeRecursive("/a"))));
+  pingClient.send(ping);
+  await ensemble.run(100);
+  assert.equal(writer.replies.length, 60);
+  // For ordinary small writes, the leader checks its time slice only after every sixteenth.
+  const steps = proposalsAtPings.slice(1).map((proposals, index) => proposals - (proposalsAtPings[index] as number));
+  assert.ok(Math.max(...steps) > 0 && Math.max(...steps) < 16, `proposals between pings: ${steps.filter(Boolean)}`);
   await ensemble.end();
 });

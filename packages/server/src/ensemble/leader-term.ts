@@ -107,6 +107,7 @@ export class LeaderTerm implements Term {
   #server: ZooKeeperServer | null = null;
   #path: LeaderPath | null = null;
   #forwardedQueue: ForwardedQueue | null = null;
+  #slice: TurnSlice | null = null;
   #expiry: SessionExpiry | null = null;
   #containerReaper: ContainerReaper | null = null;
   #nextSync = 1;
@@ -404,10 +405,11 @@ export class LeaderTerm implements Term {
       applied: (zxid) => this.#driver.inputFirst({ type: "applied", zxid }),
     });
     server.path = this.#path;
+    this.#slice = new TurnSlice(server.clock, server.listener.turn);
     this.#forwardedQueue = new ForwardedQueue({
       clock: server.clock,
       stats: server.stats,
-      slice: new TurnSlice(server.clock, server.listener.turn),
+      slice: this.#slice,
       limitBytes: Math.min(
         QUEUE_LIMIT_FACTOR * server.config.globalOutstandingBytes,
         this.#peer.limits.outstandingBytes,
@@ -470,10 +472,16 @@ export class LeaderTerm implements Term {
     const write = { sessionId, cxid, type, owner, stream: null, authInfo: packet.authinfo ?? [], reader };
     if (this.#peer.config.extensionsEnabled) {
       if (type === ExtendedOp.openStream) return this.#path?.submit(write, null, null);
-      if (type === ExtendedOp.streamWrite) return this.#path?.submit(unwrapStreamWrite(write), null, null);
+      if (type === ExtendedOp.streamWrite) return this.#submitForwarded(unwrapStreamWrite(write));
     }
     if (!FORWARDED_TYPES.has(type)) return this.#path?.refuse(write, ErrorCode.UNIMPLEMENTED);
     if (type === OpCode.createSession) this.#trackNewSession(link, sessionId, reader);
+    this.#submitForwarded(write);
+  }
+
+  #submitForwarded(write: OwnedWrite): void {
+    // A recursive delete can take milliseconds, however small its request is.
+    if (write.type === ExtendedOp.extendedWrite) this.#slice?.markSlow();
     this.#path?.submit(write, null, null);
   }
 

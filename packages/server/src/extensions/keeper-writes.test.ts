@@ -1,5 +1,6 @@
 /** ClickHouse Keeper's ops 501 to 505 on a standalone server, sent as raw frames. */
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { decode } from "@vivarium/core/jute";
 import {
@@ -19,6 +20,7 @@ import {
 import {
   addWatch,
   alone,
+  auth,
   checkNotExists,
   checkStat,
   create,
@@ -44,6 +46,7 @@ import { type Settings, TestBed } from "../service/testing/test-bed.ts";
 import { NONE, ROOT } from "../tree/index.ts";
 
 const { EPHEMERAL, CONTAINER } = CreateMode;
+const SUPER_DIGEST = `super:${createHash("sha1").update("super:secret").digest("base64")}`;
 const without = (perms: number): ACL[] => [{ perms: Perms.ALL & ~perms, id: ANYONE }];
 const createOp = (path: string): MultiOp => ({ type: OpCode.create, ...createBody(path) });
 
@@ -312,6 +315,18 @@ test("quotas refuse a createIfNotExists only if it creates, and count a recursiv
   for (const path of ["/q/1", "/q/2"]) assert.equal(await client.outcome(alone(createIfNotExists(path))), "OK");
 });
 
+test("tryRemove deletes the roles node only for the superuser", async () => {
+  const { bed, client } = await start({ "DigestAuthenticationProvider.superDigest": SUPER_DIGEST });
+  const superuser = await bed.client();
+  await superuser.call(auth("digest", "super:secret"));
+  const roles = { everyone: { members: ["world:anyone"], paths: { "/**": "cdrwa" } } };
+  assert.equal(await superuser.outcome(create(ROLES_PATH, { data: JSON.stringify(roles) })), "OK");
+  assert.equal(await client.outcome(alone(tryRemove("/zookeeper/missing"))), "OK");
+  assert.equal(await client.outcome(alone(tryRemove(ROLES_PATH))), "NOAUTH");
+  assert.equal(await superuser.outcome(alone(tryRemove(ROLES_PATH))), "OK");
+  assert.equal(bed.server.tree.roles, null);
+});
+
 test("the audit log has each write that was sent alone, and every node that a write changed", async () => {
   const { bed, client } = await start({ "audit.enable": true });
   const requests = [
@@ -348,13 +363,15 @@ test("the audit log has each write that was sent alone, and every node that a wr
 
 test("a recursive delete counts as a write of jute.maxbuffer bytes in flight", async () => {
   const { bed, client } = await start({ globalOutstandingBytes: 2_000_000 });
-  const inFlight: number[] = [];
-  client.take();
-  client.onPacket = () => void inFlight.push(bed.server.dispatcher.outstanding);
+  const { pipeline } = bed.server.stats;
+  const before = pipeline.writesSubmitted;
+  const submittedAtReplies: number[] = [];
+  client.onPacket = () => void submittedAtReplies.push(pipeline.writesSubmitted - before);
   client.sendBatch(...Array.from({ length: 10 }, () => alone(removeRecursive("/a"))));
   await bed.settle();
-  assert.equal(inFlight.length, 10);
-  assert.ok(Math.max(...inFlight) <= 2, `writes in flight: ${inFlight}`);
+  assert.equal(submittedAtReplies.length, 10);
+  // Two writes fit. The next two can be submitted before the replies to the first two arrive.
+  assert.ok((submittedAtReplies[0] as number) <= 4, `writes submitted at each reply: ${submittedAtReplies}`);
 });
 
 test("writes that wait behind a sync are answered in order", async () => {

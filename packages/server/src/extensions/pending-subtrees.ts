@@ -9,7 +9,7 @@ import { type ChangeRecord, NONE, PathMap, type PrepareContext } from "../tree/i
 const MAX_SEARCH_WORK = 65_536;
 const CHARACTERS_PER_UNIT = 64;
 
-export interface SubtreeLimits {
+interface SubtreeLimits {
   readonly maxNodes: number;
   /** The most characters in the paths of all nodes together. */
   readonly maxPathLength: number;
