@@ -31,9 +31,35 @@ for (const time of ["real", "virtual"] as const) {
   const settle = <T>(server: { advanceUntil<T>(promise: Promise<T>): Promise<T> }, promise: Promise<T>): Promise<T> =>
     time === "virtual" ? server.advanceUntil(promise) : promise;
   const fastReconnect: ClientOptions = { backoff: { firstMs: 1, maxMs: 5 } };
+  const withoutResolution: ClientOptions = { ...fastReconnect, resolveWrites: false };
+
+  for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
+    test(`${time} time: after ${fault}, a client that resolves writes applies each write once`, async ({ server }) => {
+      const client = await server.connect({ ...fastReconnect, chroot: await server.chroot() });
+      const mode = CreateMode.PERSISTENT_SEQUENTIAL;
+      server[fault]("create");
+      const calls = Promise.all([
+        client.create("/n-", "a", { mode }),
+        client.multi().create("/n-", "b", { mode }).commit(),
+        assert.rejects(client.delete("/"), { name: "NotEmptyError", mayHaveHappened: false }),
+      ]);
+      const [first, [second]] = await settle(server, calls);
+      assert.deepEqual([first.path, second.path], ["/n-0000000000", "/n-0000000001"]);
+      assert.deepEqual(server.dump(client.chrootPath), { [first.path]: "a", [second.path]: "b" });
+      assert.equal(client.counters.resolvedWrites, 3);
+    });
+  }
+
+  test(`${time} time: a fault for getData skips the client's discovery read`, async ({ server }) => {
+    const client = await server.connect({ ...fastReconnect, readRetries: 0 });
+    server.dropNextReply("getData");
+    await settle(server, client.create("/n"));
+    await assert.rejects(client.getData("/n"), ConnectionLossError);
+    await settle(server, client.exists("/n"));
+  });
 
   test(`${time} time: dropNextReply applies the write and fails the call`, async ({ server }) => {
-    const client = await server.connect(fastReconnect);
+    const client = await server.connect(withoutResolution);
     server.dropNextReply("create");
     await assert.rejects(client.create("/ghost"), isUncertainWrite);
     assert.deepEqual(server.dump(), { "/ghost": null });
@@ -41,7 +67,7 @@ for (const time of ["real", "virtual"] as const) {
   });
 
   test(`${time} time: dropNextRequest fails the call without applying the write`, async ({ server }) => {
-    const client = await server.connect(fastReconnect);
+    const client = await server.connect(withoutResolution);
     server.dropNextRequest("create");
     await assert.rejects(client.create("/lost"), isUncertainWrite);
     await settle(server, client.create("/next"));
@@ -49,7 +75,7 @@ for (const time of ["real", "virtual"] as const) {
   });
 
   test(`${time} time: a fault does not affect earlier requests in the same packet`, async ({ server }) => {
-    const client = await server.connect(fastReconnect);
+    const client = await server.connect(withoutResolution);
     await client.create("/n");
     server.dropNextReply("setData");
     const outcomes = await Promise.allSettled([
@@ -70,7 +96,7 @@ for (const time of ["real", "virtual"] as const) {
   });
 
   test(`${time} time: a fault triggers once, and only for the given operation`, async ({ server }) => {
-    const client = await server.connect(fastReconnect);
+    const client = await server.connect(withoutResolution);
     server.dropNextReply("delete");
     await client.create("/a");
     await client.create("/b");
@@ -195,7 +221,7 @@ for (const [description, earlierBytes, droppedBytes] of [
   ["that follows a multi-chunk request is dropped", 900_000, 5],
 ] as const) {
   test(`a request ${description}, and earlier requests are not`, async ({ server }) => {
-    const client = await server.connect({ backoff: { firstMs: 1 } });
+    const client = await server.connect({ backoff: { firstMs: 1 }, resolveWrites: false });
     await client.create("/n", "old");
     server.dropNextRequest("setData");
     const calls = [

@@ -1,5 +1,5 @@
-import { FrameBuffer, ProtocolError } from "@vivarium/core/jute";
-import { OpCode } from "@vivarium/core/protocol";
+import { FrameBuffer, ProtocolError, Reader } from "@vivarium/core/jute";
+import { OpCode, VirtualPath } from "@vivarium/core/protocol";
 import { type Clock, type Connection, type StartTls, startTls } from "@vivarium/core/runtime";
 import { Gate } from "./gate.ts";
 
@@ -163,6 +163,10 @@ export class FaultyConnection implements Connection {
     if (end - start < 8) return OpCode.error;
     const view = new DataView(bytes.buffer, bytes.byteOffset + start, 8);
     const type = view.getInt32(4);
+    // A fault for getData is meant for the test's own call, not for the client's discovery of protocol extensions.
+    if (type === OpCode.getData && new Reader(bytes.subarray(start + 8, end)).ustring() === VirtualPath.extensions) {
+      return OpCode.error;
+    }
     this.#types.set(view.getInt32(0), type);
     return type;
   }

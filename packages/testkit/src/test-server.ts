@@ -270,10 +270,11 @@ export class TestServer implements AsyncDisposable {
   }
 
   /**
-   * Executes the next request of this kind, but drops its reply and closes the connection.
+   * Executes the next request of this kind, but drops its reply and closes the connection. By default, the client then
+   * reconnects and learns the outcome of a write. With `resolveWrites: false`, the write fails as it does on Apache.
    * @example
    * const server = await TestServer.start();
-   * const client = await server.connect();
+   * const client = await server.connect({ resolveWrites: false });
    * server.dropNextReply("create");
    * await client.create("/a").catch((error) => console.log(error.mayHaveHappened)); // true
    */
@@ -281,7 +282,10 @@ export class TestServer implements AsyncDisposable {
     this.#faults.dropNextReply(typesOf(op));
   }
 
-  /** Drops the next request of this kind without executing it, and closes the connection. */
+  /**
+   * Drops the next request of this kind without executing it, and closes the connection. By default, the client then
+   * reconnects and resends it. With `resolveWrites: false`, a write fails as it does on Apache.
+   */
   dropNextRequest(op: OpName): void {
     this.#faults.dropNextRequest(typesOf(op));
   }

@@ -7,7 +7,7 @@ const test = serverTest({ time: "virtual" });
 
 for (const name of ["RequestTimeoutError", "BadVersionError"]) {
   test(`an idempotent write that fails with ${name} sets mayHaveHappened`, async ({ server }) => {
-    const [zk, other] = [await server.connect(), await server.connect()];
+    const [zk, other] = [await server.connect({ resolveWrites: false }), await server.connect()];
     await zk.create("/n", "0");
     server.dropNextReply("setData");
     const writing = zk.setData("/n", "1", { version: 0, idempotent: true, timeoutMs: 3000 });
@@ -21,7 +21,7 @@ for (const name of ["RequestTimeoutError", "BadVersionError"]) {
 }
 
 test("a protected create that is aborted between its attempts leaves no node", async ({ server }) => {
-  const zk = await server.connect();
+  const zk = await server.connect({ resolveWrites: false });
   const controller = new AbortController();
   await zk.create("/lock");
   server.dropNextReply("create");

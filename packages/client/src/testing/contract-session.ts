@@ -158,6 +158,8 @@ export const sessionCases: ContractCase[] = [
     name: "a call rejects on abort or timeout",
     run: async ({ connectThrough }) => {
       const { zk, proxy } = await connectThrough();
+      // The first write of a connection is not sent until the server has answered the discovery read.
+      await zk.create("/first");
       proxy.mutesServer = true;
       await assert.rejects(zk.setData("/x", "", { timeoutMs: 50 }), (error) => {
         return error instanceof RequestTimeoutError && error.mayHaveHappened;
@@ -172,7 +174,7 @@ export const sessionCases: ContractCase[] = [
   {
     name: "after a connection loss the session resumes, reads are retried and writes fail with mayHaveHappened",
     run: async ({ connectThrough }) => {
-      const { zk, proxy } = await connectThrough();
+      const { zk, proxy } = await connectThrough({ resolveWrites: false });
       await zk.create("/a", "0");
       const { id } = zk.session;
       proxy.mutesServer = true;
@@ -187,6 +189,23 @@ export const sessionCases: ContractCase[] = [
       assert.ok(await read);
       await reconnected;
       assert.equal(zk.session.id, id);
+    },
+  },
+  {
+    name: "a write whose response is lost is resolved if the server has the feature, and is otherwise in doubt",
+    run: async ({ connectThrough }) => {
+      const { zk, proxy } = await connectThrough();
+      await zk.create("/q");
+      const canResolve = (await zk.features()).includes("write-resolution");
+      proxy.mutesServer = true;
+      const write = zk.create("/q/n-", null, { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+      setTimeout(() => {
+        proxy.mutesServer = false;
+        proxy.cut();
+      }, 50);
+      if (!canResolve) return assert.rejects(write, { name: "ConnectionLossError", mayHaveHappened: true });
+      assert.equal((await write).path, "/q/n-0000000000");
+      assert.deepEqual((await zk.getChildren("/q")).children, ["n-0000000000"]);
     },
   },
   {
@@ -279,7 +298,7 @@ export const sessionCases: ContractCase[] = [
   {
     name: "protected and idempotent writes are applied once when the response is lost",
     run: async ({ zk, connectThrough }) => {
-      const { zk: proxied, proxy } = await connectThrough();
+      const { zk: proxied, proxy } = await connectThrough({ resolveWrites: false });
       await zk.create("/q");
       await zk.create("/a", "0");
       await zk.create("/d");
