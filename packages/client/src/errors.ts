@@ -78,7 +78,10 @@ export class SystemError extends RequestError {}
 export class RuntimeInconsistencyError extends RequestError {}
 /** DATAINCONSISTENCY: the server's data is inconsistent or malformed. */
 export class DataInconsistencyError extends RequestError {}
-/** CONNECTIONLOSS: the connection was lost before the response arrived. */
+/**
+ * CONNECTIONLOSS: the connection was lost before the response arrived. For a write, `mayHaveHappened` is false if a
+ * server has reported that it was not applied.
+ */
 export class ConnectionLossError extends RequestError {}
 /** MARSHALLINGERROR: the request or its response could not be decoded. */
 export class MarshallingError extends RequestError {}

@@ -29,6 +29,8 @@ const TYPES = {
   removeWatches: [OpCode.removeWatches],
   /** Sent by a reconnecting client to restore its watches. */
   setWatches: [OpCode.setWatches, OpCode.setWatches2],
+  /** Sent before the first write of a connection, and by a reconnecting client to learn the outcomes of its writes. */
+  openStream: [ExtendedOp.openStream],
   addAuth: [OpCode.auth],
   whoAmI: [OpCode.whoAmI],
   reconfig: [OpCode.reconfig],

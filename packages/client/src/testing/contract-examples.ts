@@ -11,6 +11,7 @@ const examples: { file: string; name: string; result: unknown }[] = [
   { file: "list-children", name: "listChildren", result: [1, 2, 3, 4, 5, 6, 7].map((number) => `order-${number}`) },
   { file: "presence", name: "presence", result: ["ada grace", "grace"] },
   { file: "work-queue", name: "workQueue", result: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9] },
+  { file: "write-resolution", name: "writeResolution", result: ["order-0000000000"] },
   { file: "leader-election", name: "leaderElection", result: [0, 1, 2] },
   { file: "watch-replay", name: "watchReplay", result: ["/orders/2", "/orders/3"] },
   { file: "watch-subtree", name: "watchSubtree", result: ["/shop", "/shop/fruit", "/shop/fruit/apple"] },

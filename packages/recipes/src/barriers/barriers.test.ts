@@ -9,7 +9,7 @@ import {
   LatchDeletedError,
   NotHeldError,
 } from "../index.ts";
-import { recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
 
 const PATH = "/barriers/import";
 /** The time after which the server has deleted an empty container. */
@@ -43,7 +43,7 @@ for (const when of ["in the same turn", "while it waits", "while it is disconnec
   });
 }
 
-recipeTest("a retried remove() spares a barrier that was set in the meantime", async ({ server, zk, connect }) => {
+interruptedWriteTest("a retried remove() spares a barrier that was set in the meantime", async ({ server, zk, connect }) => {
   const barrier = new Barrier(await connect(), PATH);
   await barrier.set();
   server.dropNextReply("delete");
@@ -191,7 +191,7 @@ recipeTest("a member that times out in leave() has still left", async ({ server,
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(`${fault}: a double barrier opens and closes despite a connection loss`, async ({ server, zk }) => {
+  interruptedWriteTest(`${fault}: a double barrier opens and closes despite a connection loss`, async ({ server, zk }) => {
     const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
     server[fault]("multi");
     const memberships = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
@@ -209,7 +209,7 @@ recipeTest("enter() fails with EvictedError if the member's node is deleted", as
   assert.ok(error instanceof EvictedError && error.path === path, String(error));
 });
 
-recipeTest(
+interruptedWriteTest(
   "a latch opens at zero, and each countDown() is applied exactly once",
   async ({ server, zk, connect, assertPending }) => {
     const latch = new CountdownLatch(zk, PATH, { count: 3 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { digestAcl, NoAuthError, NoNodeError, OPEN_ACL_UNSAFE, worldAcl } from "@vivarium/client";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 import { MissingChrootError } from "./errors.ts";
 import { checkChroot, createParent, MAX_PARENT_CREATIONS, withParent } from "./parents.ts";
 
@@ -35,7 +35,7 @@ for (const isContainer of [true, false]) {
   );
 }
 
-recipeTest("createParent tolerates a lost reply and a concurrent creator", async ({ server, zk, connect }) => {
+interruptedWriteTest("createParent tolerates a lost reply and a concurrent creator", async ({ server, zk, connect }) => {
   const other = await connect();
   server.dropNextReply("create");
   await server.advanceUntil(Promise.all([zk, other].map((client) => createParent(client, "/a/b/c", {}))));

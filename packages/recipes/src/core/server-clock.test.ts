@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { ZooKeeper } from "@vivarium/client";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 import { Journal } from "./journal.ts";
 import { ServerClock } from "./server-clock.ts";
 
@@ -21,7 +21,7 @@ recipeTest("the server clock is accurate even if it is first read while disconne
   assert.ok(Math.abs(nowMs - mtime) < 20, `${nowMs - mtime} ms`);
 });
 
-recipeTest(
+interruptedWriteTest(
   "reading the server clock is retried in the new session after an expiry",
   async ({ server, connect, advance }) => {
     const client = await connect({ renewSession: true });

@@ -12,7 +12,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { AtomicLong, AtomicValue, IdBlocks, SharedCount } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/counters/visits";
 
@@ -64,7 +64,7 @@ recipeTest("an update right after the node was re-created with the same version 
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   // Curator's DistributedAtomicLong and kazoo's Counter mistake their own write for a conflict and increment twice.
-  recipeTest(`${fault}: an increment without a response is applied once`, async ({ server, connect }) => {
+  interruptedWriteTest(`${fault}: an increment without a response is applied once`, async ({ server, connect }) => {
     const zk = await connect();
     const counter = new AtomicLong(zk, PATH);
     // The third increment reuses the state written by the second. The fifth must not rely on a cached state.
@@ -137,7 +137,7 @@ recipeTest(
   },
 );
 
-recipeTest("an update that times out before its batch starts is not applied", async ({ server, zk, connect }) => {
+interruptedWriteTest("an update that times out before its batch starts is not applied", async ({ server, zk, connect }) => {
   const client = await connect();
   const counter = new AtomicLong(client, PATH);
   await server.advanceUntil(counter.increment());
@@ -193,7 +193,7 @@ recipeTest("values() does not retain the values that it has yielded", async ({ s
   await values.return();
 });
 
-recipeTest("an update that gives up while its batch is retried is left out of the retry", async (context) => {
+interruptedWriteTest("an update that gives up while its batch is retried is left out of the retry", async (context) => {
   const { server, zk } = context;
   const counter = new AtomicLong(zk, PATH);
   await server.advanceUntil(counter.increment());

@@ -12,7 +12,7 @@ import {
   sticky,
   zoneFirst,
 } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 import { instanceCodec } from "./service-instance.ts";
 
 const HEAD = '{"name":"api","id":"id-1","address":"10.0.0.1","port":8080,';
@@ -67,7 +67,7 @@ test("URLs are built as in Curator", async () => {
   );
 });
 
-recipeTest(
+interruptedWriteTest(
   "registered instances are discovered, and unregistered ones disappear",
   async ({ server, zk, connect, advance }) => {
     const discovery = new ServiceDiscovery<{ zone: string }>(zk, "/services");

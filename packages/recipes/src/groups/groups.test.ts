@@ -13,7 +13,7 @@ import {
   TtlDisabledError,
   TtlNode,
 } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 import { assignedItems } from "./assignment.ts";
 
 recipeTest(
@@ -75,7 +75,7 @@ recipeTest(
 );
 
 for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(
+  interruptedWriteTest(
     `${drop}: a persistent node is created, updated and deleted despite the connection loss`,
     async ({ server, connect, advance }) => {
       const zk = await connect();
@@ -264,7 +264,7 @@ recipeTest(
   { settings: { extendedTypesEnabled: true } },
 );
 
-recipeTest(
+interruptedWriteTest(
   "a TTL node is refreshed even if its session is replaced during creation",
   async ({ server, connect, advance }) => {
     const zk = await connect({ renewSession: true });

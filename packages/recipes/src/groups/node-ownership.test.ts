@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { ObservedClient } from "../contract/observed-client.ts";
 import { Group, PersistentNode, RecipeError, ServiceDiscovery, TtlNode } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/services/api/one";
 const TTL_NODES = { settings: { extendedTypesEnabled: true } };
@@ -40,7 +40,7 @@ for (const [name, open] of Object.entries<(zk: ZooKeeper, data: string) => Promi
         ] as const);
   for (const [method, op] of writes) {
     for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
-      recipeTest(
+      interruptedWriteTest(
         `${name}: ${method} does not affect a successor's node after ${drop}`,
         async ({ server, zk, advance }) => {
           const client = new ObservedClient(1000);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { AbortError, SessionExpiredError } from "@vivarium/client";
 import { ClusterJob } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/jobs/report";
 
-recipeTest("a job runs once per tick while processes come and go", async ({ server, connect, advance }) => {
+interruptedWriteTest("a job runs once per tick while processes come and go", async ({ server, connect, advance }) => {
   const clients = [await connect(), await connect(), await connect()];
   const ticks: number[] = [];
   const controllers = clients.map(() => new AbortController());

@@ -10,7 +10,7 @@ import {
   worldAcl,
 } from "@vivarium/client";
 import { EvictedError, ForeignNodeError, type LockHandle, Mutex, NotHeldError } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/locks/report";
 
@@ -100,7 +100,7 @@ recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(`${fault}: a create without a response results in one node`, async ({ server, zk }) => {
+  interruptedWriteTest(`${fault}: a create without a response results in one node`, async ({ server, zk }) => {
     const mutex = new Mutex(zk, PATH);
     await mutex.run(async () => undefined);
     server[fault]("create");
@@ -111,7 +111,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
     await server.advanceUntil(lock.release());
   });
 
-  recipeTest(
+  interruptedWriteTest(
     `${fault}: an acquire cancelled before the create's response leaves no node`,
     async ({ server, zk, advance }) => {
       const mutex = new Mutex(zk, PATH);

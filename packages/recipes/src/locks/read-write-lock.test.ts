@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type LockHandle, Mutex, NotHeldError, ReadWriteLock } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/locks/table";
 
@@ -46,7 +46,7 @@ recipeTest("a downgrade lets no other writer in between", async ({ zk, connect, 
   await next.release();
 });
 
-recipeTest("a downgrade whose response is lost is applied once", async ({ server, zk }) => {
+interruptedWriteTest("a downgrade whose response is lost is applied once", async ({ server, zk }) => {
   const lock = new ReadWriteLock(zk, PATH);
   const writer = await lock.write.acquire();
   server.dropNextReply("multi");
@@ -107,7 +107,7 @@ recipeTest("a downgrade that times out before it is sent keeps the write lock", 
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(`${fault}: a downgrade with an unknown outcome gives up both locks`, async ({ server, zk, advance }) => {
+  interruptedWriteTest(`${fault}: a downgrade with an unknown outcome gives up both locks`, async ({ server, zk, advance }) => {
     const lock = new ReadWriteLock(zk, PATH);
     const writer = await lock.write.acquire();
     server[fault]("multi");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { AbortError, RequestTimeoutError } from "@vivarium/client";
 import { LimitMismatchError, Mutex, NotHeldError, Semaphore } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/pool";
 
@@ -140,7 +140,7 @@ recipeTest("callers that each need most of the leases do not deadlock", async ({
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(`${fault}: several leases are created exactly once`, async ({ server, zk, advance }) => {
+  interruptedWriteTest(`${fault}: several leases are created exactly once`, async ({ server, zk, advance }) => {
     const pool = new Semaphore(zk, PATH, { limit: 5 });
     await pool.run(() => undefined);
     server[fault]("multi");
@@ -200,7 +200,7 @@ recipeTest("a tryAcquire that cannot succeed does not hold up a smaller one", as
   await Promise.all([first.release(), small.release()]);
 });
 
-recipeTest("a waiter whose session expires before it creates its lease takes the mutex again", async (context) => {
+interruptedWriteTest("a waiter whose session expires before it creates its lease takes the mutex again", async (context) => {
   const { server, zk, connect, advance } = context;
   const lease = await new Semaphore(zk, PATH, { limit: 1 }).acquire();
   const mutex = new Mutex(zk, `${PATH}/locks`);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type ACL, acl, CreateMode, NoAuthError, text, type ZooKeeper } from "@vivarium/client";
 import { NotHeldError, Queue, type QueueItem, ShardedQueue } from "../index.ts";
-import { recipeTest, remainingEphemerals, type TestContext } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest, remainingEphemerals, type TestContext } from "../testing/recipe-test.ts";
 
 const PATH = "/queues/mail";
 const codec = text;
@@ -82,7 +82,7 @@ for (const [format, open] of Object.entries(QUEUES)) {
     });
   }
 
-  recipeTest(`${format}: a release that is resent leaves the successor's lock alone`, async (context) => {
+  interruptedWriteTest(`${format}: a release that is resent leaves the successor's lock alone`, async (context) => {
     const { server, zk, connect } = context;
     await open(zk).put("a");
     const item = await open(await connect()).take();

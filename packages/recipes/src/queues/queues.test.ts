@@ -17,7 +17,7 @@ import {
   type QueueItem,
   ShardedQueue,
 } from "../index.ts";
-import { recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
 
 const PATH = "/queues/mail";
 const codec = text;
@@ -81,7 +81,7 @@ recipeTest("writes passed to done() are atomic with the item's removal", async (
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(`${fault}: nothing is put twice, lost, or left locked`, async ({ server, zk }) => {
+  interruptedWriteTest(`${fault}: nothing is put twice, lost, or left locked`, async ({ server, zk }) => {
     const queue = new Queue(zk, PATH, { codec });
     await queue.put("a");
     server[fault]("multi");
@@ -285,7 +285,7 @@ recipeTest("a sharded queue adds shards as it grows and deletes empty ones", asy
   assert.ok((await zk.getChildren(PATH)).children.length <= 2);
 });
 
-recipeTest("take survives a connection loss while it scans the shards", async ({ server, connect }) => {
+interruptedWriteTest("take survives a connection loss while it scans the shards", async ({ server, connect }) => {
   const queue = new ShardedQueue(await connect({ readRetries: 0 }), PATH, { codec, shardItems: 1 });
   for (const value of ["a", "b"]) await queue.put(value);
   await (await queue.take()).done();
@@ -345,7 +345,7 @@ recipeTest("a put that times out on a full queue stops watching and is never app
   assert.equal(await queue.size(), 0);
 });
 
-recipeTest("a put that is aborted after it was sent says that it may have happened", async ({ server, zk }) => {
+interruptedWriteTest("a put that is aborted after it was sent says that it may have happened", async ({ server, zk }) => {
   const queue = new Queue(zk, PATH, { codec });
   await queue.put("a");
   server.dropNextReply("multi");

@@ -11,7 +11,7 @@ import {
   RecipeError,
   ShardedQueue,
 } from "../index.ts";
-import { recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
 
 const PATH = "/queues/mail";
 const codec = text;
@@ -231,7 +231,7 @@ recipeTest("a worker that may not record a failure releases the item and rejects
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest", "a deleted lock"] as const) {
-  recipeTest(`${fault}: a worker acknowledges each job that it still holds`, async (context) => {
+  interruptedWriteTest(`${fault}: a worker acknowledges each job that it still holds`, async (context) => {
     const { zk, server, advance } = context;
     const queue = new Queue(zk, PATH, { codec });
     for (const value of ["a", "b", "c"]) await queue.put(value);

@@ -32,10 +32,30 @@ export function recipeTest(
   run: (context: TestContext) => Promise<void>,
   options: TestServerOptions = {},
 ): void {
+  define(name, run, options, {});
+}
+
+/** Like `recipeTest`, but an interrupted write fails with an unknown outcome, as it does on Apache ZooKeeper. */
+export const unresolvedWriteTest: typeof recipeTest = (name, run, options = {}) => {
+  define(name, run, options, { resolveWrites: false });
+};
+
+/** Defines a test that interrupts writes twice: with unknown outcomes, and with write resolution. */
+export const interruptedWriteTest: typeof recipeTest = (name, run, options) => {
+  unresolvedWriteTest(name, run, options);
+  recipeTest(`${name} (with write resolution)`, run, options);
+};
+
+function define(
+  name: string,
+  run: (context: TestContext) => Promise<void>,
+  options: TestServerOptions,
+  clientOptions: ClientOptions,
+): void {
   test(name, async () => {
     const server = await TestServer.start({ time: "virtual", ...options });
     const connect = (overrides?: ClientOptions): Promise<ZooKeeper> =>
-      server.connect({ sessionTimeoutMs: 10_000, renewSession: false, ...overrides });
+      server.connect({ sessionTimeoutMs: 10_000, renewSession: false, ...clientOptions, ...overrides });
     const advance = (ms = 0): Promise<void> => server.advance(ms);
     const assertPending = async (promise: Promise<unknown>): Promise<void> => {
       const outcome = promise.then(

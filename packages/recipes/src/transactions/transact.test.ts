@@ -10,7 +10,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { AtomicLong, type OptimisticTransaction, TooManyConflictsError, transact } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const numberAt = async (zk: ZooKeeper, path: string): Promise<number> => Number((await zk.getData(path)).data);
 
@@ -25,7 +25,7 @@ recipeTest("concurrent increments are each applied exactly once", async ({ serve
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  recipeTest(`${fault}: a transaction without a response is applied once`, async ({ server, zk, connect }) => {
+  interruptedWriteTest(`${fault}: a transaction without a response is applied once`, async ({ server, zk, connect }) => {
     await zk.create("/n", "0");
     const client = await connect();
     for (let round = 1; round <= 3; round++) {
@@ -170,7 +170,7 @@ const appenders: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> =
 };
 
 for (const [name, appendZero] of Object.entries(appenders)) {
-  recipeTest(`${name}: a lost commit is not resent to a node that was re-created`, async (context) => {
+  interruptedWriteTest(`${name}: a lost commit is not resent to a node that was re-created`, async (context) => {
     const { server, zk, advance } = context;
     await zk.create("/n", "1");
     const client = await context.connect();
@@ -190,7 +190,7 @@ for (const [name, appendZero] of Object.entries(appenders)) {
     ["dropNextReply", true],
   ] as const) {
     const outcome = isApplied ? "rejects with mayHaveHappened" : "is retried in the new session";
-    recipeTest(`${name}: after ${fault} and an expiry, the commit ${outcome}`, async (context) => {
+    interruptedWriteTest(`${name}: after ${fault} and an expiry, the commit ${outcome}`, async (context) => {
       const { server, zk } = context;
       await zk.create("/n", "1");
       const client = await context.connect({ renewSession: true, onSessionEvent: () => undefined });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { CodecError, NodeExistsError } from "@vivarium/client";
 import { NotParticipantError, TwoPhaseCommit } from "../index.ts";
-import { recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/commits/order-17";
 const SITES = ["billing", "stock"];
 
-recipeTest("all commit when all have voted yes", async ({ server, zk, connect, assertPending }) => {
+interruptedWriteTest("all commit when all have voted yes", async ({ server, zk, connect, assertPending }) => {
   const site = new TwoPhaseCommit<{ amount: number }>(await connect(), PATH);
   const proposal = site.proposal();
   await assertPending(proposal);

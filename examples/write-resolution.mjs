@@ -1,0 +1,78 @@
+// Write resolution: a sequential create whose response is lost still returns its name, and is applied once.
+// Start a server with `npm start`, then run:
+//
+//   node examples/write-resolution.mjs
+import { once } from "node:events";
+import net from "node:net";
+import { ConnectionLossError, CreateMode, connect, parseConnectString } from "@vivarium/client";
+import { runIfMain } from "./lib/run-if-main.mjs";
+
+/**
+ * Starts a TCP proxy that breaks the connection instead of delivering a response that contains `text`, once.
+ * @param {{ host: string, port: number }} server
+ * @param {string} text
+ */
+async function startFaultyProxy(server, text) {
+  let hasFailed = false;
+  const proxy = net.createServer((client) => {
+    const upstream = net.connect(server);
+    client.on("error", () => undefined).on("close", () => upstream.destroy());
+    upstream.on("error", () => undefined).on("close", () => client.end());
+    client.pipe(upstream);
+    upstream.on("data", (chunk) => {
+      if (hasFailed || !chunk.includes(text)) {
+        client.write(chunk);
+        return;
+      }
+      hasFailed = true;
+      client.destroy();
+    });
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  return proxy;
+}
+
+/**
+ * Creates one order, and returns the names of all orders.
+ * @param {string} servers
+ * @param {(line: string) => void} print
+ */
+export async function writeResolution(servers, print = console.log) {
+  const target = parseConnectString(servers);
+  if (target.hosts[0] === undefined) throw new Error("pass the server as host:port");
+  const proxy = await startFaultyProxy(target.hosts[0], "/example-orders/order-");
+  const { port } = /** @type {net.AddressInfo} */ (proxy.address());
+  try {
+    const zk = await connect(`127.0.0.1:${port}${target.chroot}`);
+    try {
+      await zk.ensurePath("/example-orders");
+      await createOrder(zk, print);
+      await zk.sync("/example-orders");
+      const { children } = await zk.getChildren("/example-orders");
+      print(`orders: ${children.join(", ")}`);
+      await zk.deleteSubtree("/example-orders");
+      return children;
+    } finally {
+      await zk.close();
+    }
+  } finally {
+    proxy.close();
+  }
+}
+
+/**
+ * @param {import("@vivarium/client").ZooKeeper} zk
+ * @param {(line: string) => void} print
+ */
+async function createOrder(zk, print) {
+  try {
+    const { path } = await zk.create("/example-orders/order-", "two chairs", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+    print(`created ${path}; writes resolved after a connection loss: ${zk.counters.resolvedWrites}`);
+  } catch (error) {
+    // Apache ZooKeeper cannot report the outcome, and a Vivarium server sometimes cannot.
+    if (!(error instanceof ConnectionLossError)) throw error;
+    print(error.mayHaveHappened ? "the order may have been created" : "the order was not created");
+  }
+}
+
+await runIfMain(import.meta.url, writeResolution);
