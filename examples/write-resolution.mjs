@@ -66,7 +66,9 @@ export async function writeResolution(servers, print = console.log) {
  */
 async function createOrder(zk, print) {
   try {
-    const { path } = await zk.create("/example-orders/order-", "two chairs", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+    const { path } = await zk.create("/example-orders/order-", "two chairs", {
+      mode: CreateMode.PERSISTENT_SEQUENTIAL,
+    });
     print(`created ${path}; writes resolved after a connection loss: ${zk.counters.resolvedWrites}`);
   } catch (error) {
     // Apache ZooKeeper cannot report the outcome, and a Vivarium server sometimes cannot.

@@ -14,7 +14,9 @@ test("lists registered workers by name", async ({ server, client }) => {
   expect(await workers(client)).toEqual(["ada", "grace"]);
 });
 
-test("registers a worker only once when the response is lost", async ({ server, client }) => {
+test("registers a worker only once when the response is lost", async ({ server }) => {
+  // Without write resolution, the outcome of the create is unknown, as it is on Apache ZooKeeper.
+  const client = await server.connect({ resolveWrites: false });
   await server.seed({ workers: null });
   server.dropNextReply("create");
   // The client backs off before it reconnects, so virtual time must advance.

@@ -18,6 +18,7 @@ export {
   retryIgnoring,
   retryIgnoringNoNode,
   retryOnConnectionLoss,
+  SEND_ONCE,
   untilConnected,
 } from "./retry.ts";
 export { canSendNow } from "./zookeeper.ts";

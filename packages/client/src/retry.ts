@@ -11,6 +11,14 @@ interface HasState {
 /** Call options that disable the timeout, so that the call waits for a connection indefinitely. */
 export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY } as const;
 
+export const sendOnce: unique symbol = Symbol("sendOnce");
+
+/**
+ * Call options for a write without a timeout that the client resolves but never resends. If the write was not applied,
+ * the call fails with a `ConnectionLossError` whose `mayHaveHappened` is false.
+ */
+export const SEND_ONCE = { ...NO_TIMEOUT, [sendOnce]: true } as const;
+
 /** Retries `call` on `ConnectionLossError`, without limit. `call` must be idempotent. */
 export async function retryOnConnectionLoss<T>(call: () => Promise<T>): Promise<T> {
   for (;;) {

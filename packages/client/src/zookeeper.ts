@@ -781,7 +781,8 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** @internal */
   get canSendNow(): boolean {
-    return this.state === "connected" && this.#core.machine.exchange.canSendNow;
+    const { exchange } = this.#core.machine;
+    return this.state === "connected" && exchange.canSendNow && !exchange.resolver.needsStream;
   }
 
   /** Running totals of requests, bytes and connections. */
@@ -936,7 +937,7 @@ export async function connect(connectString: string, options: ClientOptions & Ca
   }
 }
 
-/** Whether the next call would be sent on the current connection without being queued. */
+/** Whether the next write would be sent on the current connection without being queued. */
 export function canSendNow(zk: ZooKeeper): boolean {
   return zk.canSendNow;
 }

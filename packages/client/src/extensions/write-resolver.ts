@@ -97,6 +97,11 @@ export class WriteResolver implements OpeningStep {
     return this.#needsStream && operation.writes && operation.code !== OpCode.closeSession;
   }
 
+  /** Whether the next write will wait for `run`. */
+  get needsStream(): boolean {
+    return this.#needsStream;
+  }
+
   get hasStream(): boolean {
     return this.#anchorZxid !== NO_ANCHOR;
   }
@@ -245,7 +250,7 @@ export class WriteResolver implements OpeningStep {
     if (request.credentialsVersion !== this.#host.credentials.version) return "the credentials have changed";
     if (feature !== undefined && !features.has(feature)) return `the next server does not offer ${feature}`;
     // Without a limit, a write that makes the server close the connection would be resent forever.
-    if (request.attempts >= this.#options.writeRetries) return `writeRetries is ${this.#options.writeRetries}`;
+    if (request.attempts >= this.#options.writeRetries) return "it has no retries left (writeRetries)";
     return undefined;
   }
 

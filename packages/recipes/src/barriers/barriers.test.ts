@@ -43,16 +43,19 @@ for (const when of ["in the same turn", "while it waits", "while it is disconnec
   });
 }
 
-interruptedWriteTest("a retried remove() spares a barrier that was set in the meantime", async ({ server, zk, connect }) => {
-  const barrier = new Barrier(await connect(), PATH);
-  await barrier.set();
-  server.dropNextReply("delete");
-  const removing = barrier.remove();
-  while (server.node(PATH) !== undefined) await zk.exists("/");
-  await zk.create(PATH);
-  await server.advanceUntil(removing);
-  assert.notEqual(server.node(PATH), undefined);
-});
+interruptedWriteTest(
+  "a retried remove() spares a barrier that was set in the meantime",
+  async ({ server, zk, connect }) => {
+    const barrier = new Barrier(await connect(), PATH);
+    await barrier.set();
+    server.dropNextReply("delete");
+    const removing = barrier.remove();
+    while (server.node(PATH) !== undefined) await zk.exists("/");
+    await zk.create(PATH);
+    await server.advanceUntil(removing);
+    assert.notEqual(server.node(PATH), undefined);
+  },
+);
 
 for (const isDeleteApplied of [true, false]) {
   const outcome = isDeleteApplied ? "spares the next barrier" : "removes the barrier";
@@ -191,13 +194,16 @@ recipeTest("a member that times out in leave() has still left", async ({ server,
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  interruptedWriteTest(`${fault}: a double barrier opens and closes despite a connection loss`, async ({ server, zk }) => {
-    const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
-    server[fault]("multi");
-    const memberships = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
-    server[fault]("delete");
-    await server.advanceUntil(Promise.all(memberships.map((membership) => membership.leave())));
-  });
+  interruptedWriteTest(
+    `${fault}: a double barrier opens and closes despite a connection loss`,
+    async ({ server, zk }) => {
+      const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
+      server[fault]("multi");
+      const memberships = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
+      server[fault]("delete");
+      await server.advanceUntil(Promise.all(memberships.map((membership) => membership.leave())));
+    },
+  );
 }
 
 recipeTest("enter() fails with EvictedError if the member's node is deleted", async ({ server, zk, assertPending }) => {

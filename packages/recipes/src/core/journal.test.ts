@@ -47,19 +47,22 @@ const placements = [
 
 for (const { parent, own, markers } of placements) {
   const place = markers[0] === undefined ? "there is no marker" : `the marker is in ${markers[0]}`;
-  interruptedWriteTest(`with rights ${parent} on the parent and ${own} on the node, ${place}`, async ({ server, zk }) => {
-    await zk.create("/app");
-    await zk.create("/app/count", "0", { acl: [worldAcl(own)] });
-    await zk.setACL("/app", [worldAcl(parent)]);
-    const counter = new AtomicLong(zk, "/app/count", KAZOO);
-    await server.advanceUntil(counter.increment());
-    assert.deepEqual(markerParents(server), markers);
-    server.dropNextReply("multi");
-    const incremented = server.advanceUntil(counter.increment());
-    if (markers.length > 0) assert.equal(await incremented, 2);
-    else await assert.rejects(incremented, { name: "ConnectionLossError", mayHaveHappened: true });
-    assert.equal(await server.advanceUntil(counter.get()), 2);
-  });
+  interruptedWriteTest(
+    `with rights ${parent} on the parent and ${own} on the node, ${place}`,
+    async ({ server, zk }) => {
+      await zk.create("/app");
+      await zk.create("/app/count", "0", { acl: [worldAcl(own)] });
+      await zk.setACL("/app", [worldAcl(parent)]);
+      const counter = new AtomicLong(zk, "/app/count", KAZOO);
+      await server.advanceUntil(counter.increment());
+      assert.deepEqual(markerParents(server), markers);
+      server.dropNextReply("multi");
+      const incremented = server.advanceUntil(counter.increment());
+      if (markers.length > 0) assert.equal(await incremented, 2);
+      else await assert.rejects(incremented, { name: "ConnectionLossError", mayHaveHappened: true });
+      assert.equal(await server.advanceUntil(counter.get()), 2);
+    },
+  );
 }
 
 recipeTest("counters with the same parent share a marker, which is replaced if it is deleted", async (context) => {

@@ -32,6 +32,7 @@ import {
   NO_TIMEOUT,
   type OptionNames,
   pathProblem,
+  SEND_ONCE,
 } from "@vivarium/client/internal";
 import { checkAcl, describeValue } from "./arguments.ts";
 import type { ErrorSource } from "./background-errors.ts";
@@ -270,13 +271,16 @@ export class JournalAttempt {
     }
   }
 
-  /** Sends the transaction. If it is still in the client's queue at a disconnect or the deadline, it is withdrawn. */
+  /**
+   * Sends the transaction. If it is still in the client's queue at a disconnect or the deadline, it is withdrawn. The
+   * client does not resend it, because a node may have been re-created with the same version during the outage.
+   */
   async #sendOnThisConnection<Results extends readonly unknown[]>(
     prefix: Transaction,
     build: TransactionBuilder<Results>,
   ): Promise<Results> {
     // A request that is not queued cannot be withdrawn, and an abort signal is costly on this hot path.
-    if (canSendNow(this.#zk)) return this.#awaitResponse(commitWithPrefix(prefix, build, NO_TIMEOUT));
+    if (canSendNow(this.#zk)) return this.#awaitResponse(commitWithPrefix(prefix, build, SEND_ONCE));
     const controller = new AbortController();
     const withdraw = (): void => controller.abort();
     const { signal } = this.#deadline;
@@ -286,7 +290,12 @@ export class JournalAttempt {
       if (type === "suspended" || type === "maybeExpired") queueMicrotask(withdraw);
     });
     try {
-      return await commitWithPrefix(prefix, build, { signal: controller.signal, ...NO_TIMEOUT });
+      return await commitWithPrefix(prefix, build, { signal: controller.signal, ...SEND_ONCE });
+    } catch (error) {
+      if (!(error instanceof AbortError && error.mayHaveHappened) || signal?.aborted === true) throw error;
+      // The transaction was already in flight when the disconnect withdrew it.
+      const detail = "the connection was lost before the response arrived";
+      throw new ConnectionLossError(ErrorCode.CONNECTIONLOSS, { op: "multi", mayHaveHappened: true, detail });
     } finally {
       signal?.removeEventListener("abort", withdraw);
       unsubscribe();

@@ -35,12 +35,15 @@ for (const isContainer of [true, false]) {
   );
 }
 
-interruptedWriteTest("createParent tolerates a lost reply and a concurrent creator", async ({ server, zk, connect }) => {
-  const other = await connect();
-  server.dropNextReply("create");
-  await server.advanceUntil(Promise.all([zk, other].map((client) => createParent(client, "/a/b/c", {}))));
-  assert.deepEqual(Object.keys(server.dump()), ["/a", "/a/b", "/a/b/c"]);
-});
+interruptedWriteTest(
+  "createParent tolerates a lost reply and a concurrent creator",
+  async ({ server, zk, connect }) => {
+    const other = await connect();
+    server.dropNextReply("create");
+    await server.advanceUntil(Promise.all([zk, other].map((client) => createParent(client, "/a/b/c", {}))));
+    assert.deepEqual(Object.keys(server.dump()), ["/a", "/a/b", "/a/b/c"]);
+  },
+);
 
 recipeTest("withParent gives up if the write keeps failing with NoNodeError", async ({ zk }) => {
   let attempts = 0;

@@ -137,16 +137,19 @@ recipeTest(
   },
 );
 
-interruptedWriteTest("an update that times out before its batch starts is not applied", async ({ server, zk, connect }) => {
-  const client = await connect();
-  const counter = new AtomicLong(client, PATH);
-  await server.advanceUntil(counter.increment());
-  server.dropNextRequest("multi");
-  const first = counter.increment();
-  await assert.rejects(server.advanceUntil(counter.add(100, { timeoutMs: 0 })), RequestTimeoutError);
-  assert.equal(await server.advanceUntil(first), 2);
-  assert.equal(await new AtomicLong(zk, PATH).get(), 2);
-});
+interruptedWriteTest(
+  "an update that times out before its batch starts is not applied",
+  async ({ server, zk, connect }) => {
+    const client = await connect();
+    const counter = new AtomicLong(client, PATH);
+    await server.advanceUntil(counter.increment());
+    server.dropNextRequest("multi");
+    const first = counter.increment();
+    await assert.rejects(server.advanceUntil(counter.add(100, { timeoutMs: 0 })), RequestTimeoutError);
+    assert.equal(await server.advanceUntil(first), 2);
+    assert.equal(await new AtomicLong(zk, PATH).get(), 2);
+  },
+);
 
 recipeTest("an ACL that denies writes fails the update immediately", async ({ server, connect }) => {
   const zk = await connect();

@@ -107,17 +107,20 @@ recipeTest("a downgrade that times out before it is sent keeps the write lock", 
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  interruptedWriteTest(`${fault}: a downgrade with an unknown outcome gives up both locks`, async ({ server, zk, advance }) => {
-    const lock = new ReadWriteLock(zk, PATH);
-    const writer = await lock.write.acquire();
-    server[fault]("multi");
-    server.delay(10);
-    const downgrading = lock.downgrade(writer, { timeoutMs: 25 });
-    await assert.rejects(server.advanceUntil(downgrading), { name: "RequestTimeoutError", mayHaveHappened: true });
-    assert.deepEqual([writer.isHeld, writer.signal.aborted], [false, true]);
-    await advance(5000);
-    assert.deepEqual(server.leaks().ephemerals, []);
-  });
+  interruptedWriteTest(
+    `${fault}: a downgrade with an unknown outcome gives up both locks`,
+    async ({ server, zk, advance }) => {
+      const lock = new ReadWriteLock(zk, PATH);
+      const writer = await lock.write.acquire();
+      server[fault]("multi");
+      server.delay(10);
+      const downgrading = lock.downgrade(writer, { timeoutMs: 25 });
+      await assert.rejects(server.advanceUntil(downgrading), { name: "RequestTimeoutError", mayHaveHappened: true });
+      assert.deepEqual([writer.isHeld, writer.signal.aborted], [false, true]);
+      await advance(5000);
+      assert.deepEqual(server.leaks().ephemerals, []);
+    },
+  );
 }
 
 recipeTest("a downgrade rejects the write handle of another path", async ({ zk }) => {

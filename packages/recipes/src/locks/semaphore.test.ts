@@ -200,25 +200,28 @@ recipeTest("a tryAcquire that cannot succeed does not hold up a smaller one", as
   await Promise.all([first.release(), small.release()]);
 });
 
-interruptedWriteTest("a waiter whose session expires before it creates its lease takes the mutex again", async (context) => {
-  const { server, zk, connect, advance } = context;
-  const lease = await new Semaphore(zk, PATH, { limit: 1 }).acquire();
-  const mutex = new Mutex(zk, `${PATH}/locks`);
-  const first = await mutex.acquire();
-  const renewing = await connect({ renewSession: true });
-  const waiting = new Semaphore(renewing, PATH, { limit: 1 }).acquire();
-  await advance();
-  const next = mutex.acquire();
-  await advance();
-  server.dropNextRequest("create");
-  const stopListening = renewing.onSessionEvent(() => {
-    stopListening();
-    void server.expireSession(renewing);
-  });
-  await first.release();
-  await advance(2000);
-  const second = await next;
-  assert.equal((await zk.getChildren(`${PATH}/leases`)).children.length, 1);
-  await Promise.all([second.release(), lease.release()]);
-  await (await waiting).release();
-});
+interruptedWriteTest(
+  "a waiter whose session expires before it creates its lease takes the mutex again",
+  async (context) => {
+    const { server, zk, connect, advance } = context;
+    const lease = await new Semaphore(zk, PATH, { limit: 1 }).acquire();
+    const mutex = new Mutex(zk, `${PATH}/locks`);
+    const first = await mutex.acquire();
+    const renewing = await connect({ renewSession: true });
+    const waiting = new Semaphore(renewing, PATH, { limit: 1 }).acquire();
+    await advance();
+    const next = mutex.acquire();
+    await advance();
+    server.dropNextRequest("create");
+    const stopListening = renewing.onSessionEvent(() => {
+      stopListening();
+      void server.expireSession(renewing);
+    });
+    await first.release();
+    await advance(2000);
+    const second = await next;
+    assert.equal((await zk.getChildren(`${PATH}/leases`)).children.length, 1);
+    await Promise.all([second.release(), lease.release()]);
+    await (await waiting).release();
+  },
+);

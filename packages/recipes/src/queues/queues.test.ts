@@ -345,16 +345,19 @@ recipeTest("a put that times out on a full queue stops watching and is never app
   assert.equal(await queue.size(), 0);
 });
 
-interruptedWriteTest("a put that is aborted after it was sent says that it may have happened", async ({ server, zk }) => {
-  const queue = new Queue(zk, PATH, { codec });
-  await queue.put("a");
-  server.dropNextReply("multi");
-  const controller = new AbortController();
-  zk.onSessionEvent(() => controller.abort());
-  const aborted = server.advanceUntil(queue.put("b", { signal: controller.signal }));
-  await assert.rejects(aborted, { name: "AbortError", mayHaveHappened: true });
-  assert.equal(await server.advanceUntil(queue.size()), 2);
-});
+interruptedWriteTest(
+  "a put that is aborted after it was sent says that it may have happened",
+  async ({ server, zk }) => {
+    const queue = new Queue(zk, PATH, { codec });
+    await queue.put("a");
+    server.dropNextReply("multi");
+    const controller = new AbortController();
+    zk.onSessionEvent(() => controller.abort());
+    const aborted = server.advanceUntil(queue.put("b", { signal: controller.signal }));
+    await assert.rejects(aborted, { name: "AbortError", mayHaveHappened: true });
+    assert.equal(await server.advanceUntil(queue.size()), 2);
+  },
+);
 
 recipeTest("an invalid id or an oversized value does not fail concurrent puts", async ({ zk }) => {
   const queue = new Queue(zk, PATH, { codec });

@@ -25,16 +25,19 @@ recipeTest("concurrent increments are each applied exactly once", async ({ serve
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
-  interruptedWriteTest(`${fault}: a transaction without a response is applied once`, async ({ server, zk, connect }) => {
-    await zk.create("/n", "0");
-    const client = await connect();
-    for (let round = 1; round <= 3; round++) {
-      server[fault]("multi");
-      const work = transact(client, async (tx) => tx.set("/n", String(Number((await tx.get("/n"))?.data) + 1)));
-      await server.advanceUntil(work);
-      assert.equal(await numberAt(zk, "/n"), round);
-    }
-  });
+  interruptedWriteTest(
+    `${fault}: a transaction without a response is applied once`,
+    async ({ server, zk, connect }) => {
+      await zk.create("/n", "0");
+      const client = await connect();
+      for (let round = 1; round <= 3; round++) {
+        server[fault]("multi");
+        const work = transact(client, async (tx) => tx.set("/n", String(Number((await tx.get("/n"))?.data) + 1)));
+        await server.advanceUntil(work);
+        assert.equal(await numberAt(zk, "/n"), round);
+      }
+    },
+  );
 }
 
 recipeTest(

@@ -19,6 +19,8 @@ const REOPEN_DELAY_MS = 200;
 const POLL_MS = 100;
 /** The share of clients that renew their sessions. The others create a new `ZooKeeper` instance after an expiry. */
 const RENEWAL_SHARE = 2 / 3;
+/** The share of sessions that use write resolution. */
+const RESOLVING_SHARE = 0.3;
 /** The probability that a client that renews its sessions runs the `serve` function of a recipe test. */
 const SERVICE_SHARE = 1 / 2;
 /** The share of `maybeStall` calls that stall, and the share of those that pause the whole process. */
@@ -108,6 +110,8 @@ export class RecipeClient implements WorkloadClient {
       ...this.#options.detectors.ofClient(this.name),
       backoff: { maxMs: 2000 },
       renewSession,
+      // Most clients do not resolve writes, so that the recipes' own handling of unknown outcomes is exercised.
+      resolveWrites: sim.rng("workload").chance(RESOLVING_SHARE),
       logger: createLogger({ level: "warn", now: () => 0, write: (record) => this.#onWarning(record) }),
       clock: this.machine.clock,
       network: this.machine.network,

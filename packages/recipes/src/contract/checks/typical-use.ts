@@ -24,7 +24,16 @@ export const TYPICAL_USE_CHECKS: readonly Check[] = [
     run: (scenario) => checkUseInOutage(scenario, { renewSession: true, beforeMs: LONG_OUTAGE_MS, afterMs: 2000 }),
   },
   { id: "use after renewal", title: "works on the same instance in a new session", run: checkUseAfterRenewal },
-  { id: "lost reply", title: "takes effect exactly once, whichever reply is lost", run: checkLostReplies },
+  {
+    id: "lost reply",
+    title: "takes effect exactly once, whichever reply is lost",
+    run: (scenario) => checkLostReplies(scenario, { resolveWrites: false }),
+  },
+  {
+    id: "resolved reply",
+    title: "takes effect exactly once if the client resolves the write whose reply is lost",
+    run: (scenario) => checkLostReplies(scenario, { resolveWrites: true }),
+  },
   { id: "no rights on root", title: "needs rights only on its parent", run: checkNoRightsOnRoot },
   { id: "private users", title: "does not let one user's default ACL break another user", run: checkPrivateUsers },
   { id: "acl", title: "applies the acl option to its own nodes, but not to ancestors", run: checkAclOption },
@@ -74,12 +83,12 @@ async function checkUseAfterRenewal(scenario: Scenario): Promise<void> {
 }
 
 /** Drops the first reply of a use, then the second, and so on. Each round has a new client and an empty chroot. */
-async function checkLostReplies(scenario: Scenario): Promise<void> {
+async function checkLostReplies(scenario: Scenario, options: ClientOptions): Promise<void> {
   const { server } = scenario;
   const runRound = async (lostReply: number): Promise<{ replies: number; nodes: string[] }> => {
     const chroot = `/round-${lostReply}`;
     await server.seed({ [`${chroot.slice(1)}${PARENT}`]: null });
-    const clients = await scenario.connect({ chroot });
+    const clients = await scenario.connect({ ...options, chroot });
     const { observed, other } = clients;
     observed.onReply = () => (observed.replies === lostReply ? "drop" : undefined);
     await scenario.completeUse(clients);
