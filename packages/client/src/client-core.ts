@@ -88,7 +88,7 @@ export class ClientCore {
     if (request.settled) return request.promise;
     if (options?.linearizable === true) request.isLinearizable = true;
     if (options?.signal !== undefined && !this.#attachSignal(request, options.signal)) return request.promise;
-    if (options !== undefined && sendOnce in options) request.attempts = Number.POSITIVE_INFINITY;
+    if (options !== undefined && sendOnce in options) request.isSentOnce = request.operation.writes;
     if (tracing()) traceRequest(request, this.machine);
     if (this.settings.tracer !== undefined) beginSpan(request, this.settings.tracer);
     this.driver.submit(request, options?.timeoutMs ?? this.settings.requestTimeoutMs);

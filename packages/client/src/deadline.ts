@@ -11,7 +11,7 @@ import {
   SessionExpiredError,
 } from "./errors.ts";
 import { checkOptions, type OptionNames } from "./known-options.ts";
-import { isClientTerminated, isSessionReplaced, NO_TIMEOUT } from "./retry.ts";
+import { isClientTerminated, isSessionReplaced, SEND_ONCE } from "./retry.ts";
 import type { SessionEvent, SessionState } from "./session-event.ts";
 
 /** The parts of a client that a deadline uses. */
@@ -138,7 +138,7 @@ export class Deadline {
    */
   async retry<T>(call: (limits: CallOptions) => Promise<T>): Promise<T> {
     const { signal } = this;
-    const limits = signal === undefined ? NO_TIMEOUT : { signal, ...NO_TIMEOUT };
+    const limits = signal === undefined ? SEND_ONCE : { signal, ...SEND_ONCE };
     let mayHaveHappened = false;
     const noteFailure = (error: unknown): void => {
       mayHaveHappened ||= error instanceof RequestError && error.mayHaveHappened;

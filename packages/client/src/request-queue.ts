@@ -1,7 +1,7 @@
 import { ADVICE, Fifo } from "@vivarium/core/base";
 import { ErrorCode, OPEN_ACL_UNSAFE } from "@vivarium/core/protocol";
 import { QueueFullError, RequestTimeoutError } from "./errors.ts";
-import type { Request } from "./request.ts";
+import type { ErrorSource, Request } from "./request.ts";
 
 export interface RequestQueueOptions {
   maxInFlight: number;
@@ -180,6 +180,12 @@ export class RequestQueue {
     this.#ahead.drain();
     this.#isHeld = false;
     return this.#inFlight.drain();
+  }
+
+  /** Fails the waiting writes that must not be carried over to the next connection. */
+  failWaitingSentOnce(error: (request: Request) => ErrorSource): void {
+    for (const request of this.#waiting.toArray()) if (request.isSentOnce) request.fail(error(request));
+    this.dropSettled();
   }
 
   /** Whether the request is a read that has retries left. */

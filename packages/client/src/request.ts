@@ -65,6 +65,8 @@ export class Request {
   /** For a write that may have to be resent: the buffer with a copy of its encoded record, and the offset there. */
   record: Uint8Array | undefined = undefined;
   recordAt = 0;
+  /** Whether this is a write with the `SEND_ONCE` options. */
+  isSentOnce = false;
   /** `Credentials.version` at the time of the call. */
   credentialsVersion = 0;
   /** Sizes on the wire without the length prefix; 0 until known. */

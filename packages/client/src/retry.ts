@@ -14,8 +14,9 @@ export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY } as const;
 export const sendOnce: unique symbol = Symbol("sendOnce");
 
 /**
- * Call options for a write without a timeout that the client resolves but never resends. If the write was not applied,
- * the call fails with a `ConnectionLossError` whose `mayHaveHappened` is false.
+ * Call options for a recipe that reads again before it repeats a write, because the node may belong to another client
+ * after an outage. There is no timeout. The client resolves the write, but neither resends it nor keeps it queued when
+ * a connection ends. It then fails with a `ConnectionLossError` whose `mayHaveHappened` is false. Reads are unaffected.
  */
 export const SEND_ONCE = { ...NO_TIMEOUT, [sendOnce]: true } as const;
 

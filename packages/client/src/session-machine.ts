@@ -12,6 +12,7 @@ import { Exchange, type ExchangeOptions, type ExchangeOwner, type Handshake } fr
 import { HostList } from "./host-list.ts";
 import { operations } from "./operations.ts";
 import { Request } from "./request.ts";
+import { connectionLost } from "./request-failures.ts";
 import { mayHaveHappened } from "./request-queue.ts";
 import { SessionClock } from "./session-clock.ts";
 import type { SessionEvent, SessionInfo, SessionState } from "./session-event.ts";
@@ -427,6 +428,10 @@ export class SessionMachine implements ExchangeOwner {
     this.#phase = "waiting";
     this.#driver.disconnect();
     this.#exchange.onConnectionLost(this.server, error, nowMs);
+    if (phase === "open") {
+      const loss = { server: this.server, cause: error };
+      this.#exchange.queue.failWaitingSentOnce((request) => connectionLost(request, loss));
+    }
     if (this.#closing) {
       this.#exchange.resolver.giveUp();
       this.#finish("closed");

@@ -138,7 +138,8 @@ for (const time of ["real", "virtual"] as const) {
     await assert.rejects(client.exists("/"), SessionExpiredError);
   });
 
-  test(`${time} time: a paused server responds only after resume`, async ({ server, client }) => {
+  test(`${time} time: a paused server responds only after resume`, async ({ server }) => {
+    const client = await server.connect(withoutResolution);
     server.pause();
     const pendingCreate = client.create("/late");
     await assert.rejects(settle(server, client.create("/x", null, { timeoutMs: 40 })), RequestTimeoutError);
@@ -158,7 +159,8 @@ for (const time of ["real", "virtual"] as const) {
     for (const id of server.leaks().sessions) await server.expireSession(id);
   });
 
-  test(`${time} time: delayed replies stay in order after the delay is removed`, async ({ server, client }) => {
+  test(`${time} time: delayed replies stay in order after the delay is removed`, async ({ server }) => {
+    const client = await server.connect(withoutResolution);
     const completionOrder: string[] = [];
     const call = (name: string): Promise<unknown> => client.create(`/${name}`).then(() => completionOrder.push(name));
     const startMs = server.clientOptions.clock.monotonicMs();

@@ -155,7 +155,7 @@ test("with TLS and SASL users, each server has its own certificate, and faults a
   const otherServer = await TestServer.start({ tls: true });
   t.after(() => Promise.all([server.stop(), otherServer.stop()]));
   await server.seed({ a: "1" });
-  const client = await server.connect({ sasl: { user: "bob", password: "secret" } });
+  const client = await server.connect({ sasl: { user: "bob", password: "secret" }, resolveWrites: false });
   assert.equal((await client.whoAmI()).at(-1)?.user, "bob");
   server.dropNextReply("setData");
   await assert.rejects(client.setData("/a", "2"), ConnectionLossError);

@@ -10,6 +10,8 @@ export interface Interrupted {
   readonly writes: boolean;
   /** Whether the call has already failed, for example because it was aborted or timed out. */
   readonly settled: boolean;
+  /** Whether it is a recipe's write that the recipe repeats by itself. No later call can rely on its position. */
+  readonly isSentOnce: boolean;
   /** Why a write must not be sent again, if there is a reason in the write itself. */
   readonly obstacle: string | undefined;
 }
@@ -43,6 +45,10 @@ export function planResolution(
     if (nextOutcome?.xid === request.xid) {
       actions.push({ type: "settle", outcome: nextOutcome });
       matched++;
+      continue;
+    }
+    if (request.isSentOnce) {
+      actions.push({ type: "fail", reason: "its recipe decides whether to repeat it" });
       continue;
     }
     let reason = request.obstacle;

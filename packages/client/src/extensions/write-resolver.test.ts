@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { decode, encode, Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpenStreamRequest, OpenStreamResponse, Stat, type WriteOutcome } from "@vivarium/core/protocol";
 import { type CallOptions, type ClientOptions, RequestError, type ZooKeeper } from "../index.ts";
+import { SEND_ONCE } from "../retry.ts";
 import { startHarness } from "../testing/harness.ts";
 import { type ReceivedRequest, sampleStat } from "../testing/scripted-server.ts";
 
@@ -380,4 +381,28 @@ test("an idempotent delete that is known not to have been applied does not take 
   server.on("delete", ({ xid }, connection) => connection.reply(xid, ErrorCode.NONODE));
   await reconnect();
   assert.equal(write.result, "NoNode");
+});
+
+test("a SEND_ONCE write is resolved but not resent, and does not prevent other resends", async () => {
+  const { zk, log, reconnect, resent, run } = await startStream();
+  const calls = [call(zk, "/w1", SEND_ONCE), call(zk, "/w2", SEND_ONCE), call(zk, "/r", SEND_ONCE), call(zk, "/w3")];
+  const tracked = calls.map(track);
+  await run(1);
+  log("/w1");
+  await reconnect();
+  assert.deepEqual(
+    [tracked.map(({ result }) => result).join(" "), resent()],
+    ["ok ConnectionLoss ok ok", ["/r", "/w3"]],
+  );
+});
+
+test("a SEND_ONCE write that waits for its stream is not sent on the next connection", async () => {
+  const { zk, history, reconnect, resent, run } = await startStream();
+  await reconnect();
+  history.isSilent = true;
+  const tracked = [call(zk, "/w1", SEND_ONCE), call(zk, "/w2")].map(track);
+  await run(1);
+  history.isSilent = false;
+  await reconnect();
+  assert.deepEqual([tracked.map(({ result }) => result).join(" "), resent()], ["ConnectionLoss ok", ["/w2"]]);
 });

@@ -230,8 +230,14 @@ export class WriteResolver implements OpeningStep {
     const loss = this.#pending?.loss;
     if (loss === undefined) return;
     const interrupted = this.#host.queue.interrupted.map((request) => {
-      const { xid, settled, operation } = request;
-      return { xid, settled, writes: operation.writes, obstacle: this.#obstacleToResend(request, features) };
+      const { xid, settled, isSentOnce, operation } = request;
+      return {
+        xid,
+        settled,
+        isSentOnce,
+        writes: operation.writes,
+        obstacle: this.#obstacleToResend(request, features),
+      };
     });
     const actions = planResolution(interrupted, outcomes);
     if (actions === undefined) {
@@ -250,7 +256,7 @@ export class WriteResolver implements OpeningStep {
     if (request.credentialsVersion !== this.#host.credentials.version) return "the credentials have changed";
     if (feature !== undefined && !features.has(feature)) return `the next server does not offer ${feature}`;
     // Without a limit, a write that makes the server close the connection would be resent forever.
-    if (request.attempts >= this.#options.writeRetries) return "it has no retries left (writeRetries)";
+    if (request.attempts >= this.#options.writeRetries) return `writeRetries is ${this.#options.writeRetries}`;
     return undefined;
   }
 

@@ -157,6 +157,8 @@ export const dataCases: ContractCase[] = [
   {
     name: "invalid arguments are rejected without sending anything",
     run: async ({ zk }) => {
+      // The size of a write is checked when its turn comes, which for a connection's first write is after discovery.
+      await zk.create("/first");
       const before = zk.counters.sentBytes;
       const invalidCalls = [
         zk.getData("no-slash"),

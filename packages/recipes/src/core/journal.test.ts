@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { acl, NoAuthError, worldAcl, type ZooKeeper } from "@vivarium/client";
 import type { TestServer } from "@vivarium/testkit";
 import { AtomicLong, changes, type JournalOptions, RateLimiter, TreeCache, transact } from "../index.ts";
-import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
+import { recipeTest, unresolvedWriteTest } from "../testing/recipe-test.ts";
 import { isMarker } from "./journal.ts";
 import { parentOf } from "./parents.ts";
 
@@ -47,7 +47,7 @@ const placements = [
 
 for (const { parent, own, markers } of placements) {
   const place = markers[0] === undefined ? "there is no marker" : `the marker is in ${markers[0]}`;
-  interruptedWriteTest(
+  unresolvedWriteTest(
     `with rights ${parent} on the parent and ${own} on the node, ${place}`,
     async ({ server, zk }) => {
       await zk.create("/app");

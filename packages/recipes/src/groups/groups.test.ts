@@ -290,6 +290,8 @@ recipeTest("the error names the required setting if the servers do not support T
 
 recipeTest("set resolves only after it has written, even after a version conflict", async ({ server, zk, connect }) => {
   const node = await new PersistentNode(await connect(), "/n", "1").start();
+  // The first write of a connection takes longer, because it opens the write stream.
+  await zk.create("/first");
   await server.advance(0);
   server.delay(10);
   const set = node.set("2");

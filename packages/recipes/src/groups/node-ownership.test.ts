@@ -3,10 +3,16 @@ import assert from "node:assert/strict";
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { ObservedClient } from "../contract/observed-client.ts";
 import { Group, PersistentNode, RecipeError, ServiceDiscovery, TtlNode } from "../index.ts";
-import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
+import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/services/api/one";
 const TTL_NODES = { settings: { extendedTypesEnabled: true } };
+const FAULTS = [
+  ["dropNextReply", false],
+  ["dropNextReply", true],
+  ["dropNextRequest", false],
+  ["dropNextRequest", true],
+] as const;
 
 interface Owner {
   close(options?: WaitOptions): Promise<void>;
@@ -39,12 +45,12 @@ for (const [name, open] of Object.entries<(zk: ZooKeeper, data: string) => Promi
           ["set", "setData"],
         ] as const);
   for (const [method, op] of writes) {
-    for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
-      interruptedWriteTest(
-        `${name}: ${method} does not affect a successor's node after ${drop}`,
+    for (const [drop, resolveWrites] of FAULTS) {
+      recipeTest(
+        `${name}: ${method} does not affect a successor's node after ${drop}${resolveWrites ? " (with write resolution)" : ""}`,
         async ({ server, zk, advance }) => {
           const client = new ObservedClient(1000);
-          await client.connect(server, { sessionTimeoutMs: 10_000, backoff: { maxMs: 100 } });
+          await client.connect(server, { resolveWrites, sessionTimeoutMs: 10_000, backoff: { maxMs: 100 } });
           const predecessor = await open(client.zk, "old");
           client.isPartitioned = true;
           server[drop](op);

@@ -13,7 +13,7 @@ import {
   type Deadline,
   isClientTerminated,
   isSessionReplaced,
-  NO_TIMEOUT,
+  SEND_ONCE,
   sessionEventWhere,
 } from "@vivarium/client/internal";
 import { nullIfMissing } from "../core/errors.ts";
@@ -49,7 +49,7 @@ export async function reconcile<T>(
   attempt: (limits: CallOptions) => Promise<T>,
 ): Promise<T> {
   const { signal } = deadline;
-  const limits = signal === undefined ? NO_TIMEOUT : { signal, ...NO_TIMEOUT };
+  const limits = signal === undefined ? SEND_ONCE : { signal, ...SEND_ONCE };
   for (let failures = 0; ; failures++) {
     await deadline.sleep(retryDelayMs(failures));
     await untilWritable(zk, deadline);

@@ -10,7 +10,7 @@ import {
   type Stat,
   type Transaction,
 } from "@vivarium/client";
-import { Deadline, isSessionReplaced, NO_TIMEOUT } from "@vivarium/client/internal";
+import { Deadline, isSessionReplaced, NO_TIMEOUT, SEND_ONCE } from "@vivarium/client/internal";
 import { cleanUpInBackground } from "../core/clean-up.ts";
 import { NotHeldError, nullIfMissing, RecipeError } from "../core/errors.ts";
 import { LockHandle } from "../core/lock-handle.ts";
@@ -189,7 +189,7 @@ export class Claim<T> {
     return this.#end(async () => {
       for (let isResent = false; ; isResent = true) {
         try {
-          await this.#addRemoval(store.settings.zk.multi()).commit(NO_TIMEOUT);
+          await this.#addRemoval(store.settings.zk.multi()).commit(SEND_ONCE);
           return;
         } catch (error) {
           if (error instanceof ConnectionLossError) continue;
@@ -298,7 +298,7 @@ async function lock<T>(nodes: ClaimNodes<T>, readVersion: number): Promise<Stat 
   // An odd version takes two writes to become odd again. Only the last one needs to carry the data.
   if (wasAbandoned) tx.setData(entryPath, body);
   try {
-    const [, , , { stat }] = await tx.commit(NO_TIMEOUT);
+    const [, , , { stat }] = await tx.commit(SEND_ONCE);
     return stat;
   } catch (error) {
     if (!(error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
@@ -320,17 +320,17 @@ async function unlock<T>(nodes: ClaimNodes<T>, owner: Stat): Promise<void> {
     if (wasAbandoned) tx.check(entryPath, { version: entryVersion });
     else tx.setData(entryPath, body, { version: entryVersion });
     try {
-      await tx.commit(NO_TIMEOUT);
+      await tx.commit(SEND_ONCE);
       return;
     } catch (error) {
       if (!isChanged(error)) throw error;
     }
     // An operator may have changed only one of the three nodes. The lock is deleted only in the session that owns it,
     // and this delete is never resent without a new check.
-    await zk.delete(ownerPath, NO_TIMEOUT).catch(nullIfMissing);
+    await zk.delete(ownerPath, SEND_ONCE).catch(nullIfMissing);
     const stat = await zk.exists(lockPath, NO_TIMEOUT);
     if (stat?.czxid === owner.czxid && zk.session.id === owner.ephemeralOwner) {
-      await zk.delete(lockPath, { version: stat.version, ...NO_TIMEOUT }).catch(nullIfMissing);
+      await zk.delete(lockPath, { version: stat.version, ...SEND_ONCE }).catch(nullIfMissing);
     }
   };
   const unlimited = new Deadline(zk, {}, { op: "release", path: entryPath });

@@ -301,6 +301,8 @@ recipeTest("an item is reported lost if its lock is deleted during done()", asyn
   await queue.put("a");
   const item = await queue.take();
   assert.equal(item.signal.aborted, false);
+  // The first write of a connection takes longer, because it opens the write stream.
+  await zk.create("/first");
   await advance();
   const deleted = zk.delete(item.path.replace(PATH, `${PATH}-locks`));
   await assert.rejects(server.advanceUntil(item.done()), NotHeldError);
