@@ -150,3 +150,49 @@ test("a follower whose observerMasterPort is in use still follows, and serves ob
   await ensemble.assertConverged();
   await ensemble.end();
 });
+
+test("an observer that takes a fuzzy snapshot to a slower master raises no digest alarm", async () => {
+  const snapshotSync = { snapshotSizeFactor: -1, "observerMaster.sizeLimit": 0 };
+  const ensemble = await Ensemble.start({ observers: 1, settings: { ...settings, ...snapshotSync }, latencyMs: 1 });
+  const { leader, network } = ensemble;
+  const observer = ensemble.member(4);
+  const client = await ensemble.client(leader);
+  const paths = Array.from({ length: 24 }, (_, index) => `/n${index}`);
+  client.sendBatch(...paths.map((path) => create(path, { data: new Uint8Array(500_000) })));
+  // These writes push the creates out of the followers' committed logs.
+  client.sendBatch(...Array.from({ length: 600 }, () => setData("/", "")));
+  await ensemble.until("the nodes exist", () => client.replies.length === paths.length + 600);
+  client.take();
+  await observer.kill();
+  observer.wipe();
+  await observer.start();
+  for (let waitedMs = 0; !observer.peer.database.isTreeDiscarded; waitedMs++) {
+    assert.ok(waitedMs < 5000, "the observer receives a snapshot");
+    await ensemble.run(1);
+  }
+
+  // The master applies writes while it sends its snapshot. The other follower does not receive them yet.
+  const master = ensemble.member(masterOf(observer) as number);
+  const slower = ensemble.followers.find((follower) => follower !== master) as Member;
+  network.cut(master.host, observer.host);
+  network.cut(observer.host, master.host);
+  network.cut(leader.host, slower.host);
+  client.sendBatch(...paths.map((path) => setData(path, "new")));
+  await ensemble.until("the writes are applied", () => client.replies.length === paths.length);
+  network.heal(master.host, observer.host);
+  await ensemble.until("the snapshot has arrived", () => !observer.peer.database.isTreeDiscarded);
+  await ensemble.settle();
+  await master.kill();
+  network.heal(observer.host, master.host);
+  await ensemble.until("the observer serves", () => observer.role === "observer");
+  await ensemble.settle();
+  const { tree } = observer;
+  assert.equal(tree.lastProcessedZxid, slower.tree.lastProcessedZxid);
+  assert.notEqual(tree.digest(), slower.tree.digest(), "the tree holds effects of later transactions");
+  const wasExact = tree.exactness.isExact;
+
+  ensemble.heal();
+  await ensemble.assertConverged();
+  assert.deepEqual([wasExact, observer.tree === tree, tree.exactness.isExact], [false, true, true]);
+  await ensemble.end();
+});

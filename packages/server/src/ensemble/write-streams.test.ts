@@ -150,14 +150,18 @@ test("after a leader change, a write that only a follower had logged is resolved
 
 for (const isWiped of [false, true]) {
   test(`a member that ${isWiped ? "got a snapshot" : "restarted"} resolves only the writes that it has seen since`, async () => {
-    const ensemble = await Ensemble.start();
+    const ensemble = await Ensemble.start({ settings: { snapshotSizeFactor: -1 } });
     const follower = ensemble.followers[0] as Member;
     const old = await connect(ensemble, ensemble.leader);
-    await old.client.call(create("/before"));
+    old.client.sendBatch(...Array.from({ length: isWiped ? 600 : 1 }, () => setData("/", "")));
+    await ensemble.settle();
+    const snapshotsSent = () => ensemble.leader.peer.status().stats.snapshotsSent;
+    const snapshotsBefore = snapshotsSent();
     await follower.kill();
     if (isWiped) follower.wipe();
     await follower.start();
     await ensemble.waitUntilServing();
+    assert.equal(snapshotsSent() > snapshotsBefore, isWiped);
     const { zxid: anchor } = await old.client.call(create("/after"));
     const last = await old.client.call(create("/last"));
     assert.equal((await connect(ensemble, follower, old)).outcomes, "unknown");

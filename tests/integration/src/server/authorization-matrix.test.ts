@@ -313,6 +313,7 @@ const EXTENDED_EXPECTATIONS: Partial<Record<keyof typeof ExtendedOp, readonly Ex
       reveals: [CHILD],
     },
   ],
+  openStream: [{ needs: "session", request: () => probe.openStream() }],
 
   // These wrap the writes that one server forwards to another.
   extendedWrite: notForClients(() => probe.raw(ExtendedOp.extendedWrite)),

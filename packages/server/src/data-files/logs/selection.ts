@@ -1,6 +1,6 @@
 /** A transaction filter. An omitted field matches every transaction. */
-import { OpCode, opName, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
-import { txnText } from "./txn-text.ts";
+import { OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
+import { txnName, txnText } from "./txn-text.ts";
 
 export interface Selection {
   /** Matches this node and its descendants. */
@@ -27,7 +27,9 @@ export function isSelected({ header, body, digest }: Txn, selection: Selection):
   if (session !== undefined && BigInt.asUintN(64, header.clientId) !== session) return false;
   if (
     op !== undefined &&
-    !partsOf(body).some(({ type }) => opName(type).startsWith(op) && (type !== OpCode.createSession || op !== "create"))
+    !partsOf(body).some(
+      (part) => txnName(part).startsWith(op) && (part.type !== OpCode.createSession || op !== "create"),
+    )
   )
     return false;
   if (path !== undefined && !partsOf(body).some((part) => pathsOf(part).some((txnPath) => isBelow(txnPath, path))))

@@ -4,6 +4,8 @@ import {
   errorName,
   OPEN_ACL_UNSAFE,
   opName,
+  StreamMarker,
+  streamMarkerOf,
   type Txn,
   type TxnBody,
   type TxnHeader,
@@ -33,8 +35,21 @@ export function timeText(ms: number): string {
   return `${lastSecond.text}${String(ms - secondMs).padStart(3, "0")}Z`;
 }
 
+const MARKER_NAMES = {
+  [StreamMarker.open]: "openStream",
+  [StreamMarker.continue]: "continueStream",
+  [StreamMarker.end]: "endStream",
+};
+
+/** The name of a transaction's operation. A marker of write resolution is logged as an error, but is not a failed write. */
+export function txnName(body: TxnBody): string {
+  return streamMarkerOf(body) === undefined ? opName(body.type) : "marker";
+}
+
 function bodyText(body: TxnBody): string {
-  const name = opName(body.type);
+  const name = txnName(body);
+  const marker = streamMarkerOf(body);
+  if (marker !== undefined) return `${name} ${MARKER_NAMES[marker]}`;
   if ("txns" in body) return `${name} [${body.txns.map(bodyText).join("; ")}]`;
   if ("err" in body) return `${name} ${errorName(body.err)}`;
   if ("timeOut" in body) return `${name} ${body.timeOut} ms`;
@@ -66,7 +81,9 @@ const digestText = ({ high, low }: { high: number; low: number }): string =>
   [high, low].map((half) => (half >>> 0).toString(16).padStart(8, "0")).join("");
 
 function bodyFields(body: TxnBody): TxnFields {
-  const op = opName(body.type);
+  const op = txnName(body);
+  const marker = streamMarkerOf(body);
+  if (marker !== undefined) return { op, marker: MARKER_NAMES[marker] };
   if ("txns" in body) return { op, txns: body.txns.map(bodyFields) };
   if ("err" in body) return { op, error: errorName(body.err) };
   const { type: _, ...fields } = body;
