@@ -14,7 +14,7 @@ export const extensionSettings = {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "8388608",
-    doc: "Memory for the results of recent writes, from which a client learns their outcome after a connection loss. Older outcomes are reported as unknown. Capped at a sixteenth of `bufferMemoryLimit`. Vivarium only.",
+    doc: "Memory for the results of recent writes, from which a client learns their outcome after a connection loss. Older outcomes are reported as unknown. Capped at a sixteenth of `bufferMemoryLimit`. An index of 192 bytes per writing session may take as much again. With 0, every outcome is unknown. Vivarium only.",
   }),
   watchHistoryBytes: withDefault("watchHistoryBytes", {
     form: "property",

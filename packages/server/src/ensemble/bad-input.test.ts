@@ -5,7 +5,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Writer } from "@vivarium/core/jute";
-import { makeZxid, QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
+import {
+  ExtendedOp,
+  ForwardedRequestHeader,
+  makeZxid,
+  OpCode,
+  QuorumPacketType,
+  quorumPacket,
+  StreamWriteHeader,
+} from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
 import { create } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
@@ -30,6 +38,13 @@ async function assertStillServing(ensemble: Ensemble, path: string): Promise<voi
   assert.equal(await (await ensemble.client(ensemble.followers[0] as Member)).outcome(create(path)), "OK");
   await ensemble.assertConverged();
   await ensemble.end();
+}
+
+function streamWrite(fields: { clientXid: number; type: number }) {
+  const writer = new Writer();
+  ForwardedRequestHeader.write(writer, { sessionId: 1n, cxid: 1, type: ExtendedOp.streamWrite });
+  StreamWriteHeader.write(writer, { streamId: 1, sequence: 0, ...fields });
+  return quorumPacket(QuorumPacketType.REQUEST, -1, writer.copy());
 }
 
 const garbage = [
@@ -65,6 +80,9 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
   for (const malformedPacket of [
     quorumPacket(QuorumPacketType.REQUEST, -1, new Uint8Array(3)),
     quorumPacket(QuorumPacketType.REQUEST, -1, null),
+    streamWrite({ clientXid: -1, type: OpCode.setData }),
+    streamWrite({ clientXid: 1, type: OpCode.closeSession }),
+    streamWrite({ clientXid: 1, type: OpCode.getData }),
     quorumPacket(QuorumPacketType.PING, 0, new Uint8Array(5)),
     quorumPacket(QuorumPacketType.REVALIDATE, -1, new Uint8Array(2)),
   ]) {

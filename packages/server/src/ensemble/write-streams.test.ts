@@ -229,3 +229,24 @@ test("a server without a history still fences, and answers unknown", async () =>
   assert.equal((await connect(ensemble, ensemble.leader, old)).outcomes, "unknown");
   await ensemble.end();
 });
+
+test("a write under a leader without extensions is not taken for a write of the session's last stream", async () => {
+  const ensemble = await Ensemble.start();
+  const [follower, next] = ensemble.followers as [Member, Member];
+  const old = await connect(ensemble, follower);
+  next.settings = { extensionsEnabled: false };
+  await ensemble.restart(next);
+  await ensemble.assertConverged();
+  await ensemble.leader.kill();
+  await ensemble.until("there is a new leader", () => next.role === "leader" && follower.role === "follower");
+  const plain = await ensemble.client(follower, old.client.session);
+  assert.deepEqual([await isOffered(plain), await plain.outcome(openStream())], [false, "UNIMPLEMENTED"]);
+  assert.equal(await plain.outcome(create("/plain")), "OK");
+  await next.kill();
+  next.settings = {};
+  await next.start();
+  await ensemble.run(3000);
+  await ensemble.waitUntilServing();
+  assert.deepEqual((await connect(ensemble, follower, old)).outcomes, []);
+  await ensemble.end();
+});

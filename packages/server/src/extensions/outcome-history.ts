@@ -1,5 +1,5 @@
 import type { MemoryAccount, MemoryBudget } from "@vivarium/core/base";
-import { Writer } from "@vivarium/core/jute";
+import { copyBytes, Writer } from "@vivarium/core/jute";
 import {
   makeZxid,
   OpCode,
@@ -121,8 +121,9 @@ export class OutcomeHistory {
     if (offsets === null) return -1;
     writer.int(offsets.length);
     for (const offset of offsets.reverse()) {
-      const start = offset + LINK_BYTES;
-      writer.raw(this.#ring.bytes.subarray(start, start + this.#outcomeBytes(offset)));
+      const size = this.#outcomeBytes(offset);
+      const at = writer.claim(size);
+      copyBytes(this.#ring.bytes, offset + LINK_BYTES, size, writer.bytes, at);
     }
     return offsets.length;
   }
