@@ -16,6 +16,12 @@ export const extensionSettings = {
     default: "8388608",
     doc: "Memory for the results of recent writes, from which a client learns their outcome after a connection loss. Older outcomes are reported as unknown. Capped at a sixteenth of `bufferMemoryLimit`. An index of 192 bytes per writing session may take as much again. With 0, every outcome is unknown. Vivarium only.",
   }),
+  writeResolutionMaxOutcomes: withDefault("writeResolutionMaxOutcomes", {
+    form: "property",
+    kind: integer({ min: 0 }),
+    default: "10000",
+    doc: "Maximum number of lost replies that a client can recover after one connection loss. If it lost more, its writes fail with a connection loss. Bounds the time that the request takes. Vivarium only.",
+  }),
   watchHistoryBytes: withDefault("watchHistoryBytes", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),

@@ -152,6 +152,7 @@ const vivariumOnly = [
   "metrics.maxNamespaces",
   "extensionsEnabled",
   "writeHistoryBytes",
+  "writeResolutionMaxOutcomes",
   "watchHistoryBytes",
   "childrenPageMaxBytes",
   "listMaxNodes",

@@ -30,7 +30,13 @@ class Server {
   constructor({ limitBytes = 1 << 20, budgetBytes = Number.POSITIVE_INFINITY, isExact = true } = {}) {
     this.budget = new MemoryBudget(budgetBytes);
     const onFilled = (tookMs: number) => this.fillTimes.push(tookMs);
-    this.history = new OutcomeHistory({ tree: this.tree, limitBytes, budget: this.budget, onFilled });
+    this.history = new OutcomeHistory({
+      tree: this.tree,
+      limitBytes,
+      maxOutcomes: 1000,
+      budget: this.budget,
+      onFilled,
+    });
     if (isExact) this.tree.markExact();
   }
 

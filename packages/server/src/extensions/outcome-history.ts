@@ -55,6 +55,8 @@ export interface OutcomeHistoryOptions {
   readonly tree: DataTree;
   /** The setting `writeHistoryBytes`. */
   readonly limitBytes: number;
+  /** The setting `writeResolutionMaxOutcomes`. */
+  readonly maxOutcomes: number;
   readonly budget: MemoryBudget;
   /** Called whenever the ring has been filled again, with the time that this took according to the transactions. */
   onFilled(tookMs: number): void;
@@ -138,7 +140,7 @@ export class OutcomeHistory {
       const offset = this.#ring.offsetOf(position);
       if (offset === -1) return null;
       bytes += this.#outcomeBytes(offset);
-      if (bytes > maxBytes) return null;
+      if (bytes > maxBytes || offsets.length === this.#options.maxOutcomes) return null;
       offsets.push(offset);
       position = view.getFloat64(offset);
       zxid = view.getFloat64(offset + 8);

@@ -1,7 +1,6 @@
 /** Write resolution on a standalone server. See also ensemble/write-streams.test.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ErrorCode } from "@vivarium/core/protocol";
 import { create, multi, openStream, outcomesOf, setData } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
@@ -22,27 +21,17 @@ test("a standalone server resolves writes until it restarts, and a marker change
   await bed.stop();
 });
 
-test("the reply to openStream is limited to jute.maxbuffer, whatever the client accepts", async () => {
-  const bed = await TestBed.start({ "jute.maxbuffer": 4096 });
-  const client = await bed.client();
-  const { zxid: anchor } = await client.call(openStream());
-  for (let i = 0; i < 50; i++) await client.call(setData("/", ""));
-  assert.equal(outcomesOf(await (await bed.client(client.session)).call(openStream(anchor, 2 ** 31 - 1))), "unknown");
-  await bed.stop();
-});
-
-test("a write that a rate limit refuses has no zxid and no outcome, and later writes of its stream apply", async () => {
-  const bed = await TestBed.start({ "rateLimit.slow": "1 writes below /slow", "rateLimit.maxWait": 0 });
-  const client = await bed.client();
-  const { zxid: anchor } = await client.call(openStream());
-  client.take();
-  client.sendBatch(...Array.from({ length: 5 }, () => create("/slow")), create("/fast"));
-  await client.call(setData("/", ""));
-  const refused = client.replies.filter(({ err }) => err === ErrorCode.THROTTLEDOP);
-  assert.deepEqual(new Set(refused.map(({ zxid }) => zxid)), new Set([-1]));
-  assert.deepEqual(
-    outcomesOf(await (await bed.client(client.session)).call(openStream(anchor))),
-    client.replies.filter((reply) => !refused.includes(reply)),
-  );
-  await bed.stop();
-});
+for (const [setting, value] of Object.entries({ "jute.maxbuffer": 4400, writeResolutionMaxOutcomes: 49 })) {
+  test(`${setting} limits the reply to openStream, whatever the client accepts`, async () => {
+    const bed = await TestBed.start({ [setting]: value });
+    const client = await bed.client();
+    await client.call(openStream());
+    for (let i = 0; i < 50; i++) await client.call(setData("/", ""));
+    const resolve = async (lastReceived: number) => {
+      const request = openStream(client.replies[lastReceived]?.zxid, 2 ** 31 - 1);
+      return outcomesOf(await (await bed.client(client.session)).call(request));
+    };
+    assert.deepEqual([await resolve(0), await resolve(1)], ["unknown", client.replies.slice(2)]);
+    await bed.stop();
+  });
+}

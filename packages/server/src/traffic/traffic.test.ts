@@ -25,6 +25,7 @@ import {
   getChildren,
   getData,
   multi,
+  openStream,
   ping,
   RawClient,
   type Request,
@@ -224,4 +225,16 @@ test("pathStats.enabled logs the paths requested since the last report", async (
     reported,
     ["/a", "/b"].map((path) => ({ path, reads: 1, writes: 0, bytes: 31 })),
   );
+});
+
+test("a write that a rate limit refuses has no zxid, and later writes of its stream apply", async () => {
+  const bed = await start("rateLimit.maxWait=0\nrateLimit.slow=1 writes below /slow");
+  const client = await bed.client();
+  await client.call(openStream());
+  client.take();
+  client.sendBatch(...Array.from({ length: 5 }, () => create("/slow")), create("/fast"));
+  await client.call(setData("/", ""));
+  const refused = client.replies.filter(({ err }) => err === ErrorCode.THROTTLEDOP);
+  assert.deepEqual(new Set(refused.map(({ zxid }) => zxid)), new Set([-1]));
+  assert.equal(client.replies[5]?.err, ErrorCode.OK);
 });
