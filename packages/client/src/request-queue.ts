@@ -235,7 +235,9 @@ function timedOut(request: Request, afterMs: number): () => Error {
       op: request.operation.name,
       path: request.callerPath,
       mayHaveHappened: sent && request.operation.writes,
-      detail: sent ? `no response after ${afterMs} ms` : `not sent after ${afterMs} ms, because no server was reached`,
+      detail: sent
+        ? `no response after ${afterMs} ms`
+        : `not sent after ${afterMs} ms, because no server was ready for it`,
     });
 }
 
