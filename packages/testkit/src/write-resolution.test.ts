@@ -1,29 +1,36 @@
 /** Discovery and write resolution between the real client and a real server, where they meet other features. */
 import assert from "node:assert/strict";
-import { CREATOR_ALL_ACL, digestId, SessionClosedRequireSaslAuthError, type WatchEvent } from "@vivarium/client";
+import { CREATOR_ALL_ACL, SessionClosedRequireSaslAuthError } from "@vivarium/client";
 import { serverTest } from "./node-test.ts";
 
 const test = serverTest({ time: "virtual" });
 const enforcingTest = serverTest({
   time: "virtual",
   checkLeaks: false,
-  settings: { "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" },
+  users: { bob: "secret" },
+  settings: { "enforce.auth.enabled": true, "enforce.auth.schemes": "sasl" },
 });
 
-enforcingTest("with enforced authentication, a client can connect first and authenticate later", async ({ server }) => {
-  const zk = await server.connect();
-  await server.advance(100);
+enforcingTest("a write is resent with the identities from SASL and addAuth", async ({ server }) => {
+  const zk = await server.connect({ sasl: { user: "bob", password: "secret" } });
   await zk.addAuth("digest", "alice:secret");
   server.dropNextRequest("create");
   await server.advanceUntil(zk.create("/private", null, { acl: CREATOR_ALL_ACL }));
-  assert.deepEqual(server.node("/private")?.acl[0]?.id, digestId("alice", "secret"));
+  assert.deepEqual(
+    server.node("/private")?.acl.map(({ id }) => id.scheme),
+    ["sasl", "digest"],
+  );
   assert.deepEqual([zk.counters.connects, zk.counters.resentWrites], [2, 1]);
 });
 
 enforcingTest(
   "with enforced authentication, a write without credentials gets the server's error",
   async ({ server }) => {
-    await assert.rejects((await server.connect()).create("/n"), SessionClosedRequireSaslAuthError);
+    const zk = await server.connect();
+    // An early discovery read would end the session before the caller could call addAuth.
+    await server.advance(100);
+    assert.equal(zk.counters.connects, 1);
+    await assert.rejects(zk.create("/n"), SessionClosedRequireSaslAuthError);
   },
 );
 
@@ -31,7 +38,7 @@ test("a resolved write settles after its watch event, and reads around it keep t
   const zk = await server.connect();
   await Promise.all([zk.create("/changed", "old"), zk.create("/unchanged", "same")]);
   const order: string[] = [];
-  const listener = (event: WatchEvent): unknown => order.push(event.type);
+  const listener = (event: { type: string }): void => void order.push(event.type);
   const watch = await zk.addWatch("/changed", { listener });
   server.dropNextReply("getData");
   const [unchanged, before, , after] = await server.advanceUntil(

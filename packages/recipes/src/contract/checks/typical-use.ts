@@ -27,12 +27,9 @@ export const TYPICAL_USE_CHECKS: readonly Check[] = [
   {
     id: "lost reply",
     title: "takes effect exactly once, whichever reply is lost",
-    run: (scenario) => checkLostReplies(scenario, { resolveWrites: false }),
-  },
-  {
-    id: "resolved reply",
-    title: "takes effect exactly once if the client resolves the write whose reply is lost",
-    run: (scenario) => checkLostReplies(scenario, { resolveWrites: true }),
+    run: async (scenario) => {
+      for (const resolveWrites of [false, true]) await checkLostReplies(scenario, resolveWrites);
+    },
   },
   { id: "no rights on root", title: "needs rights only on its parent", run: checkNoRightsOnRoot },
   { id: "private users", title: "does not let one user's default ACL break another user", run: checkPrivateUsers },
@@ -83,12 +80,12 @@ async function checkUseAfterRenewal(scenario: Scenario): Promise<void> {
 }
 
 /** Drops the first reply of a use, then the second, and so on. Each round has a new client and an empty chroot. */
-async function checkLostReplies(scenario: Scenario, options: ClientOptions): Promise<void> {
+async function checkLostReplies(scenario: Scenario, resolveWrites: boolean): Promise<void> {
   const { server } = scenario;
   const runRound = async (lostReply: number): Promise<{ replies: number; nodes: string[] }> => {
-    const chroot = `/round-${lostReply}`;
+    const chroot = `/round-${resolveWrites}-${lostReply}`;
     await server.seed({ [`${chroot.slice(1)}${PARENT}`]: null });
-    const clients = await scenario.connect({ ...options, chroot });
+    const clients = await scenario.connect({ resolveWrites, chroot });
     const { observed, other } = clients;
     observed.onReply = () => (observed.replies === lostReply ? "drop" : undefined);
     await scenario.completeUse(clients);
@@ -105,7 +102,10 @@ async function checkLostReplies(scenario: Scenario, options: ClientOptions): Pro
       const { nodes } = await runRound(lostReply);
       assert.ok(nodes.length <= faultless.nodes.length, `extra nodes are left behind: ${nodes.join(", ")}`);
     } catch (cause) {
-      throw new Error(`reply ${lostReply} of ${faultless.replies} was lost: ${(cause as Error).message}`, { cause });
+      throw new Error(
+        `with resolveWrites: ${resolveWrites}, reply ${lostReply} of ${faultless.replies} was lost: ${(cause as Error).message}`,
+        { cause },
+      );
     }
   }
 }
