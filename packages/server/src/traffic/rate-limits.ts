@@ -4,7 +4,7 @@ import { type Clock, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { type ClientConnection, PauseReason, type PendingRequest, type TrafficHost } from "../service/index.ts";
 import { Rate } from "./rate.ts";
-import { identityOf, nameOf, pathsOf } from "./request-hook.ts";
+import { identityOf, nameOf, operationsOf, type PathOperation } from "./request-hook.ts";
 
 /** Exempt requests: those that a client needs to keep or close its session and to restore its watches. */
 const exempt = new Set<number>([OpCode.ping, OpCode.closeSession, OpCode.setWatches, OpCode.setWatches2]);
@@ -57,14 +57,14 @@ export class RateLimits {
     if (pauseMs > 0) this.#pause(connection, pauseMs);
   }
 
-  #chargesFor(connection: ClientConnection, { type, plan }: PendingRequest, reader: Reader) {
+  #chargesFor(connection: ClientConnection, { type }: PendingRequest, reader: Reader) {
     const charges = [];
-    let paths: string[] | undefined;
+    let operations: PathOperation[] | undefined;
     for (const rate of this.#rates) {
       const account = rate.accountOf(connection, type);
       if (account === undefined) continue;
-      paths ??= pathsOf(type, reader);
-      const count = rate.count(paths, plan?.deletesSubtree === true);
+      operations ??= operationsOf(type, reader);
+      const count = rate.count(operations);
       if (count > 0) charges.push({ rate, account, count });
     }
     return charges;

@@ -1,6 +1,7 @@
+import { ExtendedOp, parentPath } from "@vivarium/core/protocol";
 import type { RateRule } from "../config/index.ts";
 import { type ClientConnection, isWrite } from "../service/index.ts";
-import { identityOf, nameOf } from "./request-hook.ts";
+import { identityOf, nameOf, type PathOperation } from "./request-hook.ts";
 
 const BURST_MS = 1000;
 
@@ -36,17 +37,19 @@ export class Rate {
     return cached.account;
   }
 
-  /**
-   * Counts the paths that are in the rule's subtree.
-   * @param isRecursive whether the request has a recursive delete, which also reaches the subtree from an ancestor
-   */
-  count(paths: readonly string[], isRecursive: boolean): number {
+  /** Counts the operations that reach the rule's subtree. */
+  count(operations: readonly PathOperation[]): number {
     let count = 0;
-    for (const path of paths) {
-      const isInSubtree = path.startsWith(this.#prefix) || path === this.rule.below;
-      if (isInSubtree || (isRecursive && this.#prefix.startsWith(`${path}/`))) count++;
-    }
+    for (const operation of operations) if (this.#isReachedBy(operation)) count++;
     return count;
+  }
+
+  #isReachedBy({ type, path }: PathOperation): boolean {
+    const { below } = this.rule;
+    if (path.startsWith(this.#prefix) || path === below) return true;
+    if (type === ExtendedOp.listWithData) return (path === "/" ? "" : path) === parentPath(below);
+    const isRecursive = type === ExtendedOp.removeRecursive || type === ExtendedOp.listRecursive;
+    return isRecursive && (path === "/" || below.startsWith(`${path}/`));
   }
 
   /** The time until the account may send another request. */

@@ -60,24 +60,34 @@ const beginsWithPath = new Set<number>([
   ExtendedOp.listRecursive,
 ]);
 
+/** A request, or one part of a multi or multiRead. */
+export interface PathOperation {
+  readonly type: number;
+  readonly path: string;
+}
+
 /**
- * The path of each operation in a request, or "/" if it has none. `reader` must be at the start of the body and is left
- * there.
+ * The operations in a request. One without a path has "/". `reader` must be at the start of the body and is left there.
  */
-export function pathsOf(type: number, reader: Reader): string[] {
+export function operationsOf(type: number, reader: Reader): PathOperation[] {
   const { offset } = reader;
   try {
-    if (beginsWithPath.has(type)) return [reader.ustring()];
-    if (type !== OpCode.multi && type !== OpCode.multiRead) return ["/"];
+    if (beginsWithPath.has(type)) return [{ type, path: reader.ustring() }];
+    if (type !== OpCode.multi && type !== OpCode.multiRead) return [{ type, path: "/" }];
     const parts = type === OpCode.multi ? MultiRequest.read(reader) : ExtendedMultiReadRequest.read(reader);
-    return parts.length === 0 ? ["/"] : parts.map(({ path }) => path ?? "/");
+    return parts.length === 0 ? [{ type, path: "/" }] : parts;
   } catch (error) {
     // The code that executes the request reports the malformed body.
     if (!(error instanceof ProtocolError)) throw error;
-    return ["/"];
+    return [{ type, path: "/" }];
   } finally {
     reader.offset = offset;
   }
+}
+
+/** The paths of {@link operationsOf}. */
+export function pathsOf(type: number, reader: Reader): string[] {
+  return operationsOf(type, reader).map(({ path }) => path);
 }
 
 /** The client's first authenticated identity, or else its IP address. */

@@ -8,6 +8,7 @@ import {
   ExtendedMultiReadRequest,
   ExtendedOp,
   ListRecursiveRequest,
+  ListWithDataRequest,
   OpCode,
   VirtualPath,
 } from "@vivarium/core/protocol";
@@ -78,8 +79,15 @@ const multiCreate = (...paths: string[]) =>
   multi(...paths.map((path) => ({ type: OpCode.create, ...createBody(path) })));
 
 const listRecursive = (path: string) => ({ type: ExtendedOp.listRecursive, path, limit: 9 }) as const;
+const recursiveList = (path: string) =>
+  raw(ExtendedOp.listRecursive, encode(ListRecursiveRequest, listRecursive(path)));
+const listWithData = (path: string) =>
+  raw(
+    ExtendedOp.listWithData,
+    encode(ListWithDataRequest, { path, watch: false, filter: 0, withStat: true, withData: true }),
+  );
 const KEEPER_READS = [
-  raw(ExtendedOp.listRecursive, encode(ListRecursiveRequest, listRecursive("/a"))),
+  recursiveList("/a"),
   raw(OpCode.multiRead, encode(ExtendedMultiReadRequest, [listRecursive("/none"), listRecursive("/a")])),
 ];
 
@@ -104,6 +112,12 @@ for (const [rule, request, expectedCounts] of [
   ["10 writes below /a", multi(tryRemove("/a/1"), checkStat("/b"), createIfNotExists("/a/2")), [5, 0, 0, 0]],
   ["10 writes below /a/b", alone(removeRecursive("/a")), [10, 0, 0, 0]],
   ["10 writes below /ab", alone(removeRecursive("/a")), [20, 20, 20, 20]],
+  ["10 writes below /a/b", multi(checkStat("/a"), removeRecursive("/other")), [20, 20, 20, 20]],
+  ...["/a", "/", ""].map((path) => ["10 reads below /a/b/c", recursiveList(path), [10, 0, 0, 0]] as const),
+  ["10 reads below /ab/c", recursiveList("/a"), [20, 20, 20, 20]],
+  ["10 reads below /a/b", listWithData("/a"), [10, 0, 0, 0]],
+  ...["/", ""].map((path) => ["10 reads below /a", listWithData(path), [10, 0, 0, 0]] as const),
+  ["10 reads below /a/b/c", listWithData("/a"), [20, 20, 20, 20]],
   ["10 for digest:bob", exists("/a"), [10, 10, 0, 20]],
   ["10 for *", exists("/a"), [10, 10, 0, 10]],
   ["10 for ip:*", exists("/a"), [10, 0, 10, 0]],
