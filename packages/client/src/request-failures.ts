@@ -47,6 +47,9 @@ function explainForbidden({ op, path }: FailedRequest): string | undefined {
   if (op === "deleteSubtree") {
     return `it needs DELETE in the ACLs of ${parentOf(path)} and of every node that it deletes; ${ADVICE.forbidden.client}`;
   }
+  if (op === "getChildrenWithData") {
+    return `it needs READ in the ACLs of ${path} and of every child; ${ADVICE.forbidden.client}`;
+  }
   const parentPermission = CREATES.includes(op) ? "CREATE" : op === "delete" ? "DELETE" : undefined;
   const permission = parentPermission ?? PERMISSIONS[op];
   if (permission === undefined) return undefined;
@@ -80,6 +83,12 @@ export function explainErrorCode(code: number, failedRequest: FailedRequest): st
   if (code === ErrorCode.NOAUTH) return explainForbidden(failedRequest);
   if (code === ErrorCode.NOTEMPTY && op === "deleteSubtree") {
     return "the subtree is too large for one transaction; raise the server setting recursiveDeleteMaxNodes, or call deleteSubtree without atomic";
+  }
+  if (code === ErrorCode.BADARGUMENTS && op === "deleteSubtree") {
+    return "the server does not delete / or anything in /zookeeper recursively; delete those nodes one by one";
+  }
+  if (code === ErrorCode.MARSHALLINGERROR && op === "getChildrenWithData") {
+    return "the list exceeds the server setting listMaxNodes, multiReadMaxBytes or getChildrenMaxBytes; raise it, or call getChildrenWithData without atomic";
   }
   if (code !== ErrorCode.NONODE) return undefined;
   const missingPath = CREATES.includes(op) ? parentOf(path) : path;
