@@ -31,6 +31,8 @@ export interface ChildKey {
 export class SortedChildren {
   readonly #memory: NodeMemory;
   readonly #blocks: Block[] = [];
+  /** The czxid of each block's first child. Searching this array avoids a CPU cache miss for each block and node. */
+  readonly #firstCzxids: number[] = [];
 
   /** @param isFinal whether no child will be added, so that a few children need no whole block */
   constructor(memory: NodeMemory, children: NodeId[], isFinal: boolean) {
@@ -79,11 +81,12 @@ export class SortedChildren {
     const slot = this.#slotAfter(block, key);
     if (block.length < BLOCK_CHILDREN) {
       insertAt(block, slot, child);
-      return;
+    } else {
+      const upper = this.#split(index);
+      if (slot <= block.length) insertAt(block, slot, child);
+      else insertAt(upper, slot - block.length, child);
     }
-    const upper = this.#split(index);
-    if (slot <= block.length) insertAt(block, slot, child);
-    else insertAt(upper, slot - block.length, child);
+    if (slot === 0) this.#firstCzxids[index] = key.czxid;
   }
 
   /** Removes a child whose name and czxid are still stored. */
@@ -101,8 +104,9 @@ export class SortedChildren {
     const block = blocks[index];
     invariant(block !== undefined && slot >= 0 && slot < block.length, "a child that is removed is in its index");
     block.ids.copyWithin(slot, slot + 1, block.length--);
+    if (slot === 0 && block.length > 0) this.#firstCzxids[index] = this.#firstCzxidOf(block);
     if (block.length > HALF_BLOCK) return;
-    if (block.length === 0) blocks.splice(index, 1);
+    if (block.length === 0) this.#removeBlock(index);
     else this.#mergeWithNext(index);
     this.#mergeWithNext(index - 1);
   }
@@ -112,6 +116,7 @@ export class SortedChildren {
     if (block === undefined || block.length === block.ids.length) {
       block = { ids: new Int32Array(capacity), length: 0 };
       this.#blocks.push(block);
+      this.#firstCzxids.push(this.#memory.records.number(child, at.CZXID));
     }
     block.ids[block.length++] = child;
   }
@@ -123,6 +128,7 @@ export class SortedChildren {
     upper.ids.set(block.ids.subarray(HALF_BLOCK));
     block.length = HALF_BLOCK;
     this.#blocks.splice(index + 1, 0, upper);
+    this.#firstCzxids.splice(index + 1, 0, this.#firstCzxidOf(upper));
     return upper;
   }
 
@@ -134,7 +140,16 @@ export class SortedChildren {
     if (block.length + next.length > HALF_BLOCK) return;
     block.ids.set(next.ids.subarray(0, next.length), block.length);
     block.length += next.length;
-    this.#blocks.splice(index + 1, 1);
+    this.#removeBlock(index + 1);
+  }
+
+  #removeBlock(index: number): void {
+    this.#blocks.splice(index, 1);
+    this.#firstCzxids.splice(index, 1);
+  }
+
+  #firstCzxidOf(block: Block): number {
+    return this.#memory.records.number(block.ids[0] as NodeId, at.CZXID);
   }
 
   /** Returns the index of the last block whose first child is not after `key`, or 0 if there is none. */
@@ -142,7 +157,10 @@ export class SortedChildren {
     let low = 0;
     for (let high = this.#blocks.length - 1; low < high; ) {
       const middle = (low + high + 1) >>> 1;
-      if (compare(this.#memory, (this.#blocks[middle] as Block).ids[0] as NodeId, key) <= 0) low = middle;
+      const order =
+        (this.#firstCzxids[middle] as number) - key.czxid ||
+        compare(this.#memory, (this.#blocks[middle] as Block).ids[0] as NodeId, key);
+      if (order <= 0) low = middle;
       else high = middle - 1;
     }
     return low;

@@ -24,6 +24,8 @@ import {
   ListFilter,
   ListRecursiveRequest,
   ListWithDataRequest,
+  GetChildrenPaginatedRequest,
+  ListChildrenRequest,
   type MultiOp,
   MultiRequest,
   OPEN_ACL_UNSAFE,
@@ -264,6 +266,37 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
 };
 
 const EXTENDED_EXPECTATIONS: Partial<Record<keyof typeof ExtendedOp, readonly Expectation[]>> = {
+  listChildren: [
+    { name: "first page", afterCzxid: -1, maxCzxid: -1 },
+    { name: "later page", afterCzxid: 1, maxCzxid: -1 },
+  ].map(({ name, ...position }) => ({
+    name,
+    needs: READ,
+    reveals: [CHILD],
+    notifies: true,
+    request: (path) =>
+      encodeRequest(ExtendedOp.listChildren, ListChildrenRequest, {
+        path,
+        ...position,
+        afterName: "",
+        limit: 10,
+        watch: true,
+      }),
+  })),
+  getChildrenPaginated: [10, 2 ** 31 - 1].map((maxReturned) => ({
+    name: `of ${maxReturned} names`,
+    needs: READ,
+    reveals: [CHILD],
+    notifies: true,
+    request: (path) =>
+      encodeRequest(ExtendedOp.getChildrenPaginated, GetChildrenPaginatedRequest, {
+        path,
+        maxReturned,
+        minCzxid: 0,
+        czxidOffset: 0,
+        watch: true,
+      }),
+  })),
   checkNotExists: [{ needs: READ, allowed: "NODEEXISTS", request: (node) => probe.alone(probe.checkNotExists(node)) }],
   checkStat: [{ needs: READ, request: (node) => probe.alone(probe.checkStat(node)) }],
   createIfNotExists: [
