@@ -13,7 +13,14 @@ import { createSandbox } from "./commands/sandbox.mjs";
 import { patternOf } from "./commands/terminal.mjs";
 import { blocksOf, read, targetOf, withLinks } from "./pages.mjs";
 
-for (const name of ["programming", "fencing-tokens", "errors", "migrate-from-node-clients", "testkit"]) {
+for (const name of [
+  "programming",
+  "fencing-tokens",
+  "errors",
+  "write-resolution",
+  "migrate-from-node-clients",
+  "testkit",
+]) {
   const page = `docs/guide/${name}.md`;
   test(`the examples of ${page} run as one program`, async (t) => {
     const server = await TestServer.start();
