@@ -241,10 +241,12 @@ for (const [name, change] of UNKNOWN) {
 }
 
 test("a write on a server without the feature is not resolved with the anchor of an earlier stream", async () => {
-  const { zk, server, reconnect, resent } = await startStream();
+  const { zk, server, reconnect, resent, run } = await startStream();
   server.features = undefined;
   await reconnect(false);
   const write = track(zk.setData("/w", ""));
+  await run(1);
+  server.features = ["write-resolution"];
   await reconnect();
   assert.deepEqual([write.result, resent()], ["ConnectionLoss?", []]);
 });
