@@ -87,7 +87,7 @@ function syncIfAhead(core: ClientCore, fullPath: string, since: number, options:
 function recordInitialExistence(core: ClientCore, watch: PersistentWatch): void {
   const request = new Request(operations.exists, watch.fullPath, 0);
   core.submit(request, undefined).then(
-    (stat) => watch.setInitialExistence(stat !== null),
+    (stat) => watch.setExistence(stat !== null),
     () => undefined,
   );
 }

@@ -15,13 +15,16 @@ export interface PersistentWatcher extends Watcher {
   readonly fullPath: string;
   readonly recursive: boolean;
   readonly position: WatchPosition;
+  readonly closed: boolean;
   /** Reports that unknown events after `sinceZxid` may have been missed. */
   missed(sinceZxid: number, reason: GapEvent["reason"]): void;
   /**
-   * Delivers the events that the watch missed after `sinceZxid`, derived from the node's current Stat. `stat` is null
-   * if the node does not exist.
+   * Delivers the events after `sinceZxid` that the node's current Stat implies. There may have been others. `stat` is
+   * null if the node does not exist.
    */
   reconcile(stat: Stat | null, sinceZxid: number): void;
+  /** Records whether the node exists, unless an event has already shown that. */
+  setExistence(exists: boolean): void;
 }
 
 type Table<W> = Map<string, Set<W>>;

@@ -23,7 +23,8 @@ export interface WatchRestorerOptions {
  * Sets the session's watches on each new connection, and tells the persistent watchers what they missed:
  *
  * - If the server offers watch replay, they get the missed events, or a gap if it no longer has them.
- * - Otherwise a non-recursive watcher gets events derived from its node's Stat, and a recursive watcher gets a gap.
+ * - Otherwise they get a gap. A non-recursive watcher first gets the events that its node's Stat implies, and gets no gap
+ *   if the Stat proves that it missed nothing.
  * - In a new session, they all get a gap.
  *
  * This happens before any call is answered, so a caller cannot read a change before its event. One-shot watchers need
@@ -107,7 +108,7 @@ export class WatchRestorer implements OpeningStep {
       this.#replay(watchers, done);
       return;
     }
-    // If discovery failed, the server may have replay. The caller then relies on a gap for every missed event.
+    // If discovery failed, an exists would probably fail too.
     const unchecked = this.#options.features() === undefined ? watchers : this.#checkStats(watchers);
     for (const watcher of unchecked) skipMissedEvents(watcher, progress);
     if (progress.isOpen) done();
@@ -132,8 +133,13 @@ export class WatchRestorer implements OpeningStep {
   #checkStat(watcher: PersistentWatcher): void {
     const progress = this.#progress;
     const onReply = (stat: Stat | null): void => {
-      watcher.reconcile(stat, watcher.position.zxid);
-      watcher.position.follow(progress);
+      const { zxid, isReplayable } = watcher.position;
+      watcher.reconcile(stat, zxid);
+      // A Stat shows only the last change of each kind, and a missing node may have existed in the meantime.
+      const isUnchanged = stat !== null && Math.max(stat.mzxid, stat.pzxid) <= zxid;
+      if (isUnchanged && isReplayable && zxid <= progress.zxid) watcher.position.follow(progress);
+      else skipMissedEvents(watcher, progress);
+      watcher.setExistence(stat !== null);
     };
     const onError = (code: number): void =>
       code === ErrorCode.NONODE ? onReply(null) : skipMissedEvents(watcher, progress);

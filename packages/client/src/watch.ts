@@ -196,8 +196,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     this.#push({ type: "gap", path: this.path, zxid: sinceZxid, reason });
   }
 
-  /** Records whether the node existed right after the watch was set. */
-  setInitialExistence(exists: boolean): void {
+  setExistence(exists: boolean): void {
     this.#exists ??= exists;
   }
 
@@ -205,11 +204,6 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     const since = Math.max(sinceZxid, this.#lastZxid);
     const existed = this.#exists;
     const path = this.fullPath;
-    if (existed === undefined && stat === null) {
-      this.missed(sinceZxid, "reconnected");
-      this.#exists = false;
-      return;
-    }
     if (stat === null) {
       if (existed === true) this.deliver("deleted", path, null);
       return;

@@ -200,13 +200,13 @@ const gaps: { name: string; existed: boolean | undefined; stat: Stat | null; del
     stat: { ...BASE_STAT, czxid: 21, mzxid: 21, pzxid: 21 },
     delivered: ["deleted /a", "created /a"],
   },
-  { name: "missing, and its earlier state is unknown", existed: undefined, stat: null, delivered: ["gap /a"] },
+  { name: "missing, and its earlier state is unknown", existed: undefined, stat: null, delivered: [] },
 ];
 for (const { name, existed, stat, delivered } of gaps) {
   test(`after a reconnect, a persistent watch derives its missed events from the node's Stat: ${name}`, () => {
     const events: string[] = [];
     const watch = newWatch({ listener: (event) => events.push(formatEvent(event)) });
-    if (existed !== undefined) watch.setInitialExistence(existed);
+    if (existed !== undefined) watch.setExistence(existed);
     watch.reconcile(stat, 20);
     assert.deepEqual(events, delivered);
     events.length = 0;

@@ -237,3 +237,40 @@ test("resuming yields a gap if the server's history does not reach back far enou
   for (let at = 0; at < 10; at++) await zk.create(`/${"x".repeat(40_000)}${at}`);
   assert.deepEqual((await poll(fixture, stat.czxid)).events.map(summarize), ["gap /a"]);
 });
+
+test("an ID that the server has not reached yields a gap, and later events follow", async (t) => {
+  const fixture = await startGateway(t);
+  const { events, next } = await poll(fixture, 2 ** 40);
+  assert.deepEqual(events.map(summarize), ["gap /a"]);
+  await put(fixture, "/a", "0");
+  assert.deepEqual((await poll(fixture, next)).events.map(summarize), ["created /a 0"]);
+});
+
+test("a reader that resumes ahead of a busy feed gets no event twice", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  await zk.create("/a");
+  const other = eventsOf(await fixture.send("GET", "/v1/events/a?recursive=true"));
+  await take(other, 1);
+  // The feed reads these nodes one after another.
+  const creates = zk.multi();
+  for (let at = 0; at < 500; at++) creates.create(`/a/n${at}`);
+  await creates.commit();
+  const events = eventsOf(await fixture.send("GET", `/v1/events/a?recursive=true&since=${zk.session.lastZxid}`));
+  await zk.create("/a/new", "1");
+  assert.deepEqual((await take(events, 2)).map(summarize), ["ready /a", "created /a/new 1"]);
+  await Promise.all([other.return(), events.return()]);
+});
+
+test("a gap of the gateway's own watch reaches a long poll exactly once", async (t) => {
+  const fixture = await startGateway(t, {}, { settings: { watchHistoryBytes: 0 } });
+  const stream = eventsOf(await fixture.send("GET", "/v1/events/a?recursive=true"));
+  const [ready] = await take(stream, 1);
+  fixture.server.disconnect();
+  await fixture.server.seed({ a: "0" });
+  assert.deepEqual((await take(stream, 1)).map(summarize), ["gap /a"]);
+  const { events, next } = await poll(fixture, ready?.id ?? "");
+  assert.deepEqual(events.map(summarize), ["gap /a"]);
+  assert.deepEqual((await poll(fixture, next)).events, []);
+  await stream.return();
+});

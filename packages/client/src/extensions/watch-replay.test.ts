@@ -9,10 +9,11 @@ import {
   ReplayStatus,
   SetWatches,
   SpecialXid,
+  Stat,
 } from "@vivarium/core/protocol";
-import { AbortError, RequestTimeoutError, type WatchListener } from "../index.ts";
+import { AbortError, RequestTimeoutError, type Watch, type WatchListener } from "../index.ts";
 import { type HarnessOptions, startHarness } from "../testing/harness.ts";
-import type { ServerConnection } from "../testing/scripted-server.ts";
+import { type ServerConnection, sampleStat } from "../testing/scripted-server.ts";
 
 const { NodeDataChanged } = EventType;
 
@@ -238,6 +239,36 @@ test("a failed discovery gives a gap instead of events that are derived from a S
   t.server.on("discovery", ({ xid }, connection) => connection.reply(xid, ErrorCode.THROTTLEDOP));
   await t.reconnectAt(20);
   assert.deepEqual(t.seen, ["gap@10 reconnected"]);
+});
+
+const withoutReplay: { name: string; stat: Partial<Stat> | null; seen: string[] }[] = [
+  { name: "is unchanged", stat: {}, seen: [] },
+  { name: "has new data", stat: { mzxid: 15 }, seen: ["/a@15", "gap@10 reconnected"] },
+  { name: "has other children", stat: { pzxid: 15 }, seen: ["/a@15", "gap@10 reconnected"] },
+  { name: "is missing", stat: null, seen: ["/a@null", "gap@10 reconnected"] },
+];
+for (const { name, stat, seen } of withoutReplay) {
+  test(`on a server without replay, only an unchanged node spares its watch a gap: the node ${name}`, async () => {
+    const t = await setup();
+    await t.settle(t.zk.addWatch("/a", { listener: t.listener }));
+    t.server.features = undefined;
+    t.server.on("exists", ({ xid }, connection) => {
+      if (stat === null) return connection.reply(xid, ErrorCode.NONODE);
+      connection.reply(xid, 0, (writer) =>
+        Stat.write(writer, { ...sampleStat, czxid: 5, mzxid: 5, pzxid: 5, ...stat }),
+      );
+    });
+    await t.reconnectAt(20);
+    assert.deepEqual(t.seen, seen);
+  });
+}
+
+test("a replay stops when its watches are closed, and no longer holds back calls", async () => {
+  const t = await setup();
+  const watch: Watch = await t.settle(t.zk.addWatch("/a", { listener: () => void watch.close() }));
+  t.answers.push({ events: ["/a@11"], status: "more" }, "hang");
+  await t.reconnectAt(20);
+  assert.deepEqual(t.server.ops.slice(-2), ["getEvents", "removeWatches"]);
 });
 
 test("a new session gives a gap, even if its first connection ends before the watches are restored", async () => {

@@ -166,7 +166,8 @@ class Replay {
     if (!progress.isOpen) return;
     for (const { position } of this.#watchers) if (!position.isLive) position.replayedThrough(nextZxid - 1);
     this.#sparePages += nextZxid <= this.#startZxid ? SPARE_PAGES.perOlderPage : -1;
-    if (status === ReplayStatus.more && this.#sparePages > 0) this.#requestPage(nextZxid, nextChange);
+    const isWanted = this.#watchers.some(({ closed, position }) => !closed && !position.isLive);
+    if (status === ReplayStatus.more && this.#sparePages > 0 && isWanted) this.#requestPage(nextZxid, nextChange);
     else this.#finish();
   }
 

@@ -235,7 +235,7 @@ export const sessionCases: ContractCase[] = [
       await roundTrip(proxied);
       const recursiveEvents = (await proxied.features()).includes("watch-replay")
         ? ["recursive created /new", "recursive deleted /gone", "recursive dataChanged /a"]
-        : ["recursive gap /"];
+        : ["recursive gap /", "persistent gap /a"];
       const expected = ["created /new", "deleted /gone", "persistent dataChanged /a", ...recursiveEvents];
       assert.deepEqual(events.sort(), expected.sort());
       events.length = 0;

@@ -52,6 +52,8 @@ export class Feed {
   #journal = new Journal(0, LIMITS);
   #watch: Watch | undefined;
   #isReading = false;
+  /** The latest gap stands for the events up to this zxid. */
+  #gapZxid = 0;
   readonly #listeners = new Set<() => void>();
   /** Listeners that have not been notified yet. */
   readonly #listenersToNotify = new Set<() => void>();
@@ -116,11 +118,21 @@ export class Feed {
   #enqueue(event: Pending): void {
     if (this.#pending.length >= MAX_PENDING) {
       for (const dropped of this.#pending.splice(0)) this.#account.release(bytesOfPending(dropped));
-      this.#enqueue({ type: "gap", path: this.#options.path, zxid: event.zxid });
-    } else if (this.#account.charge(bytesOfPending(event))) {
-      this.#pending.push(event);
-      void this.#readPending();
-    }
+      this.#enqueueGap();
+    } else if (event.type === "gap") this.#enqueueGap();
+    else if (event.zxid === null || event.zxid > this.#gapZxid) this.#addPending(event);
+  }
+
+  /** A gap has the zxid at which it ends, so that a reader that resumes from any earlier ID receives it. */
+  #enqueueGap(): void {
+    this.#gapZxid = this.#zk.session.lastZxid ?? 0;
+    this.#addPending({ type: "gap", path: this.#options.path, zxid: this.#gapZxid });
+  }
+
+  #addPending(event: Pending): void {
+    if (!this.#account.charge(bytesOfPending(event))) return;
+    this.#pending.push(event);
+    void this.#readPending();
   }
 
   async #readPending(): Promise<void> {
@@ -145,7 +157,9 @@ export class Feed {
   }
 
   async #withNodeState(event: Pending) {
-    const { type, path } = event;
+    const { type, path, zxid } = event;
+    // An event without a zxid takes that of the next reply, which is not below its own.
+    if (type === "deleted" && zxid === null) await nodeStateOf(this.#zk, path, this.#account);
     if (type === "gap" || type === "deleted") return { type, path };
     return { type, path, ...(await nodeStateOf(this.#zk, path, this.#account)) };
   }

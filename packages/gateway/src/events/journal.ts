@@ -68,10 +68,11 @@ export class Journal {
     while (this.#sizeBytes > sizeBytes) this.#dropOldest();
   }
 
+  /** A gap stands for all events up to the end of its transaction, and never has a lower ID than the entry before it. */
   push(zxid: number, json: string, isGap = false): void {
     const { last } = this;
     const nth = last.zxid === zxid && Number.isFinite(last.nth) ? last.nth + 1 : 0;
-    const id = { zxid, nth };
+    const id = isGap ? endOfTransaction(Math.max(zxid, last.zxid)) : { zxid, nth };
     const bytes = eventBytes(id, json);
     this.#entries.push({ id, bytes, isGap, characters: json.length });
     this.#sizeBytes += bytes.length + ENTRY_OVERHEAD_BYTES;

@@ -10,8 +10,8 @@ export class Reader {
   #hasMissed: boolean;
   /** The events to deliver before those of the feed. */
   #replay: Replay | undefined;
-  /** The feed's events up to this ID are skipped, because a replay has covered them. */
-  #replayedUntil: EventId | undefined;
+  /** The feed's events up to this ID are skipped. The reader has them from a replay or from another gateway. */
+  #seenUntil: EventId | undefined;
   /** The ID of the last event that was taken. */
   id: EventId;
 
@@ -24,6 +24,7 @@ export class Reader {
     this.#hasMissed = position === undefined;
     this.#position = position ?? journal.end;
     this.id = since ?? journal.last;
+    if (!this.#hasMissed) this.#seenUntil = since;
   }
 
   /** Whether a `gap` event is pending because the feed's buffer of recent events does not reach back to `since`. */
@@ -36,6 +37,12 @@ export class Reader {
     this.#advance();
     if (this.#replay !== undefined) return this.#replay.hasNext;
     return this.#hasMissed || this.#position < this.feed.journal.end;
+  }
+
+  /** Starts with a gap, because `since` does not belong to the server's history. */
+  startWithGap(): void {
+    this.#hasMissed = true;
+    this.#seenUntil = undefined;
   }
 
   clearGap(): void {
@@ -89,15 +96,15 @@ export class Reader {
       this.#hasMissed = replay.hasFailed;
       if (!replay.hasFailed) {
         this.id = replay.until;
-        this.#replayedUntil = replay.until;
+        this.#seenUntil = replay.until;
       }
       replay.close();
     }
-    while (this.#replayedUntil !== undefined) {
+    while (this.#seenUntil !== undefined) {
       const entry = this.feed.journal.at(this.#position);
       if (entry === undefined) return;
-      if (entry === "missed" || entry.isGap === true || isAfter(entry.id, this.#replayedUntil)) {
-        this.#replayedUntil = undefined;
+      if (entry === "missed" || entry.isGap === true || isAfter(entry.id, this.#seenUntil)) {
+        this.#seenUntil = undefined;
       } else this.#position++;
     }
   }

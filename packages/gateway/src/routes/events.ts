@@ -1,6 +1,6 @@
 /** Routes that report changes, as server-sent events or by long polling. */
 
-import { NoAuthError, type ZooKeeper } from "@vivarium/client";
+import { NoAuthError, RequestError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { eventStream } from "../events/event-stream.ts";
 import { type EventId, endOfTransaction, eventOf, formatEventId, parseEventId } from "../events/journal.ts";
@@ -66,7 +66,12 @@ async function readerOf(
   const { feed, leave } = await feeds.join(path, recursive, exchange);
   exchange.onFinished(leave);
   const reader = new Reader(feed, path, since);
-  if (since === undefined || !reader.hasMissed) return reader;
+  if (since === undefined) return reader;
+  if (!(await hasReached(zk, since))) {
+    reader.startWithGap();
+    return reader;
+  }
+  if (!reader.hasMissed) return reader;
   const hasNoChange = !recursive && (await isUnchanged(zk, path, since));
   // The Stat cannot show whether the reader has seen all events of the transaction at which it stopped.
   if (!hasNoChange || Number.isFinite(since.nth)) {
@@ -84,6 +89,15 @@ function idOf(text: string | undefined): EventId | undefined {
   const id = parseEventId(text);
   if (id === undefined) throw new Problem(400, `${text} is not a valid event ID or zxid.`);
   return id;
+}
+
+/** Whether the server has the ID's transaction. The ID may come from a server that is ahead, or from another ensemble. */
+async function hasReached(zk: ZooKeeper, { zxid }: EventId): Promise<boolean> {
+  if (zxid <= (zk.session.lastZxid ?? 0)) return true;
+  await zk.sync().catch((error) => {
+    if (!(error instanceof RequestError)) throw error;
+  });
+  return zxid <= (zk.session.lastZxid ?? 0);
 }
 
 /**

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { SessionExpiredError } from "@vivarium/client";
+import type { Connection, Network } from "@vivarium/core/runtime";
 import { recipeTest } from "../../testing/recipe-test.ts";
 import { type ChangeEvent, changes } from "../index.ts";
 
@@ -140,3 +141,35 @@ recipeTest("an abort removes the watch and ends the iteration between two events
   assert.deepEqual(server.leaks().watches, []);
   assert.equal((await events.next()).done, true);
 });
+
+recipeTest(
+  "caughtUp waits for the rest of a transaction that has arrived in part",
+  async ({ server, zk, connect, advance }) => {
+    const inner = server.clientOptions.network as Network;
+    let connection: Connection | undefined;
+    const network = {
+      listen: inner.listen.bind(inner),
+      connect: (options: Parameters<Network["connect"]>[0]) => {
+        connection = inner.connect(options);
+        return connection;
+      },
+    };
+    await zk.create("/c");
+    const events = changes(await connect({ network }), "/c", { since: 0 });
+    await events.next();
+
+    assert.ok(connection !== undefined);
+    const { onData } = connection;
+    const chunks: Uint8Array[] = [];
+    connection.onData = (chunk) => chunks.push(chunk.slice());
+    await zk.multi().create("/c/a").create("/c/b").commit();
+    await advance();
+    onData(Buffer.concat(chunks.splice(0)).subarray(0, -1));
+    const { received } = collect(events);
+    await advance();
+    connection.onData = onData;
+    onData(Buffer.concat([Buffer.from("b"), ...chunks]));
+    await advance();
+    assert.deepEqual(received.map(text), ["created /c/a", "created /c/b", "caughtUp"]);
+  },
+);

@@ -115,9 +115,15 @@ async function* follow(
     else if (position !== undefined) yield* position.handOver(tracker, path, scan);
     else if (since === undefined) tracker.begin(scan);
     else yield* tracker.beginSince(path, scan, since);
-    for (let isBehind = true; ; ) {
+    for (let isBehind = true, isConfirmed = false; ; ) {
       const event = await (isBehind ? ifArrived(next) : deadline.wait(next));
-      if (event === null) {
+      if (event === null && !isConfirmed && watch.zxid < zxid) {
+        // The last transaction may have more events. A response proves that they have arrived.
+        await deadline.retry((limits) => zk.exists(path, limits));
+        isConfirmed = true;
+        continue;
+      }
+      if (event === null || (isBehind && isConfirmed && isPast(event, zxid))) {
         // All events that arrived during the scan have been reported.
         isBehind = false;
         yield { type: "caughtUp", zxid };
