@@ -4,6 +4,7 @@
 //   --backup               also takes and restores backups
 //   --ensemble             kills a random member of a three-server ensemble
 //   --ensemble --reconfig  kills servers during dynamic reconfiguration
+//   --resolution           kills the leader, and checks the outcomes that the client reports for interrupted writes
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
@@ -13,6 +14,7 @@ const { values } = parseArgs({
     backup: { type: "boolean" },
     ensemble: { type: "boolean" },
     reconfig: { type: "boolean" },
+    resolution: { type: "boolean" },
     rounds: { type: "string" },
     seed: { type: "string", default: String(Date.now() % 1_000_000) },
     "seconds-per-round": { type: "string", default: "0.4" },
@@ -21,17 +23,16 @@ const { values } = parseArgs({
 });
 if (values.help || (values.reconfig && !values.ensemble)) {
   console.log(
-    "usage: npm run crash -- [--backup | --ensemble [--reconfig]] [--rounds 200] [--seed S] [--seconds-per-round 0.4]",
+    "usage: npm run crash -- [--backup | --ensemble [--reconfig] | --resolution] [--rounds 200] [--seed S] [--seconds-per-round 0.4]",
   );
   process.exit(values.help ? 0 : 2);
 }
 
 setup();
-const { runBackupCrashTest, runCrashTest, runEnsembleCrashTest, runReconfigCrashTest } = await import(
-  "../tests/fault-injection/dist/index.js"
-);
+const { runBackupCrashTest, runCrashTest, runEnsembleCrashTest, runLeaderKillTest, runReconfigCrashTest } =
+  await import("../tests/fault-injection/dist/index.js");
 
-const rounds = Number(values.rounds ?? (values.ensemble || values.backup ? 100 : 200));
+const rounds = Number(values.rounds ?? (values.ensemble || values.backup || values.resolution ? 100 : 200));
 const seed = Number(values.seed);
 const startMs = performance.now();
 const formatElapsed = () => `in ${((performance.now() - startMs) / 1000).toFixed(0)} s`;
@@ -79,14 +80,23 @@ const backupSummary = ({ restored, earlier, interrupted, ...report }) => [
   `interrupted            ${interrupted} backups were partially written at a kill`,
 ];
 
+/** The share of interrupted writes that must be resolved. */
+const MIN_RESOLVED_SHARE = 0.99;
+const resolvedShare = ({ inDoubt, unknown }) => (inDoubt === 0 ? 0 : 1 - unknown / inDoubt);
+const resolutionSummary = (report) => [
+  ...commonSummary(report),
+  `resolved               ${(100 * resolvedShare(report)).toFixed(2)}% of them; every outcome matched the final tree`,
+  `failed                 ${report.notApplied} reported as not applied, ${report.unknown} as unknown`,
+];
+
 const TESTS = {
+  resolution: { title: "three servers, leader kills", run: runLeaderKillTest, summary: resolutionSummary },
   backup: { title: "one server and its backups", run: runBackupCrashTest, summary: backupSummary },
   one: { title: "one server", run: runCrashTest, summary },
   ensemble: { title: "three servers", run: runEnsembleCrashTest, summary: ensembleSummary },
   reconfig: { title: "five servers with membership changes", run: runReconfigCrashTest, summary: reconfigSummary },
 };
-const selectedTest =
-  TESTS[values.backup ? "backup" : values.reconfig ? "reconfig" : values.ensemble ? "ensemble" : "one"];
+const selectedTest = TESTS[["backup", "resolution", "reconfig", "ensemble"].find((name) => values[name]) ?? "one"];
 console.log(`crash: ${rounds} rounds, seed ${seed}, ${selectedTest.title}`);
 try {
   const report = await selectedTest.run({
@@ -99,6 +109,8 @@ try {
     },
   });
   console.log(selectedTest.summary(report).join("\n"));
+  if (selectedTest === TESTS.resolution && resolvedShare(report) < MIN_RESOLVED_SHARE)
+    throw new Error(`fewer than ${100 * MIN_RESOLVED_SHARE}% of the interrupted writes were resolved`);
 } catch (error) {
   console.error(`crash: FAILED\n${error.message}`);
   process.exit(1);

@@ -11,7 +11,8 @@ const usage = `usage: npm run sim -- [--seed N] [--count M] [--servers 1] [--run
   --servers S    Ensemble size, or a list of sizes to rotate through, such as 3,5. Default: 1
   --run-size K   Length of a run: long (30 simulated seconds, enough for timeouts), short (a few seconds with
                  frequent faults), or mixed (chosen by the seed, mostly short). Default: mixed
-  --workload W   Client workload: calls, recipes, or selected recipes such as recipes:mutex,semaphore. Default: calls
+  --workload W   Client workload: calls, reconnects (write resolution and watch replay), recipes, or selected recipes
+                 such as recipes:mutex,semaphore. Default: calls
   --members M    Membership: fixed, changing (reconfigures voters and ports), or mixed (chosen by the seed).
                  Default: mixed
   --detectors D  Failure detector for servers and clients: none, random, fixed, chen, bertier, phi or histogram.
@@ -45,8 +46,18 @@ if (values.help) {
 }
 
 setup();
-const { DETECTORS, describeTally, FAULTS, isWorkload, MEMBERS, runBatch, runSeed, failureReport, RUN_SIZES } =
-  await import("../tests/simulation/dist/index.js");
+const {
+  coverageProblem,
+  DETECTORS,
+  describeTally,
+  FAULTS,
+  isWorkload,
+  MEMBERS,
+  runBatch,
+  runSeed,
+  failureReport,
+  RUN_SIZES,
+} = await import("../tests/simulation/dist/index.js");
 
 const PROGRESS_MS = 10_000;
 /** The number of failures that are printed in full as soon as they are found. */
@@ -114,7 +125,9 @@ async function runMany() {
     },
   });
   console.log(describeTally(tally, (performance.now() - startMs) / 1000));
-  return tally.failures.length === 0;
+  const problem = coverageProblem(tally.coverage);
+  if (problem !== null) console.error(`sim: FAILED: ${problem}`);
+  return tally.failures.length === 0 && problem === null;
 }
 
 const succeeded = count === 1 ? await runOne() : await runMany();

@@ -24,8 +24,10 @@ jobs:
           # Without --seed, each night tries new seeds. A failure prints its seed.
           - name: simulation
             command: npm run sim -- --count 100000 --servers 1,3,5 --seconds 10800 --keep-going
+          - name: reconnects
+            command: npm run sim -- --workload reconnects --count 100000 --servers 3,3,3,1,5 --seconds 10800 --keep-going
           - name: crash
-            command: npm run crash && npm run crash -- --backup && npm run crash -- --ensemble --reconfig
+            command: npm run crash && npm run crash -- --backup && npm run crash -- --ensemble --reconfig && npm run crash -- --resolution
           - name: fuzz and abuse
             command: npm run fuzz -- --seed "$GITHUB_RUN_NUMBER" && npm run abuse -- --deadline-seconds 60
           - name: systems

@@ -2,6 +2,7 @@
 export { runAbuseTest } from "./abuse/run-abuse-test.ts";
 export { runBackupCrashTest } from "./crash/backup-crash.ts";
 export { runEnsembleCrashTest } from "./crash/ensemble-crash.ts";
+export { runLeaderKillTest } from "./crash/leader-kills.ts";
 export { runReconfigCrashTest } from "./crash/reconfig-crash.ts";
 export { runCrashTest } from "./crash/standalone-crash.ts";
 export { runFuzzTest, SUBJECTS } from "./fuzz/run-fuzz-test.ts";

@@ -1,5 +1,5 @@
 import { formatLine, type TraceLine } from "./environment/trace.ts";
-import type { SeedReport } from "./run-seed.ts";
+import type { SeedReport } from "./seed-report.ts";
 
 /** Kinds of trace line that are relevant to every violation. */
 const ALWAYS_RELEVANT_KINDS: readonly string[] = ["seed", "fault", "phase", "server", "crash", "check"];

@@ -12,5 +12,6 @@ export { DETECTORS } from "./faults/detectors.ts";
 export { FAULTS, type FaultKind } from "./faults/faults.ts";
 export { MEMBERS, type MembersChoice, RUN_SIZES, type RunSizeChoice } from "./faults/swarm.ts";
 export { isWorkload } from "./recipes/recipe-workload.ts";
+export { coverageProblem } from "./reconnects/coverage.ts";
 export { runSeed, type SeedOptions, type SeedReport } from "./run-seed.ts";
 export type { WorkloadChoice } from "./workload/workload.ts";

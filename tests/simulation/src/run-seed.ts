@@ -10,7 +10,7 @@ import { CommittedHistory } from "./checkers/committed-history.ts";
 import type { CommittedTxn } from "./checkers/committed-txn.ts";
 import { LeaderChecker } from "./checkers/leaders.ts";
 import { MembershipChecker } from "./checkers/memberships.ts";
-import { type Violation, violation } from "./checkers/violation.ts";
+import { violation } from "./checkers/violation.ts";
 import { type DataFiles, ServerNode } from "./ensemble/server-node.ts";
 import {
   CLIENT_PORT,
@@ -23,73 +23,19 @@ import {
 import { WALL_START_MS } from "./environment/machine-clock.ts";
 import { Simulation } from "./environment/simulation.ts";
 import { Timeline, ViolationError } from "./environment/timeline.ts";
-import type { TraceLine } from "./environment/trace.ts";
-import { Detectors, type DetectorsChoice } from "./faults/detectors.ts";
-import type { FaultKind, ProgramFault } from "./faults/faults.ts";
+import { Detectors } from "./faults/detectors.ts";
 import { Nemesis } from "./faults/nemesis.ts";
-import {
-  describeSwarm,
-  drawSwarm,
-  forRecipes,
-  type MembersChoice,
-  type RunSizeChoice,
-  type SwarmOptions,
-  withSingleFault,
-} from "./faults/swarm.ts";
+import { describeSwarm, drawSwarm, forRecipes, type SwarmOptions, withSingleFault } from "./faults/swarm.ts";
 import { type BackupSet, Backups } from "./operations/backups.ts";
 import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/disaster-recovery.ts";
 import { RecipeWorkload, recipeServerConfig } from "./recipes/recipe-workload.ts";
+import { runReconnects } from "./reconnects/run-reconnects.ts";
+import type { SeedOptions, SeedReport } from "./seed-report.ts";
 import { CallsWorkload } from "./workload/calls.ts";
 import { ReaderClient } from "./workload/reader-client.ts";
 import type { Workload, WorkloadChoice, WorkloadClient, WorkloadOptions } from "./workload/workload.ts";
 
-export interface SeedOptions {
-  seed: number;
-  /** The number of voting servers. Default: 1. */
-  servers?: number;
-  /** Whether the run is long or short. Default: "mixed", which lets the seed choose. */
-  runSize?: RunSizeChoice;
-  /** What the clients do. Default: calls. */
-  workload?: WorkloadChoice;
-  /** Whether the membership changes during the run. Default: "mixed", which lets the seed choose. */
-  members?: MembersChoice;
-  /** The failure detectors that servers and clients use. Default: "none". */
-  detectors?: DetectorsChoice;
-  /** Program faults to enable regardless of the seed. */
-  forcedFaults?: readonly ProgramFault[];
-  /** Injects only this kind of fault. */
-  fault?: FaultKind;
-  /** More lines for every server's zoo.cfg. */
-  config?: readonly string[];
-  /** Protocol rules to switch off, which must cause a violation in some seed. */
-  rules?: Partial<Rules>;
-  /** Called with each trace line as it is added. */
-  print?: (line: string) => void;
-}
-
-export interface SeedReport {
-  readonly seed: number;
-  readonly servers: number;
-  readonly observers: number;
-  readonly runSize: RunSizeChoice;
-  readonly workload: WorkloadChoice;
-  readonly members: MembersChoice;
-  readonly fault?: FaultKind;
-  readonly detectors: DetectorsChoice;
-  /** The first violation, or null if the run passed. */
-  readonly violation: Violation | null;
-  /** The stack trace if simulated code threw, otherwise empty. */
-  readonly stack: string;
-  /** The hash of the trace. Runs with the same seed and options have the same hash. */
-  readonly hash: string;
-  readonly simulatedMs: number;
-  readonly events: number;
-  readonly operations: number;
-  readonly acknowledged: number;
-  readonly committed: number;
-  readonly faults: Readonly<Partial<Record<FaultKind, number>>>;
-  readonly trace: readonly TraceLine[];
-}
+export type { SeedOptions, SeedReport };
 
 /**
  * How long one server is left without a quorum. This is long enough for it to lose its leader, time out in the
@@ -123,9 +69,11 @@ const HEAL_MS = 60_000;
  * 5. Check the history, then stop all servers cleanly.
  *
  * After the power failure and after the clean stop, each member is recovered from a copy of its files, without help
- * from its peers. Most recipe runs check the history after phase 2 and end there.
+ * from its peers. Most recipe runs check the history after phase 2 and end there. The `reconnects` workload has
+ * its own phases; see {@link runReconnects}.
  */
 export async function runSeed(options: SeedOptions): Promise<SeedReport> {
+  if (options.workload === "reconnects") return runReconnects(options);
   const run = new SeedRun(options);
   return run.run();
 }

@@ -1,4 +1,5 @@
 import { failureReport, type Replay, replayCommand } from "../failure-report.ts";
+import { type Coverage, describeCoverage, emptyCoverage } from "../reconnects/coverage.ts";
 import type { SeedReport } from "../run-seed.ts";
 
 export interface Failure extends Replay {
@@ -19,6 +20,7 @@ export interface Tally {
   acknowledged: number;
   committed: number;
   readonly faults: Record<string, number>;
+  readonly coverage: Coverage;
   readonly failures: Failure[];
 }
 
@@ -33,6 +35,7 @@ export function emptyTally(): Tally {
     acknowledged: 0,
     committed: 0,
     faults: {},
+    coverage: emptyCoverage(),
     failures: [],
   };
 }
@@ -54,6 +57,7 @@ export function tallyOf(report: SeedReport): Tally {
     acknowledged,
     committed,
     faults,
+    coverage: report.coverage ?? emptyCoverage(),
     failures,
   };
 }
@@ -68,6 +72,7 @@ export function addTally(total: Tally, addend: Tally): void {
   total.acknowledged += addend.acknowledged;
   total.committed += addend.committed;
   addCounts(total.faults, addend.faults);
+  addCounts(total.coverage, addend.coverage);
   total.failures.push(...addend.failures);
 }
 
@@ -101,6 +106,7 @@ export function describeTally(tally: Tally, seconds: number): string {
     `simulated        ${(simulatedMs / HOUR_MS).toFixed(2)} hours, ${count(events)} events`,
     `calls            ${count(operations)}, of which ${count(acknowledged)} succeeded; ${count(committed)} transactions committed`,
     `faults           ${count(total)}: ${faultCounts.map(([kind, times]) => `${count(times)} ${kind}`).join(", ") || "none"}`,
+    ...describeCoverage(tally.coverage),
     `violations       ${count(failures.length)}`,
   ];
   const byRule = new Map<string, Failure[]>();

@@ -1,4 +1,4 @@
-import { OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
+import { ErrorCode, OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
 
 export type Effect =
   | { readonly kind: "create"; readonly path: string; readonly data: string; readonly owner: bigint }
@@ -15,6 +15,8 @@ export interface CommittedTxn {
   readonly time: number;
   /** The changes to nodes, in order. Empty for failed transactions and those that change no node. */
   readonly effects: readonly Effect[];
+  /** The code of an error transaction, or of the part that made a multi fail. Otherwise OK. */
+  readonly errorCode: number;
   /** The ephemeral nodes that a closeSession lists for deletion. */
   readonly deletedEphemerals: readonly string[];
   /** The tree digest after this transaction, from the first server that applied it. Null while unknown. */
@@ -27,7 +29,14 @@ export function committedFrom(txn: Txn, digest: bigint | null, atMs: number): Co
   const { zxid, clientId: sessionId, cxid, type, time } = txn.header;
   const { body } = txn;
   const deletedEphemerals = body.type === OpCode.closeSession ? body.paths2Delete : [];
-  return { zxid, sessionId, cxid, type, time, effects: effectsOf(body, sessionId), deletedEphemerals, digest, atMs };
+  const effects = effectsOf(body, sessionId);
+  return { zxid, sessionId, cxid, type, time, effects, errorCode: errorCodeOf(body), deletedEphemerals, digest, atMs };
+}
+
+function errorCodeOf(body: TxnBody): number {
+  if (body.type === OpCode.multi)
+    return body.txns.map(errorCodeOf).find((code) => code !== ErrorCode.OK) ?? ErrorCode.OK;
+  return body.type === OpCode.error ? body.err : ErrorCode.OK;
 }
 
 function effectsOf(body: TxnBody, sessionId: bigint): Effect[] {

@@ -33,7 +33,7 @@ export function recipeServerConfig(sim: Simulation): string[] {
 }
 
 export function isWorkload(text: string): text is WorkloadChoice {
-  if (text === "calls" || text === "recipes") return true;
+  if (text === "calls" || text === "reconnects" || text === "recipes") return true;
   return text.startsWith("recipes:") && namesIn(text as WorkloadChoice)?.every((name) => name in RECIPE_TESTS) === true;
 }
 

@@ -47,6 +47,7 @@ export class HistoryBuilder {
       time: 0,
       effects: [],
       deletedEphemerals: [],
+      errorCode: 0,
       digest: BigInt(zxid),
       atMs: this.#nowMs,
       ...overrides,

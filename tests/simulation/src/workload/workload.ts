@@ -4,8 +4,11 @@ import type { Simulation } from "../environment/simulation.ts";
 import type { Detectors } from "../faults/detectors.ts";
 import type { SwarmOptions } from "../faults/swarm.ts";
 
-/** Plain calls, recipes chosen by the seed, or named recipes such as "recipes:mutex,semaphore". */
-export type WorkloadChoice = "calls" | "recipes" | `recipes:${string}`;
+/**
+ * Plain calls, calls and watches across connection losses, recipes chosen by the seed, or named recipes such as
+ * "recipes:mutex,semaphore".
+ */
+export type WorkloadChoice = "calls" | "reconnects" | "recipes" | `recipes:${string}`;
 
 /** A client machine and its program. */
 export interface WorkloadClient {

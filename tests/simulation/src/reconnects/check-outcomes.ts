@@ -1,0 +1,169 @@
+import { inspect, isDeepStrictEqual } from "node:util";
+import { ErrorCode, errorName, OpCode, type Stat, type Zxid, zxidHex } from "@vivarium/core/protocol";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
+import { type CommittedTxn, text } from "../checkers/committed-txn.ts";
+import { violation } from "../checkers/violation.ts";
+import { type Call, type Completion, describeCall, type Read, TAG, type Write } from "./calls.ts";
+import { type ExpectedResult, expectedResult, nodeAt, statOf } from "./expected-result.ts";
+
+/** For each call with a result, the earliest zxid at which the tree can have given that result. */
+export type ZxidByCall = ReadonlyMap<Call, Zxid>;
+
+/**
+ * Checks the completed calls of one client against the committed history:
+ *
+ * - No write is applied twice, and none is applied if the client said that it was not.
+ * - Each result and each validation error is the one that the model gives for the write's transaction.
+ * - The calls of a session take effect in call order. A read sees all earlier writes, and no later write with a result.
+ * - A write is resent only in its own session, and never after it or an earlier write was given up.
+ */
+export function checkOutcomes(calls: readonly Call[], history: CommittedHistory): ZxidByCall {
+  const checker = new OutcomeChecker(calls, history);
+  checker.check();
+  return checker.zxids;
+}
+
+class OutcomeChecker {
+  readonly zxids = new Map<Call, Zxid>();
+  readonly #calls: readonly Call[];
+  readonly #writes: readonly Write[];
+  readonly #history: CommittedHistory;
+  /** For each session, the zxid of its last write so far, and the zxid that its next read must reflect. */
+  readonly #lastWritten = new Map<bigint, Zxid>();
+  readonly #lastSeen = new Map<bigint, Zxid>();
+
+  constructor(calls: readonly Call[], history: CommittedHistory) {
+    this.#calls = calls;
+    this.#writes = calls.filter((call) => call.kind === "write");
+    this.#history = history;
+  }
+
+  check(): void {
+    for (const write of this.#writes) this.#checkWrite(write);
+    for (const write of this.#writes) this.#checkResends(write);
+    for (const [index, call] of this.#calls.entries()) {
+      const { outcome, sessionId, committedZxid } = completionOf(call);
+      if (call.kind === "getData" && outcome.kind === "succeeded") this.#checkRead(call, index);
+      // A sync reflects at least everything that was committed when it was called.
+      if (call.kind === "sync" && outcome.kind === "succeeded")
+        this.zxids.set(call, Math.min(call.committedZxid, committedZxid));
+      this.#lastSeen.set(sessionId, Math.max(this.#lastSeen.get(sessionId) ?? 0, this.zxids.get(call) ?? 0));
+    }
+  }
+
+  #fail(rule: string, call: Call, problem: string): void {
+    this.#history.report(violation(rule, `${describeCall(call)} ${problem}`, call.name, "session"));
+  }
+
+  #checkWrite(write: Write): void {
+    const { outcome, committedZxid } = completionOf(write);
+    const [applied, again] = this.#history.transactions.filter((txn) => isEffectOf(txn, write));
+    if (applied !== undefined && again !== undefined)
+      return this.#fail("a write is applied once", write, `is committed as ${id(applied)} and as ${id(again)}`);
+    if (outcome.kind === "notApplied" || outcome.kind === "rejected") {
+      const problem = `failed with ${errorName(outcome.code)}`;
+      if (applied !== undefined)
+        return this.#fail("a reported outcome is true", write, `${problem}, but is committed as ${id(applied)}`);
+    }
+    const hasResult = outcome.kind === "succeeded" || outcome.kind === "rejected";
+    const txn = applied ?? (hasResult ? this.#findTxnWithoutEffects(write) : undefined);
+    if (txn === undefined) {
+      const problem = `returned ${show(outcome)}, but no committed transaction has that result`;
+      return hasResult ? this.#fail("a reported outcome is true", write, problem) : undefined;
+    }
+    const last = this.#lastWritten.get(txn.sessionId) ?? 0;
+    if (txn.zxid <= last)
+      this.#fail("writes keep their order", write, `is ${id(txn)}, but an earlier call is 0x${zxidHex(last)}`);
+    this.#lastWritten.set(txn.sessionId, txn.zxid);
+    const expected = expectedResult(write.parts, txn, this.#history);
+    if (!hasChanges(txn, expected))
+      this.#fail("a write has the requested effect", write, `is ${show(txn.effects)} instead of ${show(expected)}`);
+    if (!hasResult) return;
+    this.zxids.set(write, txn.zxid);
+    if (txn.zxid > committedZxid) this.#fail("a reported outcome is true", write, `returned before ${id(txn)}`);
+    if (outcome.kind === "succeeded" && !isDeepStrictEqual(outcome.value, expected.results)) {
+      const problem = `returned ${show(outcome.value)}, but ${id(txn)} gave ${show(expected.results)}`;
+      this.#fail("a result is the original one", write, problem);
+    }
+  }
+
+  /**
+   * Finds the transaction of a write that failed or changed nothing, and whose data is therefore not in the log. It is
+   * the session's first transaction after its previous write at which the model gives the reported outcome.
+   */
+  #findTxnWithoutEffects(write: Write): CommittedTxn | undefined {
+    const { outcome } = completionOf(write);
+    const sessionId = write.transmissions[0]?.sessionId ?? 0n;
+    const after = Math.max(write.committedZxid, this.#lastWritten.get(sessionId) ?? 0);
+    const failure = outcome.kind === "rejected" ? { code: outcome.code, index: outcome.index } : null;
+    return this.#history.transactions.find((txn) => {
+      if (txn.zxid <= after || txn.sessionId !== sessionId || txn.effects.length > 0) return false;
+      if (txn.errorCode !== (failure?.code ?? ErrorCode.OK)) return false;
+      if (failure === null && txn.type !== OpCode.multi) return false;
+      const expected = expectedResult(write.parts, txn, this.#history);
+      return isDeepStrictEqual(expected.failure, failure) && expected.changes.length === 0;
+    });
+  }
+
+  #checkResends(write: Write): void {
+    const rule = "a write is resent only if that is safe";
+    for (const [index, resent] of write.transmissions.entries()) {
+      const lost = write.transmissions[index - 1];
+      if (lost === undefined) continue;
+      if (lost.isAnswered) this.#fail(rule, write, "was resent after its reply had arrived");
+      if (resent.sessionId !== lost.sessionId) this.#fail(rule, write, "was resent in another session");
+      if (resent.atMs > completionOf(write).atMs) this.#fail(rule, write, "was resent after the call had ended");
+      for (const earlier of this.#writes.slice(0, this.#writes.indexOf(write))) {
+        const last = earlier.transmissions.at(-1);
+        if (last?.connection !== lost.connection || last.isAnswered) continue;
+        const { kind } = completionOf(earlier).outcome;
+        if (kind === "unknown" || kind === "notApplied")
+          this.#fail(rule, write, `was resent although the earlier ${earlier.name} ended as ${kind}`);
+      }
+    }
+  }
+
+  #checkRead(read: Read, index: number): void {
+    const { outcome, sessionId } = completionOf(read);
+    const { data, stat } = (outcome as { value: { data: Uint8Array | null; stat: Stat } }).value;
+    const zxid = Math.max(stat.mzxid, this.#lastSeen.get(sessionId) ?? 0);
+    const node = nodeAt(this.#history, read.path, zxid);
+    if (node === null || node.data !== text(data) || !isDeepStrictEqual(stat, statOf(node, this.#history))) {
+      const problem = `returned ${show(stat)}, but at 0x${zxidHex(zxid)} the node was ${show(node)}`;
+      return this.#fail("a read sees all earlier calls", read, problem);
+    }
+    for (const later of this.#calls.slice(index + 1)) {
+      if (later.kind !== "write" || completionOf(later).sessionId !== sessionId) continue;
+      if ((this.zxids.get(later) ?? Number.POSITIVE_INFINITY) <= stat.mzxid)
+        return this.#fail("a read sees no later write", read, `saw 0x${zxidHex(stat.mzxid)}, after ${later.name}`);
+    }
+    this.zxids.set(read, stat.mzxid);
+  }
+}
+
+function completionOf(call: Call): Completion {
+  if (call.completion === null) throw new Error(`${describeCall(call)} has not ended, so it cannot be checked`);
+  return call.completion;
+}
+
+/** Whether the transaction holds the changes of this write. A client deletes each path in at most one call. */
+function isEffectOf({ effects, sessionId }: CommittedTxn, { name, parts, isMulti, transmissions }: Write): boolean {
+  const [part] = parts;
+  if (isMulti || part === undefined || "data" in part)
+    return effects.some((effect) => effect.kind !== "delete" && TAG.exec(effect.data)?.[1] === name);
+  if (effects.at(-1)?.path !== part.path || effects.some(({ kind }) => kind !== "delete")) return false;
+  return transmissions.some((transmission) => transmission.sessionId === sessionId);
+}
+
+/** Compares without order, because a recursive delete may remove siblings in any order. */
+function hasChanges({ effects }: CommittedTxn, { changes }: ExpectedResult): boolean {
+  return isDeepStrictEqual(effects.map(({ kind, path }) => `${kind} ${path}`).sort(), [...changes].sort());
+}
+
+function id({ zxid }: CommittedTxn): string {
+  return `0x${zxidHex(zxid)}`;
+}
+
+function show(value: unknown): string {
+  return inspect(value, { depth: 4, breakLength: Number.POSITIVE_INFINITY, compact: true });
+}

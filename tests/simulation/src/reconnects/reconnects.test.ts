@@ -1,0 +1,75 @@
+/**
+ * Runs the `reconnects` workload against the real code, and against mutants that each lack one safety rule of write
+ * resolution or watch replay. All mutants share one copy of the modules, in which a global variable selects the active
+ * one. A copy for each would take longer to load than its seeds take to run.
+ */
+import assert from "node:assert/strict";
+import { register } from "node:module";
+import { afterEach, test } from "node:test";
+import { addTally, emptyTally, tallyOf } from "../batch/tally.ts";
+import { failureReport } from "../failure-report.ts";
+import type { Edit } from "../scenarios/scenario.ts";
+import { coverageProblem, emptyCoverage } from "./coverage.ts";
+import { MUTANTS, type Mutation, WRAPPING_XIDS } from "./testing/mutants.ts";
+
+const SEEDS = 100;
+/** The number of seeds in which a mutant must fail. Each fails far more often, so that no seed has to be stored. */
+const SEARCH_SEEDS = 1000;
+
+const switches = globalThis as { activeMutation?: number };
+const mutations: readonly (readonly Mutation[])[] = [...MUTANTS.map((mutant) => mutant.mutations), [WRAPPING_XIDS]];
+const edits = mutations.flatMap((list, index) =>
+  list.map(({ file, before = "", from, to, after = "" }): Edit => {
+    const choice = `(globalThis.activeMutation === ${index} ? (${to}) : (${from}))`;
+    return { file, from: before + from + after, to: before + choice + after };
+  }),
+);
+register("../testing/mutant-hooks.js", import.meta.url, { data: [edits] });
+const url = new URL("./run-reconnects.js?mutant=0", import.meta.url).href;
+const { runReconnects } = (await import(url)) as typeof import("./run-reconnects.ts");
+
+// Most runs create dozens of errors, whose stack traces would take a large part of the time.
+Error.stackTraceLimit = 0;
+afterEach(() => delete switches.activeMutation);
+
+test(`${SEEDS} seeds have no wrong outcome or event, and resolve and replay enough`, async () => {
+  const tally = emptyTally();
+  for (let seed = 1; seed <= SEEDS; seed++)
+    addTally(tally, tallyOf(await runReconnects({ seed, servers: seed % 4 === 0 ? 1 : 3 })));
+  assert.equal(tally.failures[0]?.story, undefined);
+  assert.equal(coverageProblem(tally.coverage), null);
+  for (const [name, count] of Object.entries(tally.coverage)) assert.ok(count > 0, `no run has covered "${name}"`);
+});
+
+test("writes are resolved when their xids wrap around", async () => {
+  switches.activeMutation = MUTANTS.length;
+  for (let seed = 1; seed <= 10; seed++) {
+    const report = await runReconnects({ seed, servers: seed % 2 === 0 ? 1 : 3 });
+    assert.equal(report.violation, null, failureReport(report));
+  }
+});
+
+test("a seed produces the same trace twice", async () => {
+  const options = { seed: 1, servers: 3 };
+  assert.equal((await runReconnects(options)).hash, (await runReconnects(options)).hash);
+});
+
+test("a batch fails if too few writes are resolved or too many watches get a gap", () => {
+  assert.match(coverageProblem({ ...emptyCoverage(), resent: 500, unknown: 500 }) ?? "", /50.0% of the interrupted/);
+  assert.match(coverageProblem({ ...emptyCoverage(), resumedWatches: 1000, gaps: 500 }) ?? "", /50.0% of the watches/);
+});
+
+for (const [index, { bug, servers, plan, fails }] of MUTANTS.entries()) {
+  test(`finds a violation if ${bug}`, async (t) => {
+    switches.activeMutation = index;
+    for (let seed = 1; seed <= SEARCH_SEEDS; seed++) {
+      const { violation } = await runReconnects({ seed, servers }, plan);
+      if (violation === null || !fails.test(violation.rule)) continue;
+      delete switches.activeMutation;
+      const unchanged = await runReconnects({ seed, servers }, plan);
+      assert.equal(unchanged.violation, null, failureReport(unchanged));
+      return t.diagnostic(`seed ${seed}: ${violation.rule}`);
+    }
+    assert.fail(`no violation that matches ${fails} in ${SEARCH_SEEDS} seeds`);
+  });
+}

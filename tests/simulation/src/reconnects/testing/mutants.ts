@@ -1,0 +1,187 @@
+/** Variants of write resolution and watch replay that each lack one safety rule. */
+import type { Plan, ReconnectFault } from "../plan.ts";
+
+/** Replaces the expression `from` in a built file. `before` and `after` are adjacent text that makes the match unique. */
+export interface Mutation {
+  readonly file: string;
+  readonly before?: string;
+  readonly from: string;
+  readonly to: string;
+  readonly after?: string;
+}
+
+interface Mutant {
+  readonly bug: string;
+  readonly mutations: readonly Mutation[];
+  /** The number of voters. */
+  readonly servers: number;
+  /** The conditions under which the rule matters. */
+  readonly plan: Partial<Plan>;
+  /** The rule of the expected violation. A mutant that fails for another reason proves nothing. */
+  readonly fails: RegExp;
+}
+
+const FENCE = "extensions/stream-fence.ts";
+const OUTCOMES = "extensions/outcome-history.ts";
+const EVENTS = "extensions/event-history.ts";
+const RESOLVER = "client/extensions/write-resolver.ts";
+const RESOLUTION_PLAN = "client/extensions/resolution-plan.ts";
+const POSITION = "client/watch-position.ts";
+
+const WRONG_OUTCOME = /a write is applied once|a reported outcome is true/;
+const WRONG_EVENTS = /a watcher gets|a gap starts/;
+
+/** Not a bug: lowers the xid after which the client starts again at 1. */
+export const WRAPPING_XIDS: Mutation = {
+  file: "client/exchange.ts",
+  before: "const xid = this.#xid === ",
+  from: "MAX_XID",
+  to: "23",
+};
+
+/** A run that repeats the given faults, and has no other source of lost history. */
+function only(faults: readonly ReconnectFault[], more: Partial<Plan> = {}): Partial<Plan> {
+  return {
+    rounds: Array.from({ length: 6 }, (_, round) => faults[round % faults.length] as ReconnectFault),
+    isFullyCovered: false,
+    observers: 0,
+    clientServers: [],
+    hasSlowElections: false,
+    withoutExtensions: [],
+    settings: [],
+    sessionTimeoutMs: 60_000,
+    cancelShare: 0,
+    ...more,
+  };
+}
+
+/** Observers of one observer master are one owner to the leader, so its owner check does not tell them apart. */
+const OBSERVER_MASTERS = { observers: 2, clientServers: [4, 5], settings: ["observerMasterPort=2191"] };
+
+export const MUTANTS: readonly Mutant[] = [
+  // --- The leader's fence
+  {
+    bug: "the leader checks only the owner of a write whose stream was replaced",
+    mutations: [
+      { file: FENCE, before: "if (stream.id !== position.streamId) return ", from: "refusal", to: "sessionError" },
+    ],
+    servers: 3,
+    plan: only(["lateRequests"], OBSERVER_MASTERS),
+    fails: WRONG_OUTCOME,
+  },
+  {
+    bug: "the leader admits the writes of a stream after its END marker",
+    mutations: [{ file: FENCE, before: "if (stream === undefined) return ", from: "refusal", to: "ErrorCode.OK" }],
+    servers: 3,
+    plan: only(["duplicateSession"], OBSERVER_MASTERS),
+    fails: WRONG_OUTCOME,
+  },
+  {
+    bug: "the leader logs no END marker before another connection's write",
+    mutations: [{ file: FENCE, from: "StreamMarker.end", to: "undefined" }],
+    servers: 1,
+    plan: only(["duplicateSession"]),
+    fails: WRONG_OUTCOME,
+  },
+  // --- The histories
+  {
+    bug: "a server reports the outcomes that it has although it has evicted others",
+    mutations: [{ file: OUTCOMES, before: "if (offset === -1) return ", from: "null", to: "offsets" }],
+    servers: 1,
+    plan: only(["lostReplies"], { settings: ["writeHistoryBytes=1024"] }),
+    fails: WRONG_OUTCOME,
+  },
+  {
+    bug: "a restarted server takes a stream that it has not recorded for an empty one",
+    mutations: [{ file: OUTCOMES, before: "segment.endZxid > fenceZxid) return ", from: "-1", to: "writer.int(0), 0" }],
+    servers: 1,
+    plan: only(["kill"]),
+    fails: WRONG_OUTCOME,
+  },
+  {
+    bug: "the floor of the event history does not rise when events are evicted",
+    mutations: [{ file: EVENTS, from: "Math.max(this.#floorZxid, chunk.lastZxid)", to: "this.#floorZxid" }],
+    servers: 1,
+    plan: only(["lostReplies"], { settings: ["watchHistoryBytes=256"] }),
+    fails: WRONG_EVENTS,
+  },
+  {
+    bug: "the event history claims to cover the time before the tree was exact",
+    mutations: [{ file: EVENTS, before: "this.#floorZxid = ", from: "zxid", to: "0", after: ";" }],
+    servers: 1,
+    plan: only(["kill"]),
+    fails: WRONG_EVENTS,
+  },
+  // --- The client's resolution
+  {
+    bug: "the client resends writes whose outcomes are unknown",
+    mutations: [{ file: RESOLVER, before: "if (", from: "isKnown", to: "true", after: ")" }],
+    servers: 1,
+    plan: only(["kill"]),
+    fails: WRONG_OUTCOME,
+  },
+  {
+    bug: "the client keeps its anchor on a server without write resolution",
+    mutations: [{ file: RESOLVER, before: "this.#anchorZxid = ", from: "NO_ANCHOR", to: "this.#anchorZxid" }],
+    servers: 3,
+    plan: only(["lostReplies"], { withoutExtensions: [1], clientServers: [1, 2] }),
+    fails: WRONG_OUTCOME,
+  },
+  {
+    bug: "the client resends a write after an earlier one was aborted",
+    mutations: [{ file: RESOLUTION_PLAN, before: "if (", from: "hasWriteFailed", to: "false", after: ")" }],
+    servers: 1,
+    plan: only(["lateRequests"], { cancelShare: 0.3 }),
+    fails: /a write is resent only if that is safe/,
+  },
+  {
+    bug: "the client resends a write although a later one was applied",
+    mutations: [{ file: RESOLUTION_PLAN, before: "if (", from: "nextOutcome !== undefined", to: "false", after: ")" }],
+    servers: 1,
+    plan: only(["lostReplies"], { settings: ["request_throttle_max_requests=3", "throttled_op_wait_time=2"] }),
+    fails: /writes keep their order/,
+  },
+  {
+    bug: "a resent read may see a later write",
+    mutations: [{ file: RESOLUTION_PLAN, from: "stat.mzxid < zxid", to: "true" }],
+    servers: 1,
+    plan: only(["lostReplies"]),
+    fails: /a read sees no later write/,
+  },
+  {
+    bug: "the client never advances its anchor, and so resolves nothing",
+    mutations: [{ file: RESOLVER, from: "zxid > 0", to: "false" }],
+    servers: 1,
+    plan: only(["lostReplies"], { isFullyCovered: true }),
+    fails: /retained history is used/,
+  },
+  // --- The client's replay
+  {
+    bug: "the client takes a transaction's first event for its last",
+    mutations: [{ file: POSITION, before: "this.zxid = ", from: "zxid - 1", to: "zxid" }],
+    servers: 1,
+    plan: only(["truncatedReply"]),
+    fails: WRONG_EVENTS,
+  },
+  {
+    bug: "the client replays the events that it had received of an incomplete transaction",
+    mutations: [{ file: POSITION, from: "zxid === this.#partialZxid", to: "false" }],
+    servers: 1,
+    plan: only(["truncatedReply"]),
+    fails: WRONG_EVENTS,
+  },
+  {
+    bug: "a watcher gets live events while it replays",
+    mutations: [{ file: "client/watch-registry.ts", from: "!watcher.position.isLive", to: "false" }],
+    servers: 1,
+    plan: only(["reset"]),
+    fails: WRONG_EVENTS,
+  },
+  {
+    bug: "the client reports no gap when the replay fails",
+    mutations: [{ file: "client/extensions/watch-replay.ts", from: "position.zxid !== progress.zxid", to: "false" }],
+    servers: 1,
+    plan: only(["kill"]),
+    fails: WRONG_EVENTS,
+  },
+];
