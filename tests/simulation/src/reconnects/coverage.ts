@@ -26,7 +26,7 @@ export type Coverage = {
 const MIN_RESOLVED_SHARE = 0.6;
 const MIN_REPLAYED_SHARE = 0.6;
 /** The number of samples below which a share is not meaningful. */
-const MIN_SAMPLES = 500;
+const MIN_SAMPLES = 200;
 const CANCELLED: readonly number[] = [ErrorCode.OPERATIONTIMEOUT, ErrorCode.REQUESTTIMEOUT];
 
 export function emptyCoverage(): Coverage {

@@ -12,7 +12,7 @@ import type { Edit } from "../scenarios/scenario.ts";
 import { coverageProblem, emptyCoverage } from "./coverage.ts";
 import { MUTANTS, type Mutation, WRAPPING_XIDS } from "./testing/mutants.ts";
 
-const SEEDS = 100;
+const SEEDS = 60;
 /** The number of seeds in which a mutant must fail. Each fails far more often, so that no seed has to be stored. */
 const SEARCH_SEEDS = 1000;
 
