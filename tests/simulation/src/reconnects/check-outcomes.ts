@@ -16,9 +16,15 @@ export type ZxidByCall = ReadonlyMap<Call, Zxid>;
  * - Each result and each validation error is the one that the model gives for the write's transaction.
  * - The calls of a session take effect in call order. A read sees all earlier writes, and no later write with a result.
  * - A write is resent only in its own session, and never after it or an earlier write was given up.
+ *
+ * @param ordersUnknownWrites If false, a write with an unknown outcome may be applied after later ones.
  */
-export function checkOutcomes(calls: readonly Call[], history: CommittedHistory): ZxidByCall {
-  const checker = new OutcomeChecker(calls, history);
+export function checkOutcomes(
+  calls: readonly Call[],
+  history: CommittedHistory,
+  ordersUnknownWrites: boolean,
+): ZxidByCall {
+  const checker = new OutcomeChecker(calls, history, ordersUnknownWrites);
   checker.check();
   return checker.zxids;
 }
@@ -28,11 +34,13 @@ class OutcomeChecker {
   readonly #calls: readonly Call[];
   readonly #writes: readonly Write[];
   readonly #history: CommittedHistory;
+  readonly #ordersUnknownWrites: boolean;
   /** For each session, the zxid of its last write so far, and the zxid that its next read must reflect. */
   readonly #lastWritten = new Map<bigint, Zxid>();
   readonly #lastSeen = new Map<bigint, Zxid>();
 
-  constructor(calls: readonly Call[], history: CommittedHistory) {
+  constructor(calls: readonly Call[], history: CommittedHistory, ordersUnknownWrites: boolean) {
+    this.#ordersUnknownWrites = ordersUnknownWrites;
     this.#calls = calls;
     this.#writes = calls.filter((call) => call.kind === "write");
     this.#history = history;
@@ -74,7 +82,7 @@ class OutcomeChecker {
     const last = this.#lastWritten.get(txn.sessionId) ?? 0;
     if (txn.zxid <= last)
       this.#fail("writes keep their order", write, `is ${id(txn)}, but an earlier call is 0x${zxidHex(last)}`);
-    this.#lastWritten.set(txn.sessionId, txn.zxid);
+    if (hasResult || this.#ordersUnknownWrites) this.#lastWritten.set(txn.sessionId, txn.zxid);
     const expected = expectedResult(write.parts, txn, this.#history);
     if (!hasChanges(txn, expected))
       this.#fail("a write has the requested effect", write, `is ${show(txn.effects)} instead of ${show(expected)}`);

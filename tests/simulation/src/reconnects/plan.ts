@@ -101,6 +101,17 @@ export function clientServersOf({ clientServers, voters, observers }: Plan): rea
   return clientServers.length > 0 ? clientServers : Array.from({ length: voters + observers }, (_, index) => index + 1);
 }
 
+/**
+ * Whether a write with an unknown outcome may be applied after later ones. The leader cannot tell an observer master from
+ * its observers, so only a write stream fences the late writes of a session that moves between them. A connection has no
+ * stream on a server without extensions, in a local session, or if its openStream was throttled.
+ */
+export function hasUnfencedMoves({ settings, withoutExtensions }: Plan): boolean {
+  const has = (key: string): boolean => settings.some((line) => line.startsWith(`${key}=`));
+  const mayLackStream = withoutExtensions.length > 0 || has("localSessionsEnabled") || has("throttled_op_wait_time");
+  return has("observerMasterPort") && mayLackStream;
+}
+
 /** Generates the zoo.cfg of server `id`. */
 export function configOf(id: number, { voters, observers, settings, withoutExtensions }: Plan): string {
   const lines = [

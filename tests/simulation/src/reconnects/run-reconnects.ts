@@ -14,7 +14,15 @@ import { type Call, TAG } from "./calls.ts";
 import { checkEvents, eventsOf } from "./check-events.ts";
 import { checkOutcomes } from "./check-outcomes.ts";
 import { coverageOf } from "./coverage.ts";
-import { clientServersOf, configOf, drawPlan, type Plan, type ReconnectFault, TICK_MS } from "./plan.ts";
+import {
+  clientServersOf,
+  configOf,
+  drawPlan,
+  hasUnfencedMoves,
+  type Plan,
+  type ReconnectFault,
+  TICK_MS,
+} from "./plan.ts";
 import { ReconnectFaults } from "./reconnect-faults.ts";
 import { ReconnectingClient } from "./reconnecting-client.ts";
 
@@ -157,7 +165,7 @@ class ReconnectsRun {
     const history = this.#history;
     const events = eventsOf(history);
     for (const { calls, watches } of this.#clients) {
-      const zxids = checkOutcomes(calls, history);
+      const zxids = checkOutcomes(calls, history, !hasUnfencedMoves(this.#plan));
       for (const watch of watches) checkEvents(watch, { history, events, zxids });
     }
     const names = new Set(this.#clients.flatMap(({ calls }) => calls.map(({ name }) => `<${name}>`)));
