@@ -4,6 +4,7 @@ import { archive } from "./archive.ts";
 import { changes } from "./changes.ts";
 import { curves } from "./curves.ts";
 import { ensemble } from "./ensemble.ts";
+import { extensions } from "./extensions.ts";
 import { failover } from "./failover.ts";
 import { logs } from "./logs.ts";
 import { memory } from "./memory.ts";
@@ -34,6 +35,7 @@ export const suites: readonly Suite[] = [
   start,
   ...workloadSuites,
   recipes,
+  extensions,
   logs,
   ...shellSuites,
   curves,
