@@ -37,6 +37,9 @@ const UNLIMITED_ATTEMPTS = 0;
 /** How often servers that have not answered are dialled again, independently of the election's own backoff. */
 const REDIAL_INTERVAL_MS = 1000;
 
+/** How often an observer asks the voters without protocol extensions whether they have been upgraded. */
+const UPGRADE_POLL_INTERVAL_MS = 30_000;
+
 export interface ElectionDriverOptions {
   readonly config: ServerConfig;
   readonly environment: ServerEnvironment;
@@ -74,6 +77,9 @@ export class ElectionDriver {
   #redialTimer: Timer | null = null;
   /** The members whose latest notification did not announce the protocol extensions. */
   readonly #withoutExtensions = new Set<number>();
+  /** The voters whose next notification from this server asks for a reply. */
+  readonly #polled = new Set<number>();
+  #upgradePollTimer: Timer | null = null;
 
   constructor({
     config,
@@ -159,6 +165,21 @@ export class ElectionDriver {
     return this.#membership.voters.some((id) => this.#withoutExtensions.has(id));
   }
 
+  /** A voter that restarts notifies only the other voters, so an observer has to ask. */
+  #scheduleUpgradePoll(): void {
+    const isNeeded = this.#config.extensionsEnabled && this.#membership.role === Role.observer;
+    if (this.#upgradePollTimer !== null || !isNeeded || !this.hasVoterWithoutExtensions) return;
+    const poll = (): void => {
+      this.#upgradePollTimer = null;
+      for (const to of this.#membership.voters.filter((id) => this.#withoutExtensions.has(id))) {
+        this.#polled.add(to);
+        this.#driver.input({ type: "announce", to });
+      }
+      this.#scheduleUpgradePoll();
+    };
+    this.#upgradePollTimer = this.#clock.setTimer(UPGRADE_POLL_INTERVAL_MS, poll, { background: true });
+  }
+
   /** The IP address at which a server last answered, if it can be dialled there. */
   knownIp(serverId: number): string | undefined {
     return this.#transport.knownIp(serverId);
@@ -241,6 +262,7 @@ export class ElectionDriver {
   async close(): Promise<void> {
     this.#driver.stop();
     this.#redialTimer?.cancel();
+    this.#upgradePollTimer?.cancel();
     this.#oracle?.stop();
     await this.#transport.close();
   }
@@ -284,6 +306,7 @@ export class ElectionDriver {
     this.#reachability?.recordAnswer(from);
     if (hasCapability(notification.extension, Capability.protocolExtensions)) this.#withoutExtensions.delete(from);
     else if (this.#membership.members.has(from)) this.#withoutExtensions.add(from);
+    this.#scheduleUpgradePoll();
     this.#driver.input({ type: "notification", from, ...screened });
     // This reply cannot ask for another one, because its recipient has now answered.
     if (notification.extension?.wantsReply) this.#driver.input({ type: "announce", to: from });
@@ -294,7 +317,7 @@ export class ElectionDriver {
       capabilities: ownCapabilities(this.#config.extensionsEnabled),
       clusterId: this.#voter().clusterId ?? undefined,
       serverId: this.#membership.id,
-      wantsReply: this.unreachedVoters?.includes(to) || undefined,
+      wantsReply: this.#polled.delete(to) || this.unreachedVoters?.includes(to) || undefined,
     };
     this.#transport.send(to, encodeNotification({ ...notification, extension }));
   }

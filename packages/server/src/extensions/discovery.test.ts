@@ -107,6 +107,8 @@ test("Keeper's nodes appear when the last voter has enabled the extensions", asy
   ensemble.member(2).settings = {};
   await ensemble.restart(ensemble.member(2));
   await ensemble.waitUntilServing();
+  // The observer learns of the change at its next poll.
+  await ensemble.run(30_000);
   for (const member of ensemble.members) {
     const client = await ensemble.client(member);
     assert.equal(await client.outcome(getData(VirtualPath.keeperFeatureFlags)), "OK", `server ${member.id}`);
