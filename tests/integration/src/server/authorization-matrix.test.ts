@@ -265,7 +265,7 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
   error: notForClients(() => encodeRequest(OpCode.error, int, 0)),
 };
 
-const EXTENDED_EXPECTATIONS: Partial<Record<keyof typeof ExtendedOp, readonly Expectation[]>> = {
+const EXTENDED_EXPECTATIONS: Record<keyof typeof ExtendedOp, readonly Expectation[]> = {
   listChildren: [
     { name: "first page", afterCzxid: -1, maxCzxid: -1 },
     { name: "later page", afterCzxid: 1, maxCzxid: -1 },
