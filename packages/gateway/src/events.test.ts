@@ -91,6 +91,20 @@ test("without replay, resuming from an old zxid yields a gap, unless the node's 
   assert.deepEqual(await poll(`/v1/events/?recursive=true&wait=0&since=${zxid}`), ["gap /"]);
 });
 
+for (const [extensionsEnabled, expected] of [
+  [true, "childrenChanged /a 1"],
+  [false, "gap /a"],
+] as const) {
+  test(`a reader of one node that stopped within a multi gets ${expected}`, async (t) => {
+    const fixture = await startGateway(t, {}, { settings: { extensionsEnabled } });
+    const zk = await fixture.server.connect();
+    await zk.create("/a");
+    const [{ mzxid }] = await zk.multi().setData("/a", "1").create("/a/b").commit();
+    const response = await fixture.send("GET", `/v1/events/a?wait=0&since=${mzxid}.0`);
+    assert.deepEqual(((await response.json()) as { events: Change[] }).events.map(summarize), [expected]);
+  });
+}
+
 test("a long poll returns on the next change", async (t) => {
   const fixture = await startGateway(t);
   await put(fixture, "/a", "0");

@@ -118,6 +118,11 @@ export function eventOf({ bytes }: Entry): unknown {
   return JSON.parse(text.slice(text.indexOf("{")));
 }
 
+/** The last transaction of which a reader at this ID is sure to have all events. It may have stopped within a multi. */
+export function lastCompleteZxid({ zxid, nth }: EventId): number {
+  return Number.isFinite(nth) ? Math.max(0, zxid - 1) : zxid;
+}
+
 export function isAfter(a: EventId, b: EventId): boolean {
   return a.zxid > b.zxid || (a.zxid === b.zxid && a.nth > b.nth);
 }

@@ -2,7 +2,7 @@ import { RequestError, type ZooKeeper } from "@vivarium/client";
 import { Fifo } from "@vivarium/core/base";
 import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
 import { bytesOfPending, MAX_PENDING, nodeStateOf, type Pending } from "./feed.ts";
-import { type Entry, type EventId, endOfTransaction, eventBytes, isAfter } from "./journal.ts";
+import { type Entry, type EventId, endOfTransaction, eventBytes, isAfter, lastCompleteZxid } from "./journal.ts";
 
 /** The limits on encoded events that wait for the reader. They are also the size of one long-polling response. */
 const BATCH = { entries: 1000, bytes: 1 << 20 };
@@ -91,8 +91,7 @@ export class Replay {
     let last = endOfTransaction(0);
     const watch = await this.#zk.addWatch(path, {
       recursive,
-      // The reader may have stopped within a transaction.
-      since: Number.isFinite(since.nth) ? Math.max(0, since.zxid - 1) : since.zxid,
+      since: lastCompleteZxid(since),
       signal: this.#closing.signal,
       listener: (event) => {
         if (event.type === "gap" || event.type === "lost" || event.zxid === null) return this.close();

@@ -3,7 +3,14 @@
 import { NoAuthError, RequestError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { eventStream } from "../events/event-stream.ts";
-import { type EventId, endOfTransaction, eventOf, formatEventId, parseEventId } from "../events/journal.ts";
+import {
+  type EventId,
+  endOfTransaction,
+  eventOf,
+  formatEventId,
+  lastCompleteZxid,
+  parseEventId,
+} from "../events/journal.ts";
 import { Reader } from "../events/reader.ts";
 import { Replay } from "../events/replay.ts";
 import { Problem } from "../problem.ts";
@@ -72,15 +79,14 @@ async function readerOf(
     return reader;
   }
   if (!reader.hasMissed) return reader;
-  const hasNoChange = !recursive && (await isUnchanged(zk, path, since));
-  // The Stat cannot show whether the reader has seen all events of the transaction at which it stopped.
-  if (!hasNoChange || Number.isFinite(since.nth)) {
-    const replay = new Replay(zk, { path, recursive, since, owner: exchange.client, budget: feeds.budget });
-    exchange.onFinished(() => replay.close());
-    await replay.start();
-    if (!replay.hasFailed) reader.fillGap(replay);
+  if (!recursive && (await isUnchanged(zk, path, since))) {
+    reader.clearGap();
+    return reader;
   }
-  if (hasNoChange) reader.clearGap();
+  const replay = new Replay(zk, { path, recursive, since, owner: exchange.client, budget: feeds.budget });
+  exchange.onFinished(() => replay.close());
+  await replay.start();
+  if (!replay.hasFailed) reader.fillGap(replay);
   return reader;
 }
 
@@ -101,10 +107,11 @@ async function hasReached(zk: ZooKeeper, { zxid }: EventId): Promise<boolean> {
 }
 
 /**
- * Whether the znode's Stat shows no change after the given zxid. A missing znode could have been deleted at any time,
+ * Whether the znode's Stat shows no change after the given event. A missing znode could have been deleted at any time,
  * so it counts as changed.
  */
-async function isUnchanged(zk: ZooKeeper, path: string, { zxid }: EventId): Promise<boolean> {
+async function isUnchanged(zk: ZooKeeper, path: string, since: EventId): Promise<boolean> {
+  const zxid = lastCompleteZxid(since);
   const stat = await zk.exists(path).catch((error) => {
     // One unreadable znode must not fail a stream that covers others.
     if (error instanceof NoAuthError) return null;
