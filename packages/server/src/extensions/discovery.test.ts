@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
-import { ExtendedOp, Feature, GetDataResponse, VirtualPath } from "@vivarium/core/protocol";
+import { ExtendedOp, Feature, GetDataResponse, Perms, VirtualPath } from "@vivarium/core/protocol";
 import { create, dataOf, exists, getChildren, getData, type RawClient, raw } from "@vivarium/test-support";
 import { Ensemble } from "../ensemble/testing/ensemble.ts";
 import { TestBed } from "../service/testing/test-bed.ts";
@@ -41,7 +41,7 @@ for (const [extendedTypesEnabled, flags] of [
   });
 }
 
-test("virtual nodes are not in the tree, and a real node at the same path takes precedence", async () => {
+test("virtual nodes are not in the tree, and a real node at one of Keeper's paths takes precedence", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   for (const path of Object.values(VirtualPath)) assert.equal(await client.outcome(exists(path)), "NONODE");
@@ -52,6 +52,23 @@ test("virtual nodes are not in the tree, and a real node at the same path takes 
   assert.equal(dataOf(await client.call(getData(VirtualPath.keeperFeatureFlags))), "real");
   await bed.stop();
 });
+
+for (const perms of [Perms.ALL, Perms.DELETE]) {
+  test(`a real /zookeeper/extensions with permissions ${perms} does not hide the features`, async () => {
+    const bed = await TestBed.start();
+    const attacker = await bed.client();
+    const acl = [{ perms, id: { scheme: "world", id: "anyone" } }];
+    assert.equal(await attacker.outcome(create(VirtualPath.extensions, { data: "real", acl })), "OK");
+    const client = await bed.client();
+    assert.deepEqual(await featuresOf(client), ALL_FEATURES);
+    assert.equal((await read(client, VirtualPath.extensions)).stat.czxid, -1);
+    for (const path of ["/zookeeper/extensionz", "/zookeeper/extensions2"]) {
+      await client.call(create(path, { data: "real" }));
+      assert.equal(dataOf(await client.call(getData(path))), "real");
+    }
+    await bed.stop();
+  });
+}
 
 test("with extensionsEnabled=false, there are no virtual nodes and every extended request closes the connection", async () => {
   const bed = await TestBed.start({ extensionsEnabled: false });

@@ -44,6 +44,8 @@ const KEEPER_FLAGS = {
 
 const PATH_LENGTHS = new Set(Object.values(VirtualPath).map((path) => path.length));
 
+const EXTENSIONS_PATH = ascii(VirtualPath.extensions);
+
 const VIRTUAL_STAT: Stat = {
   czxid: VIRTUAL_CZXID,
   mzxid: 0,
@@ -59,7 +61,20 @@ const VIRTUAL_STAT: Stat = {
 };
 
 /**
- * Answers a getData request for a path that the tree does not have. A virtual node has no ACL and sets no watch.
+ * Whether a getData request is well-formed and reads `/zookeeper/extensions`. It does not move the reader, and one
+ * comparison rejects a path of any other length.
+ */
+export function readsExtensionsNode({ bytes, view, offset, end }: Reader): boolean {
+  const { length } = EXTENSIONS_PATH;
+  const pathAt = offset + 4;
+  // The watch flag follows the path.
+  if (end <= pathAt + length || view.getInt32(offset) !== length) return false;
+  for (let i = 0; i < length; i++) if (bytes[pathAt + i] !== EXTENSIONS_PATH[i]) return false;
+  return true;
+}
+
+/**
+ * Answers a getData request without looking at the tree. A virtual node has no ACL and sets no watch.
  *
  * @param reader positioned at a well-formed request
  * @returns OK if the path is a virtual node, otherwise NONODE

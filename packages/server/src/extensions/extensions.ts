@@ -2,7 +2,7 @@ import { ProtocolError, type Reader, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, Feature, OpCode } from "@vivarium/core/protocol";
 import type { ServerConfig } from "../config/index.ts";
 import type { AuthRegistry, DataTree, Reads } from "../tree/index.ts";
-import { type DiscoverySource, type ExtendedCaller, readVirtualNode } from "./discovery.ts";
+import { type DiscoverySource, type ExtendedCaller, readsExtensionsNode, readVirtualNode } from "./discovery.ts";
 import { EventHistory } from "./event-history.ts";
 import { KeeperChecks } from "./keeper-checks.ts";
 import { KeeperReads } from "./keeper-reads.ts";
@@ -131,7 +131,12 @@ export class Extensions implements DiscoverySource {
     }
   }
 
+  /**
+   * A real `/zookeeper/extensions` is ignored, or whoever creates it would disable the extensions for all clients. Keeper's
+   * paths are outside the reserved `/zookeeper`, so a real node there may be an application's data and takes precedence.
+   */
   #getData(caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+    if (readsExtensionsNode(reader)) return readVirtualNode(this, caller, reader, writer);
     const { offset } = reader;
     const err = this.#reads.execute(OpCode.getData, caller, reader, writer);
     if (err !== ErrorCode.NONODE) return err;

@@ -4,33 +4,40 @@ import { NoAuthError, type ZooKeeper } from "@vivarium/client";
 import { VirtualPath } from "@vivarium/core/protocol";
 import type { Finding } from "./finding.ts";
 
-/** The effect of a real node at each virtual path. */
-const EFFECTS = new Map<string, string>([
-  [VirtualPath.extensions, "Vivarium's client finds no extensions, and uses its fallbacks for Apache ZooKeeper."],
-  [VirtualPath.keeperFeatureFlags, "ClickHouse takes this node's data for the server's feature flags."],
-  [VirtualPath.keeperMaxRequestSize, "ClickHouse takes this node's data for the server's request size limit."],
+type Advice = Pick<Finding, "cause" | "evidence" | "remedy">;
+
+const keeperAdvice = (meaning: string): Advice => ({
+  cause: "This node hides the virtual node through which a Vivarium server announces ClickHouse Keeper's operations.",
+  evidence: [`ClickHouse takes this node's data for the server's ${meaning}.`],
+  remedy: "Delete the node, unless you created it to override what the servers announce.",
+});
+
+const ADVICE = new Map<string, Advice>([
+  [
+    VirtualPath.extensions,
+    {
+      cause:
+        "This node is hidden by the virtual node through which a Vivarium server announces its protocol extensions.",
+      evidence: [
+        "On a server with extensionsEnabled=true, getData returns the server's features, not this node's data.",
+      ],
+      remedy: "Delete the node. If an application needs its data, store that outside /zookeeper.",
+    },
+  ],
+  [VirtualPath.keeperFeatureFlags, keeperAdvice("feature flags")],
+  [VirtualPath.keeperMaxRequestSize, keeperAdvice("request size limit")],
 ]);
 
 /** Returns a finding if `path`, the path of an existing node, is a virtual path. */
 export function virtualPathFindings(path: string): Finding[] {
-  const effect = EFFECTS.get(path);
-  if (effect === undefined) return [];
-  return [
-    {
-      kind: "virtual-path",
-      severity: "warning",
-      where: path,
-      cause: "This node hides the virtual node through which a Vivarium server announces its protocol extensions.",
-      evidence: [effect],
-      remedy: "Delete the node, unless you created it to override what the servers announce.",
-    },
-  ];
+  const advice = ADVICE.get(path);
+  return advice === undefined ? [] : [{ kind: "virtual-path", severity: "warning", where: path, ...advice }];
 }
 
 /** Checks a live tree. Virtual nodes answer only getData, so `exists` sees only real ones. */
 export async function examineVirtualPaths(zk: ZooKeeper): Promise<Finding[]> {
   const findings: Finding[] = [];
-  for (const path of EFFECTS.keys()) if (await isRealNode(zk, path)) findings.push(...virtualPathFindings(path));
+  for (const path of ADVICE.keys()) if (await isRealNode(zk, path)) findings.push(...virtualPathFindings(path));
   return findings;
 }
 
