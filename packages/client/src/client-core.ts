@@ -8,7 +8,14 @@ import { type AuthCredential, Credential } from "./credentials.ts";
 import { sessionEventWhere, type WaitOptions, withDeadline } from "./deadline.ts";
 import { traceRequest, tracing } from "./diagnostics.ts";
 import { Driver } from "./driver.ts";
-import { abortError, markMayHaveHappened, RequestError, RequestTimeoutError, requestError } from "./errors.ts";
+import {
+  abortError,
+  ConnectionLossError,
+  markMayHaveHappened,
+  RequestError,
+  RequestTimeoutError,
+  requestError,
+} from "./errors.ts";
 import { type GetDataResult, operations } from "./operations.ts";
 import type { Settings } from "./options.ts";
 import { type ErrorSource, Request, rejectInCallersStack } from "./request.ts";
@@ -65,7 +72,9 @@ export class ClientCore {
       (result) => this.#servers.mergeConfig((result as GetDataResult).data?.toString("utf8") ?? ""),
       // Servers before 3.5 have no such node, and others may deny access. The client then uses only the user's server
       // list.
-      () => undefined,
+      (error) => {
+        if (error instanceof ConnectionLossError) this.#trackConfig();
+      },
     );
   }
 

@@ -199,7 +199,8 @@ export class Exchange {
 
   /** Sends queued requests until `maxInFlight` or the output limit is reached. */
   sendQueued(nowMs: number): void {
-    while (this.#hasCapacity) {
+    // Resends ignore the output limit. Otherwise one could still be waiting when an earlier one fails, and be sent later.
+    while (this.#hasCapacity || this.queue.isResendNext) {
       const request = this.queue.nextToSend();
       if (request === undefined) break;
       if (request instanceof QueuedCredential) {

@@ -51,6 +51,11 @@ export class RequestQueue {
     return this.waiting === 0 && !this.#isHeld && this.#inFlight.length < this.#options.maxInFlight;
   }
 
+  /** Whether the first waiting request has been in flight before. */
+  get isResendNext(): boolean {
+    return (this.#waiting.peek()?.attempts ?? 0) > 0;
+  }
+
   get isHeld(): boolean {
     return this.#isHeld;
   }

@@ -217,6 +217,8 @@ export class SessionMachine implements ExchangeOwner {
     this.#checkClock(nowMs);
     this.#clock.recordReceive(nowMs);
     this.#exchange.append(chunk);
+    // After a process pause, input can precede the timer. A write must not be resent after its deadline.
+    if (this.#exchange.queue.interrupted.length > 0) this.#exchange.queue.failTimedOut(nowMs);
     try {
       if (this.#phase === "handshake") {
         const response = this.#exchange.readConnect();

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, encode, Reader } from "@vivarium/core/jute";
-import { ErrorCode, OpenStreamRequest, OpenStreamResponse, Stat, type WriteOutcome } from "@vivarium/core/protocol";
+import {
+  CONFIG_PATH,
+  ErrorCode,
+  EventType,
+  OpenStreamRequest,
+  OpenStreamResponse,
+  Stat,
+  type WriteOutcome,
+} from "@vivarium/core/protocol";
 import { type CallOptions, type ClientOptions, RequestError, type ZooKeeper } from "../index.ts";
 import { SEND_ONCE } from "../retry.ts";
 import { startHarness } from "../testing/harness.ts";
@@ -345,6 +353,43 @@ test("after resolveTimeoutMs the outcome is unknown, and a late reply causes no 
   answerOpenStream(server.received.at(-1)?.xid ?? 0);
   await Promise.all([zk.getData("/r"), run(1)]);
   assert.deepEqual(resent(), ["/r"]);
+});
+
+test("a write is not resent if its deadline passed while the process was paused", async () => {
+  const { zk, clock, server, history, answerOpenStream, reconnect, resent, run } = await startStream();
+  const tracked = [call(zk, "/w1", { timeoutMs: 1100 }), call(zk, "/w2")].map(track);
+  history.isSilent = true;
+  await reconnect();
+  answerOpenStream(server.received.at(-1)?.xid ?? 0);
+  // After the pause, the client reads the reply before its timer fires.
+  const unpausedMs = clock.monotonicMs.bind(clock);
+  clock.monotonicMs = () => unpausedMs() + 200;
+  await run(500);
+  assert.deepEqual([tracked.map(({ result }) => result).join(" "), resent()], ["RequestTimeout? ConnectionLoss", []]);
+});
+
+test("resends that exceed the output limit are sent together, so that an abort cannot leave a gap", async () => {
+  const { zk, log, reconnect, resent, run } = await startStream();
+  const controller = new AbortController();
+  void call(zk, "/w1").then(() => controller.abort());
+  for (const path of ["/w2", "/w3"]) track(zk.setData(path, Buffer.alloc(600_000)));
+  track(call(zk, "/w4", { signal: controller.signal }));
+  track(call(zk, "/w5"));
+  await run(1);
+  log("/w1");
+  await reconnect();
+  assert.deepEqual(resent(), ["/w2", "/w3", "/w4", "/w5"]);
+});
+
+test("trackConfig reads the configuration again if a logged write has overtaken its read", async () => {
+  const { zk, log, reconnect, resent, run, server } = await startStream({ trackConfig: true });
+  server.last.notify(EventType.NodeDataChanged, CONFIG_PATH);
+  await run(1);
+  track(call(zk, "/w"));
+  await run(1);
+  log("/w");
+  await reconnect();
+  assert.deepEqual(resent(), [CONFIG_PATH]);
 });
 
 test("a write is not resolved or resent in a renewed session", async () => {
