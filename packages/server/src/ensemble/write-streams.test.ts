@@ -25,6 +25,7 @@ import {
   outcomesOf,
   type RawClient,
   raw,
+  reconfig,
   remove,
   setACL,
   setData,
@@ -250,3 +251,27 @@ test("a write under a leader without extensions is not taken for a write of the 
   assert.deepEqual((await connect(ensemble, follower, old)).outcomes, []);
   await ensemble.end();
 });
+
+const RECONFIGS = {
+  "removes a follower": (_: Member, other: Member) => ({ leavingServers: `${other.id}` }),
+  "removes the leader": (leader: Member) => ({ leavingServers: `${leader.id}` }),
+  "names the next leader": (_: Member, other: Member) => ({ joiningServers: `leader=${other.id}` }),
+};
+for (const [name, change] of Object.entries(RECONFIGS)) {
+  test(`a reconfig that ${name} is resolved, and so are the writes around it`, async () => {
+    const ensemble = await Ensemble.start({ settings: { reconfigEnabled: true, skipACL: "yes" } });
+    const [member, other] = ensemble.followers as [Member, Member];
+    const old = await connect(ensemble, member);
+    old.client.sendBatch(create("/before"), reconfig(change(ensemble.leader, other)), create("/after"));
+    await ensemble.run(3000);
+    const { client, outcomes } = await connect(ensemble, member, old);
+    assert.ok(outcomes !== "unknown");
+    assert.deepEqual(outcomes.slice(0, old.client.replies.length), old.client.replies);
+    const hasAfter = (await client.outcome(exists("/after"))) === "OK";
+    assert.deepEqual(
+      outcomes.map(({ err }) => err),
+      Array(hasAfter ? 3 : 2).fill(ErrorCode.OK),
+    );
+    await ensemble.end();
+  });
+}
