@@ -170,12 +170,13 @@ test("restoring a downloaded snapshot discards later writes", async (t) => {
   const fixture = await start(t, { ...superUser, "admin.rateLimiterIntervalInMS": "0" });
   const zk = await connect(`127.0.0.1:${fixture.server.address.port}`);
   t.after(() => zk.close());
+  // The log holds the session, the marker of its write stream, and this write.
   await zk.create("/kept", "x");
   const taken = await fixture.request("/commands/snapshot", { headers: asSuperuser });
   const snapshot = new Uint8Array(await taken.arrayBuffer());
   assert.deepEqual(
     [taken.status, taken.headers.get("last_zxid"), taken.headers.get("snapshot_size")],
-    [200, "0x2", String(snapshot.length)],
+    [200, "0x3", String(snapshot.length)],
   );
   await zk.create("/lost");
   const post = (body: Uint8Array<ArrayBuffer>) =>
@@ -183,7 +184,7 @@ test("restoring a downloaded snapshot discards later writes", async (t) => {
   assert.equal((await post(snapshot.slice(0, 200))).status, 500);
   assert.notEqual(await zk.exists("/lost"), null, "a corrupt snapshot changes nothing");
   const restored = await post(snapshot);
-  assert.deepEqual(await restored.json(), { last_zxid: 2, command: "restore", error: null });
+  assert.deepEqual(await restored.json(), { last_zxid: 3, command: "restore", error: null });
   const newClient = await connect(`127.0.0.1:${fixture.server.address.port}`);
   t.after(() => newClient.close());
   assert.deepEqual([String((await newClient.getData("/kept")).data), await newClient.exists("/lost")], ["x", null]);
@@ -283,9 +284,9 @@ test("the files command serves byte ranges of data files, and no other files", a
   const requestFiles = (query: string, headers = asSuperuser) =>
     fixture.request(`/commands/files${query}`, { headers });
   assert.equal((await fixture.request("/commands/files")).status, 401);
-  const listing = { last_zxid: "0x2", files: ["log.1", "snapshot.0"], command: "files", error: null };
+  const listing = { last_zxid: "0x3", files: ["log.1", "snapshot.0"], command: "files", error: null };
   assert.deepEqual(await (await requestFiles("")).json(), listing);
-  const synced = { ...listing, server_state: "standalone", latest_zxid: "0x2" };
+  const synced = { ...listing, server_state: "standalone", latest_zxid: "0x3" };
   assert.deepEqual(await (await requestFiles("?sync=true")).json(), synced);
   const log = await requestFiles("?name=log.1");
   const contents = Buffer.from(await log.arrayBuffer());

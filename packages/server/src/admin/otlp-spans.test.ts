@@ -61,7 +61,8 @@ test("otlp.sampleRate traces the requests of clients that send no trace context"
   const { sent } = await trace(t, { "otlp.sampleRate": "1" }, false);
   assert.deepEqual(
     (await sent).map((span) => span.parentSpanId ?? attributeOf(span, "zookeeper.path")),
-    ["/a", "/none", "/"],
+    // The requests without a path are openStream and closeSession.
+    ["/zookeeper/extensions", "/", "/a", "/none", "/"],
   );
 });
 

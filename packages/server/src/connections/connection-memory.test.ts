@@ -29,6 +29,8 @@ function partialFrame(): Uint8Array {
 interface Attack {
   /** The action of each attacker. On its own it stays within every per-connection limit. */
   each(attacker: RawClient, index: number): unknown;
+  /** The address of the well-behaved client. Default: that of the attackers. */
+  readonly normalAddress?: string;
   before?(bed: TestBed): void;
   after?(normalClient: RawClient): Promise<void>;
 }
@@ -42,6 +44,8 @@ const ATTACKS: Record<string, Attack> = {
     },
   },
   "unread watch events": {
+    // The writer briefly holds the long path twice, in its request and its reply, which is more than any one attacker.
+    normalAddress: "10.0.1.1",
     async each(attacker) {
       await attacker.call(addWatch(LONG_PATH.slice(0, 1), 1));
       attacker.connection.pause();
@@ -65,7 +69,7 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
   test(`${name} of many connections stay within the memory budget, and a well-behaved client is not shed`, async () => {
     const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0, "auth.bytesPerSecond": 0 });
     const { budget } = bed.running.status();
-    const normalClient = await bed.client();
+    const normalClient = await bed.client(attack.normalAddress === undefined ? {} : { address: attack.normalAddress });
     await normalClient.call(create("/big", { data: new Uint8Array(500_000) }));
     await normalClient.call(create("/small"));
     const attackers: RawClient[] = [];
@@ -89,8 +93,9 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
 
     for (const client of [normalClient, ...attackers]) client.connection.destroy();
     await bed.settle();
-    assert.equal(budget.usedBytes, 0);
+    assert.equal(budget.usedBytes, budget.usedBytesOf("history"));
     await bed.stop();
+    assert.equal(budget.usedBytes, 0);
   });
 }
 

@@ -24,7 +24,7 @@ async function startWithSnapshots(t: TestContext) {
   const settings = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0", forceSync: "no" };
   const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
   const server = await startServer({ config, logger: silentLogger });
-  const zk = await connect(`127.0.0.1:${server.address.port}`);
+  const zk = await connect(`127.0.0.1:${server.address.port}`, { resolveWrites: false });
   for (let i = 0; i < 5; i++) {
     await zk.create(`/n${i}`);
     await server.status().takeSnapshot();
