@@ -17,8 +17,10 @@ export interface Transmission {
   readonly sessionId: bigint;
   readonly xid: number;
   readonly atMs: number;
-  /** True once the reply with this xid has arrived on this connection. */
-  isAnswered: boolean;
+  /** The last committed zxid when it was sent. */
+  readonly committedZxid: Zxid;
+  /** The zxid in the reply with this xid, or null until that reply has arrived on this connection. */
+  replyZxid: Zxid | null;
 }
 
 /** What the caller was told. */
@@ -83,7 +85,7 @@ export interface WatchRecord {
 
 /** Whether the write was still unanswered when a connection on which it was sent ended. */
 export function isInterrupted({ transmissions }: Write): boolean {
-  return transmissions.some(({ isAnswered }) => !isAnswered);
+  return transmissions.some(({ replyZxid }) => replyZxid === null);
 }
 
 /** The text in the data of a write that identifies it, on the wire and in the log. */

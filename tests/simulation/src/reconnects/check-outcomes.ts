@@ -3,7 +3,7 @@ import { ErrorCode, errorName, OpCode, type Stat, type Zxid, zxidHex } from "@vi
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { type CommittedTxn, text } from "../checkers/committed-txn.ts";
 import { violation } from "../checkers/violation.ts";
-import { type Call, type Completion, describeCall, type Read, TAG, type Write } from "./calls.ts";
+import { type Call, type Completion, describeCall, type Read, TAG, type Transmission, type Write } from "./calls.ts";
 import { type ExpectedResult, expectedResult, nodeAt, statOf } from "./expected-result.ts";
 
 /** For each call with a result, the earliest zxid at which the tree can have given that result. */
@@ -96,16 +96,17 @@ class OutcomeChecker {
   }
 
   /**
-   * Finds the transaction of a write that failed or changed nothing, and whose data is therefore not in the log. It is
-   * the session's first transaction after its previous write at which the model gives the reported outcome.
+   * Finds the transaction of a write that failed or changed nothing, and whose data is therefore not in the log. It must
+   * belong to the write's last transmission, and the model must give the reported outcome there. The outcome alone does
+   * not identify it, because an earlier write with an unknown outcome may have failed in the same way.
    */
   #findTxnWithoutEffects(write: Write): CommittedTxn | undefined {
     const { outcome } = completionOf(write);
-    const sessionId = write.transmissions[0]?.sessionId ?? 0n;
-    const after = Math.max(write.committedZxid, this.#lastWritten.get(sessionId) ?? 0);
+    const sent = write.transmissions.at(-1);
+    if (sent === undefined) return undefined;
     const failure = outcome.kind === "rejected" ? { code: outcome.code, index: outcome.index } : null;
     return this.#history.transactions.find((txn) => {
-      if (txn.zxid <= after || txn.sessionId !== sessionId || txn.effects.length > 0) return false;
+      if (!isTxnOf(txn, sent) || txn.effects.length > 0) return false;
       if (txn.errorCode !== (failure?.code ?? ErrorCode.OK)) return false;
       if (failure === null && txn.type !== OpCode.multi) return false;
       const expected = expectedResult(write.parts, txn, this.#history);
@@ -118,12 +119,12 @@ class OutcomeChecker {
     for (const [index, resent] of write.transmissions.entries()) {
       const lost = write.transmissions[index - 1];
       if (lost === undefined) continue;
-      if (lost.isAnswered) this.#fail(rule, write, "was resent after its reply had arrived");
+      if (lost.replyZxid !== null) this.#fail(rule, write, "was resent after its reply had arrived");
       if (resent.sessionId !== lost.sessionId) this.#fail(rule, write, "was resent in another session");
       if (resent.atMs > completionOf(write).atMs) this.#fail(rule, write, "was resent after the call had ended");
       for (const earlier of this.#writes.slice(0, this.#writes.indexOf(write))) {
         const last = earlier.transmissions.at(-1);
-        if (last?.connection !== lost.connection || last.isAnswered) continue;
+        if (last?.connection !== lost.connection || last.replyZxid !== null) continue;
         const { kind } = completionOf(earlier).outcome;
         if (kind === "unknown" || kind === "notApplied")
           this.#fail(rule, write, `was resent although the earlier ${earlier.name} ended as ${kind}`);
@@ -161,6 +162,15 @@ function isEffectOf({ effects, sessionId }: CommittedTxn, { name, parts, isMulti
     return effects.some((effect) => effect.kind !== "delete" && TAG.exec(effect.data)?.[1] === name);
   if (effects.at(-1)?.path !== part.path || effects.some(({ kind }) => kind !== "delete")) return false;
   return transmissions.some((transmission) => transmission.sessionId === sessionId);
+}
+
+/**
+ * Whether a transmission that led to a result was logged as this transaction. A reply names the zxid. Without a reply,
+ * the result came from write resolution, and a write of a stream is logged with its xid.
+ */
+function isTxnOf(txn: CommittedTxn, { sessionId, xid, committedZxid, replyZxid }: Transmission): boolean {
+  if (txn.sessionId !== sessionId || txn.zxid <= committedZxid) return false;
+  return replyZxid === null ? txn.cxid === xid : txn.zxid === replyZxid;
 }
 
 /** Compares without order, because a recursive delete may remove siblings in any order. */

@@ -293,7 +293,7 @@ export class ReconnectingClient {
   // --- Connections
 
   #connect(target: ConnectOptions): TappedConnection {
-    const { sim } = this.#options;
+    const { sim, history } = this.#options;
     const connection = ++this.#connections;
     const byXid = new Map<number, Transmission>();
     this.connection = new TappedConnection(this.machine.network.connect(target), this.machine.clock, {
@@ -306,7 +306,8 @@ export class ReconnectingClient {
           sessionId: this.zk.session.id,
           xid,
           atMs: sim.loop.nowMs,
-          isAnswered: false,
+          committedZxid: history.lastZxid,
+          replyZxid: null,
         };
         write.transmissions.push(transmission);
         byXid.set(xid, transmission);
@@ -315,7 +316,7 @@ export class ReconnectingClient {
       },
       received: (frame) => {
         const transmission = byXid.get(frame.readInt32BE(0));
-        if (transmission !== undefined) transmission.isAnswered = true;
+        if (transmission !== undefined) transmission.replyZxid = Number(frame.readBigInt64BE(4));
       },
     });
     return this.connection;
