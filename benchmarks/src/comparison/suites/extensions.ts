@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { type AddressInfo, createConnection, createServer, type Socket } from "node:net";
-import { connect, type ZooKeeper } from "@vivarium/client";
+import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
 import { TreeCache } from "@vivarium/recipes";
 import { milliseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { HOST } from "../server-probes.ts";
@@ -27,9 +27,10 @@ export const extensions: Suite = {
   rounds: allRounds,
   run: (context) =>
     withServer(context, async ({ port }) => {
-      await using zk = await connect(`${HOST}:${port}`);
-      await measureSubtreeCalls(context, zk);
-      await measureCacheRecovery(context, zk, port);
+      await withClient(port, {}, async (zk) => {
+        await measureSubtreeCalls(context, zk);
+        await measureCacheRecovery(context, zk, port);
+      });
       await measureWrites(context, port);
     }),
 };
@@ -52,10 +53,8 @@ async function measureSubtreeCalls({ record, setStatus }: RunContext, zk: ZooKee
 async function measureCacheRecovery({ record, setStatus }: RunContext, writer: ZooKeeper, port: number): Promise<void> {
   setStatus("cache recovery");
   await createChildren(writer, "/cached", CACHED_NODES);
-  await using relay = await Relay.start(port);
-  await using reader = await connect(`${HOST}:${relay.port}`);
-  await using cache = await new TreeCache(reader, "/cached").start();
-  const recoveryMs = await medianOf(async () => {
+  const relay = await Relay.start(port);
+  const recover = async (cache: TreeCache): Promise<number> => {
     relay.disconnect();
     let lastZxid = 0;
     for (let index = 0; index < CHANGED_NODES; index++) {
@@ -65,15 +64,18 @@ async function measureCacheRecovery({ record, setStatus }: RunContext, writer: Z
     return timed(async () => {
       while (!cache.isCurrent || cache.zxid < lastZxid) await new Promise(setImmediate);
     });
-  });
+  };
+  const recoveryMs = await withClient(relay.port, {}, async (reader) => {
+    const cache = await new TreeCache(reader, "/cached").start();
+    return medianOf(() => recover(cache)).finally(() => cache.close());
+  }).finally(() => relay.close());
   const title = `cache of ${CACHED_NODES} znodes recovers from a connection loss with ${CHANGED_NODES} changes`;
   record(milliseconds("extensions.cache", title, recoveryMs));
 }
 
 /** Measures what write resolution costs a client that never loses its connection. */
 async function measureWrites({ record, setStatus, scale }: RunContext, port: number): Promise<void> {
-  const writesPerSecond = async (resolveWrites: boolean): Promise<number> => {
-    await using zk = await connect(`${HOST}:${port}`, { resolveWrites });
+  const writesPerSecond = async (zk: ZooKeeper): Promise<number> => {
     const endMs = performance.now() + scale.seconds * 1000;
     let count = 0;
     const writeUntilEnd = async (_: unknown, index: number): Promise<void> => {
@@ -83,10 +85,16 @@ async function measureWrites({ record, setStatus, scale }: RunContext, port: num
     return count / scale.seconds;
   };
   setStatus("writes");
-  await writesPerSecond(true);
+  const measure = (resolveWrites: boolean) => withClient(port, { resolveWrites }, writesPerSecond);
+  await measure(true);
   const title = `writes of @vivarium/client, ${WRITES_IN_FLIGHT} in flight`;
-  record(opsPerSecond("extensions.writes.off", `${title}, resolveWrites: false`, await writesPerSecond(false)));
-  record(opsPerSecond("extensions.writes", title, await writesPerSecond(true)));
+  record(opsPerSecond("extensions.writes.off", `${title}, resolveWrites: false`, await measure(false)));
+  record(opsPerSecond("extensions.writes", title, await measure(true)));
+}
+
+async function withClient<T>(port: number, options: ClientOptions, work: (zk: ZooKeeper) => Promise<T>): Promise<T> {
+  const zk = await connect(`${HOST}:${port}`, options);
+  return work(zk).finally(() => zk.close());
 }
 
 async function createChildren(zk: ZooKeeper, parent: string, count: number): Promise<void> {
@@ -111,7 +119,7 @@ async function medianOf(measure: () => Promise<number>): Promise<number> {
 }
 
 /** Relays one client's connections to the server, and can hold the client's next connection back. */
-class Relay implements AsyncDisposable {
+class Relay {
   readonly #listener = createServer({ noDelay: true });
   readonly #serverPort: number;
   #sockets: Socket[] = [];
@@ -151,7 +159,7 @@ class Relay implements AsyncDisposable {
     client.pipe(server).pipe(client);
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     await once(this.#listener.close(), "close");
   }

@@ -46,7 +46,7 @@ test("virtual nodes are not in the tree, and a real node at one of Keeper's path
   const client = await bed.client();
   for (const path of Object.values(VirtualPath)) assert.equal(await client.outcome(exists(path)), "NONODE");
   assert.equal(await client.outcome(getChildren("/keeper")), "NONODE");
-  assert.equal(await client.outcome(getData("/keeper/feature_flagz")), "NONODE");
+  assert.equal(await client.outcome(getData("/keeper/missing_flags")), "NONODE");
   await client.call(create("/keeper"));
   await client.call(create(VirtualPath.keeperFeatureFlags, { data: "real" }));
   assert.equal(dataOf(await client.call(getData(VirtualPath.keeperFeatureFlags))), "real");

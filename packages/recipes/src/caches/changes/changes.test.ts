@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
+import type { Network } from "@vivarium/client";
 import { SessionExpiredError } from "@vivarium/client";
-import type { Connection, Network } from "@vivarium/core/runtime";
 import { recipeTest } from "../../testing/recipe-test.ts";
 import { type ChangeEvent, changes } from "../index.ts";
 
@@ -146,7 +146,7 @@ recipeTest(
   "caughtUp waits for the rest of a transaction that has arrived in part",
   async ({ server, zk, connect, advance }) => {
     const inner = server.clientOptions.network as Network;
-    let connection: Connection | undefined;
+    let connection: ReturnType<Network["connect"]> | undefined;
     const network = {
       listen: inner.listen.bind(inner),
       connect: (options: Parameters<Network["connect"]>[0]) => {
