@@ -26,6 +26,8 @@ export class ClusterClient {
     this.zk = new ZooKeeper(connectString, {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       renewSession: false,
+      // Scenarios decide which transactions exist. Write resolution would add markers and resend interrupted writes.
+      resolveWrites: false,
       readOnly,
       backoff: { maxMs: 20 },
       clock: this.machine.clock,

@@ -122,9 +122,9 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the connection is closed without a reply",
         file: "requests/reply-to-write.ts",
-        from: "connection.sendBuffer.finishReply(at, request.xid, zxid, err);",
+        from: "connection.sendBuffer.finishReply(at, request.xid, zxid, err, request.xidRest);",
         to: `if (request.type === OpCode.closeSession) connection.sendBuffer.out.truncate(at);
-          else connection.sendBuffer.finishReply(at, request.xid, zxid, err);`,
+          else connection.sendBuffer.finishReply(at, request.xid, zxid, err, request.xidRest);`,
         fails: /the reply precedes the close/,
       },
     ],
