@@ -86,7 +86,7 @@ const resolvedShare = ({ inDoubt, unknown }) => (inDoubt === 0 ? 0 : 1 - unknown
 const resolutionSummary = (report) => [
   ...commonSummary(report),
   `resolved               ${(100 * resolvedShare(report)).toFixed(2)}% of them; every outcome matched the final tree`,
-  `failed                 ${report.notApplied} reported as not applied, ${report.unknown} as unknown`,
+  `failed                 ${report.notApplied} rejected (the load includes conflicting creates) or not resent, ${report.unknown} unknown`,
 ];
 
 const TESTS = {
