@@ -252,12 +252,12 @@ test("a write under a leader without extensions is not taken for a write of the 
   await ensemble.end();
 });
 
-const RECONFIGS = {
+const MEMBERSHIP_CHANGES = {
   "removes a follower": (_: Member, other: Member) => ({ leavingServers: `${other.id}` }),
   "removes the leader": (leader: Member) => ({ leavingServers: `${leader.id}` }),
   "names the next leader": (_: Member, other: Member) => ({ joiningServers: `leader=${other.id}` }),
 };
-for (const [name, change] of Object.entries(RECONFIGS)) {
+for (const [name, change] of Object.entries(MEMBERSHIP_CHANGES)) {
   test(`a reconfig that ${name} is resolved, and so are the writes around it`, async () => {
     const ensemble = await Ensemble.start({ settings: { reconfigEnabled: true, skipACL: "yes" } });
     const [member, other] = ensemble.followers as [Member, Member];

@@ -62,7 +62,7 @@ for (const perms of [Perms.ALL, Perms.DELETE]) {
     const client = await bed.client();
     assert.deepEqual(await featuresOf(client), ALL_FEATURES);
     assert.equal((await read(client, VirtualPath.extensions)).stat.czxid, -1);
-    for (const path of ["/zookeeper/extensionz", "/zookeeper/extensions2"]) {
+    for (const path of ["/zookeeper/extension2", "/zookeeper/extensions2"]) {
       await client.call(create(path, { data: "real" }));
       assert.equal(dataOf(await client.call(getData(path))), "real");
     }

@@ -132,7 +132,7 @@ export class Extensions implements DiscoverySource {
   }
 
   /**
-   * A real `/zookeeper/extensions` is ignored, or whoever creates it would disable the extensions for all clients. Keeper's
+   * A real `/zookeeper/extensions` is ignored. Otherwise one client could disable the extensions for all others. Keeper's
    * paths are outside the reserved `/zookeeper`, so a real node there may be an application's data and takes precedence.
    */
   #getData(caller: ExtendedCaller, reader: Reader, writer: Writer): number {
