@@ -236,6 +236,23 @@ test("each kind of damage is detected and reported", async () => {
   await load();
 });
 
+test("a run whose directory syncs start to fail leaves nothing that looks like a damaged backup", async () => {
+  const disk = newDisk();
+  await (await SmallServer.start(disk)).create(3);
+  for (let syncs = 0, isDone = false; !isDone; syncs++) {
+    const target = newDisk();
+    let remainingSyncs = syncs;
+    target.fault = (operation) => (operation === "syncDirectory" && remainingSyncs-- <= 0 ? "EIO" : null);
+    isDone = await backUp(target, { source: disk }).then(
+      () => true,
+      () => false,
+    );
+    target.fault = () => null;
+    await backUp(target, { source: disk });
+    assert.equal((await backupsOf(target)).length, 1, `after ${syncs} syncs`);
+  }
+});
+
 test("a crash at any point leaves existing backups intact, and the next run succeeds", async () => {
   for (let operations = 0, isDone = false; !isDone; operations += 3) {
     const disk = newDisk();

@@ -191,14 +191,13 @@ function coveredUntil(coveredMs: number, { parts, isCurrent }: LogSuffix, { requ
 async function startFullBackup(run: Run, before: Predecessor | undefined): Promise<TakenBackup> {
   const { folder, nowMs } = run;
   const location = await folder.newLocation(nowMs());
-  try {
-    const result = await writeFullBackup(location, before, run);
-    await folder.finish(location);
-    return result;
-  } catch (error) {
+  const result = await writeFullBackup(location, before, run).catch(async (error: unknown) => {
     await folder.abandon(location);
     throw error;
-  }
+  });
+  // The backup is complete, and stays even if this fails. Without its marker, a partly deleted one would look damaged.
+  await folder.finish(location);
+  return result;
 }
 
 async function writeFullBackup(
