@@ -27,6 +27,12 @@ export const listenerSettings = {
     default: "false",
     doc: "Lets members of one ensemble on the same machine share a client port (SO_REUSEPORT). The kernel distributes clients among them. Requires Linux and Node.js 22.12 or later. Vivarium only.",
   }),
+  ioThreads: withDefault("ioThreads", {
+    form: "property",
+    kind: integer({ min: 0, max: 64 }),
+    default: "0",
+    doc: "Number of worker threads that accept, read, decrypt and write client connections. With 0, the main thread does that. More than one requires Linux and Node.js 22.12 or later; elsewhere the server warns and starts one. Vivarium only.",
+  }),
   clientTcpKeepAlive: withDefault("clientTcpKeepAlive", {
     form: "property",
     kind: flag,

@@ -158,6 +158,7 @@ const vivariumOnly = [
   "listMaxNodes",
   "recursiveDeleteMaxNodes",
   "busyPollMicros",
+  "ioThreads",
   "useNodeInternals",
   "ephemeralNodes.total.byte.limit",
   "memoryLimit",
