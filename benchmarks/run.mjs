@@ -10,6 +10,8 @@ const options = {
   rounds: { type: "string" },
   seconds: { type: "string" },
   znodes: { type: "string" },
+  "large-znodes": { type: "string" },
+  ephemerals: { type: "string" },
   compare: { type: "string" },
   "write-docs": { type: "boolean" },
   from: { type: "string" },
@@ -29,6 +31,8 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 25 mi
   --rounds N         Number of rounds (slow suites run half as many)
   --seconds S        Duration of each load
   --znodes N         Number of znodes in the "memory" suite
+  --large-znodes N   Number of znodes in the "large" suite
+  --ephemerals N     Number of ephemeral nodes in the "transactions" suite
   --compare COMMIT   Compare this checkout with another commit instead of Apache ZooKeeper
   --write-docs       Write the tables, plots and raw results to docs/
   --from FILE        Use the raw results in FILE instead of measuring

@@ -87,8 +87,10 @@ async function measure(values) {
   return collector.results;
 }
 
-function scaleOf({ quick, rounds, seconds, znodes }) {
-  const overrides = Object.entries({ rounds, seconds, znodes }).filter(([, value]) => value !== undefined);
+function scaleOf({ quick, rounds, seconds, znodes, "large-znodes": largeZnodes, ephemerals }) {
+  const overrides = Object.entries({ rounds, seconds, znodes, largeZnodes, ephemerals }).filter(
+    ([, value]) => value !== undefined,
+  );
   return {
     ...(quick ? scales.quick : scales.full),
     ...Object.fromEntries(overrides.map(([name, value]) => [name, Number(value)])),

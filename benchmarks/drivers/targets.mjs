@@ -19,7 +19,9 @@ import { zkShellProgram } from "../../tests/interop/shell/zk-shell.mjs";
 
 // All targets use the same zoo.cfg. The per-address connection limit is off because all load comes from one address.
 const config = { maxClientCnxns: 0, tickTime: 2000 };
-const jvm = ["-Xmx2g"];
+const HEAP_MEGABYTES = 2048;
+const jvmWith = (heapMegabytes = 0) => [`-Xmx${Math.max(HEAP_MEGABYTES, heapMegabytes)}m`];
+const jvm = jvmWith();
 const VALUE_BYTES = 1024;
 /** Temporary directories that are still in use. They are removed on exit. */
 const directories = new Set();
@@ -43,6 +45,7 @@ function withStalls(server, reader) {
     port: server.port,
     dataDir: server.dataDir,
     stop: () => server.stop({ graceMs: 60_000 }),
+    kill: () => server.kill(),
     longestStall: async () => reader?.longestStall(server.pid),
   };
 }
@@ -113,10 +116,11 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
     dumpLog,
     backUp,
     shell,
-    async start(dataDir = makeDirectory(), settings = {}) {
+    async start(dataDir = makeDirectory(), settings = {}, { heapMegabytes } = {}) {
+      const heap = kind === "apache" ? { jvm: jvmWith(heapMegabytes) } : {};
       const reader = readerOf(dataDir);
       const lines = { ...config, ...settings };
-      return withStalls(await start({ config: lines, wait: false, dataDir, ...options(reader) }), reader);
+      return withStalls(await start({ config: lines, wait: false, dataDir, ...options(reader), ...heap }), reader);
     },
     async startEnsemble(settings = {}, { observers = 0 } = {}) {
       const dir = makeDirectory();
@@ -176,7 +180,6 @@ export const apache = () =>
     role: "baseline",
     start: startApache,
     kind: "apache",
-    more: { jvm },
     readerOf: () => undefined,
     runRecipe: curatorRecipes,
     dumpLog: apacheLogDumper,

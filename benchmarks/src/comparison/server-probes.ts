@@ -53,15 +53,37 @@ export const viewOf = (pid: number): ServerProcessView => ({
 
 export const settle = () => new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
 
-/** Returns the mode reported by `srvr`, such as "leader" or "follower", or undefined if the server is not serving. */
-export function modeOf(port: number): Promise<string | undefined> {
+/** Returns the response to `srvr`, which is empty if the connection fails. */
+function srvr(port: number): Promise<string> {
   return new Promise((resolve) => {
     let text = "";
     const connection = network.connect({ host: HOST, port });
     connection.onConnect = () => connection.write(Buffer.from("srvr"));
     connection.onData = (chunk) => (text += Buffer.from(chunk).toString());
-    connection.onClose = () => resolve(/^Mode: (\w+)/m.exec(text)?.[1]);
+    connection.onClose = () => resolve(text);
   });
+}
+
+/** Returns the mode reported by `srvr`, such as "leader" or "follower", or undefined if the server is not serving. */
+export async function modeOf(port: number): Promise<string | undefined> {
+  return /^Mode: (\w+)/m.exec(await srvr(port))?.[1];
+}
+
+export interface ServerStatus {
+  readonly zxid: number;
+  readonly nodeCount: number;
+}
+
+/**
+ * Returns the last zxid and the number of znodes.
+ *
+ * @throws Error if the server is not serving.
+ */
+export async function statusOf(port: number): Promise<ServerStatus> {
+  const text = await srvr(port);
+  const [, zxid, nodeCount] = /^Zxid: (\w+)$.*^Node count: (\d+)$/ms.exec(text) ?? [];
+  if (zxid === undefined) throw new Error(`the server on port ${port} is not serving; srvr returned "${text}"`);
+  return { zxid: Number(zxid), nodeCount: Number(nodeCount) };
 }
 
 /** Resolves when the server has opened a session and, if `znode` is given, created that znode. */
@@ -80,11 +102,17 @@ export async function untilServing(port: number, znode?: string): Promise<void> 
   }
 }
 
+/** Returns distinct TCP ports that are not in use. */
+export async function freePorts(count: number): Promise<number[]> {
+  const probes = Array.from({ length: count }, () => createServer().listen(0, HOST));
+  await Promise.all(probes.map((probe) => once(probe, "listening")));
+  const ports = probes.map((probe) => (probe.address() as AddressInfo).port);
+  await Promise.all(probes.map((probe) => once(probe.close(), "close")));
+  return ports;
+}
+
 /** Returns settings that enable the admin server on a free port, and its URL. */
 export async function adminSettings() {
-  const probe = createServer().listen(0, HOST);
-  await once(probe, "listening");
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), "close");
+  const [port = 0] = await freePorts(1);
   return { url: `http://${HOST}:${port}`, settings: { "admin.enableServer": true, "admin.serverPort": port } };
 }

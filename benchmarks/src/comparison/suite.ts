@@ -12,11 +12,33 @@ export interface Scale {
   readonly znodes: number;
   readonly sessions: number;
   readonly children: number;
+  /** Number of znodes in the "large" suite. */
+  readonly largeZnodes: number;
+  /** Number of ephemeral nodes of the session in the "transactions" suite. */
+  readonly ephemerals: number;
 }
 
 export const scales = {
-  full: { rounds: 3, seconds: 3, createSeconds: 30, znodes: 1_000_000, sessions: 10_000, children: 100_000 },
-  quick: { rounds: 1, seconds: 1, createSeconds: 6, znodes: 100_000, sessions: 2_000, children: 10_000 },
+  full: {
+    rounds: 3,
+    seconds: 3,
+    createSeconds: 30,
+    znodes: 1_000_000,
+    sessions: 10_000,
+    children: 100_000,
+    largeZnodes: 10_000_000,
+    ephemerals: 600_000,
+  },
+  quick: {
+    rounds: 1,
+    seconds: 1,
+    createSeconds: 6,
+    znodes: 100_000,
+    sessions: 2_000,
+    children: 10_000,
+    largeZnodes: 200_000,
+    ephemerals: 30_000,
+  },
 } as const satisfies Record<string, Scale>;
 
 /** One data series of a plot. */

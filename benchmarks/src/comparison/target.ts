@@ -14,6 +14,8 @@ export interface RunningServer {
   longestStall(): Promise<Stall | undefined>;
   /** Stops the process gracefully. */
   stop(): Promise<unknown>;
+  /** Stops the process with SIGKILL, unless it has already exited. */
+  kill(): Promise<unknown>;
 }
 
 export interface RunningEnsemble {
@@ -60,8 +62,11 @@ export interface ShellPrograms {
 export interface Target {
   readonly name: string;
   readonly role: Role;
-  /** Starts a server process without waiting until it is ready. Uses a new empty directory by default. */
-  start(dataDir?: string, settings?: Settings): Promise<RunningServer>;
+  /**
+   * Starts a server process without waiting until it is ready. Uses a new empty directory by default.
+   * `heapMegabytes` raises the heap limit of a JVM.
+   */
+  start(dataDir?: string, settings?: Settings, more?: { readonly heapMegabytes?: number }): Promise<RunningServer>;
   /** Starts a three-server ensemble with these additional settings, and waits until it serves clients. */
   startEnsemble(settings?: Settings, more?: { readonly observers?: number }): Promise<RunningEnsemble>;
   /** Runs one recipe benchmark in a separate process against the given server. Returns the results by name. */

@@ -6,6 +6,8 @@ import { curves } from "./curves.ts";
 import { ensemble } from "./ensemble.ts";
 import { extensions } from "./extensions.ts";
 import { failover } from "./failover.ts";
+import { largeTransactions } from "./large-transactions.ts";
+import { largeTree } from "./large-tree.ts";
 import { logs } from "./logs.ts";
 import { memory } from "./memory.ts";
 import { metrics } from "./metrics.ts";
@@ -25,6 +27,8 @@ export const suites: readonly Suite[] = [
   handshakes,
   snapshots,
   memory,
+  largeTree,
+  largeTransactions,
   archive,
   metrics,
   ensemble,
