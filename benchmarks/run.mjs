@@ -12,6 +12,9 @@ const options = {
   znodes: { type: "string" },
   "large-znodes": { type: "string" },
   ephemerals: { type: "string" },
+  "warm-up": { type: "string" },
+  targets: { type: "string" },
+  earlier: { type: "string" },
   compare: { type: "string" },
   "write-docs": { type: "boolean" },
   from: { type: "string" },
@@ -33,9 +36,12 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 25 mi
   --znodes N         Number of znodes in the "memory" suite
   --large-znodes N   Number of znodes in the "large" suite
   --ephemerals N     Number of ephemeral nodes in the "transactions" suite
-  --compare COMMIT   Compare this checkout with another commit instead of Apache ZooKeeper
+  --warm-up S        Longest warm-up of a server; it ends sooner when the throughput is stable
+  --targets ROLE,... Run only these targets: candidate (this checkout), baseline (Apache), earlier, bare (bare Node.js)
+  --earlier COMMIT   The earlier commit to which some goals are relative (default 0f07563), or a built checkout of it
+  --compare COMMIT   Compare this checkout with another commit, or a built checkout, instead of Apache ZooKeeper
   --write-docs       Write the tables, plots and raw results to docs/
-  --from FILE        Use the raw results in FILE instead of measuring
+  --from FILE,...    Use these raw results instead of measuring; a suite in a later file replaces the earlier results
 
 Suites:
 ${suites.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}

@@ -1,5 +1,4 @@
 // The server benchmark: plans the runs, shows progress, prints the tables, saves the raw results and updates the docs.
-import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { join } from "node:path";
@@ -8,21 +7,28 @@ import { root } from "../../scripts/setup.mjs";
 import {
   buildZkload,
   suites as builtInSuites,
+  columnNames,
+  combineRuns,
+  describeRuns,
   drawPlot,
+  EARLIER_COMMIT,
   goalRows,
   otherRows,
+  parseRuns,
   plots,
   ResultsCollector,
   replaceBetweenMarks,
   resultsText,
+  rowsOfRuns,
   runSuites,
+  runsText,
   scales,
   stallReader,
   table,
 } from "../dist/comparison/index.js";
 import { console_ } from "./console.mjs";
 import { http } from "./http.mjs";
-import { apache, bare, checkoutOf, removeCheckout, sharedServer, vivarium } from "./targets.mjs";
+import { apache, bare, checkoutOf, commitOf, sharedServer, vivarium } from "./targets.mjs";
 
 /** All suites. The last two need third-party programs, which the interop helpers install. */
 export const suites = [...builtInSuites, http, console_];
@@ -33,30 +39,62 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.e
 const cache = join(root, ".cache", "bench");
 const docs = join(root, "docs");
 
-/**
- * @param {{quick?: boolean, only?: string, rounds?: string, seconds?: string, znodes?: string, compare?: string, from?:
- *   string, "write-docs"?: boolean}} values
- */
+function exitWithUsageError(message) {
+  console.error(`bench: ${message}`);
+  process.exit(2);
+}
+
+/** @param {Record<string, string | boolean | undefined>} values The options of benchmarks/run.mjs. */
 export async function benchServers(values) {
-  const results = values.from === undefined ? await measure(values) : JSON.parse(readFileSync(values.from, "utf8"));
-  const isComparison = !results.names.baseline?.startsWith("Apache ");
-  console.log(`\n${isComparison ? comparison(results) : sideBySide(results)}\n\n${remarks(results)}`);
+  const runs =
+    values.from === undefined ? [await measure(values)] : combineRuns(values.from.split(",").flatMap(readRuns));
+  const isComparison = runs.some(({ names }) => names.baseline !== undefined && !names.baseline.startsWith("Apache "));
+  if (isComparison && runs.length > 1)
+    exitWithUsageError("the results of --compare cannot be combined with other runs.");
+  console.log(
+    `\n${isComparison ? comparison(runs[0]) : sideBySide(runs)}\n\n${describeRuns(runs)}\n\n${remarks(runs)}`,
+  );
   if (!values["write-docs"]) return;
   if (isComparison)
-    console.error("bench: --write-docs only applies to a comparison with Apache ZooKeeper; nothing was written.");
-  else writeDocs(results);
+    exitWithUsageError("--write-docs only applies to a comparison with Apache ZooKeeper; nothing was written.");
+  writeDocs(runs);
+}
+
+function readRuns(file) {
+  try {
+    return parseRuns(readFileSync(file, "utf8"));
+  } catch (error) {
+    return exitWithUsageError(`failed to read ${file}: ${error.message}`);
+  }
+}
+
+/** Creates the targets that the suites need. Some have to be built first, so the others are not created. */
+async function selectTargets(selectedSuites, { targets: only, compare, earlier = EARLIER_COMMIT }) {
+  const candidate = () => vivarium({ stallReader });
+  const otherVersion = (role, source) => () => vivarium({ stallReader, role, ...checkoutOf(source) });
+  const factories =
+    compare === undefined
+      ? { candidate, baseline: apache, earlier: otherVersion("earlier", earlier), bare: () => bare({ stallReader }) }
+      : { candidate, baseline: otherVersion("baseline", compare) };
+  const roles = Object.keys(factories);
+  const chosen = only?.split(",") ?? roles;
+  const unknown = chosen.filter((role) => !roles.includes(role));
+  if (unknown.length > 0)
+    exitWithUsageError(`unknown target ${unknown.join(", ")}. Available targets: ${roles.join(", ")}.`);
+  if (!chosen.includes("candidate")) exitWithUsageError("--targets must include candidate.");
+  const isNeeded = (role) => chosen.includes(role) && selectedSuites.some((suite) => suite.roles.includes(role));
+  try {
+    return await Promise.all(roles.filter(isNeeded).map((role) => factories[role]()));
+  } catch (error) {
+    return exitWithUsageError(error.message);
+  }
 }
 
 async function measure(values) {
   const scale = scaleOf(values);
   const selectedSuites = selectSuites(values.only);
-  const other = values.compare === undefined ? undefined : checkoutOf(values.compare);
-  const candidate = vivarium({ stallReader });
-  const targets =
-    other === undefined
-      ? [candidate, apache(), bare({ stallReader })]
-      : [candidate, vivarium({ stallReader, name: other.hash, role: "baseline", checkout: other.checkout })];
-  const about = { date: new Date().toISOString(), machine: machine(), commit: currentCommit(), scale };
+  const targets = await selectTargets(selectedSuites, values);
+  const about = { date: new Date().toISOString(), machine: machine(), commit: commitOf(root), scale };
   const collector = new ResultsCollector(about, targets);
   const display = new Display();
   const failures = [];
@@ -78,7 +116,6 @@ async function measure(values) {
     },
   });
   display.end();
-  if (other !== undefined) removeCheckout(other.checkout);
   if (failures.length > 0) process.exitCode = 1;
   mkdirSync(cache, { recursive: true });
   const raw = join(cache, `${about.date.replace(/[:.]/g, "-")}.json`);
@@ -87,8 +124,16 @@ async function measure(values) {
   return collector.results;
 }
 
-function scaleOf({ quick, rounds, seconds, znodes, "large-znodes": largeZnodes, ephemerals }) {
-  const overrides = Object.entries({ rounds, seconds, znodes, largeZnodes, ephemerals }).filter(
+function scaleOf({
+  quick,
+  rounds,
+  seconds,
+  znodes,
+  "large-znodes": largeZnodes,
+  ephemerals,
+  "warm-up": warmUpSeconds,
+}) {
+  const overrides = Object.entries({ rounds, seconds, znodes, largeZnodes, ephemerals, warmUpSeconds }).filter(
     ([, value]) => value !== undefined,
   );
   return {
@@ -98,15 +143,13 @@ function scaleOf({ quick, rounds, seconds, znodes, "large-znodes": largeZnodes, 
 }
 
 function selectSuites(only) {
-  if (only === undefined) return suites;
+  if (only === undefined) return suites.filter(({ isOptIn }) => !isOptIn);
   const names = only.split(",");
   const unknown = names.filter((name) => !suites.some((suite) => suite.name === name));
-  if (unknown.length > 0) {
-    console.error(
-      `bench: unknown suite ${unknown.join(", ")}. Available suites: ${suites.map(({ name }) => name).join(", ")}.`,
+  if (unknown.length > 0)
+    exitWithUsageError(
+      `unknown suite ${unknown.join(", ")}. Available suites: ${suites.map(({ name }) => name).join(", ")}.`,
     );
-    process.exit(2);
-  }
   return suites.filter(({ name }) => names.includes(name));
 }
 
@@ -132,60 +175,45 @@ class Display {
 
 const machine = () =>
   `${cpus().length} × ${cpus()[0]?.model.trim()}, ${Math.round(totalmem() / 2 ** 30)} GB, Node.js ${process.versions.node}`;
-const currentCommit = () =>
-  execFileSync("git", ["describe", "--always", "--dirty", "--abbrev=12"], { cwd: root, encoding: "utf8" }).trim();
 
-const namesOf = ({ names }) => ({ candidate: "Vivarium", baseline: names.baseline ?? "Apache 3.9.6" });
+function goalsTable(runs) {
+  const goals = rowsOfRuns(runs, goalRows);
+  if (goals.length === 0) return "";
+  const reached = goals.filter(({ isReached }) => isReached).length;
+  return `${table(goals, columnNames(runs), { goals: true })}\n\n${reached} of ${goals.length} goals are reached.`;
+}
 
 /** Formats the results that have a goal, followed by all others. */
-function sideBySide(results) {
-  const goals = goalRows(results);
-  const others = otherRows(results);
-  const reached = goals.filter(({ isReached }) => isReached).length;
-  return [
-    ...(goals.length === 0
-      ? []
-      : [table(goals, namesOf(results), { goals: true }), `${reached} of ${goals.length} goals are reached.`]),
-    ...(others.length === 0 ? [] : [table(others, namesOf(results))]),
-    describeRun(results),
-  ].join("\n\n");
-}
+const sideBySide = (runs) => `${goalsTable(runs)}\n\n${table(rowsOfRuns(runs, otherRows), columnNames(runs))}`.trim();
 
 const comparison = (results) =>
-  [
-    table(otherRows(results, { except: [] }), { candidate: results.commit, baseline: results.names.baseline }),
-    describeRun(results),
-  ].join("\n\n");
+  table(otherRows(results, { except: [] }), { candidate: results.commit, baseline: results.names.baseline });
 
-function describeRun({ date, machine: where, commit, scale }) {
-  const { rounds, seconds, znodes } = scale;
-  return `${date.slice(0, 10)}, commit ${commit}; ${rounds} rounds, ${seconds} s per load, ${znodes.toLocaleString("en-US")} znodes; ${where}.`;
-}
+const remarks = (runs) => runs.flatMap((results) => results.remarks.map(({ text }) => `- ${text}`)).join("\n");
 
-const remarks = ({ remarks: list }) => list.map((remark) => `- ${remark}`).join("\n");
-
-function writeDocs(results) {
-  const goals = goalRows(results);
-  const reached = goals.filter(({ isReached }) => isReached).length;
-  const imageLinks = plots.flatMap((plot) => {
-    const svg = drawPlot(plot, results);
+/** Draws each plot from the last run that has data for it, and returns the Markdown that shows the plots. */
+function writePlots(runs) {
+  return plots.flatMap((plot) => {
+    const svg = runs.map((results) => drawPlot(plot, results)).findLast((drawn) => drawn !== undefined);
     if (svg === undefined) return [];
-    mkdirSync(join(docs, "bench"), { recursive: true });
     writeFileSync(join(docs, "bench", `${plot.name}.svg`), svg);
     return [`![${plot.title}](../bench/${plot.name}.svg)`];
   });
+}
+
+function writeDocs(runs) {
+  mkdirSync(join(docs, "bench"), { recursive: true });
   // The stalls of individual suites are diagnostics. The page shows only the longest, and latest.json has them all.
-  const metrics = Object.fromEntries(Object.entries(results.metrics).filter(([key]) => !/^(stall|turn)\./.test(key)));
+  const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !/^(stall|turn)\./.test(key));
   const sections = {
-    goals: `${table(goals, namesOf(results), { goals: true })}\n\n${reached} of ${goals.length} goals are reached. ${describeRun(results)}`,
-    plots: [...imageLinks, remarks(results)].join("\n\n").trim(),
-    others: table(otherRows({ ...results, metrics }), namesOf(results)),
+    goals: `${goalsTable(runs)}\n\n${describeRuns(runs)}`,
+    plots: [...writePlots(runs), remarks(runs)].join("\n\n").trim(),
+    others: table(others, columnNames(runs)),
   };
   const page = join(docs, "reference", "performance.md");
   let text = readFileSync(page, "utf8");
   for (const [name, content] of Object.entries(sections)) text = replaceBetweenMarks(text, content, `bench-${name}`);
   writeFileSync(page, text);
-  mkdirSync(join(docs, "bench"), { recursive: true });
-  writeFileSync(join(docs, "bench", "latest.json"), resultsText(results));
+  writeFileSync(join(docs, "bench", "latest.json"), runsText(runs));
   console.log(`wrote ${page} and ${join(docs, "bench")}`);
 }

@@ -4,7 +4,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join, resolve } from "node:path";
 import process from "node:process";
 import { root, run } from "../../scripts/setup.mjs";
 import { recipePartners } from "../../tests/interop/clients.mjs";
@@ -111,6 +111,7 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
   return {
     name,
     role,
+    isJvm: kind === "apache",
     remove,
     runRecipe,
     dumpLog,
@@ -216,26 +217,45 @@ export const bare = ({ stallReader }) => ({
   },
 });
 
+const git = (cwd, ...args) => execFileSync("git", args, { cwd, encoding: "utf8" }).trim();
+const isBuilt = (checkout) => existsSync(join(cliPackageIn(checkout), "dist", "main.js"));
+
+/** Returns the abbreviated hash of a checkout's commit, followed by "-dirty" if it has uncommitted changes. */
+export const commitOf = (checkout) => git(checkout, "describe", "--always", "--dirty", "--abbrev=12");
+
 /**
- * Checks out and builds another commit, unless that is already done.
+ * Provides another version of Vivarium. A commit is checked out and built, and removed again when this process exits.
  *
- * @returns The directory and the abbreviated commit hash.
+ * @param {string} source A commit, or the directory of a checkout that is already built.
+ * @returns The directory, and a name for the target: its commit, or the directory's name if it is not a Git checkout.
  */
-export function checkoutOf(commit) {
-  const git = (...args) => execFileSync("git", args, { cwd: root, encoding: "utf8" }).trim();
-  const hash = git("rev-parse", "--short=12", `${commit}^{commit}`);
-  const checkout = join(root, ".cache", "bench", `commit-${hash}`);
-  if (!existsSync(join(cliPackageIn(checkout), "dist", "main.js"))) {
-    console.log(`bench: building ${hash}`);
-    mkdirSync(join(root, ".cache", "bench"), { recursive: true });
-    if (!existsSync(checkout)) git("worktree", "add", "--detach", "--force", checkout, hash);
-    run("npm", ["ci", "--no-fund", "--no-audit", "--loglevel=error"], { cwd: checkout });
-    run("npm", ["run", "build"], { cwd: checkout });
+export function checkoutOf(source) {
+  if (isBuilt(source)) {
+    const checkout = resolve(source);
+    return {
+      checkout,
+      name: `Vivarium ${existsSync(join(checkout, ".git")) ? commitOf(checkout) : basename(checkout)}`,
+    };
   }
-  return { checkout, hash };
+  const hash = hashOf(source);
+  const checkout = join(root, ".cache", "bench", `commit-${hash}`);
+  if (!existsSync(checkout)) {
+    mkdirSync(join(root, ".cache", "bench"), { recursive: true });
+    git(root, "worktree", "add", "--detach", "--force", checkout, hash);
+  }
+  process.on("exit", () => git(root, "worktree", "remove", "--force", checkout));
+  console.log(`bench: building ${hash}`);
+  run("npm", ["ci", "--no-fund", "--no-audit", "--loglevel=error"], { cwd: checkout });
+  run("npm", ["run", "build"], { cwd: checkout });
+  return { checkout, name: `Vivarium ${hash}` };
 }
 
-/** Removes a checkout created by `checkoutOf`. */
-export function removeCheckout(checkout) {
-  execFileSync("git", ["worktree", "remove", "--force", checkout], { cwd: root });
+function hashOf(commit) {
+  try {
+    return git(root, "rev-parse", "--verify", "--quiet", "--short=12", `${commit}^{commit}`);
+  } catch {
+    throw new Error(
+      `${commit} is neither a built checkout nor a commit of this repository. In a shallow clone, run \`git fetch --unshallow\`, or leave that target out with --targets.`,
+    );
+  }
 }

@@ -1,9 +1,13 @@
 import type { Scale } from "./suite.ts";
+import type { Role } from "./target.ts";
 import { STALL } from "./with-server.ts";
+
+/** The commit that has the role "earlier", unless `--earlier` names another. */
+export const EARLIER_COMMIT = "0f07563";
 
 /** The value with which a metric of the candidate (the system being evaluated) is compared. */
 export type Reference =
-  | { readonly role: "baseline" | "bare" }
+  | { readonly role: Exclude<Role, "candidate"> }
   /** Another metric of the candidate. The ratio is divided by `per` if the two workloads differ in size. */
   | { readonly key: string; readonly per?: number }
   /** No reference: the worst value is checked, or the median if `appliesTo` is "median". */
@@ -19,6 +23,7 @@ export interface Goal {
 }
 
 const apache = { role: "baseline" } as const;
+const earlier = { role: "earlier" } as const;
 const bare = { role: "bare" } as const;
 /** Tolerance for linear scaling: the cost per item may grow by this factor. */
 const LINEAR = 1.3;
@@ -56,6 +61,8 @@ export function goalsOf({ children, sessions }: Scale): readonly Goal[] {
     { key: "ensemble.writes", relativeTo: apache, atLeast: 3 },
     { key: "ensemble.mixed", relativeTo: apache, atLeast: 3 },
     { key: "ensemble.memory", relativeTo: apache, atMost: 0.3 },
+    { key: "writes", relativeTo: earlier, atLeast: 1 },
+    { key: "ensemble.writes", relativeTo: earlier, atLeast: 1.25 },
     { key: "observers.ofFollowers", relativeTo: { key: "observers.none" }, atMost: EQUAL },
     { key: "sessions.local", relativeTo: { key: "sessions.global" }, atLeast: 2 },
     { key: "changes.remove", relativeTo: apache, appliesTo: "median", atMost: 100 },

@@ -1,9 +1,11 @@
 // The comparison with Apache ZooKeeper: benchmark suites, result tables and plots.
 
+export { EARLIER_COMMIT } from "./goals.ts";
 export { replaceBetweenMarks } from "./page.ts";
 export { drawCurves, drawPlot, plots } from "./plots.ts";
 export { type Results, ResultsCollector, resultsText } from "./results.ts";
 export { type Plan, runSuites } from "./run-suites.ts";
+export { columnNames, combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
 export { stallReader } from "./stall-reader.ts";
 export { scales } from "./suite.ts";
 export { FAILOVER_MARGINS_MS } from "./suites/failover.ts";

@@ -7,10 +7,13 @@ import {
 } from "../../../packages/cli/dist/load-generator/index.js";
 import { hostsOf, network } from "./server-probes.ts";
 import type { RunContext } from "./suite.ts";
-import { type Load, type LoadResult, runLoad } from "./zkload.ts";
+import { type Load, type LoadedServer, type LoadResult, runLoad } from "./zkload.ts";
 
 /** The CPU utilization above which the load generator may be the bottleneck. */
 const BUSY = 0.95;
+/** The periods that a warm-up compares. The JVM's is longer, because its throughput rises slowly and in steps. */
+const SPAN_SECONDS = 2;
+const JVM_SPAN_SECONDS = 6;
 
 function remarkIfSaturated(context: RunContext, activity: string, busy: number): void {
   if (busy > BUSY)
@@ -23,14 +26,48 @@ function remarkIfSaturated(context: RunContext, activity: string, busy: number):
 export async function loadServers(
   context: RunContext,
   activity: string,
-  servers: readonly { readonly port: number }[],
+  servers: readonly LoadedServer[],
   load: Omit<Load, "seconds"> & { readonly seconds?: number },
 ): Promise<LoadResult> {
   context.setStatus(activity);
-  const ports = servers.map(({ port }) => port);
-  const result = await runLoad(context.zkload, ports, { seconds: context.scale.seconds, ...load });
+  const result = await runLoad(context.zkload, servers, { seconds: context.scale.seconds, ...load });
   remarkIfSaturated(context, activity, result.busy);
+  if (result.sustained === false)
+    context.remark(
+      `${context.suite}, ${activity}: the server did not sustain ${load.ratePerSecond} requests per second`,
+    );
   return result;
+}
+
+/**
+ * Returns whether the throughput has stopped rising: the mean of the last `span` rates is at most 5% above the mean of
+ * the `span` rates before them.
+ */
+export function hasStoppedRising(rates: readonly number[], span: number): boolean {
+  const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
+  return rates.length >= 2 * span && sum(rates.slice(-span)) <= 1.05 * sum(rates.slice(-2 * span, -span));
+}
+
+/**
+ * Warms up the JIT compilers with loads of one second until the throughput stops rising. Adds a remark if it is still
+ * rising after `scale.warmUpSeconds`.
+ */
+export async function warmUp(
+  context: RunContext,
+  servers: readonly LoadedServer[],
+  load: Omit<Load, "seconds">,
+): Promise<void> {
+  const { warmUpSeconds } = context.scale;
+  const span = context.target.isJvm === true ? JVM_SPAN_SECONDS : SPAN_SECONDS;
+  const rates: number[] = [];
+  while (!hasStoppedRising(rates, span)) {
+    if (rates.length >= warmUpSeconds)
+      return context.remark(
+        `${context.suite}: the warm-up ended after ${warmUpSeconds} s, before the throughput was stable`,
+      );
+    context.setStatus(`warming up, ${rates.length} s`);
+    rates.push((await runLoad(context.zkload, servers, { ...load, seconds: 1, leadInSeconds: 0 })).ops_s);
+  }
 }
 
 /** Runs a load with Vivarium's load generator, for workloads that zkload does not support. */

@@ -60,7 +60,12 @@ export const plots: readonly Plot[] = [
   },
 ];
 
-const colours: Readonly<Record<Role, string>> = { candidate: "#1b6ca8", baseline: "#c4572e", bare: "#6b6b6b" };
+const colours: Readonly<Record<Role, string>> = {
+  candidate: "#1b6ca8",
+  baseline: "#c4572e",
+  earlier: "#7fb2d6",
+  bare: "#6b6b6b",
+};
 const strokes = ["solid", "dashed", "dotted"] as const;
 
 /** Returns the series of one plot. If a series was measured in several rounds, the last round is used. */

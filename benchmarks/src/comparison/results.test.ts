@@ -14,8 +14,8 @@ test("results are serialized as JSON with one measurement per line", () => {
   collector.record({ suite: "speed", role: "candidate", round: 1 }, { ...reads, value: 123_456.789 });
   collector.record({ suite: "speed", role: "baseline", round: 1 }, { ...reads, value: 2 });
   collector.draw("candidate", { plot: "memory", name: "resident", points: [[1, 1 / 3]] });
-  collector.remark("vivarium", "the generator was busy");
-  collector.remark("vivarium", "the generator was busy");
+  collector.remark("speed", "the generator was busy");
+  collector.remark("speed", "the generator was busy");
   const text = resultsText(collector.results);
   assert.deepEqual(JSON.parse(text), {
     ...about,
@@ -26,7 +26,7 @@ test("results are serialized as JSON with one measurement per line", () => {
       { role: "baseline", round: 1, key: "reads", value: 2 },
     ],
     lines: [{ plot: "memory", name: "resident", points: [[1, 0.333333]], role: "candidate" }],
-    remarks: ["vivarium: the generator was busy"],
+    remarks: [{ suite: "speed", text: "the generator was busy" }],
   });
   assert.ok(text.includes('\n    {"role":"candidate","round":1,"key":"reads","value":123457},\n'));
 });

@@ -22,6 +22,11 @@ export interface TargetSeries extends Series {
   readonly role: Role;
 }
 
+export interface Remark {
+  readonly suite: string;
+  readonly text: string;
+}
+
 /** All results of a benchmark run, in the format of the results file. */
 export interface Results {
   readonly date: string;
@@ -33,7 +38,7 @@ export interface Results {
   readonly measurements: Measurement[];
   readonly lines: TargetSeries[];
   /** Caveats to show with the results, without duplicates. */
-  readonly remarks: string[];
+  readonly remarks: Remark[];
 }
 
 /** Rounds to six significant digits, which keeps the results file small. */
@@ -60,14 +65,18 @@ export class ResultsCollector {
     measurements.push({ role, round, key, value: rounded(value) });
   }
 
+  recorded(role: Role, key: string): number[] {
+    return this.results.measurements.filter((one) => one.role === role && one.key === key).map(({ value }) => value);
+  }
+
   draw(role: Role, line: Series): void {
     const points = line.points.map(([x, y]) => [rounded(x), rounded(y)] as const);
     this.results.lines.push({ ...line, role, points });
   }
 
-  remark(name: string, text: string): void {
-    const remark = `${name}: ${text}`;
-    if (!this.results.remarks.includes(remark)) this.results.remarks.push(remark);
+  remark(suite: string, text: string): void {
+    const { remarks } = this.results;
+    if (!remarks.some((remark) => remark.suite === suite && remark.text === text)) remarks.push({ suite, text });
   }
 }
 

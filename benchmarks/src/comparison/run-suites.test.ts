@@ -43,21 +43,22 @@ async function orderOf(...suites: Suite[]) {
     onResult: () => {},
     onFailure: (where, error) => failures.push(`${where}: ${(error as Error).message}`),
   });
-  return { order: collector.results.measurements.map(({ key, round, role }) => `${key} ${round} ${role}`), failures };
+  const { measurements, remarks } = collector.results;
+  return { order: measurements.map(({ key, round, role }) => `${key} ${round} ${role}`), failures, remarks };
 }
 
-test("each suite alternates between the targets to which it applies", async () => {
+test("each suite runs the available targets in its own order, and reverses that order in every second round", async () => {
   const { order, failures } = await orderOf(
     suite("a", {}),
-    suite("b", { rounds: oneRound, roles: ["candidate", "baseline", "bare"] }),
+    suite("b", { rounds: oneRound, roles: ["baseline", "earlier", "candidate", "bare"] }),
   );
   assert.deepEqual(order, [
     "a 1 candidate",
     "a 1 baseline",
-    "a 2 candidate",
     "a 2 baseline",
-    "b 1 candidate",
+    "a 2 candidate",
     "b 1 baseline",
+    "b 1 candidate",
     "b 1 bare",
   ]);
   assert.deepEqual(failures, []);
@@ -70,7 +71,11 @@ test("a failed run is reported and the other runs continue", async () => {
       record(opsPerSecond("a", "a", 1));
     },
   });
-  const { order, failures } = await orderOf(failingSuite, suite("b", { rounds: oneRound }));
+  const { order, failures, remarks } = await orderOf(failingSuite, suite("b", { rounds: oneRound }));
   assert.deepEqual(order, ["a 1 baseline", "a 2 baseline", "b 1 candidate", "b 1 baseline"]);
   assert.deepEqual(failures, ["a, round 1, candidate: no disk", "a, round 2, candidate: no disk"]);
+  assert.deepEqual(
+    remarks,
+    [1, 2].map((round) => ({ suite: "a", text: `candidate: a, round ${round} failed` })),
+  );
 });

@@ -1,7 +1,7 @@
 import type { BenchmarkResult } from "../../../packages/cli/dist/load-generator/index.js";
 import { Progress } from "./progress.ts";
 import type { ResultsCollector } from "./results.ts";
-import type { RunContext, Scale, Suite } from "./suite.ts";
+import { inOrderOfRound, type RunContext, type Scale, type Suite } from "./suite.ts";
 import type { Target } from "./target.ts";
 
 export interface Plan {
@@ -19,13 +19,13 @@ export interface Plan {
   readonly onFailure: (where: string, error: unknown) => void;
 }
 
-/** Runs each suite, alternating between the targets (A B A B) so that drift on the machine affects them equally. */
+/** Runs each suite, alternating between the targets (A B B A) so that drift on the machine affects them equally. */
 export async function runSuites(plan: Plan): Promise<void> {
   const { targets, suites, scale } = plan;
   const steps = suites.flatMap((suite) =>
     Array.from({ length: suite.rounds(scale) }, (_, index) =>
-      targets
-        .filter(({ role }) => suite.roles.includes(role))
+      inOrderOfRound(index + 1, suite.roles)
+        .flatMap((role) => targets.filter((target) => target.role === role))
         .map((target) => ({ suite: suite.name, round: index + 1, name: target.name, run: { suite, target } })),
     ).flat(),
   );
@@ -34,6 +34,7 @@ export async function runSuites(plan: Plan): Promise<void> {
     try {
       await runStep(plan, { ...run, round }, progress);
     } catch (error) {
+      plan.collector.remark(run.suite.name, `${run.target.name}: ${run.suite.name}, round ${round} failed`);
       plan.onFailure(`${run.suite.name}, round ${round}, ${run.target.name}`, error);
     }
     progress.next();
@@ -48,6 +49,7 @@ async function runStep(
   const { role, name } = target;
   await suite.run({
     suite: suite.name,
+    round,
     target,
     sharedServer,
     scale,
@@ -57,7 +59,8 @@ async function runStep(
       collector.record({ suite: suite.name, role, round }, result);
       onResult(target, round, result);
     },
+    recorded: (otherRole, key) => collector.recorded(otherRole, key),
     draw: (line) => collector.draw(role, line),
-    remark: (text) => collector.remark(name, text),
+    remark: (text) => collector.remark(suite.name, `${name}: ${text}`),
   });
 }

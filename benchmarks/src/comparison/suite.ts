@@ -7,6 +7,8 @@ export interface Scale {
   readonly rounds: number;
   /** Duration of each load, excluding one second of warm-up. */
   readonly seconds: number;
+  /** The longest warm-up of a server. The warm-up ends sooner if the throughput is stable. */
+  readonly warmUpSeconds: number;
   /** Duration of the load that creates znodes while snapshots are written. */
   readonly createSeconds: number;
   readonly znodes: number;
@@ -22,6 +24,7 @@ export const scales = {
   full: {
     rounds: 3,
     seconds: 3,
+    warmUpSeconds: 40,
     createSeconds: 30,
     znodes: 1_000_000,
     sessions: 10_000,
@@ -32,6 +35,7 @@ export const scales = {
   quick: {
     rounds: 1,
     seconds: 1,
+    warmUpSeconds: 2,
     createSeconds: 6,
     znodes: 100_000,
     sessions: 2_000,
@@ -52,6 +56,8 @@ export interface Series {
 /** The context in which a suite runs one round on one target. */
 export interface RunContext {
   readonly suite: string;
+  /** The number of the round, starting at 1. */
+  readonly round: number;
   readonly target: Target;
   /** The server on which client-side code is compared. It is the same for all targets. */
   readonly sharedServer: Pick<Target, "start" | "remove">;
@@ -59,6 +65,8 @@ export interface RunContext {
   /** Path of the zkload executable. */
   readonly zkload: string;
   record(result: BenchmarkResult): void;
+  /** Returns the values of a metric that a target has recorded so far in this run, oldest first. */
+  recorded(role: Role, key: string): number[];
   draw(line: Series): void;
   remark(text: string): void;
   /** Sets the text of the progress line. */
@@ -69,10 +77,17 @@ export interface RunContext {
 export interface Suite {
   readonly name: string;
   readonly about: string;
+  /** The targets, in the order of the first round. */
   readonly roles: readonly Role[];
+  /** Whether the suite runs only if `--only` names it. */
+  readonly isOptIn?: boolean;
   rounds(scale: Scale): number;
   run(context: RunContext): Promise<void>;
 }
+
+/** Returns the items in their order in odd rounds, and reversed in even rounds, so that none always runs first. */
+export const inOrderOfRound = <T>(round: number, items: readonly T[]): T[] =>
+  round % 2 === 1 ? [...items] : [...items].reverse();
 
 export const allRounds = ({ rounds }: Scale): number => rounds;
 /** The number of rounds for suites that take minutes. */

@@ -1,5 +1,5 @@
 import type { Unit } from "../../../packages/cli/dist/load-generator/index.js";
-import { type Goal, goalsOf } from "./goals.ts";
+import { type Goal, goalsOf, type Reference } from "./goals.ts";
 import type { Results } from "./results.ts";
 import { type SummaryStats, summarize } from "./spread.ts";
 import type { Role } from "./target.ts";
@@ -7,6 +7,7 @@ import { STALL, TURN } from "./with-server.ts";
 
 /** One row of a results table: a metric with its median and range, its ratio to a reference value, and its goal. */
 export interface Row {
+  readonly key: string;
   readonly title: string;
   readonly unit: Unit;
   readonly candidate: SummaryStats;
@@ -14,14 +15,14 @@ export interface Row {
    * The reference value with which the candidate is compared. `name` is set only if the value does not come from the
    * baseline server.
    */
-  readonly peer?: { readonly name?: string; readonly spread: SummaryStats };
+  readonly peer?: { readonly role?: Role; readonly name?: string; readonly spread: SummaryStats };
   /** The candidate's median divided by the reference's median, and the range of that ratio over the rounds. */
   readonly ratio?: SummaryStats;
   readonly goal?: string;
   readonly isReached?: boolean;
+  /** The letter of the run that measured the row, if the table combines several runs. */
+  readonly run?: string;
 }
-
-const BARE = "bare Node.js";
 
 /**
  * Returns a metric's value in each round. That is the median of the round's measurements, or their maximum for the
@@ -57,28 +58,37 @@ function goalText({ atLeast, atMost, relativeTo, appliesTo }: Goal): string {
 const meetsGoal = ({ atLeast = Number.NEGATIVE_INFINITY, atMost = Number.POSITIVE_INFINITY }: Goal, value: number) =>
   value >= atLeast && value <= atMost;
 
-function goalRow(results: Results, goal: Goal): Row[] {
-  const { key, relativeTo } = goal;
-  if (relativeTo === "none" && goal.appliesTo !== "median") return worstRow(results, goal);
+/** Returns the row of a metric without a reference value, or undefined if the candidate has no such metric. */
+export function plainRow(results: Results, key: string): Row | undefined {
   const info = results.metrics[key];
-  const candidateValues = byRound(results, "candidate", key);
-  if (info === undefined || candidateValues.size === 0) return [];
-  const row = {
-    title: info.title,
-    unit: info.unit,
-    candidate: summarize([...candidateValues.values()]),
-    goal: goalText(goal),
-  };
-  if (relativeTo === "none") return [{ ...row, isReached: meetsGoal(goal, row.candidate.median) }];
+  const values = [...byRound(results, "candidate", key).values()];
+  if (info === undefined || values.length === 0) return undefined;
+  return { key, title: info.title, unit: info.unit, candidate: summarize(values) };
+}
+
+/** Returns the row that compares a metric with a reference value, or undefined unless both were measured. */
+export function comparedRow(results: Results, key: string, reference: Exclude<Reference, "none">): Row | undefined {
+  const row = plainRow(results, key);
   const peerValues =
-    "role" in relativeTo ? byRound(results, relativeTo.role, key) : byRound(results, "candidate", relativeTo.key);
-  if (peerValues.size === 0) return [];
-  const ratio = ratioOf(candidateValues, peerValues, "per" in relativeTo ? relativeTo.per : 1);
-  const name =
-    "role" in relativeTo ? (relativeTo.role === "bare" ? BARE : undefined) : results.metrics[relativeTo.key]?.title;
-  const peer = { spread: summarize([...peerValues.values()]), ...(name === undefined ? {} : { name }) };
-  const checkedSpread = goal.appliesTo === "median" ? row.candidate : ratio;
-  return [{ ...row, peer, ratio, isReached: meetsGoal(goal, checkedSpread.median) }];
+    "role" in reference ? byRound(results, reference.role, key) : byRound(results, "candidate", reference.key);
+  if (row === undefined || peerValues.size === 0) return undefined;
+  const ratio = ratioOf(byRound(results, "candidate", key), peerValues, "per" in reference ? reference.per : 1);
+  return { ...row, peer: { ...peerOf(results, reference), spread: summarize([...peerValues.values()]) }, ratio };
+}
+
+function peerOf({ names, metrics }: Results, reference: Exclude<Reference, "none">): { role?: Role; name?: string } {
+  if ("key" in reference) return { name: metrics[reference.key]?.title ?? reference.key };
+  const { role } = reference;
+  return role === "baseline" ? { role } : { role, name: names[role] ?? role };
+}
+
+function goalRow(results: Results, goal: Goal): Row[] {
+  const { key, relativeTo, appliesTo } = goal;
+  if (relativeTo === "none" && appliesTo !== "median") return worstRow(results, goal);
+  const row = relativeTo === "none" ? plainRow(results, key) : comparedRow(results, key, relativeTo);
+  if (row === undefined) return [];
+  const checkedSpread = appliesTo === "median" || row.ratio === undefined ? row.candidate : row.ratio;
+  return [{ ...row, goal: goalText(goal), isReached: meetsGoal(goal, checkedSpread.median) }];
 }
 
 /** Returns a row that checks the worst value of all metrics whose key starts with the goal's key. */
@@ -88,7 +98,16 @@ function worstRow({ metrics, measurements }: Results, goal: Goal): Row[] {
   if (info === undefined || values.length === 0) return [];
   const candidate = summarize(values.map(({ value }) => value));
   const title = goal.key === STALL ? "longest event-loop stall in any run" : info.title;
-  return [{ title, unit: info.unit, candidate, goal: goalText(goal), isReached: meetsGoal(goal, candidate.max) }];
+  return [
+    {
+      key: goal.key,
+      title,
+      unit: info.unit,
+      candidate,
+      goal: goalText(goal),
+      isReached: meetsGoal(goal, candidate.max),
+    },
+  ];
 }
 
 /** Returns a row for each goal whose metric and reference value were both measured. */
@@ -96,18 +115,16 @@ export function goalRows(results: Results): Row[] {
   return goalsOf(results.scale).flatMap((goal) => goalRow(results, goal));
 }
 
-/** Returns a row for each metric without a goal, in the order of measurement. */
-export function otherRows(results: Results, { except = goalsOf(results.scale).map(({ key }) => key) } = {}): Row[] {
-  return Object.entries(results.metrics)
-    .filter(([key]) => !except.includes(key))
-    .flatMap(([key, { title, unit }]) => {
-      const candidateValues = byRound(results, "candidate", key);
-      if (candidateValues.size === 0) return [];
-      const row = { title, unit, candidate: summarize([...candidateValues.values()]) };
-      const role = byRound(results, "baseline", key).size > 0 ? "baseline" : "bare";
-      const peerValues = byRound(results, role, key);
-      if (peerValues.size === 0) return [row];
-      const peer = { spread: summarize([...peerValues.values()]), ...(role === "bare" ? { name: BARE } : {}) };
-      return [{ ...row, peer, ratio: ratioOf(candidateValues, peerValues) }];
-    });
+/**
+ * Returns the rows that are not among `except`, in the order of measurement. A metric has a row for each other target
+ * that measured it, or a single row if only the candidate did.
+ */
+export function otherRows(results: Results, { except = goalRows(results) } = {}): Row[] {
+  const peerRoles = (Object.keys(results.names) as Role[]).filter((role) => role !== "candidate");
+  return Object.keys(results.metrics).flatMap((key) => {
+    const shown = except.filter((row) => row.key === key);
+    const compared = peerRoles.flatMap((role) => comparedRow(results, key, { role }) ?? []);
+    if (compared.length > 0) return compared.filter(({ peer }) => !shown.some((row) => row.peer?.role === peer?.role));
+    return shown.length > 0 ? [] : (plainRow(results, key) ?? []);
+  });
 }

@@ -19,7 +19,18 @@ function peerCell({ peer }: Row): string {
 const ratioCell = ({ ratio }: Row) => (ratio === undefined ? "" : cell(ratio, "×"));
 const reachedCell = ({ isReached }: Row) => (isReached === undefined ? "" : isReached ? "yes" : "**no**");
 
-/** Formats rows as an aligned Markdown table. The `goals` option adds the columns "goal" and "reached". */
+/** Formats cells as a Markdown table with aligned columns. */
+export function markdownTable(head: readonly string[], body: readonly (readonly string[])[]): string {
+  const widths = head.map((title, column) => Math.max(title.length, ...body.map((row) => row[column]?.length ?? 0)));
+  const line = (cells: readonly string[]) =>
+    `| ${widths.map((width, column) => (cells[column] ?? "").padEnd(width)).join(" | ")} |`;
+  return [line(head), line(widths.map((width) => "-".repeat(width))), ...body.map(line)].join("\n");
+}
+
+/**
+ * Formats rows as a table. The `goals` option adds the columns "goal" and "reached". Rows from several runs add the
+ * column "run".
+ */
 export function table(
   rows: readonly Row[],
   names: { candidate: string; baseline: string },
@@ -32,12 +43,11 @@ export function table(
     names.baseline,
     "ratio",
     ...(goals ? ["goal", "reached"] : []),
+    ...(rows.some(({ run }) => run !== undefined) ? ["run"] : []),
   ];
   const body = rows.map((row) => {
     const cells = [row.title, row.unit, cell(row.candidate), peerCell(row), ratioCell(row)];
-    return goals ? [...cells, row.goal ?? "", reachedCell(row)] : cells;
+    return [...cells, ...(goals ? [row.goal ?? "", reachedCell(row)] : []), row.run ?? ""];
   });
-  const widths = head.map((title, column) => Math.max(title.length, ...body.map((row) => row[column]?.length ?? 0)));
-  const line = (cells: string[]) => `| ${cells.map((text, column) => text.padEnd(widths[column] ?? 0)).join(" | ")} |`;
-  return [line(head), line(widths.map((width) => "-".repeat(width))), ...body.map(line)].join("\n");
+  return markdownTable(head, body);
 }

@@ -29,9 +29,10 @@ export interface RunningEnsemble {
 
 /**
  * The role of a target in a comparison. `candidate` is the system being evaluated, and `baseline` is the system it is
- * compared with. `bare` is a server that implements only the message framing and shows the upper bound for Node.js.
+ * compared with. `earlier` is an earlier commit of Vivarium, for the goals that are relative to it. `bare` is a server
+ * that implements only the message framing and shows the upper bound for Node.js.
  */
-export type Role = "candidate" | "baseline" | "bare";
+export type Role = "candidate" | "baseline" | "earlier" | "bare";
 
 /** The recipe benchmarks. See suites/recipes.ts. */
 export type RecipeTask = "lock" | "passedLock" | "queue" | "count" | "countAtOnce" | "cache";
@@ -62,6 +63,8 @@ export interface ShellPrograms {
 export interface Target {
   readonly name: string;
   readonly role: Role;
+  /** Whether the server runs on the JVM, which needs a longer warm-up and handles no requests on its main thread. */
+  readonly isJvm?: boolean;
   /**
    * Starts a server process without waiting until it is ready. Uses a new empty directory by default.
    * `heapMegabytes` raises the heap limit of a JVM.

@@ -5,11 +5,9 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { cpuSeconds } from "./server-probes.ts";
-import { summarize } from "./spread.ts";
+import type { RunningServer } from "./target.ts";
 
 const run = promisify(execFile);
-const SAMPLE_MS = 100;
 const SOURCE = fileURLToPath(new URL("../../zkload.c", import.meta.url));
 
 /**
@@ -43,6 +41,10 @@ export interface Load {
   readonly readPercent: number;
   readonly sizeBytes: number;
   readonly seconds: number;
+  /** Duration of the load before the measurement starts. Default: 1. */
+  readonly leadInSeconds?: number;
+  /** Offer this many requests per second, and count each latency from the time at which the request was due. */
+  readonly ratePerSecond?: number;
   /** Create new znodes instead of reading and writing existing ones. */
   readonly creates?: boolean;
   /** For the TLS build: a PEM file with the client's key and certificate. */
@@ -57,58 +59,41 @@ export interface LoadResult {
   readonly write_p99_us: number;
   /** CPU utilization of the single-threaded generator, from 0 to 1. Near 1, it may have been the bottleneck. */
   readonly busy: number;
+  /** CPU time per request of all server processes together. */
+  readonly cpu_us: number;
+  /** CPU time per request of the busiest main thread. */
+  readonly main_cpu_us: number;
+  /** With `ratePerSecond`: whether the servers kept up with the rate. */
+  readonly sustained?: boolean;
+  /** With `ratePerSecond`: the 99th percentile of how late the generator was. The latencies include this. */
+  readonly lag_p99_us?: number;
 }
+
+export type LoadedServer = Pick<RunningServer, "pid" | "port">;
 
 /**
  * Runs zkload with its connections spread evenly over the servers.
  *
  * @throws Error if a request fails, a connection is lost, or replies arrive out of order.
  */
-export async function runLoad(program: string, ports: readonly number[], load: Load): Promise<LoadResult> {
+export async function runLoad(program: string, servers: readonly LoadedServer[], load: Load): Promise<LoadResult> {
   const options = {
-    h: ports.map((port) => `127.0.0.1:${port}`).join(","),
+    h: servers.map(({ port }) => `127.0.0.1:${port}`).join(","),
+    p: servers.map(({ pid }) => pid).join(","),
     c: load.connections,
     w: load.window,
     t: load.seconds,
     r: load.readPercent,
     s: load.sizeBytes,
     k: 1000,
+    u: load.leadInSeconds,
+    R: load.ratePerSecond,
+    o: load.creates === true ? "create" : undefined,
+    e: load.certificate,
   };
-  const args = Object.entries(options).flatMap(([name, value]) => [`-${name}`, String(value)]);
-  if (load.creates === true) args.push("-o", "create");
-  if (load.certificate !== undefined) args.push("-e", load.certificate);
-  const running = run(program, [...args, "-j"]);
-  const busy = watchCpu(running.child.pid);
-  const { stdout } = await running.finally(() => busy.stop());
-  return { ...(JSON.parse(stdout) as Omit<LoadResult, "busy">), busy: busy.utilization() };
-}
-
-/** Samples the generator's CPU utilization while it runs. */
-function watchCpu(pid: number | undefined): { stop(): void; utilization(): number } {
-  const samples: number[] = [];
-  let before: { atMs: number; seconds: number } | undefined;
-  const sample = () => {
-    const seconds = pid === undefined ? undefined : cpuSecondsIfAlive(pid);
-    if (seconds === undefined) return;
-    const now = { atMs: performance.now(), seconds };
-    if (before !== undefined) samples.push(((now.seconds - before.seconds) / (now.atMs - before.atMs)) * 1000);
-    before = now;
-  };
-  const timer = setInterval(sample, SAMPLE_MS);
-  return {
-    stop: () => clearInterval(timer),
-    // Ignore the first and last quarter, in which zkload creates znodes and sorts latencies.
-    utilization() {
-      const middle = samples.slice(Math.floor(samples.length / 4), Math.ceil((samples.length * 3) / 4));
-      return middle.length === 0 ? 0 : summarize(middle).median;
-    },
-  };
-}
-
-function cpuSecondsIfAlive(pid: number): number | undefined {
-  try {
-    return cpuSeconds(pid);
-  } catch {
-    return undefined;
-  }
+  const args = Object.entries(options).flatMap(([name, value]) =>
+    value === undefined ? [] : [`-${name}`, String(value)],
+  );
+  const { stdout } = await run(program, [...args, "-j"]);
+  return JSON.parse(stdout) as LoadResult;
 }

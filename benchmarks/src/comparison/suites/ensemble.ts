@@ -1,5 +1,5 @@
 import { megabytes, microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
-import { loadServers } from "../load-server.ts";
+import { loadServers, warmUp } from "../load-server.ts";
 import { residentMegabytes, settle } from "../server-probes.ts";
 import { allRounds, type Suite } from "../suite.ts";
 import { recordStall } from "../with-server.ts";
@@ -11,7 +11,7 @@ const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + 
 export const ensemble: Suite = {
   name: "ensemble",
   about: "three servers: reads, writes and 2:1 with 30 connections × 20 in flight, and memory per server",
-  roles: ["candidate", "baseline"],
+  roles: ["candidate", "earlier", "baseline"],
   rounds: allRounds,
   async run(context) {
     const { record } = context;
@@ -21,11 +21,13 @@ export const ensemble: Suite = {
       loadServers(context, activity, servers, { ...pipelined, readPercent });
     try {
       for (const server of servers) await server.longestStall();
-      await load("warming up", 50);
+      await warmUp(context, servers, { ...pipelined, readPercent: 50 });
       record(opsPerSecond("ensemble.reads", "three servers: reads", (await load("reads", 100)).ops_s));
       const writes = await load("writes", 0);
       record(opsPerSecond("ensemble.writes", "three servers: writes", writes.ops_s));
       record(microseconds("ensemble.writes.p99", "three servers: writes, 99th percentile", writes.write_p99_us));
+      // Only the pipelined writes have a goal that is relative to the earlier commit.
+      if (context.target.role === "earlier") return;
       record(opsPerSecond("ensemble.mixed", "three servers: 2 reads : 1 write", (await load("2:1", 67)).ops_s));
       await settle();
       const resident = mean(servers.map(({ pid }) => residentMegabytes(pid)));

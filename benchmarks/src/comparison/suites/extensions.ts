@@ -5,7 +5,7 @@ import { TreeCache } from "@vivarium/recipes";
 import { milliseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { HOST } from "../server-probes.ts";
 import { summarize } from "../spread.ts";
-import { allRounds, type RunContext, type Suite } from "../suite.ts";
+import { allRounds, inOrderOfRound, type RunContext, type Suite } from "../suite.ts";
 import { withServer } from "../with-server.ts";
 
 const SUBTREE_NODES = 1000;
@@ -74,22 +74,27 @@ async function measureCacheRecovery({ record, setStatus }: RunContext, writer: Z
 }
 
 /** Measures what write resolution costs a client that never loses its connection. */
-async function measureWrites({ record, setStatus, scale }: RunContext, port: number): Promise<void> {
+async function measureWrites({ record, setStatus, scale, round }: RunContext, port: number): Promise<void> {
+  const seconds = scale.seconds / 2;
   const writesPerSecond = async (zk: ZooKeeper): Promise<number> => {
-    const endMs = performance.now() + scale.seconds * 1000;
+    const endMs = performance.now() + seconds * 1000;
     let count = 0;
     const writeUntilEnd = async (_: unknown, index: number): Promise<void> => {
       for (; performance.now() < endMs; count++) await zk.setData(`/list/${index}`, DATA);
     };
     await Promise.all(Array.from({ length: WRITES_IN_FLIGHT }, writeUntilEnd));
-    return count / scale.seconds;
+    return count / seconds;
   };
   setStatus("writes");
   const measure = (resolveWrites: boolean) => withClient(port, { resolveWrites }, writesPerSecond);
-  await measure(true);
+  for (const resolveWrites of [false, true]) await measure(resolveWrites);
   const title = `writes of @vivarium/client, ${WRITES_IN_FLIGHT} in flight`;
-  record(opsPerSecond("extensions.writes.off", `${title}, resolveWrites: false`, await measure(false)));
-  record(opsPerSecond("extensions.writes", title, await measure(true)));
+  // Each variant runs first once, so that the remaining warm-up and any drift affect both equally.
+  for (const resolveWrites of [...inOrderOfRound(round, [false, true]), ...inOrderOfRound(round + 1, [false, true])]) {
+    const rate = await measure(resolveWrites);
+    if (resolveWrites) record(opsPerSecond("extensions.writes", title, rate));
+    else record(opsPerSecond("extensions.writes.off", `${title}, resolveWrites: false`, rate));
+  }
 }
 
 async function withClient<T>(port: number, options: ClientOptions, work: (zk: ZooKeeper) => Promise<T>): Promise<T> {

@@ -1,5 +1,5 @@
 import { microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
-import { loadServers } from "../load-server.ts";
+import { loadServers, warmUp } from "../load-server.ts";
 import { allRounds, type Suite } from "../suite.ts";
 import { withServer } from "../with-server.ts";
 import type { Load } from "../zkload.ts";
@@ -11,21 +11,22 @@ const sequential = { connections: 1, window: 1, sizeBytes: 1024 };
 export const speed: Suite = {
   name: "speed",
   about: "one server: reads, writes and 2:1 with 50 connections × 20 in flight, and one request at a time",
-  roles: ["candidate", "baseline", "bare"],
+  roles: ["candidate", "earlier", "baseline", "bare"],
   rounds: allRounds,
   run: (context) =>
     withServer(context, async (server) => {
       const { record } = context;
       const load = (activity: string, options: Omit<Load, "seconds">) =>
         loadServers(context, activity, [server], options);
-      // Warm up the JIT compilers of both runtimes.
-      await load("warming up", { ...pipelined, readPercent: 50 });
+      await warmUp(context, [server], { ...pipelined, readPercent: 50 });
       const reads = await load("reads", { ...pipelined, readPercent: 100 });
       record(opsPerSecond("reads", "reads", reads.ops_s));
       record(microseconds("reads.p99", "reads, 99th percentile", reads.read_p99_us));
       const writes = await load("writes", { ...pipelined, readPercent: 0 });
       record(opsPerSecond("writes", "writes", writes.ops_s));
       record(microseconds("writes.p99", "writes, 99th percentile", writes.write_p99_us));
+      // Only the pipelined writes have a goal that is relative to the earlier commit.
+      if (context.target.role === "earlier") return;
       const mixed = await load("2:1", { ...pipelined, readPercent: 67 });
       record(opsPerSecond("mixed", "2 reads : 1 write", mixed.ops_s));
       record(microseconds("mixed.read.p99", "2:1, 99th percentile of a read", mixed.read_p99_us));

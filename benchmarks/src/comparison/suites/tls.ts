@@ -11,7 +11,7 @@ import {
   opsPerSecond,
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import { loadServers } from "../load-server.ts";
+import { loadServers, warmUp } from "../load-server.ts";
 import { HOST, hostsOf, network, residentMegabytes, settle } from "../server-probes.ts";
 import { allRounds, halfTheRounds, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
@@ -80,7 +80,7 @@ async function requests(context: RunContext, server: SecureServer): Promise<void
   const zkload = await buildZkload(dirname(context.zkload), "tls");
   const load = (activity: string, readPercent: number) =>
     loadServers({ ...context, zkload }, activity, [server], { ...pipelined, readPercent });
-  await load("warming up", 50);
+  await warmUp({ ...context, zkload }, [server], { ...pipelined, readPercent: 50 });
   context.record(opsPerSecond("tls.reads", "TLS: reads", (await load("reads", 100)).ops_s));
   context.record(opsPerSecond("tls.writes", "TLS: writes", (await load("writes", 0)).ops_s));
 }

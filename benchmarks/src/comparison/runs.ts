@@ -1,0 +1,75 @@
+/**
+ * Publishes the results of several runs together. The runs stay separate: each row is computed from one run and names
+ * it, so a ratio never compares values from different runs.
+ */
+import { type Results, resultsText } from "./results.ts";
+import type { Row } from "./summary.ts";
+
+const suitesOf = ({ metrics }: Results): string[] => [...new Set(Object.values(metrics).map(({ suite }) => suite))];
+
+function withoutSuites(results: Results, suites: readonly string[]): Results {
+  const metrics = Object.fromEntries(
+    Object.entries(results.metrics).filter(([, { suite }]) => !suites.includes(suite)),
+  );
+  return {
+    ...results,
+    metrics,
+    measurements: results.measurements.filter(({ key }) => key in metrics),
+    remarks: results.remarks.filter(({ suite }) => !suites.includes(suite)),
+  };
+}
+
+/** Keeps each suite only in the last run that has it, and drops the runs of which nothing remains. */
+export function combineRuns(runs: readonly Results[]): Results[] {
+  return runs
+    .map((results, index) => withoutSuites(results, runs.slice(index + 1).flatMap(suitesOf)))
+    .filter(({ measurements, lines }) => measurements.length > 0 || lines.length > 0);
+}
+
+const letterOf = (index: number): string => String.fromCharCode("A".charCodeAt(0) + index);
+
+/** Returns the rows of all runs. If there are several runs, each row has the letter of its run. */
+export function rowsOfRuns(runs: readonly Results[], rowsOf: (results: Results) => readonly Row[]): Row[] {
+  return runs.flatMap((results, index) =>
+    rowsOf(results).map((row) => (runs.length === 1 ? row : { ...row, run: letterOf(index) })),
+  );
+}
+
+function describeRun({ date, machine, commit, scale, names }: Results): string {
+  const { candidate: _, ...peers } = names;
+  const against = Object.keys(peers).length === 0 ? "" : `, against ${Object.values(peers).join(", ")}`;
+  const size = `${scale.rounds} rounds, ${scale.seconds} s per load`;
+  return `${date.slice(0, 10)}, commit ${commit}${against}; ${size}; ${machine}.`;
+}
+
+/** Describes when, where and with which commit each run was measured. */
+export function describeRuns(runs: readonly Results[]): string {
+  if (runs.length === 1) return runs.map(describeRun).join("");
+  return runs
+    .map(
+      (results, index) => `- Run ${letterOf(index)}: ${describeRun(results)} Suites: ${suitesOf(results).join(", ")}.`,
+    )
+    .join("\n");
+}
+
+/** Returns the headings of the two value columns. If the runs used different releases of Apache, it names none. */
+export function columnNames(runs: readonly Results[]): { candidate: string; baseline: string } {
+  const [name, ...others] = new Set(runs.flatMap(({ names }) => names.baseline ?? []));
+  return { candidate: "Vivarium", baseline: name === undefined || others.length > 0 ? "Apache" : name };
+}
+
+/** Serializes runs as a JSON array. */
+export const runsText = (runs: readonly Results[]): string =>
+  `[\n${runs.map((results) => resultsText(results).trimEnd()).join(",\n")}\n]\n`;
+
+/**
+ * Parses the output of `runsText` or `resultsText`.
+ *
+ * @throws Error if the text has another format.
+ */
+export function parseRuns(text: string): Results[] {
+  const runs = [JSON.parse(text) as Results | Results[]].flat();
+  if (!runs.every((results) => Array.isArray(results?.measurements)))
+    throw new Error("expected the raw results of `npm run bench`");
+  return runs;
+}
