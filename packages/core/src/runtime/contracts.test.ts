@@ -2,6 +2,7 @@
  * Runs the contract tests against each implementation of Clock, Random, Network and Disk. The simulator's
  * implementations are tested in tests/simulation.
  */
+import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -9,6 +10,7 @@ import { after } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { clockContract, diskContract, networkContract, randomContract } from "@vivarium/test-support";
 import {
+  canSharePort,
   MemoryDisk,
   MemoryNetwork,
   NodeClock,
@@ -16,12 +18,16 @@ import {
   NodeNetwork,
   NodeRandom,
   SeededRandom,
+  ThreadedNetwork,
   VirtualClock,
 } from "./index.ts";
 
 const passThrough = <T>(promise: Promise<T>): Promise<T> => promise;
 const tempDirectory = mkdtempSync(join(tmpdir(), "vivarium-runtime-"));
 after(() => rmSync(tempDirectory, { recursive: true }));
+const entry = new URL("./io-threads/testing/io-thread-main.js", import.meta.url);
+const threaded = await ThreadedNetwork.start({ entry, threads: canSharePort() ? 2 : 1, onFatal: assert.ifError });
+after(() => threaded.close());
 
 clockContract("NodeClock", () => ({ clock: new NodeClock(), advance: (ms) => sleep(ms) }));
 clockContract("VirtualClock", () => {
@@ -35,6 +41,10 @@ randomContract("SeededRandom", () => new SeededRandom(1));
 networkContract("NodeNetwork", () => ({ network: new NodeNetwork(), host: "127.0.0.1", settle: passThrough }));
 networkContract("NodeNetwork with zero-copy reads", () => {
   return { network: new NodeNetwork(), host: "127.0.0.1", zeroCopyReads: true, settle: passThrough };
+});
+networkContract("ThreadedNetwork", () => ({ network: threaded, host: "127.0.0.1", settle: passThrough }));
+networkContract("ThreadedNetwork with zero-copy reads", () => {
+  return { network: threaded, host: "127.0.0.1", zeroCopyReads: true, settle: passThrough };
 });
 networkContract("MemoryNetwork with zero-copy reads", () => {
   const network = new MemoryNetwork({ clock: new NodeClock() });

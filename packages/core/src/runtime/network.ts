@@ -49,6 +49,11 @@ export interface Connection {
   readonly localPort: number;
   /** The number of written bytes that the operating system has not yet accepted. */
   readonly bufferedBytes: number;
+  /**
+   * The memory that the connection holds besides the caller's buffers: input that it read ahead while paused, and its
+   * own copy of buffered output. It can grow without a callback. Only the connections of I/O threads have it.
+   */
+  readonly heldBytes?: number;
   /** The TLS version and peer certificate. Set by the connection's TLS handshake, if it had one. */
   security?: Security;
   /** True if the remote address did not come from resolving the peer's host name, so it does not identify the peer. */
@@ -79,6 +84,11 @@ export interface Connection {
    * Node.js connections support this.
    */
   startTls?(start: StartTls): void;
+  /**
+   * Runs a handshake in the I/O thread that owns the socket; see `threadHandshake`. It must be called in `onConnection`.
+   * On success `security` is set and `onConnect` is called. On failure `onClose` is called.
+   */
+  startHandshake?(name: string): void;
   /** Flushes the buffered data and ends the stream. The connection closes once both sides have ended. */
   end(): void;
   /** Closes immediately and discards buffered data. `onClose` receives `reason`. */
@@ -148,6 +158,11 @@ export interface Network {
   listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener>;
   /** Starts connecting and returns immediately. `onConnect` or `onClose` reports the outcome asynchronously. */
   connect(options: ConnectOptions): Connection;
+  /**
+   * Calls back once the sockets have been polled and their input has been delivered. Only a network that reads its
+   * sockets in other threads has this method. In any other, every event-loop turn does that.
+   */
+  afterPendingInput?(callback: () => void): void;
 }
 
 /** Upgrades a connection to TLS, or closes it if it does not support TLS. */

@@ -1,0 +1,35 @@
+/** The entry module of the I/O threads in tests. */
+import type { Handshake } from "../../handshake.ts";
+import { runIoThread } from "../run-io-thread.ts";
+
+/** Reads one byte. It accepts 1 and reports a certificate, and refuses any other value. */
+const password: Handshake = {
+  accept(connection, onReady) {
+    connection.onData = (chunk) => {
+      if (chunk[0] !== 1) return connection.destroy(Object.assign(new Error("wrong password"), { code: "EAUTH" }));
+      connection.security = { protocol: "test", certificate: { subject: "CN=bob", alternativeNames: [] } };
+      onReady();
+      if (chunk.length > 1) connection.onData(chunk.subarray(1));
+    };
+  },
+  dial: (connection) => connection.destroy(),
+};
+
+runIoThread(({ index, data, post }) => {
+  if (data === "fail") throw Object.assign(new Error("no key store"), { code: "ENOENT" });
+  post(`thread ${index} is starting`);
+  const onRequest = (message: unknown): unknown => {
+    if (message === "exit") process.exit(3);
+    if (message === "crash") {
+      return new Promise(() =>
+        setImmediate(() => {
+          throw new Error("a bug");
+        }),
+      );
+    }
+    // The thread stalls until the test sets the shared flag to 1.
+    if (message instanceof Int32Array) Atomics.wait(message, 0, 0);
+    return index;
+  };
+  return { handshakes: { password }, onRequest };
+});
