@@ -1,7 +1,7 @@
 // Settings for the data directory, transaction log, snapshots, data tree, audit log and access control. See Apache's
 // FileTxnLog, FileTxnSnapLog and SyncRequestProcessor.
 
-import { choice, flag, integer, list, strictFlag, text, word, yesNo } from "./kinds.ts";
+import { choice, decimal, flag, integer, list, strictFlag, text, word, yesNo } from "./kinds.ts";
 import { optional, withDefault } from "./setting.ts";
 
 const maxKib = Math.floor(Number.MAX_SAFE_INTEGER / 1024);
@@ -75,13 +75,19 @@ export const storageSettings = {
     form: "property",
     kind: integer({ atLeast: 2 }),
     default: "100000",
-    doc: "Number of transactions between snapshots. The actual number is chosen at random between half of this value and this value.",
+    doc: "Number of transactions between snapshots. The actual number is chosen at random between half of this value and this value. Unless this is set explicitly, a large tree has fewer snapshots: see snapLogRatio.",
   }),
   snapSizeLimitBytes: withDefault("snapSizeLimitInKb", {
     form: "property",
     kind: integer({ min: -maxKib, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "4194304",
-    doc: "Amount of transaction log between snapshots, randomized like snapCount. 0 or less means no size limit.",
+    doc: "Amount of transaction log between snapshots, randomized like snapCount. 0 or less means no size limit. If this is set explicitly, it applies regardless of snapLogRatio.",
+  }),
+  snapLogRatio: withDefault("snapLogRatio", {
+    form: "property",
+    kind: decimal({ min: 0, max: 100 }),
+    default: "0.55",
+    doc: "Delays a snapshot until the transaction log since the last one is this fraction of the snapshot's uncompressed size, plus up to a fifth at random. A lower value shortens restarts and writes more to disk. 0 schedules snapshots as Apache ZooKeeper does, and is the default if snapCount is set. Vivarium only.",
   }),
   txnLogSizeLimitBytes: withDefault("txnLogSizeLimitInKb", {
     form: "property",

@@ -136,6 +136,7 @@ const vivariumOnly = [
   "enforce.auth.commands",
   "admin.allowSuperuserBackup",
   "admin.maxLag",
+  "snapLogRatio",
   "admin.reachabilityTimeoutMs",
   "connectAttemptIntervalMs",
   "leaderTransferTimeoutMs",

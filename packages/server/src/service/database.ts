@@ -5,7 +5,7 @@ import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { EventHistory, OutcomeHistory } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { type SnapshotFile, SnapshotParser, Storage } from "../storage/index.ts";
+import { type RecoveryProgress, type SnapshotFile, SnapshotParser, Storage } from "../storage/index.ts";
 import {
   type Crc32,
   DataTree,
@@ -42,6 +42,8 @@ export const crc32: Crc32 = (bytes, start, end, seed) =>
 const ZLIB_CRC_MIN_BYTES = 256;
 /** The minimum interval between log messages about digest mismatches. */
 const MISMATCH_LOG_INTERVAL_MS = 60_000;
+/** The interval between log messages about the progress of loading. */
+const PROGRESS_LOG_INTERVAL_MS = 3000;
 
 /**
  * Discarding a tree of at least this size forces a garbage collection. V8 would otherwise start one only after another
@@ -61,6 +63,8 @@ export class Database {
   readonly digestAlarm: DigestAlarm;
   /** The zxid and wall-clock time of the last durable snapshot. */
   lastSnapshot: { readonly zxid: Zxid; readonly wallMs: number } | null = null;
+  /** A counter that increases for about every megabyte that `load` reads. */
+  loadSteps = 0;
   #tree: DataTree;
   #outcomes: OutcomeHistory | null = null;
   readonly #options: DatabaseOptions;
@@ -91,6 +95,7 @@ export class Database {
         stats.logWaitAndSync.add(waitedMs + tookMs);
       },
       onSnapshotDue: () => database?.snapshot(),
+      snapshotBytes: () => database?.tree.snapshotBytes ?? 0,
       onWarning: (message) => logger.warn(message),
     });
     database = new Database(options, storage);
@@ -220,14 +225,17 @@ export class Database {
     this.discardTree();
     await this.digestAlarm.load();
     this.#mismatches = new ReplayMismatches();
-    const recovered = await this.storage.recover({
-      createEmpty: () => new DataTree(this.#treeOptions),
-      createSink: (zxid) => this.loader(zxid),
-      apply: (tree: DataTree, txn: Txn) => {
-        if (txnsMs === 0) txnsMs = environment.clock.monotonicMs();
-        tree.apply(txn);
+    const recovered = await this.storage.recover(
+      {
+        createEmpty: () => new DataTree(this.#treeOptions),
+        createSink: (zxid) => this.loader(zxid),
+        apply: (tree: DataTree, txn: Txn) => {
+          if (txnsMs === 0) txnsMs = environment.clock.monotonicMs();
+          tree.apply(txn);
+        },
       },
-    });
+      this.#progressReporter(startMs),
+    );
     const tookMs = environment.clock.monotonicMs() - startMs;
     const txnsTookMs = txnsMs === 0 ? 0 : startMs + tookMs - txnsMs;
     stats.dbInit.add(tookMs);
@@ -249,6 +257,21 @@ export class Database {
       });
     }
     return { needsSnapshot: recovered.needsSnapshot, lastProcessedZxid: recovered.lastProcessedZxid };
+  }
+
+  /** Returns a callback that logs the progress of one `load` every few seconds. */
+  #progressReporter(startMs: number): (progress: RecoveryProgress) => void {
+    const { environment, logger } = this.#options;
+    let loggedMs = startMs;
+    return ({ phase, path, records, bytes, totalBytes }) => {
+      this.loadSteps++;
+      const nowMs = environment.clock.monotonicMs();
+      if (nowMs - loggedMs < PROGRESS_LOG_INTERVAL_MS) return;
+      loggedMs = nowMs;
+      const fields = { percent: Math.floor((100 * bytes) / totalBytes), bytes, totalBytes, file: path };
+      if (phase === "snapshot") logger.info("loading the snapshot", { znodes: records, ...fields });
+      else logger.info("replaying the transaction log", { transactions: records, ...fields });
+    };
   }
 
   /** The last transaction that is both applied and on disk. A quorum can commit one before this server has flushed it. */

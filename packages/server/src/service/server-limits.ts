@@ -74,10 +74,14 @@ export function throttleOptions(config: ServerConfig): ConnectionThrottleOptions
 }
 
 export function storageConfig(config: ServerConfig): StorageConfig {
+  const { given } = config;
   return {
     preAllocSizeKb: config.preAllocBytes / KIB,
     snapCount: config.snapCount,
     snapSizeLimitInKb: Math.max(config.snapSizeLimitBytes, 0) / KIB,
+    // An operator who sets one of Apache's limits gets Apache's behaviour for it.
+    snapLogRatio: given.has("snapCount") && !given.has("snapLogRatio") ? 0 : config.snapLogRatio,
+    isSnapSizeLimitStrict: given.has("snapSizeLimitInKb"),
     txnLogSizeLimitInKb: Math.max(config.txnLogSizeLimitBytes, 0) / KIB,
     forceSync: config.forceSync,
     fsyncWarningThresholdMs: config.fsyncWarningThresholdMs,

@@ -63,6 +63,7 @@ export {
   undoRepair,
 } from "./quarantine.ts";
 export { checkDataDirectory, type Recovered, type StateBuilder } from "./recovery.ts";
+export type { RecoveryProgress } from "./recovery-progress.ts";
 export {
   type RepairMarker,
   readRepairMarker,

@@ -6,7 +6,7 @@
  * Recovery reads and checks everything before it changes any file, so a refusal leaves the files untouched.
  */
 import { join } from "node:path";
-import { invariant } from "@vivarium/core/base";
+import { internalSizes, invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import { makeZxid, readTxn, type SnapshotSink, type Txn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
@@ -17,13 +17,14 @@ import { listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import { damageAtEnd, type TornTail, tailText } from "./log-tail.ts";
 import { makeDurable } from "./make-durable.ts";
+import type { OnRecoveryProgress } from "./recovery-progress.ts";
 import { refuseUnfinishedRepair } from "./repair-marker.ts";
 import { type DamagedSnapshot, loadNewestSnapshot } from "./snapshot-reader.ts";
 import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
 import { removeLogFile, truncateTail } from "./truncated-logs.ts";
 import { LOG_HEADER_BYTES, MAX_GROUP_BYTES } from "./txn-log-format.ts";
-import { type EpochBoundary, LogScan } from "./txn-log-reader.ts";
+import { type EpochBoundary, LogScan, measureLog } from "./txn-log-reader.ts";
 import { readWatermark, type Watermark } from "./watermark-file.ts";
 import { withEpochStart, withoutHistoryAfter, withReplacement } from "./watermark-keeper.ts";
 
@@ -49,6 +50,7 @@ export interface CheckOptions<State> {
   /** `db.autocreate`: a server without any file may start with an empty state that counts as up to date. Default true. */
   dbAutoCreate?: boolean;
   onWarning(message: string): void;
+  onProgress?: OnRecoveryProgress | undefined;
 }
 
 export type RecoveryOptions<State> = CheckOptions<State> & Pick<StorageConfig, "forceSync" | "truncatedLogRetainCount">;
@@ -61,6 +63,8 @@ export interface Recovered<State> {
   snapshot: { readonly zxid: Zxid; readonly wallMs: number } | null;
   /** Transactions replayed from the log. */
   replayed: number;
+  /** The total size of their entries. */
+  replayedBytes: number;
   /** True if the state is trusted but no snapshot exists on disk. The caller must take one first. */
   needsSnapshot: boolean;
   /**
@@ -128,7 +132,7 @@ export async function recover<State>(
 
 /** @param mayBeEmpty the operator has confirmed that an empty directory is intended */
 async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean): Promise<Inspection<State>> {
-  const { disk, directories, state: builder, onWarning } = options;
+  const { disk, directories, state: builder, onWarning, onProgress } = options;
   const { trustEmptySnapshot, dbAutoCreate } = { ...defaultStorageConfig, ...options };
   const continuity = await readContinuity(options, mayBeEmpty);
   const snapshot = await loadNewestSnapshot({
@@ -136,20 +140,31 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
     directory: directories.snapshots,
     createSink: (zxid) => builder.createSink(zxid),
     onWarning,
+    onProgress,
   });
   if (snapshot === null && !trustEmptySnapshot) await refuseLogWithoutSnapshot(options);
   const state = snapshot === null ? builder.createEmpty() : snapshot.state;
   const unprovenBoundaries: EpochBoundary[] = [];
   let replayed = 0;
+  let replayedBytes = 0;
+  let reportedBytes = 0;
+  const after = snapshot?.file.zxid ?? null;
+  const { totalBytes, bytesBefore } = await measureLog(disk, directories.logs, after);
   const scan = new LogScan(
     {
       disk,
       directory: directories.logs,
-      after: snapshot?.file.zxid ?? null,
+      after,
       onUnproven: (boundary) => unprovenBoundaries.push(boundary),
-      visit(entry, zxid) {
+      visit(entry, zxid, path, offset) {
+        replayedBytes += entry.remaining;
         builder.apply(state, decodeTxn(entry, zxid, directories.logs));
         replayed++;
+        if (replayedBytes - reportedBytes >= internalSizes.fileChunkBytes) {
+          reportedBytes = replayedBytes;
+          const bytes = (bytesBefore.get(path) ?? 0) + offset;
+          onProgress?.({ phase: "log", path, records: replayed, bytes, totalBytes });
+        }
         return true;
       },
     },
@@ -172,6 +187,7 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
     lastProcessedZxid,
     snapshot: snapshot === null ? null : { zxid: snapshot.file.zxid, wallMs: snapshot.writtenMs },
     replayed,
+    replayedBytes,
     needsSnapshot: snapshot === null && lastProcessedZxid >= 0,
     unprovenBoundaries,
     damagedSnapshots,

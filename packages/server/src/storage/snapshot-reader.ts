@@ -4,6 +4,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import { fileChunks, type ReadableFile } from "./file-chunks.ts";
 import { Compression, listSnapshots, type SnapshotFile } from "./file-names.ts";
+import type { OnRecoveryProgress } from "./recovery-progress.ts";
 import { decompress, GZIP_MAGIC, SNAPPY_MAGIC } from "./snapshot-compression.ts";
 import { END_MARK } from "./snapshot-format.ts";
 import { SnapshotParser } from "./snapshot-parser.ts";
@@ -38,7 +39,11 @@ export interface LoadSnapshotOptions<State> {
    */
   createSink(zxid: Zxid): SnapshotSink & { finish(): State };
   onWarning(message: string): void;
+  onProgress?: OnRecoveryProgress | undefined;
 }
+
+/** Called after each chunk of the file is parsed. The sizes are those on disk. */
+type OnChunk = (progress: { records: number; bytes: number; totalBytes: number }) => void;
 
 /**
  * Loads the newest readable snapshot. Each attempt uses a new sink, so data from a corrupt file never reaches the
@@ -50,14 +55,16 @@ export interface LoadSnapshotOptions<State> {
 export async function loadNewestSnapshot<State>(
   options: LoadSnapshotOptions<State>,
 ): Promise<LoadedSnapshot<State> | null> {
-  const { disk, directory, createSink, onWarning } = options;
+  const { disk, directory, createSink, onWarning, onProgress } = options;
   const files = await listSnapshots(disk, directory);
   if (files.length === 0) return null;
   const damaged: DamagedSnapshot[] = [];
   for (const file of files.slice(0, MAX_CANDIDATES)) {
     try {
       const sink = createSink(file.zxid);
-      const parser = await readSnapshot(disk, file, sink);
+      const parser = await readSnapshot(disk, file, sink, (progress) =>
+        onProgress?.({ phase: "snapshot", path: file.path, ...progress }),
+      );
       const state = sink.finish();
       const writtenMs = (await disk.stat(file.path))?.modifiedMs ?? 0;
       return {
@@ -85,10 +92,15 @@ export async function loadNewestSnapshot<State>(
  * Reads one file into `sink`.
  * @throws ProtocolError or a zlib error if the content is invalid
  */
-export async function readSnapshot(disk: Disk, snapshot: SnapshotFile, sink: SnapshotSink): Promise<SnapshotParser> {
+export async function readSnapshot(
+  disk: Disk,
+  snapshot: SnapshotFile,
+  sink: SnapshotSink,
+  onChunk?: OnChunk,
+): Promise<SnapshotParser> {
   const file = await disk.open(snapshot.path, "read");
   try {
-    return await readSnapshotFile(file, snapshot.compression, sink);
+    return await readSnapshotFile(file, snapshot.compression, sink, onChunk);
   } finally {
     await file.close();
   }
@@ -99,18 +111,23 @@ export async function readSnapshotFile(
   file: ReadableFile,
   compression: Compression,
   sink: SnapshotSink,
+  onChunk?: OnChunk,
 ): Promise<SnapshotParser> {
   if (!(await looksComplete(file, compression))) throw new ProtocolError("it is incomplete");
   const parser = new SnapshotParser(sink);
-  let bytes = 0;
-  const sizeBytes = await file.size();
-  for await (const chunk of decompress(fileChunks(file), compression)) {
-    parser.push(chunk);
-    bytes += chunk.length;
-    if (bytes === chunk.length && compression === Compression.none) {
-      sink.expect?.(Math.ceil((parser.nodeCount * sizeBytes) / bytes));
+  const totalBytes = await file.size();
+  async function* storedChunks(): AsyncGenerator<Uint8Array> {
+    let bytes = 0;
+    for await (const chunk of fileChunks(file)) {
+      yield chunk;
+      bytes += chunk.length;
+      if (bytes === chunk.length && compression === Compression.none) {
+        sink.expect?.(Math.ceil((parser.nodeCount * totalBytes) / bytes));
+      }
+      onChunk?.({ records: parser.nodeCount, bytes, totalBytes });
     }
   }
+  for await (const chunk of decompress(storedChunks(), compression)) parser.push(chunk);
   parser.finish();
   return parser;
 }

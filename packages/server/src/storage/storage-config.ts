@@ -8,6 +8,10 @@ export interface StorageConfig {
   snapCount: number;
   /** The amount of log between snapshots, randomly reduced by up to half; 0 for no limit. */
   snapSizeLimitInKb: number;
+  /** A snapshot waits until the log since the last one is this fraction of the snapshot's size; 0 for no wait. */
+  snapLogRatio: number;
+  /** Whether snapSizeLimitInKb causes a snapshot even if snapLogRatio is not reached. */
+  isSnapSizeLimitStrict: boolean;
   /** The log is rolled when its file exceeds this size; 0 for no limit. */
   txnLogSizeLimitInKb: number;
   /** If false, transactions are reported as flushed without an fsync, and a power failure may lose them. */
@@ -33,6 +37,8 @@ export const defaultStorageConfig: Readonly<StorageConfig> = {
   preAllocSizeKb: 64 * 1024,
   snapCount: 100_000,
   snapSizeLimitInKb: 4 * 1024 * 1024,
+  snapLogRatio: 0,
+  isSnapSizeLimitStrict: true,
   txnLogSizeLimitInKb: 0,
   forceSync: true,
   fsyncWarningThresholdMs: 1000,

@@ -10,6 +10,7 @@ import type { SnapshotFile } from "./file-names.ts";
 import { expectedSuccessor, LogContinuity } from "./log-continuity.ts";
 import { purge } from "./purge.ts";
 import { type Recovered, recover, type StateBuilder } from "./recovery.ts";
+import type { OnRecoveryProgress } from "./recovery-progress.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
@@ -39,6 +40,8 @@ export interface StorageOptions {
   onFatal(error: Error): void;
   /** Called from `append` after the log is rolled. The server should call `takeSnapshot` when convenient. */
   onSnapshotDue(): void;
+  /** Returns the approximate uncompressed size of a snapshot of the current state, for `snapLogRatio`. Default: 0. */
+  snapshotBytes?(): number;
   onWarning(message: string): void;
 }
 
@@ -105,7 +108,7 @@ export class Storage {
     const intervalMs = config.watermarkIntervalMs;
     this.#watermark = new WatermarkKeeper({ disk, clock, directories, intervalMs, log: () => this.#log, onWarning });
     this.epochs = new EpochFiles(disk, directories.snapshots, this.#watermark);
-    this.#schedule = new SnapshotSchedule(config, options.random);
+    this.#schedule = new SnapshotSchedule(config, options.random, options.snapshotBytes ?? (() => 0));
     this.#log = this.#newLog();
   }
 
@@ -136,15 +139,22 @@ export class Storage {
    * Rebuilds the state from the files. Call it before the first append, and again after `truncate`.
    * @throws DamagedDataError, StorageError
    */
-  async recover<State>(state: StateBuilder<State>): Promise<Recovered<State>> {
+  async recover<State>(state: StateBuilder<State>, onProgress?: OnRecoveryProgress): Promise<Recovered<State>> {
     const { disk, onWarning } = this.#options;
     const { directories } = this;
     await this.#watermark.suspend();
-    const { recovered, watermark } = await recover({ ...this.#config, disk, directories, state, onWarning });
+    const { recovered, watermark } = await recover({
+      ...this.#config,
+      disk,
+      directories,
+      state,
+      onWarning,
+      onProgress,
+    });
     await this.#watermark.start(watermark);
     this.#last = recovered.lastProcessedZxid;
     this.#durableBase = recovered.lastProcessedZxid;
-    this.#schedule.restart(recovered.replayed);
+    this.#schedule.restart({ txns: recovered.replayed, bytes: recovered.replayedBytes });
     return recovered;
   }
 
@@ -158,9 +168,10 @@ export class Storage {
     }
     this.#log.append(entry, zxid);
     this.#last = zxid;
-    if (!this.#schedule.count(entry.length)) return;
-    if (this.#snapshot !== null) return;
-    this.#schedule.restart(0);
+    const due = this.#schedule.count(entry.length);
+    if (due === "roll") this.#log.roll();
+    if (due !== "snapshot" || this.#snapshot !== null) return;
+    this.#schedule.restart();
     this.#log.roll();
     this.#options.onSnapshotDue();
   }
@@ -215,7 +226,7 @@ export class Storage {
       source.close();
       return this.#snapshot.file;
     }
-    this.#schedule.restart(0);
+    this.#schedule.restart();
     const controller = new AbortController();
     const file = writeSnapshot(source, {
       disk: this.#options.disk,

@@ -15,6 +15,7 @@ import { type LogFile, listLogs } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import { scanFile } from "./log-file-scanner.ts";
 import { damageAtEnd, type LogEnding, type TornTail, tailOf, tailText } from "./log-tail.ts";
+import { storageErrorFrom } from "./storage-error.ts";
 import { entryTimeMs } from "./txn-log-format.ts";
 
 /** Two consecutive transactions in the log, where `next` is the first of its epoch. */
@@ -66,6 +67,29 @@ export async function readTxnLog(options: ReadTxnLogOptions): Promise<Zxid> {
   const damage = damageAtEnd(continuity, ending);
   if (damage !== null) throw damage;
   return scan.last;
+}
+
+/**
+ * Measures the log files that a scan after `after` reads.
+ * @returns their total size, and for each path the size of the files before it
+ * @throws StorageError on an I/O error
+ */
+export async function measureLog(
+  disk: Disk,
+  directory: string,
+  after: Zxid | null,
+): Promise<{ totalBytes: number; bytesBefore: ReadonlyMap<string, number> }> {
+  const files = await listLogs(disk, directory);
+  const bytesBefore = new Map<string, number>();
+  let totalBytes = 0;
+  for (const { path } of files.slice(firstNeeded(files, after))) {
+    const info = await disk.stat(path).catch((error) => {
+      throw storageErrorFrom(error, path, "reading the log");
+    });
+    bytesBefore.set(path, totalBytes);
+    totalBytes += info?.sizeBytes ?? 0;
+  }
+  return { totalBytes, bytesBefore };
 }
 
 /** The readable part of a log file. */

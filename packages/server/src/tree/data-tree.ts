@@ -65,6 +65,9 @@ const EMPTY = new Uint8Array(0);
 export const BUSY_NODES = 2048;
 /** The approximate memory of a znode besides its path and data. */
 export const ZNODE_BYTES = 128;
+/** The size of a znode in a snapshot besides its path and data: their lengths, the ACL ID and the Stat. */
+const SNAPSHOT_NODE_BYTES = 4 + 4 + 8 + 60;
+const SNAPSHOT_SESSION_BYTES = 8 + 4;
 
 /**
  * The replicated state. `apply` executes transactions in zxid order. It is deterministic, whether a transaction comes
@@ -161,6 +164,12 @@ export class DataTree {
    */
   get peakSizeBytes(): number {
     return Math.max(this.#peakSize.bytes, this.sizeBytes);
+  }
+
+  /** The approximate size of an uncompressed snapshot. It omits the ACL table. */
+  get snapshotBytes(): number {
+    const { nodes, sessions } = this;
+    return nodes.approximateDataSize + nodes.size * SNAPSHOT_NODE_BYTES + sessions.size * SNAPSHOT_SESSION_BYTES;
   }
 
   /** Paths of the nodes that a session owns. */

@@ -1,0 +1,85 @@
+/** Tests the snapshot schedule and the progress of loading on a complete server. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setInternalSizes } from "@vivarium/core/base";
+import { create, setData } from "@vivarium/test-support";
+import { parseConfig } from "../config/index.ts";
+import { storageConfig } from "./server-limits.ts";
+import { type Settings, TestBed } from "./testing/test-bed.ts";
+
+const KILOBYTE = "x".repeat(1000);
+
+const SETTINGS: [Settings, ratio: number, isStrict: boolean][] = [
+  [{}, 0.55, false],
+  [{ snapCount: 100_000 }, 0, false],
+  [{ "zookeeper.snapCount": 500 }, 0, false],
+  [{ snapCount: 500, snapLogRatio: 2 }, 2, false],
+  [{ snapSizeLimitInKb: 4_194_304 }, 0.55, true],
+];
+
+for (const [settings, ratio, isStrict] of SETTINGS) {
+  test(`${JSON.stringify(settings)} gives a log ratio of ${ratio}`, () => {
+    const all = Object.entries({ dataDir: "/data", clientPort: 2181, ...settings });
+    const { config } = parseConfig({ overrides: all.map(([name, value]) => ({ name, value: String(value) })) });
+    const { snapLogRatio, isSnapSizeLimitStrict } = storageConfig(config);
+    assert.deepEqual([snapLogRatio, isSnapSizeLimitStrict], [ratio, isStrict]);
+  });
+}
+
+/** Returns a server with 100 kB of data, all of it in the latest snapshot. */
+async function startWithData(settings: Settings): Promise<TestBed> {
+  const bed = await TestBed.start(settings);
+  const client = await bed.client();
+  for (let i = 0; i < 100; i++) await client.call(create(`/n${i}`, { data: KILOBYTE }));
+  await bed.clock.run(10);
+  await bed.clock.runUntil(bed.running.status().takeSnapshot());
+  return bed;
+}
+
+async function overwrite(bed: TestBed, times: number): Promise<void> {
+  const client = await bed.client();
+  for (let i = 0; i < times; i++) await client.call(setData("/n0", KILOBYTE));
+  await bed.clock.run(10);
+}
+
+for (const method of ["", "snappy"]) {
+  test(`the log before a crash counts towards the next snapshot (compression "${method}")`, async () => {
+    const bed = await startWithData({ snapCount: 4, snapLogRatio: 0.5, "snapshot.compression.method": method });
+    const snapshotZxid = () => bed.running.status().lastSnapshot?.zxid;
+    const first = snapshotZxid();
+    let rounds = 0;
+    for (; snapshotZxid() === first && rounds < 20; rounds++) {
+      bed.kill();
+      await bed.start();
+      await overwrite(bed, 10);
+    }
+    // A snapshot has 108 kB, so it is due after 54 to 65 kB of log. A round logs 10.6 kB.
+    assert.ok(rounds === 6 || rounds === 7, `${rounds} rounds`);
+    await bed.stop();
+  });
+}
+
+test("a slow start logs the progress of the snapshot and of the log, and a fast start does not", async (t) => {
+  setInternalSizes({ fileChunkBytes: 4096 });
+  t.after(() => setInternalSizes({}));
+  const bed = await startWithData({ txnLogSizeLimitInKb: 32 });
+  // A restart begins a new log file, so recovery reads no log from before the snapshot.
+  await bed.restart();
+  await overwrite(bed, 100);
+  const progress = (message: string) => bed.logs.records.filter((record) => record.message === message);
+  await bed.restart();
+  assert.deepEqual([...progress("loading the snapshot"), ...progress("replaying the transaction log")], []);
+  await bed.stop();
+  bed.disk.readDelayMs = 500;
+  await bed.start();
+  for (const [message, unit] of [
+    ["loading the snapshot", "znodes"],
+    ["replaying the transaction log", "transactions"],
+  ] as const) {
+    const lines = progress(message).map(({ fields }) => [Number(fields["percent"]), Number(fields[unit])] as const);
+    assert.ok(lines.length >= 3 && lines.length <= 10, `${lines.length} lines of ${message}`);
+    // There are 100 equal records, so their number is close to the percentage.
+    for (const [percent, count] of lines) assert.ok(Math.abs(percent - count) <= 5, `${percent}% at ${count} ${unit}`);
+  }
+  await bed.stop();
+});
