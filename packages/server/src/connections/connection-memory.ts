@@ -63,6 +63,8 @@ export class ConnectionMemory implements MemoryConsumer {
   #outputSinceMs = NOT_WAITING;
   /** The connection's count of requests when `#inputSinceMs` was set. */
   #received = 0;
+  /** The send buffer's `queuedBytes` when `#outputSinceMs` was set. */
+  #queuedBytes = 0;
 
   constructor(connection: ChargedConnection, host: ConnectionMemoryHost) {
     const { remoteAddress, remotePort, isInProcess, security } = connection.socket;
@@ -115,7 +117,10 @@ export class ConnectionMemory implements MemoryConsumer {
       this.#received = stats.received;
     }
     if (socketBytes === 0) this.#outputSinceMs = NOT_WAITING;
-    else if (this.#outputSinceMs === NOT_WAITING) this.#outputSinceMs = this.#host.clock.monotonicMs();
+    else if (this.#outputSinceMs === NOT_WAITING || sendBuffer.releasedBytes >= this.#queuedBytes) {
+      this.#outputSinceMs = this.#host.clock.monotonicMs();
+      this.#queuedBytes = sendBuffer.queuedBytes;
+    }
 
     // TLS holds a second copy of the unsent output.
     const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;

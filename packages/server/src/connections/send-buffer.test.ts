@@ -25,3 +25,25 @@ test("a buffer is reused when its socket sends it later without a drain event", 
   }
   assert.ok(buffers.size < 10, `${buffers.size} buffers for 100 turns`);
 });
+
+test("a socket that keeps sending but never drains holds only its unsent buffers, and those stay intact", () => {
+  const unsent: Uint8Array[] = [];
+  const socket = {
+    get bufferedBytes(): number {
+      return unsent.reduce((sum, bytes) => sum + bytes.length, 0);
+    },
+    write(bytes: Uint8Array): boolean {
+      unsent.push(bytes);
+      return false;
+    },
+  };
+  const host = { needsFlush: () => undefined, stats: new ServerStats() };
+  const stats = new ConnectionStats({ nowMs: 0, wallMs: 0 });
+  const sendBuffer = new SendBuffer({ socket: socket as unknown as Connection, host, stats, memory: { update() {} } });
+  for (let turn = 0; turn < 100; turn++) {
+    sendBuffer.send(new Uint8Array(100_000).fill(turn));
+    sendBuffer.flush();
+    if (turn >= 2) assert.deepEqual(unsent.shift(), new Uint8Array(100_000).fill(turn - 2));
+  }
+  assert.ok(sendBuffer.socketBytes < 500_000, `${sendBuffer.socketBytes} bytes are held for three writes`);
+});

@@ -46,8 +46,10 @@ export class SendBuffer {
   readonly #host: SendBufferHost;
   readonly #stats: ConnectionStats;
   #out = new Writer(FIRST_OUTPUT_BYTES, 0, outputMemory);
-  /** Buffers that the socket may not have sent yet. */
-  readonly #buffersInSocket: Uint8Array[] = [];
+  /** Buffers that the socket may not have sent yet, oldest first. `end` is `#queuedBytes` after that buffer. */
+  readonly #buffersInSocket: { readonly bytes: Uint8Array; readonly end: number }[] = [];
+  #queuedBytes = 0;
+  #releasedBytes = 0;
   /** True while this buffer is in the `OutputQueue`. */
   #isQueued = false;
   #isClosed = false;
@@ -75,6 +77,16 @@ export class SendBuffer {
   /** The memory that the socket still holds. */
   get socketBytes(): number {
     return this.#socketBytes;
+  }
+
+  /** The total size of the writes that the socket did not send at once. */
+  get queuedBytes(): number {
+    return this.#queuedBytes;
+  }
+
+  /** How many of `queuedBytes` the socket is known to have sent. */
+  get releasedBytes(): number {
+    return this.#releasedBytes;
   }
 
   /** Whether the request and reply headers of this connection have 64-bit xids. */
@@ -182,7 +194,8 @@ export class SendBuffer {
     const socket = this.#socket;
     if (out.length === 0 || this.#isClosed) return;
     // A socket emits a drain event only after exceeding its high-water mark. Smaller delayed writes are detected here.
-    if (this.#buffersInSocket.length > 0 && socket.bufferedBytes === 0) this.releaseSent();
+    // So is the progress of a socket that never drains because more output keeps coming, as is usual with I/O threads.
+    if (this.#buffersInSocket.length > 0) this.#releaseUpTo(this.#queuedBytes - socket.bufferedBytes);
     // Updating the memory charge can shed this connection, which schedules `out` to be freed.
     if (this.#isClosed) return;
     socket.write(out.written());
@@ -191,8 +204,8 @@ export class SendBuffer {
     if (isSent && out.bytes.length <= KEPT_OUTPUT_BYTES) {
       out.reset();
     } else {
-      this.#buffersInSocket.push(out.bytes);
-      this.#socketBytes += out.bytes.length + WRITE_OVERHEAD_BYTES;
+      this.#queuedBytes += out.length;
+      this.#keepUntilSent(out.bytes);
       // Start small, but if the buffer has to grow, grow it straight to the size of the last output.
       this.#out = new Writer(FIRST_OUTPUT_BYTES, Math.min(out.length, OUTPUT_HIGH_WATER_BYTES), outputMemory);
     }
@@ -202,9 +215,25 @@ export class SendBuffer {
 
   /** Returns the buffers to the pool once the socket has sent them all. */
   releaseSent(): void {
-    for (const bytes of this.#buffersInSocket) outputMemory.release(bytes);
-    this.#buffersInSocket.length = 0;
-    this.#socketBytes = 0;
+    this.#releaseUpTo(this.#queuedBytes);
+  }
+
+  #keepUntilSent(bytes: Uint8Array): void {
+    this.#buffersInSocket.push({ bytes, end: this.#queuedBytes });
+    this.#socketBytes += bytes.length + WRITE_OVERHEAD_BYTES;
+  }
+
+  /** Returns the buffers to the pool that lie within the first `sentBytes` of `queuedBytes`. */
+  #releaseUpTo(sentBytes: number): void {
+    let count = 0;
+    for (const { bytes, end } of this.#buffersInSocket) {
+      if (end > sentBytes) break;
+      this.#socketBytes -= bytes.length + WRITE_OVERHEAD_BYTES;
+      this.#releasedBytes = end;
+      outputMemory.release(bytes);
+      count++;
+    }
+    this.#buffersInSocket.splice(0, count);
     this.#reportMemory();
   }
 
@@ -243,7 +272,7 @@ export class SendBuffer {
    */
   shed(): void {
     this.#isClosed = true;
-    this.#buffersInSocket.push(this.#out.bytes);
+    this.#keepUntilSent(this.#out.bytes);
     this.#out = new Writer(FIRST_OUTPUT_BYTES);
   }
 
