@@ -15,8 +15,23 @@ const password: Handshake = {
   dial: (connection) => connection.destroy(),
 };
 
+/** A request to post `total` messages, one in each event-loop turn, and to count them in shared memory. */
+interface Flood {
+  readonly sentBatches: Int32Array;
+  readonly total: number;
+}
+
+async function flood({ sentBatches, total }: Flood, post: (message: unknown) => void): Promise<void> {
+  for (let count = 0; count < total; count++) {
+    post(count);
+    await new Promise(setImmediate);
+    Atomics.add(sentBatches, 0, 1);
+  }
+}
+
 runIoThread(({ index, data, post }) => {
   if (data === "fail") throw Object.assign(new Error("no key store"), { code: "ENOENT" });
+  if (data === "hang") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
   post(`thread ${index} is starting`);
   const onRequest = (message: unknown): unknown => {
     if (message === "exit") process.exit(3);
@@ -28,8 +43,8 @@ runIoThread(({ index, data, post }) => {
       );
     }
     // The thread stalls until the test sets the shared flag to 1.
-    if (message instanceof Int32Array) Atomics.wait(message, 0, 0);
-    return index;
+    if (message instanceof Int32Array) return Atomics.wait(message, 0, 0);
+    return flood(message as Flood, post);
   };
   return { handshakes: { password }, onRequest };
 });
