@@ -25,6 +25,7 @@ const layers = {
     "data-files": ["tree", "storage"],
     "quorum-transport": ["storage"],
     service: ["config", "tree", "extensions", "storage", "auth"],
+    "io-threads": ["config", "tls", "service"],
     traffic: ["config", "service"],
     ensemble: [
       "config",
@@ -33,6 +34,7 @@ const layers = {
       "zab",
       "storage",
       "tls",
+      "io-threads",
       "auth",
       "quorum-transport",
       "service",

@@ -17,6 +17,7 @@ standaloneEnabled=${ZOO_STANDALONE_ENABLED:-true}
 syncLimit=${ZOO_SYNC_LIMIT:-2}
 tickTime=${ZOO_TICK_TIME:-2000}
 ${ZOO_4LW_COMMANDS_WHITELIST:+4lw.commands.whitelist=$ZOO_4LW_COMMANDS_WHITELIST}
+${ZOO_IO_THREADS:+ioThreads=$ZOO_IO_THREADS}
 END
   # shellcheck disable=SC2086 # Word splitting puts each entry on a separate line.
   printf '%s\n' ${1:-${ZOO_SERVERS:-'server.1=localhost:2888:3888;2181'}} ${ZOO_CFG_EXTRA:-}

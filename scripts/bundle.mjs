@@ -51,7 +51,8 @@ async function bundle() {
   const { metafile } = await build({
     entryPoints: [
       join(packages, "cli", "dist", "main.js"),
-      // A worker thread. It is loaded by path, from the folder of the file that starts it.
+      // Worker threads. Each is loaded by path, from the folder of the file that starts it.
+      join(packages, "server", "dist", "io-threads", "io-thread-main.js"),
       join(packages, "cli", "dist", "load-generator", "prober-main.js"),
     ],
     entryNames: "[name]",

@@ -11,7 +11,7 @@ import { root, setup } from "./setup.mjs";
 /** The files in docs/ and examples/ that each package includes. */
 const owners = {
   "@vivarium/client":
-    /^(docs\/guide\/(client|programming|errors|consistency|migrate-from-node-clients)\.md|examples\/(?!testing-|bindings|tutorial|fastify-|lock\.))/,
+    /^(docs\/guide\/(client|programming|errors|consistency|migrate-from-node-clients)\.md|examples\/(?!testing-|bindings|tutorial|fastify-|io-threads|lock\.))/,
   "@vivarium/testkit": /^(docs\/guide\/testkit|examples\/testing-)/,
   "@vivarium/recipes": /^docs\/(recipes\/|guide\/(fencing-tokens|graceful-shutdown)\.md$)/,
   vivarium: /^docs\/(operations\/|reference\/(?!api\.md)|guide\/(installation|rest-api)\.md$)/,

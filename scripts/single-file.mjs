@@ -12,11 +12,16 @@ const product = JSON.parse(readFileSync(join(cliPackage, "package.json"), "utf8"
 
 const contents = `#!/usr/bin/env node
 import { fileURLToPath } from "node:url";
-import { runProcess } from "./dist/run-process.js";
-await runProcess({ version: "${product.version}", program: fileURLToPath(import.meta.url) });`;
+import { isMainThread } from "node:worker_threads";
+if (isMainThread) {
+  const { runProcess } = await import("./dist/run-process.js");
+  await runProcess({ version: "${product.version}", program: fileURLToPath(import.meta.url) });
+} else await import("../server/dist/io-threads/io-thread-main.js");`;
 
 /** Stubs for the modules that load additional files. */
 const stubs = {
+  // An I/O thread runs this same file.
+  "io-thread-entry": "export const IO_THREAD_ENTRY = new URL(import.meta.url);",
   "console-files": `export const CONSOLE_RIGHTS = ["off", "read", "write"]; export const consoleOptionsFor = () => undefined;`,
   "bench-command": `export function benchCommand() {
     process.stderr.write("vivarium bench is not included in the single-file build. Use npx vivarium bench.\\n");
@@ -30,7 +35,9 @@ export async function buildSingleFile(outfile) {
   const plugins = Object.entries(stubs).map(([name, text]) => ({
     name,
     setup: ({ onLoad }) =>
-      onLoad({ filter: new RegExp(`cli.dist.(commands.)?${name}\\.js$`) }, () => ({ contents: text })),
+      onLoad({ filter: new RegExp(`(cli|server).dist.(commands.|io-threads.)?${name}\\.js$`) }, () => ({
+        contents: text,
+      })),
   }));
   const stdin = { contents, resolveDir: cliPackage };
   const { metafile } = await build({ ...forNode, stdin, outfile: resolve(outfile), plugins });

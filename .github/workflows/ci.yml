@@ -43,7 +43,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [check docs packages, integration, budgets sim, crash fuzz abuse]
+        steps: [check docs packages, integration, budgets sim, crash fuzz abuse io-threads]
     steps:
       - uses: actions/checkout@v5
         with:

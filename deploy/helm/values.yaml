@@ -42,6 +42,8 @@ settings:
   syncLimit: 5
   autopurge.purgeInterval: 1
   4lw.commands.whitelist: srvr,ruok,mntr,conf,cons,dump,hash,envi
+  # On a node with idle cores, worker threads can handle the client connections; see docs/operations/io-threads.md.
+  # ioThreads: 1
   # Prometheus scrapes this port, which serves nothing but /metrics.
   metricsProvider.className: org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider
   metricsProvider.httpPort: 7000

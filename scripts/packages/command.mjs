@@ -36,13 +36,16 @@ class Command {
   }
 }
 
+/** An I/O thread has its own entry module, which each distribution must include. */
+const IO_THREAD = ["--set", "ioThreads=1"];
+
 /** Returns a random base port for an ensemble, below the operating system's ephemeral port range. */
 const randomPort = () => 20_000 + Math.floor(Math.random() * 9_000);
 
 async function smokeTest(folder, node) {
   // Remove data from an earlier run, because that ensemble's configuration has fixed ports.
   rmSync(join(folder, "data"), { recursive: true, force: true });
-  const server = new Command(folder, node, ["server", "--port", "0", "--data-dir", "data/standalone"]);
+  const server = new Command(folder, node, ["server", "--port", "0", "--data-dir", "data/standalone", ...IO_THREAD]);
   await server.printed(/serves +127\.0\.0\.1:\d+\n/);
   const problems = [];
   if ((await server.end("SIGTERM")) !== 0) problems.push(`server: ${server.output}`);
@@ -77,7 +80,10 @@ export async function trySingleFile(folder, nodes) {
   const port = String(randomPort());
   const instanceArgs = ["--port", port, "--data-dir", "data/single"];
   const steps = [
-    [["start", ...instanceArgs, "--http", "0", "--set", "admin.enableServer=true", "admin.serverPort=0"], /STARTED/],
+    [
+      ["start", ...instanceArgs, "--http", "0", ...IO_THREAD, "--set", "admin.enableServer=true", "admin.serverPort=0"],
+      /STARTED/,
+    ],
     [["shell", `127.0.0.1:${port}`, "ls", "/"], /zookeeper/],
     [["stop", ...instanceArgs], /STOPPED/],
   ];

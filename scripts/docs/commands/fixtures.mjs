@@ -120,7 +120,12 @@ export const fixtures = {
     rules: [{ when: /^node .*/, as: '(cd "$CHECKOUT"; $&)' }],
   },
   "docs/internals/testing.md": {
-    rules: [{ when: /^npm run (crash|fuzz|abuse) /, skip: "takes minutes; a step of .ci/run makes a shorter run" }],
+    rules: [
+      {
+        when: /^(npm run (crash|fuzz|abuse)|TEST_IO_THREADS=1) /,
+        skip: "takes minutes; a step of .ci/run makes a shorter run",
+      },
+    ],
   },
   "docs/operations/migrate.md": {
     before: ensembleOfOne,

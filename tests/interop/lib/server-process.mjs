@@ -56,12 +56,16 @@ export class ServerProcess {
   #child;
   #exited;
   #output = "";
+  /** The `startupLine`, until the server has printed it. */
+  #awaitedLine;
 
   /**
    * @param {{name: string, port: number, dataDir: string, command: string, args: string[], env?: NodeJS.ProcessEnv,
-   *   inheritOutput?: boolean, enter?: string[]}} options
+   *   inheritOutput?: boolean, enter?: string[], startupLine?: string}} options
+   *   `startupLine` is text that the server must print before it counts as serving
    */
-  constructor({ name, port, dataDir, command, args, env, inheritOutput = false, enter = [] }) {
+  constructor({ name, port, dataDir, command, args, env, inheritOutput = false, enter = [], startupLine }) {
+    this.#awaitedLine = startupLine;
     this.name = name;
     this.port = port;
     this.dataDir = dataDir;
@@ -71,6 +75,7 @@ export class ServerProcess {
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream.setEncoding("utf8").on("data", (text) => {
         this.#output = (this.#output + text).slice(-200_000);
+        if (this.#awaitedLine !== undefined && this.#output.includes(this.#awaitedLine)) this.#awaitedLine = undefined;
         if (inheritOutput) process.stderr.write(text);
       });
     }
@@ -109,6 +114,7 @@ export class ServerProcess {
         `${this.name} on port ${this.port}`,
         async () => {
           if (this.hasExited) return true;
+          if (this.#awaitedLine !== undefined) return false;
           return (await fourLetterWord(this.port, "srvr")).includes("Mode: ");
         },
         { timeoutMs },

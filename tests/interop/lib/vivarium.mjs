@@ -5,7 +5,7 @@ import { prepareServer, ServerProcess } from "./server-process.mjs";
 
 /**
  * Starts Vivarium through its command-line entry point, with the same options as `startApache`, and waits until it
- * serves.
+ * serves. The environment variable TEST_IO_THREADS sets its `ioThreads`.
  * @param {import("./server-process.mjs").ServerOptions & {checkout?: string, nodeFlags?: string[], env?:
  *   NodeJS.ProcessEnv}} [options]
  *   `checkout` is another source tree to run, `nodeFlags` are passed to Node.js, and `env` is added to the environment
@@ -15,7 +15,10 @@ export async function startVivarium(options = {}) {
   const program = cliPackageIn(checkout);
   if (!existsSync(join(program, "dist", "main.js"))) throw new Error(`${program} is not built: run \`npm run build\``);
   const { dataDir, port, configFile } = await prepareServer(options);
-  const sets = Object.entries(options.properties ?? {}).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
+  // Another checkout may be too old to have the setting.
+  const ioThreads = checkout === repoDir ? process.env.TEST_IO_THREADS || "0" : "0";
+  const properties = { ...(ioThreads !== "0" && { ioThreads }), ...options.properties };
+  const sets = Object.entries(properties).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
   const args = [...nodeFlags, join(program, "bin", "vivarium.js"), "server", configFile, ...sets];
   const server = new ServerProcess({
     name: "vivarium",
@@ -25,6 +28,7 @@ export async function startVivarium(options = {}) {
     args,
     inheritOutput,
     enter,
+    startupLine: ioThreads === "0" ? undefined : "started I/O threads",
     env: { ...process.env, ...env },
   });
   return options.wait === false ? server : server.serving();

@@ -60,10 +60,11 @@ export async function compose(dir) {
 
     await shell(first, "reconfig", "-remove", "3");
     await first.exec("zkServer.sh", "stop");
-    await first.start({ ZOO_MAX_CLIENT_CNXNS: "77" });
+    await first.start({ ZOO_MAX_CLIENT_CNXNS: "77", ZOO_IO_THREADS: "1" });
     await shell(first, "sync", "/");
     const conf = await fourLetterWord(first.port, "conf");
     assert.match(conf, /^maxClientCnxns=77$/m, "a changed variable applies at the next start");
+    assert.match(await fourLetterWord(first.port, "mntr"), /^zk_io_threads\t1$/m);
     assert.deepEqual(conf.match(/^server\.\d/gm), ["server.1", "server.2"], "the reconfigured membership is kept");
   } finally {
     await Promise.all(containers.map(({ exec }) => exec("zkServer.sh", "stop")));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BusyPoll } from "./busy-poll.ts";
+import { BusyPoll, idlePollingMs } from "./busy-poll.ts";
 
 const POLL_MS = 0.15;
 
@@ -46,6 +46,22 @@ test("polling continues between back-to-back requests and briefly after the last
   for (let i = 0; i < 1000; i++) loop.turn();
   assert.ok(loop.polls > 40 && loop.polls <= 51, `${loop.polls} looks`);
   assert.equal(loop.pendingCallback, null);
+});
+
+test("only polling that finds no input counts as idle time", () => {
+  const loop = new FakeEventLoop();
+  loop.deliverInputs(50, 0.06);
+  const idleMsOf = (work: () => void) => {
+    const beforeMs = idlePollingMs();
+    work();
+    return idlePollingMs() - beforeMs;
+  };
+  assert.equal(Math.round(idleMsOf(() => loop.deliverInputs(100, 0.06))), 6);
+  // Every turn has an input.
+  assert.equal(
+    idleMsOf(() => loop.deliverInputs(100, 0.001)),
+    0,
+  );
 });
 
 test("infrequent requests cause no polling", () => {

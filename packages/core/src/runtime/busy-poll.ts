@@ -15,6 +15,13 @@ const THROTTLED_MS = 10;
 /** The longest pause in polling. Each further throttling doubles the pause, up to this limit. */
 const MAX_YIELD_MS = 60_000;
 
+let totalIdleMs = 0;
+
+/** The total time that this thread has polled without finding input. The event loop counts it as active time. */
+export function idlePollingMs(): number {
+  return totalIdleMs;
+}
+
 export interface BusyPollOptions {
   /**
    * How long to poll after input, in milliseconds. Polling starts only if the average gap between inputs is at most
@@ -70,6 +77,7 @@ export class BusyPoll {
     const nowMs = now();
     const wasIdle = this.#lastInputMs < this.#lastPollMs;
     if (wasIdle && nowMs - this.#lastPollMs > INTERRUPTED_MS) this.#backOff(nowMs - this.#lastPollMs, nowMs);
+    else if (wasIdle) totalIdleMs += nowMs - this.#lastPollMs;
     if (nowMs - this.#lastInputMs <= forMs && nowMs >= this.#yieldUntilMs) this.#schedulePoll(nowMs);
     else this.#isPolling = false;
   };

@@ -13,6 +13,7 @@ export {
   splitMemory,
 } from "../base/index.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
+export { type CpuTimes, cpuLimitCores, readCpuTimes, threadBusyMs } from "./cpu-gauge.ts";
 export { currentUser } from "./current-user.ts";
 export {
   type CreateOptions,

@@ -68,6 +68,8 @@ export interface ListenerOptions {
   stats: ServerStats;
   log: LogThrottle;
   memoryBudget: MemoryBudget;
+  /** The network of the I/O threads, whose input can lag behind this thread's event loop. */
+  network?: Pick<Network, "afterPendingInput"> | undefined;
   /** Handles the first four bytes, given as an integer, if they are a four-letter word. Returns whether they were. */
   fourLetterWord(connection: ClientConnection, word: number): boolean;
 }
@@ -139,6 +141,7 @@ export class ClientListener implements ConnectionHost {
     this.#heartbeat = new ListenerHeartbeat({
       clock,
       tickTimeMs,
+      network: host.network,
       onHeartbeat: (nowMs) => this.#keepThrottledAlive(nowMs),
     });
     this.listening = this.#heartbeat.listening;
@@ -291,6 +294,8 @@ export class ClientListener implements ConnectionHost {
     for (const connection of this.#connections.values()) {
       const { receiveBuffer } = connection;
       if (!receiveBuffer.isDeferred && !receiveBuffer.readControl.isThrottled) continue;
+      // An I/O thread reads ahead for a paused connection, without a callback.
+      if (connection.socket.heldBytes) connection.memory.update();
       const isWaiting = this.#service?.keepAliveIfWaiting(connection, tickTimeMs, nowMs) ?? false;
       // Only open connections are extended. A client soon stops waiting for its ConnectResponse, and a paused socket
       // would not report the disconnect.

@@ -36,6 +36,8 @@ export class ClientPort {
   /** The bound addresses of the plaintext and TLS ports; null for a port that is not open. */
   plain: Address | null = null;
   secure: Address | null = null;
+  /** Set by `close` if there are I/O threads. Resolves when they have sent the remaining output and stopped. */
+  closed: Promise<void> | undefined;
   readonly #options: ClientPortOptions;
   readonly #plainHandshakes: HandshakeStage;
   readonly #secureHandshakes: HandshakeStage;
@@ -63,6 +65,7 @@ export class ClientPort {
       stats,
       log,
       memoryBudget: environment.budget,
+      network: environment.ioThreads?.network,
       limits: {
         maxClientCnxns: config.maxClientCnxns,
         maxCnxns: config.maxCnxns,
@@ -114,10 +117,15 @@ export class ClientPort {
   async close(done: () => Promise<unknown>): Promise<void> {
     this.#memoryMonitor.stop();
     void this.#inProcess?.close();
-    await this.listener.close();
-    this.listener.stopReading();
-    await done();
-    this.listener.endService("the server is stopping");
+    try {
+      await this.listener.close();
+      this.listener.stopReading();
+      await done();
+      this.listener.endService("the server is stopping");
+    } finally {
+      // Not awaited here, so that a client that does not read cannot delay the next election.
+      this.closed = this.#options.environment.ioThreads?.close();
+    }
   }
 
   #open(handshakes: HandshakeStage, address: { host: string | undefined; port: number }): Promise<Address> {
@@ -135,7 +143,8 @@ export class ClientPort {
       busyPollMs: busyPollMicros / 1000,
     };
     const isSecure = handshakes === this.#secureHandshakes;
-    return this.listener.listen({ network: environment.network, handshakes, isSecure }, listenOptions);
+    const network = environment.ioThreads?.network ?? environment.network;
+    return this.listener.listen({ network, handshakes, isSecure }, listenOptions);
   }
 
   #fourLetterWord(connection: ClientConnection, word: number): boolean {

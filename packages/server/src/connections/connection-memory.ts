@@ -126,7 +126,8 @@ export class ConnectionMemory implements MemoryConsumer {
     const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;
     const authBytes = IDENTITY_BYTES * authInfo.length + 2 * identityBytes + this.saslBytes;
     const bufferBytes = inputBytes + receiveBuffer.load.memoryBytes + sendBuffer.out.bytes.length + socketBytes;
-    this.#account.set(CONNECTION_BYTES + tlsBytes + authBytes + bufferBytes + this.#watchBytes);
+    const transportBytes = this.#connection.socket.heldBytes ?? 0;
+    this.#account.set(CONNECTION_BYTES + transportBytes + tlsBytes + authBytes + bufferBytes + this.#watchBytes);
   }
 
   /** Like `update`, but also recounts the connection's watches. */

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { Clock, Network, Timer } from "@vivarium/core/runtime";
 import { ListeningClock, type ListeningTime } from "../sessions/listening-clock.ts";
 
 /** The time between heartbeats, in ticks. */
@@ -9,6 +9,7 @@ const MAX_GAP_TICKS = 3 / 8;
 export interface ListenerHeartbeatOptions {
   readonly clock: Clock;
   readonly tickTimeMs: number;
+  readonly network?: Pick<Network, "afterPendingInput"> | undefined;
   /** Called at each heartbeat, with the monotonic time. */
   onHeartbeat(nowMs: number): void;
 }
@@ -16,6 +17,8 @@ export interface ListenerHeartbeatOptions {
 /**
  * Drives the `ListeningClock` with a timer. The timer fires only between event-loop turns, and every turn polls the
  * sockets. A late timer therefore means that the server was not reading from clients, whatever the cause.
+ *
+ * I/O threads poll their sockets independently, so with them a heartbeat counts only once their input has arrived.
  */
 export class ListenerHeartbeat {
   readonly #options: ListenerHeartbeatOptions;
@@ -41,9 +44,10 @@ export class ListenerHeartbeat {
   }
 
   #beat(): void {
-    const { clock, tickTimeMs, onHeartbeat } = this.#options;
+    const { clock, tickTimeMs, onHeartbeat, network } = this.#options;
     const nowMs = clock.monotonicMs();
-    this.#listening.heartbeat(nowMs);
+    if (network?.afterPendingInput === undefined) this.#listening.heartbeat(nowMs);
+    else network.afterPendingInput(() => this.#listening.heartbeat(clock.monotonicMs()));
     this.#timer = clock.setTimer(tickTimeMs * INTERVAL_TICKS, () => this.#beat(), { background: true });
     onHeartbeat(nowMs);
   }

@@ -125,6 +125,7 @@ export class QuorumPeer implements RunningServer {
         return this.stop();
       },
     });
+    this.#termination.watch(options.environment.ioThreads);
     const environment = supervisedEnvironment(options.environment, this.#termination.fault);
     const now = () => environment.clock.monotonicMs();
     this.#log = new LogThrottle({ logger, now });
@@ -565,6 +566,7 @@ export class QuorumPeer implements RunningServer {
     this.#database?.tree.exactness.end();
     await this.#database?.storage.close();
     await this.#audit.close();
+    await this.#port.closed;
     this.#buffers.close();
     this.#log.flush();
     this.#termination.done();

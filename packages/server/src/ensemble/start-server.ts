@@ -2,8 +2,9 @@
 
 import { type Logger, setNodeInternalsEnabled } from "@vivarium/core/runtime";
 import { buildAuth } from "../auth/index.ts";
-import type { ServerConfig } from "../config/index.ts";
+import { ConfigError, type ServerConfig } from "../config/index.ts";
 import {
+  CpuMonitor,
   createEnvironment,
   type RunningServer,
   type ServerEnvironment,
@@ -66,12 +67,26 @@ export function startServer(options: StartServerOptions): Promise<RunningServer>
  *
  * @param rules the rules set to false are disabled
  */
-export async function startServerWithRules(
+export async function startServerWithRules(options: StartServerOptions, rules: Partial<Rules>): Promise<RunningServer> {
+  const { config, logger, environment } = options;
+  if (!config.useNodeInternals) setNodeInternalsEnabled(false);
+  const baseEnvironment =
+    config.ioThreads > 0
+      ? await withIoThreads(options)
+      : await withTls(config, logger, createEnvironment(environment), environment?.handshakes);
+  try {
+    return await startIn(baseEnvironment, options, rules);
+  } catch (error) {
+    await baseEnvironment.ioThreads?.close();
+    throw error;
+  }
+}
+
+async function startIn(
+  baseEnvironment: ServerEnvironment,
   { config, logger, environment, onCreated }: StartServerOptions,
   rules: Partial<Rules>,
 ): Promise<RunningServer> {
-  if (!config.useNodeInternals) setNodeInternalsEnabled(false);
-  const baseEnvironment = await withTls(config, logger, createEnvironment(environment), environment?.handshakes);
   const needsTrafficMonitoring =
     config.isMonitored || config.namespaceMetricsEnabled || config.pathStatsEnabled || config.rateRules.length > 0;
   const traffic = needsTrafficMonitoring
@@ -88,6 +103,12 @@ export async function startServerWithRules(
     const stop = watchForPauses({ config, logger, clock: options.environment.clock, stats: server.status().stats });
     server.stopped.then(stop, stop);
   }
+  // CPU time has no meaning on a replaced clock.
+  if (environment?.clock === undefined) {
+    const cpu = new CpuMonitor(baseEnvironment.clock, baseEnvironment.ioThreads);
+    server.status().stats.cpu = cpu;
+    void server.stopped.catch(() => {}).then(() => cpu.stop());
+  }
   return server;
 }
 
@@ -101,6 +122,24 @@ export async function checkServer({ config, logger }: Pick<StartServerOptions, "
   const environment = await withTls(config, logger, createEnvironment(), undefined);
   environment.handshakes.close?.();
   await buildAuth({ config, environment, logger });
+}
+
+/** Creates an environment whose client ports, including their TLS, run on I/O threads. */
+async function withIoThreads({ config, logger, environment }: StartServerOptions): Promise<ServerEnvironment> {
+  if (environment?.network !== undefined || environment?.handshakes !== undefined) {
+    const message = "I/O threads use real sockets, and would bypass the replaced network or handshakes";
+    throw new ConfigError([{ file: config.file, line: undefined, key: "ioThreads", message, hint: "Set it to 0." }]);
+  }
+  const withoutClientTls = { ...config, secureClientPort: undefined, clientPortUnification: false };
+  const mainThread = await withTls(withoutClientTls, logger, createEnvironment(environment), undefined);
+  try {
+    const { startIoThreads } = await import("../io-threads/index.ts");
+    const ioThreads = await startIoThreads({ config, logger, clock: mainThread.clock });
+    return { ...mainThread, ioThreads, handshakes: { ...mainThread.handshakes, ...ioThreads.handshakes } };
+  } catch (error) {
+    mainThread.handshakes.close();
+    throw error;
+  }
 }
 
 /**

@@ -4,6 +4,7 @@ import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { DigestAlarm } from "../service/digest-alarm.ts";
 import type { ServerInService } from "../service/server-in-service.ts";
 import { connectionMetrics, packetMetrics } from "./client-metrics.ts";
+import { cpuMetrics } from "./cpu-metrics.ts";
 import { quotaMetrics, storageMetrics, treeMetrics, watchMetrics } from "./data-metrics.ts";
 import { ensembleMetrics, leaderMetrics, learnerMetrics } from "./ensemble-metrics.ts";
 import type { EnsembleStatus } from "./ensemble-status.ts";
@@ -30,6 +31,7 @@ export const metricDefinitions: Readonly<Record<string, readonly MetricDefinitio
   Quotas: quotaMetrics,
   "Fsync, snapshots and archiving": storageMetrics,
   "Process memory and file descriptors": processMetrics,
+  "CPU and threads": cpuMetrics,
 };
 
 const rows = Object.values(metricDefinitions).flat();

@@ -1,4 +1,5 @@
 import { EventType } from "@vivarium/core/protocol";
+import type { CpuMonitor } from "./cpu-monitor.ts";
 import { namespaceKey } from "./namespace-key.ts";
 import { PipelineStats } from "./pipeline-stats.ts";
 import { Distribution, Summary } from "./summary.ts";
@@ -158,16 +159,18 @@ export class ServerStats {
 
   /** Process pauses measured by `watchForPauses`. */
   readonly pauses = new Distribution();
+  /** Undefined until the server has started, and on a server with virtual time. */
+  cpu: CpuMonitor | undefined;
 
   /** The combined latency of reads and writes. */
   get latency(): Summary {
     return Summary.merge(this.readLatency, this.updateLatency);
   }
 
-  /** Resets all statistics except the progress of the archive and of backups. */
+  /** Resets all statistics except the progress of the archive and of backups, and the CPU usage. */
   reset(): void {
-    const { archivedMs, archiveAgeMs, lastBackupMs } = this;
-    Object.assign(this, new ServerStats(), { archivedMs, archiveAgeMs, lastBackupMs });
+    const { archivedMs, archiveAgeMs, lastBackupMs, cpu } = this;
+    Object.assign(this, new ServerStats(), { archivedMs, archiveAgeMs, lastBackupMs, cpu });
     this.#operations.fill(0);
   }
 

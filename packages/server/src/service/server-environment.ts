@@ -18,10 +18,25 @@ import {
 import type { TrafficMonitor } from "../requests/traffic-monitor.ts";
 import type { DataTree } from "../tree/index.ts";
 
+/** The worker threads that own the sockets of the client ports. */
+export interface IoThreads {
+  readonly count: number;
+  /** The network on which the client ports listen. */
+  readonly network: Network;
+  /** Resolves with the cause if a thread fails. Its connections are lost then, and the server must stop. */
+  readonly failure: Promise<Error>;
+  /** Returns the total time that each thread has been busy. Rejects once the threads have stopped. */
+  busyMs(): Promise<readonly number[]>;
+  /** Sends the output of ended connections, and stops the threads. It is safe to call more than once. */
+  close(): Promise<void>;
+}
+
 export interface ServerEnvironment {
   readonly clock: Clock;
   readonly random: Random;
   readonly network: Network;
+  /** Undefined if the client ports use `network`. The server closes the threads when it stops. */
+  readonly ioThreads: IoThreads | undefined;
   /** The network for in-process clients, which need no handshake; undefined if there are none. */
   readonly inProcess: Network | undefined;
   /** The handshakes, such as TLS, that run on new connections. The server closes them when it stops. */
@@ -42,6 +57,7 @@ export function createEnvironment(overrides: Partial<ServerEnvironment> = {}): S
     clock: overrides.clock ?? new NodeClock(),
     random: overrides.random ?? new NodeRandom(),
     network: overrides.network ?? new NodeNetwork(),
+    ioThreads: overrides.ioThreads,
     inProcess: overrides.inProcess,
     handshakes: overrides.handshakes ?? plainHandshakes,
     disk: overrides.disk ?? new NodeDisk(),

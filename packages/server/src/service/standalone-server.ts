@@ -60,6 +60,7 @@ export class StandaloneServer implements RunningServer {
       abandonClients: () => this.#port.listener.abandon(),
       stop: () => this.stop(),
     });
+    this.#termination.watch(options.environment.ioThreads);
     this.#options = { ...options, environment: supervisedEnvironment(options.environment, this.#termination.fault) };
     this.#port = new ClientPort({
       ...this.#options,
@@ -217,6 +218,7 @@ export class StandaloneServer implements RunningServer {
     this.#database?.tree.exactness.end();
     await this.#database?.storage.close();
     await this.#audit.close();
+    await this.#port.closed;
     this.#termination.done();
   }
 }

@@ -1,4 +1,4 @@
-import { Fifo } from "@vivarium/core/base";
+import { Fifo, invariant } from "@vivarium/core/base";
 import {
   type Clock,
   type Connection,
@@ -21,10 +21,12 @@ type OnFault = (error: Error) => void;
  * timer, a connection or a disk promise, so every exception arrives either here or where that promise is awaited.
  */
 export function supervisedEnvironment(environment: ServerEnvironment, onFault: OnFault): ServerEnvironment {
+  const { ioThreads } = environment;
   return {
     ...environment,
     clock: new SupervisedClock(environment.clock, onFault),
     network: new SupervisedNetwork(environment.network, onFault),
+    ioThreads: ioThreads && { ...ioThreads, network: new SupervisedNetwork(ioThreads.network, onFault) },
     inProcess: environment.inProcess && new SupervisedNetwork(environment.inProcess, onFault),
   };
 }
@@ -88,6 +90,11 @@ class SupervisedNetwork implements Network {
     return this.#network.listen(options, accept);
   }
 
+  afterPendingInput(callback: () => void): void {
+    if (this.#network.afterPendingInput === undefined) callback();
+    else this.#network.afterPendingInput(supervised(callback, this.#onFault) as () => void);
+  }
+
   connect(options: ConnectOptions): Connection {
     return new SupervisedConnection(this.#network.connect(options), this.#onFault);
   }
@@ -107,7 +114,11 @@ class SupervisedConnection implements Connection {
   constructor(connection: Connection, onFault: OnFault) {
     this.#connection = connection;
     if (connection.security !== undefined) this.security = connection.security;
-    connection.onConnect = supervised(() => this.onConnect(), onFault) as () => void;
+    connection.onConnect = supervised(() => {
+      // A handshake in an I/O thread records its result on the wrapped connection.
+      if (connection.security !== undefined) this.security = connection.security;
+      this.onConnect();
+    }, onFault) as () => void;
     connection.onData = supervised((chunk) => this.onData(chunk), onFault);
     connection.onDrain = supervised(() => this.onDrain(), onFault) as () => void;
     connection.onEnd = supervised(() => this.onEnd(), onFault) as () => void;
@@ -138,6 +149,10 @@ class SupervisedConnection implements Connection {
     return this.#connection.bufferedBytes;
   }
 
+  get heldBytes(): number {
+    return this.#connection.heldBytes ?? 0;
+  }
+
   write(bytes: Uint8Array): boolean {
     return this.#connection.write(bytes);
   }
@@ -152,6 +167,11 @@ class SupervisedConnection implements Connection {
 
   startTls(start: StartTls): void {
     startTls(this.#connection, start);
+  }
+
+  startHandshake(name: string): void {
+    invariant(this.#connection.startHandshake !== undefined, "only an I/O thread's connection has named handshakes");
+    this.#connection.startHandshake(name);
   }
 
   end(): void {

@@ -1,5 +1,6 @@
 import { isProgrammingError } from "@vivarium/core/base";
 import type { Logger } from "@vivarium/core/runtime";
+import type { IoThreads } from "./server-environment.ts";
 
 export interface TerminationOptions {
   readonly logger: Logger;
@@ -44,6 +45,11 @@ export class Termination {
   fail(message: string, error: Error): void {
     if (isProgrammingError(error)) return this.fault(error);
     this.#end(message, error);
+  }
+
+  /** Stops the server if one of its I/O threads fails. */
+  watch(ioThreads: IoThreads | undefined): void {
+    void ioThreads?.failure.then((error) => this.#end("an I/O thread failed; the server is shutting down", error));
   }
 
   /** Stops the server after an unexpected exception. */

@@ -6,6 +6,6 @@ export { certificateOf } from "./client-certificate.ts";
 export { type ClientTlsOptions, openClientTls } from "./client-tls.ts";
 export { Https } from "./https.ts";
 export { checkMemberCertificates } from "./member-certificates.ts";
-export { type OpenHandshakesOptions, openHandshakes } from "./open-handshakes.ts";
+export { type HandshakeConfig, type OpenHandshakesOptions, openHandshakes } from "./open-handshakes.ts";
 export { selfSigned } from "./self-signed.ts";
 export { checkStrictness } from "./strictness.ts";

@@ -6,8 +6,22 @@ import { ReloadingContext } from "./reloading-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
 import { TlsHandshake } from "./tls-handshake.ts";
 
+/** The settings that select and configure TLS on the client and quorum ports. */
+export type HandshakeConfig = Pick<
+  ServerConfig,
+  | "file"
+  | "secureClientPort"
+  | "clientPortUnification"
+  | "clientTls"
+  | "clientCertReload"
+  | "sslQuorum"
+  | "portUnification"
+  | "peerTls"
+  | "sslQuorumReloadCertFiles"
+>;
+
 export interface OpenHandshakesOptions {
-  readonly config: ServerConfig;
+  readonly config: HandshakeConfig;
   readonly clock: Clock;
   readonly logger: Logger;
   /** The DNS resolver for host name verification. Default: the operating system's resolver. */

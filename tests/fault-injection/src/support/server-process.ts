@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import { TEST_IO_THREADS } from "@vivarium/test-support";
 import { CheckingClient } from "./checking-client.ts";
 
 /** The entry point of the `vivarium` command. */
@@ -33,10 +34,13 @@ export class ServerProcess {
   #output = "";
   #lines = 0;
   #ended = false;
+  /** True until the log has shown that TEST_IO_THREADS took effect. */
+  #awaitsIoThreads = TEST_IO_THREADS > 0;
 
   constructor({ dataDir, port, configFile, settings = {}, openFiles, preload }: ServerOptions) {
     this.port = port;
-    const settingArgs = Object.entries(settings).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
+    const allSettings = { ...(TEST_IO_THREADS > 0 && { ioThreads: TEST_IO_THREADS }), ...settings };
+    const settingArgs = Object.entries(allSettings).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
     const file = configFile === undefined ? [] : [configFile];
     const locationArgs = dataDir === undefined ? [] : ["--port", String(port), "--data-dir", dataDir];
     const imports = preload === undefined ? [] : ["--import", preload.href];
@@ -61,6 +65,8 @@ export class ServerProcess {
 
   /** Waits until the server accepts a session. Returns the milliseconds since the process started. */
   async waitUntilServing(): Promise<number> {
+    if (this.#awaitsIoThreads) await this.waitForOutput("started I/O threads");
+    this.#awaitsIoThreads = false;
     while (performance.now() - this.#startedMs < START_DEADLINE_MS) {
       if (this.#ended) throw new Error(`the server exited (${await this.#exit}) before it was ready:\n${this.#output}`);
       try {

@@ -8,11 +8,13 @@ import { connect as connectTls } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { acl, connect, fourLetterWord, type ZooKeeper } from "@vivarium/client";
 import type { RunningServer } from "@vivarium/server/internal/service";
+import { TEST_IO_THREADS } from "@vivarium/test-support";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
 
 const file = (name: string): string =>
   fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}`, import.meta.url));
 const settings = {
+  ioThreads: TEST_IO_THREADS,
   secureClientPort: 0,
   secureClientPortAddress: "127.0.0.1",
   "4lw.commands.whitelist": "*",
@@ -25,6 +27,7 @@ const settings = {
 async function serve(t: TestContext, extraSettings: Record<string, string | number> = {}): Promise<RunningServer> {
   const server = await startLiveServer({ ...settings, ...extraSettings });
   t.after(() => server.stop());
+  assert.equal(server.status().stats.cpu?.ioThreads !== 0, TEST_IO_THREADS > 0);
   return server;
 }
 

@@ -165,21 +165,41 @@ const cases: readonly [kind: string, metrics: Readonly<Record<string, number>>, 
   ["clock-skew", { min_proposal_latency: 5000, cnt_proposal_latency: 50 }],
 ];
 
-for (const [kind, values, lag = 0] of cases) {
+function findingsFor(values: Readonly<Record<string, number>>, lag = 0) {
+  const view = { id: 1, client: "zk1:2181", isServing: true, lag, state: "follower" } as ServerInfo["view"];
+  const none = { settings: new Map(), digests: new Map(), environment: new Map(), dump: "", clients: [], refused: [] };
+  const info = { ...none, view, name: "server 1", clock: undefined, metrics: new Map(Object.entries(values)) };
+  return serverChecks.flatMap((check) => check([info]));
+}
+
+for (const [kind, values, lag] of cases) {
   test(`metrics reveal the problem ${kind}`, () => {
-    const view = { id: 1, client: "zk1:2181", isServing: true, lag, state: "follower" } as ServerInfo["view"];
-    const none = {
-      settings: new Map(),
-      digests: new Map(),
-      environment: new Map(),
-      dump: "",
-      clients: [],
-      refused: [],
-    };
-    const info = { ...none, view, name: "server 1", clock: undefined, metrics: new Map(Object.entries(values)) };
     assert.deepEqual(
-      serverChecks.flatMap((check) => check([info])).map((finding) => finding.kind),
+      findingsFor(values, lag).map((finding) => finding.kind),
       [kind],
+    );
+  });
+}
+
+const saturated = { num_alive_connections: 500, main_thread_utilization: 0.97, cpu_idle_cores: 6, cpu_limit_cores: 8 };
+const threadCases: readonly [situation: string, metrics: Readonly<Record<string, number>>, advice?: string][] = [
+  ["the main thread is saturated and cores are idle", saturated, "ioThreads=1"],
+  ["an I/O thread is saturated", { ...saturated, io_threads: 2, io_thread_utilization: 0.95 }, "ioThreads=3"],
+  [
+    "only the main thread is saturated despite I/O threads",
+    { ...saturated, io_threads: 1, io_thread_utilization: 0.4 },
+  ],
+  ["the main thread has capacity left", { ...saturated, main_thread_utilization: 0.6 }],
+  ["the CPU quota leaves no core", { ...saturated, cpu_idle_cores: 0.5, cpu_limit_cores: 1.5 }],
+  ["a few connections cause the load", { ...saturated, num_alive_connections: 3 }],
+  ["the server is Apache ZooKeeper", { num_alive_connections: 500 }],
+];
+
+for (const [situation, metrics, advice] of threadCases) {
+  test(`${advice ?? "nothing"} is recommended if ${situation}`, () => {
+    assert.deepEqual(
+      findingsFor(metrics).map(({ remedy }) => /ioThreads=\d+/.exec(remedy)?.[0]),
+      advice === undefined ? [] : [advice],
     );
   });
 }

@@ -201,6 +201,36 @@ const watches: Check = forEachServer(({ name, metrics }) => {
   };
 });
 
+const SATURATED_UTILIZATION = 0.85;
+/** Another thread needs most of a core to itself. */
+const MIN_IDLE_CORES = 0.75;
+/** With fewer connections, a busy main thread spends its time on pipelined requests and not on socket calls. */
+const MIN_CONNECTIONS_FOR_IO_THREADS = 20;
+
+/** Recommends I/O threads if a thread is saturated while cores are idle. Apache ZooKeeper has none of these metrics. */
+const saturation: Check = forEachServer(({ name, metrics }) => {
+  const metric = (key: string): number => metrics.get(key) ?? 0;
+  const threads = metric("io_threads");
+  const utilization = metric(threads === 0 ? "main_thread_utilization" : "io_thread_utilization");
+  const [idleCores, connectionCount] = [metric("cpu_idle_cores"), metric("num_alive_connections")];
+  if (utilization < SATURATED_UTILIZATION || idleCores < MIN_IDLE_CORES) return undefined;
+  if (connectionCount < MIN_CONNECTIONS_FOR_IO_THREADS) return undefined;
+  return {
+    kind: "io-threads",
+    severity: "warning",
+    where: name,
+    cause: `${threads === 0 ? "The main thread" : "An I/O thread"} of this server is saturated while other cores are idle.`,
+    evidence: [
+      `It was busy for ${Math.round(100 * utilization)}% of the last 30 seconds, with ${plural(connectionCount, "connection")}.`,
+      `${idleCores} of the ${metric("cpu_limit_cores")} cores that the server may use were idle.`,
+    ],
+    remedy:
+      threads === 0
+        ? "Set ioThreads=1 and restart the server. That moves socket calls and TLS to another core. See docs/operations/io-threads.md."
+        : `Set ioThreads=${threads + 1} and restart the server. More than one I/O thread requires Linux and Node.js 22.12 or later.`,
+  };
+});
+
 const SETTINGS = [
   "tickTime",
   "initLimit",
@@ -238,5 +268,6 @@ export const serverChecks: readonly Check[] = [
   files,
   memory,
   watches,
+  saturation,
   settings,
 ];

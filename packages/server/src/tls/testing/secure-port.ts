@@ -8,8 +8,11 @@ import {
   LogThrottle,
   NodeClock,
   NodeNetwork,
+  plainHandshakes,
 } from "@vivarium/core/runtime";
+import { TEST_IO_THREADS } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
+import { startIoThreads } from "../../io-threads/index.ts";
 import { openHandshakes } from "../open-handshakes.ts";
 import { readTestdata, testdata } from "./testdata.ts";
 
@@ -29,7 +32,10 @@ export function configOf(settings: Settings) {
   return parseConfig({ overrides }).config;
 }
 
-/** An echo server on a real TCP port, behind the TLS handshake of a given configuration. */
+/**
+ * An echo server on a real TCP port, behind the TLS handshake of a given configuration. Like a server, it runs the client
+ * ports on I/O threads if `ioThreads` or TEST_IO_THREADS is set.
+ */
 export class SecurePort {
   readonly clock = new NodeClock();
   readonly logs = collectLogs();
@@ -46,8 +52,11 @@ export class SecurePort {
     portKind: Exclude<keyof Handshakes, "close"> = "secureClients",
   ): Promise<SecurePort> {
     const securePort = new SecurePort();
-    const { clock, logs, network } = securePort;
-    const handshakes = await openHandshakes({ config: configOf(settings), clock, logger: logs.logger });
+    const { clock, logs } = securePort;
+    const options = { config: configOf({ ioThreads: TEST_IO_THREADS, ...settings }), clock, logger: logs.logger };
+    const threads = portKind !== "peers" && options.config.ioThreads > 0 ? await startIoThreads(options) : undefined;
+    const network = threads?.network ?? securePort.network;
+    const handshakes = threads ? { ...plainHandshakes, ...threads.handshakes } : await openHandshakes(options);
     const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 100, handshakeTimeoutMs: 5000 };
     const log = new LogThrottle({ logger: logs.logger, now: () => clock.monotonicMs() });
     const stage = new HandshakeStage({ handshake: handshakes[portKind], limits, clock, log });
@@ -61,6 +70,7 @@ export class SecurePort {
       stage.close();
       handshakes.close();
       for (const connection of securePort.accepted) connection.destroy();
+      await threads?.close();
     };
     return securePort;
   }
