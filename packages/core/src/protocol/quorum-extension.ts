@@ -28,6 +28,11 @@ export const Capability = {
    * extended writes and write streams.
    */
   protocolExtensions: 1 << 5,
+  /**
+   * The server understands that an ACK or a COMMIT also covers all earlier proposals. If both ends of a connection
+   * announce it, one packet acknowledges or commits a batch.
+   */
+  cumulativePackets: 1 << 6,
 } as const;
 
 /** The optional fields. Never reuse a tag. */

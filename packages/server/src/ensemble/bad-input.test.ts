@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Writer } from "@vivarium/core/jute";
+import { encode, Writer } from "@vivarium/core/jute";
 import {
   ExtendedOp,
   ForwardedRequestHeader,
@@ -77,6 +77,8 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
   const ensemble = await Ensemble.start();
   const { leader } = ensemble;
   const lastZxid = leader.tree.lastProcessedZxid;
+  const unknownType = encode(ForwardedRequestHeader, { sessionId: 1234n, cxid: 1, type: 4711 });
+  const unknownRequest = quorumPacket(QuorumPacketType.REQUEST, -1, unknownType);
   for (const malformedPacket of [
     quorumPacket(QuorumPacketType.REQUEST, -1, new Uint8Array(3)),
     quorumPacket(QuorumPacketType.REQUEST, -1, null),
@@ -92,16 +94,13 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
     impostor.connection.onClose = () => {
       isClosed = true;
     };
-    impostor.send(malformedPacket);
+    // The leader must also drop the request that follows in the same batch.
+    impostor.send(malformedPacket, unknownRequest);
     await ensemble.until("the leader disconnects the fake learner", () => isClosed);
   }
   const impostor = new FakeLearner(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid, currentEpoch: 0 });
   await ensemble.until("the fake learner is active", () => impostor.isActive);
-  const writer = new Writer();
-  writer.number(1234);
-  writer.int(1);
-  writer.int(4711);
-  impostor.send(quorumPacket(QuorumPacketType.REQUEST, -1, writer.copy()));
+  impostor.send(unknownRequest);
   await ensemble.settle();
   assert.equal(
     leader.tree.lastProcessedZxid % 2 ** 32,

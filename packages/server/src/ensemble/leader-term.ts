@@ -16,6 +16,7 @@ import {
   StreamWriteHeader,
   type Txn,
   type Zxid,
+  zxidEpoch,
 } from "@vivarium/core/protocol";
 import type { QuorumListener } from "../quorum-transport/index.ts";
 import {
@@ -362,6 +363,8 @@ export class LeaderTerm implements Term {
   }
 
   #forward(forwarded: Forwarded): void {
+    // An earlier request of the same batch may have closed the connection.
+    if (!this.#streams.isOpen(forwarded.link)) return;
     if (forwarded.type === "revalidate") {
       // The client is active now, even if its revalidation has to wait in the queue.
       const session = this.#sessions.get(forwarded.sessionId);
@@ -415,7 +418,7 @@ export class LeaderTerm implements Term {
         this.#peer.limits.outstandingBytes,
       ),
       handle: (forwarded) => this.#handleLearnerMessage(forwarded),
-      isConnected: ({ link }) => this.#streams.get(link)?.closeReason === null,
+      isConnected: ({ link }) => this.#streams.isOpen(link),
       endOfTurn: () => server.endOfTurn(),
     });
     sessions.adopt(server.tree.sessions, this.#nowMs);
@@ -438,10 +441,16 @@ export class LeaderTerm implements Term {
     // The leader drops proposals during a transfer, so a reconfig would stay pending forever.
     if (this.#transfer !== null) return;
     const membership = proposedMembership(txn);
+    // It also drops the rest of a batch that exhausts the zxid counter.
+    if (membership !== null && zxidEpoch(txn.header.zxid) !== this.epoch) return;
     if (membership !== null) this.#peer.membership.propose(membership);
     const successor = membership === null ? undefined : this.#namedLeader;
     this.#flushTimes.appended(txn.header);
-    this.#driver.input({ type: "propose", zxid: txn.header.zxid, entry, successor });
+    const proposal = { zxid: txn.header.zxid, entry };
+    // The proposals for a batch of forwarded requests become one input.
+    const queued = this.#driver.lastQueued;
+    if (queued?.type === "propose" && successor === undefined) queued.proposals.push(proposal);
+    else this.#driver.input({ type: "propose", proposals: [proposal], successor });
   }
 
   #validateReconfig({ reader }: WriteRequest, zxid: Zxid): Uint8Array | number {

@@ -35,7 +35,7 @@ export interface LearnerStreamsOptions {
    * Handles a DIGEST packet from one of those learners. The state machine does not receive it. @throws ProtocolError
    */
   digestReceived(link: Link, packet: QuorumPacket): void;
-  /** Called for each packet before the state machine receives it. */
+  /** Called for each packet except REQUEST, before the state machine receives it. */
   onPacket?(link: Link, packet: QuorumPacket): void;
   /** Called when queued packets have been written to a connection; see `PacketStream.onWrite`. */
   onWrite?(link: Link, packets: number, waitedMs: number): void;
@@ -47,9 +47,10 @@ export interface LearnerStreamsOptions {
  * The `copyInput` function for {@link MachineDriver}. A packet's data is only valid until `onPacket` returns, so a
  * packet that has to wait in the driver's queue is copied.
  */
-export function withCopiedPacket<Input extends { readonly type: string; readonly packet?: QuorumPacket }>(
-  input: Input,
-): Input {
+export function withCopiedPacket<
+  Input extends { readonly type: string; readonly packet?: QuorumPacket; readonly packets?: readonly QuorumPacket[] },
+>(input: Input): Input {
+  if (input.packets !== undefined) return { ...input, packets: input.packets.map(copyOfPacket) };
   return input.packet === undefined ? input : { ...input, packet: copyOfPacket(input.packet) };
 }
 
@@ -102,6 +103,10 @@ export class LearnerStreams {
         return this.#onLearnerInfo(link, copyOfPacket(packet));
       }
       input({ type: "packet", link, packet });
+    };
+    stream.batching = {
+      types: [QuorumPacketType.REQUEST],
+      onBatch: (packets) => input({ type: "requests", link, packets }),
     };
     if (onWrite !== undefined) stream.onWrite = (packets, waitedMs) => onWrite(link, packets, waitedMs);
     stream.onPartialPacket = () => {
@@ -172,6 +177,10 @@ export class LearnerStreams {
    */
   get(link: Link): PacketStream | null {
     return this.#streams.get(link) ?? null;
+  }
+
+  isOpen(link: Link): boolean {
+    return this.#streams.get(link)?.closeReason === null;
   }
 
   entries(): IterableIterator<[Link, PacketStream]> {

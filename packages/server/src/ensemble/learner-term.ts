@@ -164,6 +164,14 @@ export class LearnerTerm implements Term {
       if (packet.type === QuorumPacketType.DIGEST) this.#digestReceived(packet);
       else this.#driver.input({ type: "packet", packet: this.#retain(packet) });
     };
+    stream.batching = {
+      types: [QuorumPacketType.PROPOSAL, QuorumPacketType.INFORM],
+      onBatch: (packets) => {
+        this.#markExactIfDue();
+        for (const packet of packets) this.#retain(packet);
+        this.#driver.input({ type: "packets", packets });
+      },
+    };
     stream.onPartialPacket = () => this.#driver.input({ type: "alive" });
     stream.onClose = (reason) => this.#onDisconnected(reason);
     this.#sendLearnerInfo();

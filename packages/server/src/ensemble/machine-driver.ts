@@ -60,6 +60,11 @@ export class MachineDriver<Input, Output> {
     return !this.#isRunning;
   }
 
+  /** The last input that waits in the queue, if any. The caller may still add to it. */
+  get lastQueued(): Input | undefined {
+    return this.#inputs.last();
+  }
+
   input(input: Input): void {
     if (this.#isStopped) return;
     this.#inputs.push(this.#isRunning ? this.#copyInput(input) : input);

@@ -192,6 +192,8 @@ export class ObserverPort {
     const { sessions } = this.#options;
     switch (output.type) {
       case "request":
+        // An earlier request of the same batch may have closed the connection.
+        if (!this.#service?.streams.isOpen(output.link)) return;
         return this.#closeIfMalformed(output.link, () => this.#forward(output.link, output.packet));
       case "touch":
         return this.#closeIfMalformed(output.link, () => this.#touch(output.link, output.data));

@@ -63,6 +63,12 @@ export class PacketReader {
     return QuorumPacket.read(reader);
   }
 
+  /** Like `next`, but returns undefined if the next packet has another type. @throws ProtocolError */
+  nextOfType(type: number): QuorumPacket | undefined {
+    const { view, offset, remaining } = this.#queue.reader;
+    return remaining >= 4 && view.getInt32(offset) === type ? this.next() : undefined;
+  }
+
   /** The size of the next packet, or a lower bound if its length fields have not all arrived. */
   #sizeAt(reader: Reader): number {
     const { view, offset, remaining } = reader;

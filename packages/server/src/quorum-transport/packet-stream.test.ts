@@ -49,6 +49,33 @@ test("packets sent in one event-loop turn are batched into one write, in order",
   assert.deepEqual(received(raw).slice(99), ["PROPOSAL 100", "COMMIT 1", "COMMIT 2"]);
 });
 
+const proposals = (count: number, bytes: number): Packet[] =>
+  Array.from({ length: count }, (_, i) => packet("PROPOSAL", i + 1, new Uint8Array(bytes)));
+
+for (const { title, packets, expected } of [
+  {
+    title: "a packet of another type",
+    packets: [...proposals(2, 10), packet("COMMIT", 2), packet("PROPOSAL", 3), packet("INFORM", 4)],
+    expected: ["batch of 2", "COMMIT 2", "batch of 1", "batch of 1"],
+  },
+  { title: "64 packets", packets: proposals(65, 10), expected: ["batch of 64", "batch of 1"] },
+  { title: "16 KiB of data", packets: proposals(3, 8192), expected: ["batch of 2", "batch of 1"] },
+]) {
+  test(`a batch of received packets ends at ${title}`, async () => {
+    const fixture = new TransportFixture();
+    const { stream, raw } = await fixture.stream();
+    const events = recordEvents(stream);
+    stream.batching = {
+      types: [QuorumPacketType.PROPOSAL, QuorumPacketType.INFORM],
+      onBatch: ({ length }) => events.push(`batch of ${length}`),
+    };
+    raw.connection.write(bytesOf(...packets));
+    await fixture.settle();
+    assert.deepEqual(events, expected);
+    assert.equal(stream.packetsReceived, packets.length);
+  });
+}
+
 for (const size of [1, 1000]) {
   test(`reads a captured Apache sync, including its snapshot, in chunks of ${size} bytes`, async () => {
     const scene = "SNAP: a follower lost its disk";

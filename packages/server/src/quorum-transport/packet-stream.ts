@@ -32,6 +32,10 @@ const MAX_QUEUED_BYTES = 256 << 20;
 /** How long a peer has to read the remaining data after `close`, in milliseconds. */
 const LINGER_MS = 1000;
 
+/** A batch ends at this many packets or bytes of data. These limits bound the work that `pause` cannot interrupt. */
+const MAX_BATCH_PACKETS = 64;
+const MAX_BATCH_BYTES = 16 << 10;
+
 interface IncomingSnapshot {
   readonly parser: SnapshotStreamParser;
   readonly resolve: () => void;
@@ -64,6 +68,11 @@ export class PacketStream {
   name: string;
   /** Called for each received packet. The packet's data is borrowed (zero-copy). Copy it to keep it after the call. */
   onPacket: (packet: QuorumPacket) => void = () => {};
+  /**
+   * The packet types that are delivered in batches, and the function that receives them instead of `onPacket`. A batch
+   * consists of consecutive packets of one type that have already arrived. Their data is borrowed.
+   */
+  batching: { readonly types: readonly number[]; onBatch(packets: QuorumPacket[]): void } | null = null;
   /** Called when data arrives that does not complete a packet. It shows that the peer is alive. */
   onPartialPacket: () => void = () => {};
   /** Called when the connection has closed. `reason` has no trailing full stop. */
@@ -300,15 +309,29 @@ export class PacketStream {
     return this.#expectedInput === "packet" || this.#incomingSnapshot !== null;
   }
 
-  /** Reads one packet or the available part of a snapshot. Returns false if more bytes are needed. */
+  /** Reads one packet, one batch or the available part of a snapshot. Returns false if more bytes are needed. */
   #readOne(): boolean {
     if (this.#incomingSnapshot !== null) return this.#readSnapshot(this.#incomingSnapshot);
     const packet = this.#input.next();
     if (packet === undefined) return false;
     if (this.#packetsReceived++ === 0) this.#input.maxPacketBytes = this.#maxPacketBytes;
     if (packet.type === QuorumPacketType.SNAP) this.#expectedInput = "snapshot";
-    this.onPacket(packet);
+    if (this.batching?.types.includes(packet.type)) this.batching.onBatch(this.#readBatch(packet));
+    else this.onPacket(packet);
     return true;
+  }
+
+  #readBatch(first: QuorumPacket): QuorumPacket[] {
+    const packets = [first];
+    let bytes = first.data?.length ?? 0;
+    while (packets.length < MAX_BATCH_PACKETS && bytes < MAX_BATCH_BYTES) {
+      const packet = this.#input.nextOfType(first.type);
+      if (packet === undefined) break;
+      this.#packetsReceived++;
+      bytes += packet.data?.length ?? 0;
+      packets.push(packet);
+    }
+    return packets;
   }
 
   #readSnapshot({ parser, resolve }: IncomingSnapshot): boolean {

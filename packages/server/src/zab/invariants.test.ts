@@ -26,7 +26,7 @@ for (const { mistake, act, message } of [
   },
   {
     mistake: "the bytes of another transaction are proposed",
-    act: () => new Proposals(membershipOf([1])).push(6, testEntry(7)),
+    act: () => new Proposals(membershipOf([1])).push({ zxid: 6, entry: testEntry(7) }),
     message: /that is proposed carries its zxid/,
   },
   {

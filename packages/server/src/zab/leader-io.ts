@@ -1,6 +1,7 @@
 /** Options, inputs and outputs of the Leader state machine. */
 import type { ClusterId, Zxid } from "@vivarium/core/protocol";
 import type { LeaderIdentity } from "./cluster-id-agreement.ts";
+import type { LogEntry } from "./committed-log.ts";
 import type { History } from "./foreign-history.ts";
 import type { Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
 import type { Rules } from "./rules.ts";
@@ -29,12 +30,11 @@ export type LeaderInput =
   | { readonly type: "start" }
   | { readonly type: "acceptedEpochStored"; readonly epoch: number }
   | { readonly type: "currentEpochStored"; readonly epoch: number }
-  /** Proposes a prepared transaction. Valid only after `activate`, and `zxid` must be `leader.nextZxid`. */
+  /** Proposes prepared transactions. Valid only after `activate`. Their zxids count up from `leader.nextZxid`. */
   | {
       readonly type: "propose";
-      readonly zxid: Zxid;
-      readonly entry: Uint8Array;
-      /** For a reconfiguration: the server that should lead once it is committed. */
+      readonly proposals: LogEntry[];
+      /** If they include a reconfiguration: the server that should lead once it is committed. */
       readonly successor?: number | undefined;
     }
   /** The log is durable up to `zxid`. */

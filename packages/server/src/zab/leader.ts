@@ -235,6 +235,8 @@ export class Leader {
         if (this.#hasSyncedPeer) this.#updateOracle({ alone: false });
         else this.#advance();
         return;
+      case "requests":
+        return links.requests(input.link, input.packets);
       case "commonPoint":
         return links.commonPoint(input.link, input.point);
       case "disconnected":
@@ -254,7 +256,8 @@ export class Leader {
         return this.#advance();
       case "propose":
         if (input.successor !== undefined) this.#succession.setNamedLeader(input.successor);
-        return this.#propose(input.zxid, input.entry);
+        for (const proposal of input.proposals) this.#propose(proposal);
+        return;
       case "flushed":
         invariant(input.zxid <= this.#lastProposed, "a leader logs only what it has proposed");
         this.#proposals.ack(this.#options.id, input.zxid);
@@ -364,13 +367,14 @@ export class Leader {
     this.#links.announceClusterId();
   }
 
-  #propose(zxid: Zxid, entry: Uint8Array): void {
-    if (this.#phase === LeaderPhase.leaving || this.#transfer !== null) return;
+  #propose(proposal: LogEntry): void {
+    if (this.#phase >= LeaderPhase.leaving || this.#transfer !== null) return;
+    const { zxid, entry } = proposal;
     if (this.#phase !== LeaderPhase.active || zxid !== this.nextZxid) {
       unreachable(`an active leader proposes consecutive zxids: expected ${this.nextZxid}, got ${zxid}`);
     }
     this.#lastProposed = zxid;
-    this.#proposals.push(zxid, entry);
+    this.#proposals.push(proposal);
     this.#outputs.push({ type: "append", zxid, entry });
     this.#links.feed.propose(zxid, entry);
     const { proposed } = this.#options.membership;
@@ -384,6 +388,7 @@ export class Leader {
     const before = this.lastCommitted;
     this.#commitAcknowledged();
     if (this.lastCommitted === before) return;
+    this.#links.feed.flushCommits();
     invariant(this.#proposals.isAcknowledged(this.lastCommitted), "a commit has the acknowledgements of a quorum");
   }
 
@@ -482,6 +487,7 @@ export class Leader {
   #completeSyncs(outstanding: Zxid): void {
     if (this.#syncs.needsRound()) this.#links.ping(this.#lastProposed);
     for (let sync = this.#syncs.next(outstanding); sync !== undefined; sync = this.#syncs.next(outstanding)) {
+      this.#links.feed.flushCommits();
       if (sync.link === null) this.#outputs.push({ type: "synced", id: sync.id });
       else this.#links.send(sync.link, quorumPacket(QuorumPacketType.SYNC, 0));
     }

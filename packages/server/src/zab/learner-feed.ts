@@ -1,3 +1,4 @@
+import { invariant } from "@vivarium/core/base";
 import { assertEntryZxid, QuorumPacketType, quorumPacket, type Zxid } from "@vivarium/core/protocol";
 import type { LearnerLink } from "./learner-link.ts";
 import type { Link } from "./link-io.ts";
@@ -6,10 +7,20 @@ import { commitAndActivate, informAndActivate } from "./packet-content.ts";
 import type { Proposals } from "./proposals.ts";
 
 /**
+ * A cumulative COMMIT ends at this many transactions or bytes. A follower applies them without a pause, so these limits
+ * bound the time for which it does not serve its clients.
+ */
+const MAX_COMMIT_COUNT = 64;
+const MAX_COMMIT_BYTES = 16 << 10;
+
+/**
  * Broadcasts transactions to learners: PROPOSAL and COMMIT to followers, INFORM to observers.
  *
  * A newly added follower first receives the outstanding proposals, so there is no gap between its sync and the next
  * transaction.
+ *
+ * A follower with `Capability.cumulativePackets` receives one COMMIT for a batch of transactions. Other followers receive
+ * one for each.
  *
  * @see Leader.startForwarding
  */
@@ -23,6 +34,11 @@ export class LearnerFeed {
    */
   #toFollowers: readonly Link[] = [];
   #toObservers: readonly Link[] = [];
+  /** The links of the followers, divided by the kind of COMMIT that they receive. */
+  #toCumulative: readonly Link[] = [];
+  #toIndividual: readonly Link[] = [];
+  /** The committed transactions that no cumulative COMMIT has covered yet. */
+  readonly #batch = { count: 0, bytes: 0, lastZxid: -1 };
 
   constructor(outbox: Outbox, proposals: Proposals) {
     this.#outbox = outbox;
@@ -48,13 +64,19 @@ export class LearnerFeed {
       this.#outbox.send([link], quorumPacket(QuorumPacketType.PROPOSAL, zxid, entry));
       learner.proposed(zxid, this.#outbox.nowMs);
     }
-    this.#followers = [...this.#followers, learner];
-    this.#toFollowers = [...this.#toFollowers, link];
+    this.#setFollowers([...this.#followers, learner]);
+  }
+
+  #setFollowers(followers: readonly LearnerLink[]): void {
+    invariant(this.#batch.count === 0, "the followers do not change within a batch of commits");
+    this.#followers = followers;
+    this.#toFollowers = followers.map(({ link }) => link);
+    this.#toCumulative = followers.filter(({ isCumulative }) => isCumulative).map(({ link }) => link);
+    this.#toIndividual = followers.filter(({ isCumulative }) => !isCumulative).map(({ link }) => link);
   }
 
   remove({ link }: LearnerLink): void {
-    this.#followers = this.#followers.filter((other) => other.link !== link);
-    this.#toFollowers = this.#toFollowers.filter((other) => other !== link);
+    this.#setFollowers(this.#followers.filter((other) => other.link !== link));
     this.#toObservers = this.#toObservers.filter((other) => other !== link);
   }
 
@@ -64,17 +86,34 @@ export class LearnerFeed {
     for (const learner of this.#followers) learner.proposed(zxid, this.#outbox.nowMs);
   }
 
+  /** Announces a committed transaction. A leader must call `flushCommits` before its step ends. */
   commit(zxid: Zxid, entry: Uint8Array): void {
-    if (this.#toFollowers.length > 0) {
-      this.#outbox.send(this.#toFollowers, quorumPacket(QuorumPacketType.COMMIT, zxid));
+    if (this.#toIndividual.length > 0) {
+      this.#outbox.send(this.#toIndividual, quorumPacket(QuorumPacketType.COMMIT, zxid));
     }
     if (this.#toObservers.length > 0) {
       this.#outbox.send(this.#toObservers, quorumPacket(QuorumPacketType.INFORM, zxid, entry));
     }
+    if (this.#toCumulative.length === 0) return;
+    const batch = this.#batch;
+    batch.count++;
+    batch.bytes += entry.length;
+    batch.lastZxid = zxid;
+    if (batch.count === MAX_COMMIT_COUNT || batch.bytes >= MAX_COMMIT_BYTES) this.flushCommits();
+  }
+
+  /** Sends the cumulative COMMIT, if one is due. Call this before any packet that must follow the commits. */
+  flushCommits(): void {
+    const batch = this.#batch;
+    if (batch.count === 0) return;
+    batch.count = 0;
+    batch.bytes = 0;
+    this.#outbox.send(this.#toCumulative, quorumPacket(QuorumPacketType.COMMIT, batch.lastZxid));
   }
 
   /** Like `commit`, for a reconfiguration. `leader` is the designated leader of the new membership. */
   commitMembership(zxid: Zxid, entry: Uint8Array, leader: number): void {
+    this.flushCommits();
     if (this.#toFollowers.length > 0) this.#outbox.send(this.#toFollowers, commitAndActivate(zxid, leader));
     if (this.#toObservers.length > 0) this.#outbox.send(this.#toObservers, informAndActivate(zxid, leader, entry));
   }

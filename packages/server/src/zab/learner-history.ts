@@ -1,9 +1,12 @@
 import { Fifo, invariant, unreachable } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import { entryZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { type CommittedLog, isSuccessor, type LogEntry } from "./committed-log.ts";
+import { type CommittedLog, isSuccessor } from "./committed-log.ts";
 import type { LearnerOutput } from "./learner-io.ts";
 import type { Rules } from "./rules.ts";
+
+/** A received transaction is kept as the output that logs it. */
+type Append = Extract<LearnerOutput, { type: "append" }>;
 
 /**
  * The transactions that a learner has received and not yet delivered to the tree, oldest first. A prefix of them is
@@ -12,12 +15,12 @@ import type { Rules } from "./rules.ts";
  *   delivered │ committed │ proposed
  *
  * Each PROPOSAL must directly follow the previous one, and each COMMIT must be for the oldest uncommitted proposal. Any
- * other order means that a packet from the leader was lost.
+ * other order means that a packet from the leader was lost. Only a cumulative COMMIT may be for a later proposal.
  */
 export class LearnerHistory {
   readonly #log: CommittedLog;
   readonly #rules: Rules;
-  #pending = new Fifo<LogEntry>();
+  #pending = new Fifo<Append>();
   /** The designated leader of each committed reconfiguration that is not delivered yet. */
   readonly #leaders = new Map<Zxid, number>();
   #committedCount = 0;
@@ -57,7 +60,7 @@ export class LearnerHistory {
       throw new ProtocolError(`proposal ${zxidHex(zxid)} does not carry that zxid in its transaction header`);
     }
     this.#last = zxid;
-    this.#pending.push({ zxid, entry });
+    this.#pending.push({ type: "append", zxid, entry });
   }
 
   /**
@@ -75,10 +78,18 @@ export class LearnerHistory {
     if (designatedLeader !== undefined) this.#leaders.set(zxid, designatedLeader);
   }
 
+  /** Marks all proposals up to and including `zxid` as committed. */
+  commitThrough(zxid: Zxid): void {
+    while ((this.#pending.at(this.#committedCount + 1)?.zxid ?? Number.POSITIVE_INFINITY) <= zxid) {
+      this.#committedCount++;
+    }
+    this.commit(zxid);
+  }
+
   /** Discards the uncommitted proposals. */
   dropUncommitted(): void {
-    const committed = new Fifo<LogEntry>();
-    for (let index = 0; index < this.#committedCount; index++) committed.push(this.#pending.at(index) as LogEntry);
+    const committed = new Fifo<Append>();
+    for (let index = 0; index < this.#committedCount; index++) committed.push(this.#pending.at(index) as Append);
     this.#pending = committed;
   }
 
@@ -90,10 +101,9 @@ export class LearnerHistory {
     let last = -1;
     const end = scope === "committed" ? this.#committedCount : this.#pending.length;
     for (; this.#loggedCount < end; this.#loggedCount++) {
-      const { zxid, entry } =
-        this.#pending.at(this.#loggedCount) ?? unreachable("every logged transaction was proposed");
-      outputs.push({ type: "append", zxid, entry });
-      last = zxid;
+      const append = this.#pending.at(this.#loggedCount) ?? unreachable("every logged transaction was proposed");
+      outputs.push(append);
+      last = append.zxid;
     }
     return last;
   }

@@ -44,6 +44,8 @@ export type LearnerInput =
   /** Response to `verifyLeader`: this server may follow the leader. */
   | { readonly type: "leaderVerified" }
   | { readonly type: "packet"; readonly packet: QuorumPacket }
+  /** Consecutive PROPOSAL packets or consecutive INFORM packets, as one input. */
+  | { readonly type: "packets"; readonly packets: readonly QuorumPacket[] }
   /** Part of a packet has arrived. This counts as a heartbeat, because a large packet can delay the PINGs behind it. */
   | { readonly type: "alive" }
   | { readonly type: "disconnected" }

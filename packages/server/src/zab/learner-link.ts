@@ -41,6 +41,8 @@ export class LearnerLink {
    * Vivarium's protocol extension from FOLLOWERINFO or OBSERVERINFO; null for Apache and for older Vivarium servers.
    */
   extension: QuorumExtension | null = null;
+  /** Whether both ends have announced `Capability.cumulativePackets`. */
+  isCumulative = false;
   /** The point at which the learner can compare its history with this server's, or null if unknown. */
   commonPoint: CommonPoint | null = null;
   /** Whether the learner has been sent the confirmed cluster ID. */

@@ -224,13 +224,27 @@ export class LearnerLinks {
     }
   }
 
-  #handle(learner: LearnerLink, packet: QuorumPacket): void {
+  /** Handles consecutive REQUEST packets. */
+  requests(link: Link, packets: readonly QuorumPacket[]): void {
+    const learner = this.#links.get(link);
+    if (learner === undefined) return;
+    if (learner.phase !== LinkPhase.active) return this.#close(link, "REQUEST is not expected now");
+    this.#resetTimeout(learner);
+    for (const packet of packets) this.#outbox.push({ type: "request", link, serverId: learner.serverId, packet });
+  }
+
+  #resetTimeout(learner: LearnerLink): void {
     const { tickTimeMs, syncLimit } = this.#options;
     const synced = learner.phase >= LinkPhase.synced;
     learner.onPacket(this.#outbox.nowMs);
     if (learner.deadlineMs !== NEVER) {
       learner.deadlineMs = this.#outbox.nowMs + (synced ? syncLimit * tickTimeMs : this.#syncTimeoutMs());
     }
+  }
+
+  #handle(learner: LearnerLink, packet: QuorumPacket): void {
+    const synced = learner.phase >= LinkPhase.synced;
+    this.#resetTimeout(learner);
     switch (packet.type) {
       case QuorumPacketType.FOLLOWERINFO:
       case QuorumPacketType.OBSERVERINFO:
@@ -248,9 +262,7 @@ export class LearnerLinks {
         this.#outbox.push({ type: "touch", link: learner.link, serverId: learner.serverId, data: packet.data });
         return;
       case QuorumPacketType.REQUEST:
-        if (learner.phase < LinkPhase.active) break;
-        this.#outbox.push({ type: "request", link: learner.link, serverId: learner.serverId, packet });
-        return;
+        return this.requests(learner.link, [packet]);
       case QuorumPacketType.REVALIDATE:
         if (synced) return this.#revalidate(learner, packet);
         break;
@@ -259,9 +271,10 @@ export class LearnerLinks {
   }
 
   #onLearnerInfo(learner: LearnerLink, packet: QuorumPacket): void {
-    const { membership } = this.#options;
+    const { membership, capabilities = OWN_CAPABILITIES } = this.#options;
     const serverid = validateLearnerInfo(packet, this.#options);
     learner.extension = readLearnerExtension(packet.data);
+    learner.isCumulative = hasCapability(learner.extension, capabilities & Capability.cumulativePackets);
     this.#replacePreviousLink(serverid);
     learner.serverId = serverid;
     learner.follower = packet.type === QuorumPacketType.FOLLOWERINFO;

@@ -71,6 +71,8 @@ export class Learner {
   #phase: LearnerPhase = LearnerPhase.discovery;
   #epoch = 0;
   #leaderExtension: QuorumExtension | null = null;
+  /** Whether both ends have announced `Capability.cumulativePackets`. */
+  #isCumulative = false;
   /** The input that must arrive before queued packets are processed. */
   #busy: LearnerInput["type"] | null = null;
   readonly #queuedPackets = new Fifo<QuorumPacket>();
@@ -167,6 +169,9 @@ export class Learner {
       case "packet":
         this.#queuedPackets.push(input.packet);
         return this.#resetTimeout();
+      case "packets":
+        for (const packet of input.packets) this.#queuedPackets.push(packet);
+        return this.#resetTimeout();
       case "alive":
         return this.#resetTimeout();
       case "disconnected":
@@ -250,6 +255,8 @@ export class Learner {
   #leaderInfo(packet: QuorumPacket): void {
     if (packet.type !== QuorumPacketType.LEADERINFO) this.#unexpected(packet);
     this.#leaderExtension = readLeaderExtension(packet.data);
+    const { capabilities = OWN_CAPABILITIES } = this.#options;
+    this.#isCumulative = hasCapability(this.#leaderExtension, capabilities & Capability.cumulativePackets);
     checkLeaderCluster(this.#leaderExtension?.clusterId, this.#options.electedCluster);
     const epoch = zxidEpoch(packet.zxid);
     checkLeaderEpoch({ epoch, refusal: this.#leaderExtension?.refusal }, this.#options, this.#outputs);
@@ -336,7 +343,7 @@ export class Learner {
   }
 
   #syncCommit(packet: QuorumPacket): void {
-    this.#history.commit(packet.zxid, this.#rules.changeDuringSync ? designatedLeader(packet) : undefined);
+    this.#commit(packet, this.#rules.changeDuringSync ? designatedLeader(packet) : undefined);
     if (this.#memoryOnly) this.#history.deliver(this.#outputs, true);
   }
 
@@ -401,7 +408,7 @@ export class Learner {
       case QuorumPacketType.COMMIT:
       case QuorumPacketType.COMMITANDACTIVATE:
         if (!this.#acknowledges) return;
-        this.#history.commit(zxid, designatedLeader(packet));
+        this.#commit(packet, designatedLeader(packet));
         return this.#history.deliver(this.#outputs, false);
       case QuorumPacketType.INFORM:
       case QuorumPacketType.INFORMANDACTIVATE:
@@ -423,6 +430,11 @@ export class Learner {
         return;
     }
     this.#unexpected(packet);
+  }
+
+  #commit({ type, zxid }: QuorumPacket, leader: number | undefined): void {
+    if (type === QuorumPacketType.COMMIT && this.#isCumulative) this.#history.commitThrough(zxid);
+    else this.#history.commit(zxid, leader);
   }
 
   #inform(packet: QuorumPacket): void {
@@ -456,7 +468,8 @@ export class Learner {
   #flushed(zxid: Zxid): void {
     for (let next = this.#unacked.at(0); next !== undefined && next <= zxid; next = this.#unacked.at(0)) {
       this.#unacked.shift();
-      this.#send(QuorumPacketType.ACK, next);
+      const isCoveredByNext = this.#isCumulative && (this.#unacked.peek() ?? NEVER) <= zxid;
+      if (!isCoveredByNext) this.#send(QuorumPacketType.ACK, next);
     }
     if (this.#syncEnd === -1) return;
     if (zxid >= this.#syncEnd) this.#historyStored();

@@ -62,6 +62,8 @@ export interface LearnerStatus {
 export type LinkInput =
   | { readonly type: "connected"; readonly link: Link }
   | { readonly type: "packet"; readonly link: Link; readonly packet: QuorumPacket }
+  /** Consecutive REQUEST packets, as one input. */
+  | { readonly type: "requests"; readonly link: Link; readonly packets: readonly QuorumPacket[] }
   /** Precedes FOLLOWERINFO or OBSERVERINFO if that packet reports where the learner's history ends. */
   | { readonly type: "commonPoint"; readonly link: Link; readonly point: CommonPoint | null }
   | { readonly type: "disconnected"; readonly link: Link }

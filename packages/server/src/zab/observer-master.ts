@@ -28,7 +28,7 @@ export interface ObserverMasterOptions extends LinkOptions {
 
 export type ObserverMasterInput =
   | LinkInput
-  /** The tree has applied this transaction, and it is the last entry of the committed log. */
+  /** The tree has applied this transaction, and it is in the committed log. The rest of that log follows at once. */
   | (Omit<CommittedEntry, "type"> & { readonly type: "committed" })
   /** The leader has answered a sync request that arrived on this link. */
   | { readonly type: "synced"; readonly link: Link };
@@ -122,6 +122,8 @@ export class ObserverMaster {
         return links.connected(input.link);
       case "packet":
         return this.#packet(input);
+      case "requests":
+        return links.requests(input.link, input.packets);
       case "commonPoint":
         return links.commonPoint(input.link, input.point);
       case "disconnected":
@@ -166,14 +168,17 @@ export class ObserverMaster {
   #committed({ zxid, entry, designatedLeader }: Omit<CommittedEntry, "type">): void {
     const { committedLog } = this.#options;
     invariant(
-      zxid === committedLog.last,
+      zxid <= committedLog.last,
       "a committed transaction is added to the committed log before it is sent to observers",
     );
     committedLog.keepAfter = zxid;
     const { feed } = this.#links;
     if (designatedLeader === undefined) feed.commit(zxid, entry);
     else feed.commitMembership(zxid, entry, designatedLeader);
-    if (this.#deferred.length > 0) for (const early of this.#deferred.splice(0)) this.#packet(early);
+    // A sync ends at the end of the committed log. If it started within a batch of commits, the observer would receive
+    // the rest of the batch twice.
+    if (this.#deferred.length === 0 || zxid !== committedLog.last) return;
+    for (const early of this.#deferred.splice(0)) this.#packet(early);
   }
 
   #tick(nowMs: number): void {

@@ -38,10 +38,11 @@ export class Proposals {
     return this.#outstanding.last()?.zxid ?? -1;
   }
 
-  push(zxid: Zxid, entry: Uint8Array): void {
+  push(proposal: LogEntry): void {
+    const { zxid, entry } = proposal;
     invariant(zxid > (this.#outstanding.last()?.zxid ?? -1), "proposals are made in the order of their zxids");
     assertEntryZxid(entry, zxid, "that is proposed");
-    this.#outstanding.push({ zxid, entry });
+    this.#outstanding.push(proposal);
     this.#bytes += entry.length + ENTRY_OVERHEAD_BYTES;
   }
 

@@ -41,9 +41,10 @@ export class FakeLearner {
     };
   }
 
-  send(packet: QuorumPacket): void {
+  /** Sends the packets in one write. */
+  send(...packets: QuorumPacket[]): void {
     const writer = new Writer();
-    QuorumPacket.write(writer, packet);
+    for (const packet of packets) QuorumPacket.write(writer, packet);
     this.connection.write(writer.copy());
   }
 }

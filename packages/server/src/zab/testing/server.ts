@@ -302,7 +302,7 @@ export class TestServer {
     const { leader } = this;
     if (!leader?.isActive) return;
     const entry = testEntry(leader.nextZxid, text);
-    this.leaderStep({ type: "propose", zxid: leader.nextZxid, entry, successor });
+    this.leaderStep({ type: "propose", proposals: [{ zxid: leader.nextZxid, entry }], successor });
   }
 
   /** Proposes a reconfiguration if this server is the active leader. */

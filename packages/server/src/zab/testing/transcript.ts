@@ -1,5 +1,6 @@
 import { encode, int, number, Reader, utf8Read } from "@vivarium/core/jute";
 import {
+  Capability,
   LearnerInfo,
   makeZxid,
   NO_VOTE,
@@ -11,11 +12,12 @@ import {
   quorumPacketName,
   Role,
   ServerState,
+  withExtension,
   type Zxid,
   zxidCounter,
   zxidEpoch,
 } from "@vivarium/core/protocol";
-import { CommittedLog } from "../committed-log.ts";
+import { CommittedLog, type LogEntry } from "../committed-log.ts";
 import type { ElectionInput } from "../election-io.ts";
 import { FastLeaderElection } from "../fast-leader-election.ts";
 import type { History } from "../foreign-history.ts";
@@ -41,11 +43,21 @@ function parseZxid(text = "0.0"): Zxid {
   return makeZxid(epoch, counter);
 }
 
+function logEntry(zxid: string): LogEntry {
+  return { zxid: parseZxid(zxid), entry: entry(parseZxid(zxid)) };
+}
+
 function zxidText(zxid: Zxid): string {
   return zxid < 0 ? "-" : `${zxidEpoch(zxid)}.${zxidCounter(zxid)}`;
 }
 
-function parsePacket([name = "", zxid, value = ""]: string[]): QuorumPacket {
+function parsePacket(tokens: string[]): QuorumPacket {
+  if (tokens.at(-1) === "cumulative") {
+    const packet = parsePacket(tokens.slice(0, -1));
+    const extension = { capabilities: Capability.cumulativePackets };
+    return { ...packet, data: withExtension(packet.data ?? new Uint8Array(0), extension) };
+  }
+  const [name = "", zxid, value = ""] = tokens;
   const type = QuorumPacketType[name as keyof typeof QuorumPacketType];
   if (type === undefined) throw new Error(`unknown packet type ${name}`);
   return quorumPacket(type, zxid === undefined ? -1 : parseZxid(zxid), packetBytes(type, parseZxid(zxid), value));
@@ -164,6 +176,10 @@ function parseInput(kind: string, tokens: readonly string[]): Input {
     case "packet":
       if (kind === "learner") return { type, packet: parsePacket([first, ...rest]) };
       return { type, link: Number(first), packet: parsePacket(rest) };
+    case "packets":
+      return { type, packets: rest.map((zxid) => parsePacket([first, zxid])) };
+    case "requests":
+      return { type, link: Number(first), packets: rest.map((zxid) => parsePacket(["REQUEST", zxid])) };
     case "connected":
       return { type, link: Number(first) };
     case "disconnected":
@@ -175,11 +191,11 @@ function parseInput(kind: string, tokens: readonly string[]): Input {
     case "established":
       return { type, epoch: Number(first) };
     case "reconfig": {
-      const proposal = { type: "propose", zxid: parseZxid(first), entry: entry(parseZxid(first)) } as const;
+      const proposal = { type: "propose", proposals: [logEntry(first)] } satisfies Input;
       return rest[1] === undefined ? proposal : { ...proposal, successor: Number(rest[1]) };
     }
     case "propose":
-      return { type, zxid: parseZxid(first), entry: entry(parseZxid(first)) };
+      return { type, proposals: [first, ...rest].map(logEntry) };
     case "committed": {
       const committed = { type, zxid: parseZxid(first), entry: entry(parseZxid(first)) } as const;
       return rest[0] === undefined ? committed : { ...committed, designatedLeader: Number(rest[0]) };
@@ -259,7 +275,10 @@ function membershipTokens({ type, data }: QuorumPacket): string[] {
  *   reconfig 2.3 2,3,4 3                         the same, and names server 3 as the next leader
  *   packet PROPOSAL 1.3                          for a leader or an observerMaster: packet <link> …
  *   packet PROPOSAL 1.3 1.4                      the entry's header has zxid 1.4
+ *   packet LEADERINFO 2.0 cumulative             announces `Capability.cumulativePackets`; also for FOLLOWERINFO
+ *   packets PROPOSAL 1.3 1.4                     a batch; likewise `propose 1.3 1.4` and `requests <link> 0.1 0.2`
  *   committed 1.3 2                              for an observerMaster: a reconfiguration with leader 2
+ *   delivered 1.3                                adds to the committed log, ahead of its `committed` input
  *   tick 500                                     sets the time
  *   committedLog                                 prints the committed log
  *   leader … voters=1,2 oracle=no                the oracle does not permit this voter to continue alone
@@ -304,7 +323,10 @@ export function runTranscript(text: string, off: string | null = null): string {
     }
     if (type === "oracle") setOracleAnswer(membership, tokens[1]);
     if (type === "oracle" && kind !== "election") continue;
-    if (type === "committed") log.add(parseZxid(tokens[1]), entry(parseZxid(tokens[1])));
+    // A batch of commits is already in the committed log.
+    const isNewCommit = type === "committed" && parseZxid(tokens[1]) > log.last;
+    if (isNewCommit || type === "delivered") log.add(parseZxid(tokens[1]), entry(parseZxid(tokens[1])));
+    if (type === "delivered") continue;
     if (type === "disconnected") unreachableServers.add(Number(tokens[1]));
     if (type === "tick") nowMs = Number(tokens[1]);
     if (type === "reconfig") membership.propose(textOf((tokens[2] ?? "").split(",").map(Number), parseZxid(tokens[1])));
