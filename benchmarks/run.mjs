@@ -37,7 +37,7 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 25 mi
   --large-znodes N   Number of znodes in the "large" suite
   --ephemerals N     Number of ephemeral nodes in the "transactions" suite
   --warm-up S        Longest warm-up of a server; it ends sooner when the throughput is stable
-  --targets ROLE,... Run only these targets: candidate (this checkout), baseline (Apache), earlier, bare (bare Node.js)
+  --targets ROLE,... Run only these targets: candidate (this checkout), baseline (Apache), earlier, bare (Node.js), etcd
   --earlier COMMIT   The earlier commit to which some goals are relative (default 0f07563), or a built checkout of it
   --compare COMMIT   Compare this checkout with another commit, or a built checkout, instead of Apache ZooKeeper
   --write-docs       Write the tables, plots and raw results to docs/

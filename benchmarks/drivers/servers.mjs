@@ -27,6 +27,7 @@ import {
   table,
 } from "../dist/comparison/index.js";
 import { console_ } from "./console.mjs";
+import { etcd } from "./etcd.mjs";
 import { http } from "./http.mjs";
 import { apache, bare, checkoutOf, commitOf, sharedServer, vivarium } from "./targets.mjs";
 
@@ -74,7 +75,13 @@ async function selectTargets(selectedSuites, { targets: only, compare, earlier =
   const otherVersion = (role, source) => () => vivarium({ stallReader, role, ...checkoutOf(source) });
   const factories =
     compare === undefined
-      ? { candidate, baseline: apache, earlier: otherVersion("earlier", earlier), bare: () => bare({ stallReader }) }
+      ? {
+          candidate,
+          baseline: apache,
+          earlier: otherVersion("earlier", earlier),
+          bare: () => bare({ stallReader }),
+          etcd: () => etcd(cache),
+        }
       : { candidate, baseline: otherVersion("baseline", compare) };
   const roles = Object.keys(factories);
   const chosen = only?.split(",") ?? roles;
@@ -201,14 +208,26 @@ function writePlots(runs) {
   });
 }
 
+/** Formats rows that all compare Vivarium with etcd. The column heading names the version, so the cells do not. */
+function etcdTable(rows) {
+  if (rows.length === 0) return "The published runs do not include this suite.";
+  const cells = rows.map((row) => ({ ...row, peer: { spread: row.peer.spread } }));
+  return table(cells, { candidate: "Vivarium", baseline: rows[0].peer.name });
+}
+
 function writeDocs(runs) {
   mkdirSync(join(docs, "bench"), { recursive: true });
   // The stalls of individual suites are diagnostics. The page shows only the longest, and latest.json has them all.
   const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !/^(stall|turn)\./.test(key));
+  const isEtcd = ({ peer }) => peer?.role === "etcd";
   const sections = {
     goals: `${goalsTable(runs)}\n\n${describeRuns(runs)}`,
     plots: [...writePlots(runs), remarks(runs)].join("\n\n").trim(),
-    others: table(others, columnNames(runs)),
+    etcd: etcdTable(others.filter(isEtcd)),
+    others: table(
+      others.filter((row) => !isEtcd(row)),
+      columnNames(runs),
+    ),
   };
   const page = join(docs, "reference", "performance.md");
   let text = readFileSync(page, "utf8");

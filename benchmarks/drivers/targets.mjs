@@ -27,13 +27,13 @@ const VALUE_BYTES = 1024;
 const directories = new Set();
 process.on("exit", () => directories.forEach(remove));
 
-function makeDirectory() {
+export function makeDirectory() {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-bench-"));
   directories.add(directory);
   return directory;
 }
 
-function remove(directory) {
+export function remove(directory) {
   rmSync(directory, { recursive: true, force: true });
   directories.delete(directory);
 }

@@ -8,8 +8,11 @@ export const EARLIER_COMMIT = "0f07563";
 /** The value with which a metric of the candidate (the system being evaluated) is compared. */
 export type Reference =
   | { readonly role: Exclude<Role, "candidate"> }
-  /** Another metric of the candidate. The ratio is divided by `per` if the two workloads differ in size. */
-  | { readonly key: string; readonly per?: number }
+  /**
+   * Another metric of the candidate, or of the target `of`. The ratio is divided by `per` if the two workloads differ in
+   * size.
+   */
+  | { readonly key: string; readonly of?: Role; readonly per?: number }
   /** No reference: the worst value is checked, or the median if `appliesTo` is "median". */
   | "none";
 
@@ -63,6 +66,12 @@ export function goalsOf({ children, sessions }: Scale): readonly Goal[] {
     { key: "ensemble.memory", relativeTo: apache, atMost: 0.3 },
     { key: "writes", relativeTo: earlier, atLeast: 1 },
     { key: "ensemble.writes", relativeTo: earlier, atLeast: 1.25 },
+    { key: "large.restart", relativeTo: earlier, atMost: 0.4 },
+    { key: "large.restart", relativeTo: { key: "large.tenth.restart", per: 10 }, atMost: LINEAR },
+    { key: "large.amplification", relativeTo: "none", appliesTo: "median", atMost: 3 },
+    { key: "join.failed", relativeTo: "none", appliesTo: "median", atMost: 0 },
+    { key: "close.ping", relativeTo: { key: "close", of: "earlier" }, atMost: 0.1 },
+    { key: "ensemble.close.ping", relativeTo: { key: "ensemble.close", of: "earlier" }, atMost: 0.1 },
     { key: "observers.ofFollowers", relativeTo: { key: "observers.none" }, atMost: EQUAL },
     { key: "sessions.local", relativeTo: { key: "sessions.global" }, atLeast: 2 },
     { key: "changes.remove", relativeTo: apache, appliesTo: "median", atMost: 100 },

@@ -65,6 +65,7 @@ const colours: Readonly<Record<Role, string>> = {
   baseline: "#c4572e",
   earlier: "#7fb2d6",
   bare: "#6b6b6b",
+  etcd: "#3d8b5f",
 };
 const strokes = ["solid", "dashed", "dotted"] as const;
 

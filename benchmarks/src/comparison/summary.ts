@@ -70,14 +70,19 @@ export function plainRow(results: Results, key: string): Row | undefined {
 export function comparedRow(results: Results, key: string, reference: Exclude<Reference, "none">): Row | undefined {
   const row = plainRow(results, key);
   const peerValues =
-    "role" in reference ? byRound(results, reference.role, key) : byRound(results, "candidate", reference.key);
+    "role" in reference
+      ? byRound(results, reference.role, key)
+      : byRound(results, reference.of ?? "candidate", reference.key);
   if (row === undefined || peerValues.size === 0) return undefined;
   const ratio = ratioOf(byRound(results, "candidate", key), peerValues, "per" in reference ? reference.per : 1);
   return { ...row, peer: { ...peerOf(results, reference), spread: summarize([...peerValues.values()]) }, ratio };
 }
 
 function peerOf({ names, metrics }: Results, reference: Exclude<Reference, "none">): { role?: Role; name?: string } {
-  if ("key" in reference) return { name: metrics[reference.key]?.title ?? reference.key };
+  if ("key" in reference) {
+    const title = metrics[reference.key]?.title ?? reference.key;
+    return { name: reference.of === undefined ? title : `${names[reference.of]}, ${title}` };
+  }
   const { role } = reference;
   return role === "baseline" ? { role } : { role, name: names[role] ?? role };
 }

@@ -1,3 +1,5 @@
+import type { Load } from "./zkload.ts";
+
 /** How long a server's event loop was blocked, in milliseconds. */
 export interface Stall {
   /** The longest wall-clock delay between two event-loop turns. */
@@ -27,12 +29,21 @@ export interface RunningEnsemble {
   end(): Promise<unknown>;
 }
 
+/** Running servers together with a load generator that speaks their protocol. */
+export interface LoadedCluster {
+  /** Returns the throughput, and the CPU time per request of all servers together and of the load generator. */
+  load(load: Load): Promise<{ ops_s: number; cpu_us: number; generator_cpu_us: number }>;
+  /** Stops the processes and removes their data. */
+  end(): Promise<unknown>;
+}
+
 /**
  * The role of a target in a comparison. `candidate` is the system being evaluated, and `baseline` is the system it is
  * compared with. `earlier` is an earlier commit of Vivarium, for the goals that are relative to it. `bare` is a server
- * that implements only the message framing and shows the upper bound for Node.js.
+ * that implements only the message framing and shows the upper bound for Node.js. `etcd` implements only
+ * `startEtcd`.
  */
-export type Role = "candidate" | "baseline" | "earlier" | "bare";
+export type Role = "candidate" | "baseline" | "earlier" | "bare" | "etcd";
 
 /** The recipe benchmarks. See suites/recipes.ts. */
 export type RecipeTask = "lock" | "passedLock" | "queue" | "count" | "countAtOnce" | "cache";
@@ -72,6 +83,8 @@ export interface Target {
   start(dataDir?: string, settings?: Settings, more?: { readonly heapMegabytes?: number }): Promise<RunningServer>;
   /** Starts a three-server ensemble with these additional settings, and waits until it serves clients. */
   startEnsemble(settings?: Settings, more?: { readonly observers?: number }): Promise<RunningEnsemble>;
+  /** Starts an etcd cluster of this size, and waits until it serves clients. etcd only. */
+  startEtcd?(size: number): Promise<LoadedCluster>;
   /** Runs one recipe benchmark in a separate process against the given server. Returns the results by name. */
   runRecipe(
     task: RecipeTask,

@@ -9,6 +9,7 @@ import {
   type LoadSession,
   milliseconds,
   opsPerSecond,
+  percent,
   seconds,
   withSessions,
   withTimeout,
@@ -37,6 +38,20 @@ const epochOf = (zxid: number) => Math.floor(zxid / 2 ** 32);
  * @throws Error if an election takes place, a write fails, or a writer loses its connection or session.
  */
 export async function measureJoin(context: RunContext, dataDir: string): Promise<void> {
+  const title = `${context.scale.largeZnodes.toLocaleString("en-US")} znodes: an empty follower joins`;
+  let failedPercent = 100;
+  try {
+    await runJoin(context, dataDir, title);
+    failedPercent = 0;
+  } finally {
+    // Record a failure too, so that the table shows the goal as missed instead of leaving it out.
+    context.record(
+      percent("join.failed", `${title}, runs with an election, a lost session or another failure`, failedPercent),
+    );
+  }
+}
+
+async function runJoin(context: RunContext, dataDir: string, title: string): Promise<void> {
   const ports = await freePorts(6);
   const lines = [1, 2, 3].map((sid) => [`server.${sid}`, `${HOST}:${ports.pop()}:${ports.pop()}`]);
   const servers: RunningServer[] = [];
@@ -71,9 +86,8 @@ export async function measureJoin(context: RunContext, dataDir: string): Promise
         throw new Error(`expected ${before.nodeCount} znodes on port ${port}, found ${nodeCount}`);
       }
     }
-    const { record, scale } = context;
-    const title = `${scale.largeZnodes.toLocaleString("en-US")} znodes: an empty follower joins`;
-    record(seconds("join", `${title} under load, with no election or expired session`, tookMs / 1000));
+    const { record } = context;
+    record(seconds("join", `${title} under load`, tookMs / 1000));
     record(opsPerSecond("join.writes", `${title}, writes meanwhile (${WRITERS.count} × 1)`, writesPerSecond));
     record(milliseconds("join.longest", `${title}, longest write meanwhile`, longestMs));
     await recordStall(context, quorum);

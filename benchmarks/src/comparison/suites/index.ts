@@ -4,6 +4,7 @@ import { archive } from "./archive.ts";
 import { changes } from "./changes.ts";
 import { curves } from "./curves.ts";
 import { ensemble } from "./ensemble.ts";
+import { etcd } from "./etcd.ts";
 import { extensions } from "./extensions.ts";
 import { failover } from "./failover.ts";
 import { largeTransactions } from "./large-transactions.ts";
@@ -32,6 +33,7 @@ export const suites: readonly Suite[] = [
   archive,
   metrics,
   ensemble,
+  etcd,
   observers,
   changes,
   failover,
