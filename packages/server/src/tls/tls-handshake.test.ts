@@ -132,7 +132,7 @@ test("TLS 1.1 is rejected, and TLS 1.2 is accepted only if it is enabled", async
 
 test("a plaintext client is rejected by the secure port and served by a unified port", async () => {
   const secure = await SecurePort.open(clientSettings);
-  assert.equal(await echoFrom(connectPlainly(secure.port, "127.0.0.1")), "closed");
+  assert.equal(await secure.echoFrom(connectPlainly(secure.port, "127.0.0.1")), "closed");
   assert.match(String(secure.problems[0]), /does not use TLS/);
   await secure.close();
   const unified = await SecurePort.open({ ...clientSettings, "client.portUnification": true }, "clients");

@@ -6,6 +6,7 @@ import {
   HandshakeStage,
   type Handshakes,
   LogThrottle,
+  type Network,
   NodeClock,
   NodeNetwork,
   plainHandshakes,
@@ -44,6 +45,7 @@ export class SecurePort {
   readonly arrived: Connection[] = [];
   readonly accepted: Connection[] = [];
   port = 0;
+  #threads: Network | undefined;
   #close: () => Promise<void> = async () => {};
 
   /** Opens the echo server. The second parameter selects the port whose handshake is used. */
@@ -56,6 +58,7 @@ export class SecurePort {
     const options = { config: configOf({ ioThreads: TEST_IO_THREADS, ...settings }), clock, logger: logs.logger };
     const threads = portKind !== "peers" && options.config.ioThreads > 0 ? await startIoThreads(options) : undefined;
     const network = threads?.network ?? securePort.network;
+    securePort.#threads = threads?.network;
     const handshakes = threads ? { ...plainHandshakes, ...threads.handshakes } : await openHandshakes(options);
     const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 100, handshakeTimeoutMs: 5000 };
     const log = new LogThrottle({ logger: logs.logger, now: () => clock.monotonicMs() });
@@ -105,7 +108,17 @@ export class SecurePort {
 
   /** Connects and sends "hello". Returns the echo, or "closed". */
   async sendHello(certificate: string | null, options: object = {}): Promise<string> {
-    return echoFrom(this.connect(certificate, options));
+    return this.echoFrom(this.connect(certificate, options));
+  }
+
+  /** Like the function `echoFrom`, but also waits until an I/O thread has reported why it closed the connection. */
+  async echoFrom(socket: Parameters<typeof echoFrom>[0]): Promise<string> {
+    const echo = await echoFrom(socket);
+    await new Promise<void>((resolve) => {
+      if (this.#threads?.afterPendingInput === undefined) resolve();
+      else this.#threads.afterPendingInput(resolve);
+    });
+    return echo;
   }
 }
 
