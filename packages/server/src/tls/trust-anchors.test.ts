@@ -93,7 +93,8 @@ test("an intermediate CA stops being trusted when it expires while the server ru
   t.after(() => rm(directory, { recursive: true }));
   const trustStore = join(directory, "trust.pem");
   await writeFile(trustStore, intermediate.certificate.toString());
-  const port = await SecurePort.open({ ...clientSettings, "ssl.trustStore.location": trustStore });
+  // An I/O thread would not see the replaced Date.now.
+  const port = await SecurePort.open({ ...clientSettings, "ssl.trustStore.location": trustStore, ioThreads: 0 });
   t.after(() => port.close());
   const client = { key: leaf.key.export({ format: "pem", type: "pkcs8" }), cert: leaf.certificate.toString() };
   assert.equal(await port.sendHello(null, client), "hello");
