@@ -20,7 +20,7 @@ function byDefinition(bytes: Uint8Array, seed: number): number {
 }
 
 test("matches zlib, including for the input that maximizes the sums", () => {
-  for (const size of [0, 1, 7, 8, 9, 5551, 5552, 5553, 100_000]) {
+  for (const size of [0, 1, 7, 8, 9, 87, 88, 92, 5551, 5552, 5553, 100_000]) {
     const bytes = new Uint8Array(size).fill(255);
     assert.equal(adler32(bytes), byZlib(bytes), `${size} bytes`);
   }
@@ -38,6 +38,11 @@ test("matches RFC 1950 from any offset and initial value", () => {
       assert.equal(adler32(bytes, start, end, seed), byDefinition(bytes.subarray(start, end), seed), `${length} bytes`);
     }
   }
+});
+
+test("the second sum does not overflow from the largest initial value", () => {
+  const bytes = new Uint8Array(12_000).fill(255).subarray(1);
+  assert.equal(adler32(bytes, 0, bytes.length, 0xfff0_fff0), byDefinition(bytes, 0xfff0_fff0));
 });
 
 test("a checksum computed in two parts equals one computed at once", () => {

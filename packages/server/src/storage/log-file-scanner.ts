@@ -2,7 +2,7 @@ import { internalSizes } from "@vivarium/core/base";
 import { Reader } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { adler32 } from "./adler32.ts";
+import { adler32OfView } from "./adler32.ts";
 import { fileChunks, type ReadableFile } from "./file-chunks.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import { holdsRecord, isZero, looksTorn, SECTOR_BYTES } from "./torn-tail.ts";
@@ -104,7 +104,7 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
     const end = start + size;
     const { bytes } = window.reader;
     if (bytes[end] !== RECORD_END) return classifyInvalidRecord(window, "its end mark is missing");
-    if (view.getUint32(at) !== 0 || adler32(bytes, start, end) !== checksum)
+    if (view.getUint32(at) !== 0 || adler32OfView(view, start, end) !== checksum)
       return classifyInvalidRecord(window, "its checksum is wrong");
     entry.reset(bytes, start, end);
     if (!visit(entry, entryZxid(view, start), window.position)) return { kind: "stopped", goodBytes: window.position };

@@ -1,6 +1,6 @@
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import { DIGEST_VERSION, type SnapshotSink, type Zxid } from "@vivarium/core/protocol";
-import { ADLER32_START, adler32 } from "./adler32.ts";
+import { ADLER32_START, adler32OfView } from "./adler32.ts";
 import { SnapshotContentParser } from "./snapshot-content-parser.ts";
 import {
   DIGEST_SECTION_BYTES,
@@ -99,7 +99,7 @@ export class SnapshotParser {
   }
 
   #sum(from: number, to: number): void {
-    this.#adler = adler32(this.#reader.bytes, from, to, this.#adler);
+    this.#adler = adler32OfView(this.#reader.view, from, to, this.#adler);
   }
 
   /** Reads and verifies a seal. `from` is the offset of the first byte not yet included in the checksum. */

@@ -3,7 +3,7 @@ import { internalSizes } from "@vivarium/core/base";
 import { Writer } from "@vivarium/core/jute";
 import { DIGEST_VERSION, type SnapshotSource } from "@vivarium/core/protocol";
 import type { Clock, Disk, DiskFile } from "@vivarium/core/runtime";
-import { ADLER32_START, adler32 } from "./adler32.ts";
+import { ADLER32_START, adler32OfView } from "./adler32.ts";
 import { type Compression, type SnapshotFile, snapshotPath } from "./file-names.ts";
 import { type Chunks, compress } from "./snapshot-compression.ts";
 import { writeContent } from "./snapshot-content-writer.ts";
@@ -106,7 +106,7 @@ export function* snapshotSlices(
   let adler = ADLER32_START;
   let summed = 0;
   const sum = (): number => {
-    adler = adler32(writer.bytes, summed, writer.length, adler);
+    adler = adler32OfView(writer.view, summed, writer.length, adler);
     summed = writer.length;
     return adler;
   };

@@ -6,7 +6,7 @@
  * shorter. A record is therefore torn if the file ends within it or its part of some sector is all zeros, unless a
  * single flipped bit or a corrupt length explains the mismatch.
  */
-import { ADLER32_START, adler32 } from "./adler32.ts";
+import { ADLER32_START, adler32, adler32OfView } from "./adler32.ts";
 import { ENTRY_MIN_BYTES, RECORD_END, RECORD_HEADER_BYTES } from "./txn-log-format.ts";
 
 /** The unit that a disk writes atomically. */
@@ -58,7 +58,7 @@ export function findRecord(bytes: Uint8Array): number {
     const start = at + RECORD_HEADER_BYTES;
     const end = start + view.getInt32(at + 8);
     if (end < start + ENTRY_MIN_BYTES || end > lastMark || bytes[end] !== RECORD_END) continue;
-    if (adler32(bytes, start, end) === view.getUint32(at + CHECKSUM_AT)) return at;
+    if (adler32OfView(view, start, end) === view.getUint32(at + CHECKSUM_AT)) return at;
   }
   return -1;
 }
@@ -68,11 +68,12 @@ export function findRecord(bytes: Uint8Array): number {
  * corrupt.
  */
 function matchesWithOtherLength(bytes: Uint8Array, checksum: number): boolean {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let adler = ADLER32_START;
   let summedTo = RECORD_HEADER_BYTES;
   const first = RECORD_HEADER_BYTES + ENTRY_MIN_BYTES;
   for (let at = bytes.indexOf(RECORD_END, first); at !== -1; at = bytes.indexOf(RECORD_END, at + 1)) {
-    adler = adler32(bytes, summedTo, at, adler);
+    adler = adler32OfView(view, summedTo, at, adler);
     summedTo = at;
     if (adler === checksum) return true;
   }

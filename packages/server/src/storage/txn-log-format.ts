@@ -9,7 +9,7 @@
  */
 import type { Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
-import { adler32 } from "./adler32.ts";
+import { adler32OfView } from "./adler32.ts";
 
 export const LOG_MAGIC = 0x5a4b4c47;
 export const LOG_HEADER_BYTES = 16;
@@ -46,7 +46,7 @@ export function writeRecord(writer: Writer, entry: Uint8Array): void {
   const { bytes, view } = writer;
   bytes.set(entry, at + RECORD_HEADER_BYTES);
   view.setUint32(at, 0);
-  view.setUint32(at + 4, adler32(entry));
+  view.setUint32(at + 4, adler32OfView(view, at + RECORD_HEADER_BYTES, at + RECORD_HEADER_BYTES + size));
   view.setInt32(at + 8, size);
   bytes[at + RECORD_HEADER_BYTES + size] = RECORD_END;
 }

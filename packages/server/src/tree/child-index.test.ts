@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SnapshotNode, ZERO_STAT } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { MAX_UNINDEXED_CHILDREN } from "./child-index.ts";
+import { MAX_UNINDEXED_CHILDREN, MAX_UNORDERED_INSERTS } from "./child-index.ts";
+import { NodeLoader } from "./node-loader.ts";
 import { NONE, type NodeId } from "./node-store.ts";
 import { BLOCK_CHILDREN } from "./sorted-children.ts";
 import { NodeFixture } from "./testing/node-fixture.ts";
@@ -69,6 +71,35 @@ for (const [source, czxidOf] of Object.entries(CZXIDS)) {
       if (size > MAX_UNINDEXED_CHILDREN) assert.ok(bytes >= 4 * size && bytes <= 16 * size + 4 * BLOCK_CHILDREN);
       if (size <= MAX_UNINDEXED_CHILDREN / 2) assert.equal(bytes, 0);
     }
+  });
+}
+
+const LOADED_CZXIDS: typeof CZXIDS = {
+  "single creates": (nth) => 2 ** 33 + nth,
+  "multis in hash order": (_, random) => 1 + random.int(100),
+  "several epochs in hash order": (_, random) => random.int(3000) * 2 ** 32 + random.int(2 ** 32),
+  "one late child out of order": (nth) => (nth === MAX_UNORDERED_INSERTS + 5 ? 5 : 10 + nth),
+};
+
+for (const [source, czxidOf] of Object.entries(LOADED_CZXIDS)) {
+  test(`children from ${source} are sorted after loading, and after later changes (seed 1)`, () => {
+    const random = new SeededRandom(1);
+    const fixture = new NodeFixture({ indexesChildren: true });
+    const { childIndex } = fixture.parts;
+    const parent = fixture.add("/p");
+    const loader = new NodeLoader(fixture.parts);
+    const children = Array.from({ length: MAX_UNORDERED_INSERTS + 600 }, (_, nth): Child => {
+      const [name, czxid] = [`n${nth}`, czxidOf(nth, random)];
+      const id = loader.load(SnapshotNode.of(Buffer.from(`/p/${name}`), null, -1, { ...ZERO_STAT, czxid }));
+      return { id, czxid, name };
+    });
+    childIndex.finishLoading();
+    assert.ok(childIndex.bytes >= 4 * children.length, "the parent has an index");
+    children.push({ id: fixture.add("/p/late", "", { zxid: 700 }), czxid: 700, name: "late" });
+    const ids = children.sort(byKey).map(({ id }) => id);
+    assert.deepEqual(listAfter(fixture, parent, -1, ""), ids);
+    for (const id of ids) fixture.changes.remove(id);
+    assert.equal(childIndex.bytes, 0);
   });
 }
 

@@ -257,6 +257,13 @@ function create(
   return { type: OpCode.create, path, data: Buffer.from(data), acl, ephemeral, parentCVersion };
 }
 
+test("a create does not find a parent that was deleted after the previous create", () => {
+  const apply = applier(new DataTree(options));
+  for (const path of ["/p", "/p/a"]) apply(create(path));
+  apply({ type: OpCode.delete, path: "/p" });
+  assert.equal(apply(create("/p/b")).err, ErrorCode.NONODE);
+});
+
 test("a new tree matches Apache's", () => {
   const tree = new DataTree(options);
   assert.equal(tree.digest(), 1371985504n);

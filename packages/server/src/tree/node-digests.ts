@@ -4,6 +4,7 @@ import { NONE, type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
 import { copyPath, nameOf, pathLength } from "./node-path.ts";
 import * as at from "./node-record.ts";
 import { copyDigestedStat } from "./node-stat.ts";
+import { WORDS_MAX_BYTES } from "./slab.ts";
 import { DIGEST_STAT_BYTES, TreeDigest } from "./tree-digest.ts";
 
 /** The name of the node whose descendants are excluded from the digest. */
@@ -40,11 +41,17 @@ export class NodeDigests {
     return extra === at.NO_EXTRA ? this.computePrefixCrc(id) : extras.int(extra, at.PREFIX_CRC) >>> 0;
   }
 
-  /** Computes the checksum of path and data for a new node at `path[0, pathEnd)`. */
-  prefixCrcOf(path: Uint8Array, pathEnd: number, data: Uint8Array | null): number {
+  /** Computes the prefix checksum of the node at `path[0, pathEnd)` from its stored data. */
+  prefixCrcOf(id: NodeId, path: Uint8Array, pathEnd: number): number {
     if (!this.isEnabled) return 0;
-    const crc = this.crc32(path, 0, pathEnd, 0);
-    return data === null || data.length === 0 ? crc : this.crc32(data, 0, data.length, crc);
+    const memory = this.#memory;
+    const pathCrc = this.crc32(path, 0, pathEnd, 0);
+    const dataLength = memory.records.int(id, at.DATA_LENGTH);
+    if (dataLength <= 0) return pathCrc;
+    const dataAt = memory.locate(id) + memory.slab.at;
+    const { bytes, view } = memory.slab.memory;
+    if (dataLength > WORDS_MAX_BYTES) return this.crc32(bytes, dataAt, dataAt + dataLength, pathCrc);
+    return crc32OfView(view, dataAt, dataAt + dataLength, pathCrc | 0) >>> 0;
   }
 
   /** Computes the prefix checksum from the stored path and data, ignoring the cached value. */
@@ -54,11 +61,7 @@ export class NodeDigests {
     const pathEnd = pathLength(memory, id);
     const path = memory.scratch(pathEnd);
     copyPath(memory, id, path, 0);
-    const pathCrc = this.crc32(path, 0, pathEnd, 0);
-    const dataLength = memory.records.int(id, at.DATA_LENGTH);
-    if (dataLength <= 0) return pathCrc;
-    const dataAt = memory.locate(id) + memory.slab.at;
-    return this.crc32(memory.slab.memory.bytes, dataAt, dataAt + dataLength, pathCrc);
+    return this.prefixCrcOf(id, path, pathEnd);
   }
 
   /**

@@ -66,13 +66,12 @@ export class NodeLinks {
     for (let node = parent; node !== NONE; node = records.int(node, at.PARENT)) {
       const branch = this.#memory.extraInt(node, at.BRANCH);
       if (nodes !== 0) branches.setInt(branch, at.DESCENDANTS, branches.int(branch, at.DESCENDANTS) + nodes);
-      if (bytes !== 0) branches.setNumber(branch, at.BYTES_BELOW, branches.number(branch, at.BYTES_BELOW) + bytes);
+      if (bytes !== 0) branches.add(branch, at.BYTES_BELOW, bytes);
     }
   }
 
   #countName(branch: number, bytes: number): void {
-    const { branches } = this.#memory;
-    branches.setNumber(branch, at.NAME_BYTES, branches.number(branch, at.NAME_BYTES) + bytes);
+    this.#memory.branches.add(branch, at.NAME_BYTES, bytes);
   }
 
   #link(branch: number, id: NodeId): void {

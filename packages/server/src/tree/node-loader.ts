@@ -7,6 +7,7 @@ import { NONE, type NodeId, ROOT } from "./node-memory.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { isAt } from "./node-path.ts";
 import * as at from "./node-record.ts";
+import { PathCache } from "./path-cache.ts";
 import { extendHash } from "./path-index.ts";
 import { copyWords, WORDS_MAX_BYTES } from "./slab.ts";
 
@@ -46,7 +47,7 @@ export class NodeLoader {
     const { hashState, crc, hasUndigested } = this.#lastParent;
     this.#readStat(id, snapshotNode, crc32OfView(view, nameStart - 1, pathEnd, crc), hasUndigested);
     index.insertLater(extendHash(hashState, bytes, nameStart - 1, pathEnd), id);
-    this.#parts.childIndex.added(id);
+    this.#parts.childIndex.loaded(id);
     this.#loaded = id;
     return id;
   }
@@ -145,33 +146,11 @@ function copyLong(from: DataView, at: number, target: Int32Array, index: number)
   target[index + 1] = from.getInt32(at + 4);
 }
 
-/**
- * Caches the parent of the most recently loaded node. Siblings are consecutive in a snapshot, so a path comparison
- * usually replaces a lookup.
- */
-
-class LastParent {
-  id: NodeId = NONE;
+/** The parent of the most recently loaded node, with the values that all its children need. */
+class LastParent extends PathCache {
   /** The hash state and the checksum after the parent's path. */
   hashState = 0;
   crc = 0;
   /** Whether its children are excluded from the tree digest. */
   hasUndigested = false;
-  #path = new Uint8Array(256);
-  #length = 0;
-
-  isAt(bytes: Uint8Array, start: number, end: number): boolean {
-    if (this.id === NONE || end - start !== this.#length) return false;
-    const path = this.#path;
-    for (let i = start, j = 0; i < end; i++, j++) if (bytes[i] !== path[j]) return false;
-    return true;
-  }
-
-  set(id: NodeId, bytes: Uint8Array, start: number, end: number): void {
-    const length = end - start;
-    if (length > this.#path.length) this.#path = new Uint8Array(2 * length);
-    for (let i = 0; i < length; i++) this.#path[i] = bytes[start + i] as number;
-    this.#length = length;
-    this.id = id;
-  }
 }

@@ -129,6 +129,15 @@ export class RecordPool extends SlotPool {
     ints[at + 1] = value;
   }
 
+  /** Adds a signed 32-bit integer to a 64-bit field, without converting the field to floating point. */
+  add(id: number, field: number, delta: number): void {
+    const ints = this.#chunks[id >>> CHUNK_SHIFT] as Int32Array;
+    const at = (id & CHUNK_MASK) * this.#recordInts + field;
+    const low = ((ints[at + 1] as number) >>> 0) + delta;
+    ints[at + 1] = low;
+    if (low < 0 || low >= TWO_POW_32) ints[at] = (ints[at] as number) + Math.sign(delta);
+  }
+
   /** Returns the array that holds a record, at offset {@link start}. Use it to access many fields. */
   chunk(id: number): Int32Array {
     return this.#chunks[id >>> CHUNK_SHIFT] as Int32Array;

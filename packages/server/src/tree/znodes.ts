@@ -29,6 +29,7 @@ import { isAt } from "./node-path.ts";
 import { Kind } from "./node-record.ts";
 import { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";
 import { OwnedNodes } from "./owned-nodes.ts";
+import { PathCache } from "./path-cache.ts";
 import { QuotaStats } from "./quota-stats.ts";
 import { WatchTable } from "./watch-table.ts";
 
@@ -86,6 +87,7 @@ export class Znodes {
   readonly #changes: NodeChanges;
   readonly #onRoles: OnRoles | undefined;
   #loader: NodeLoader | undefined;
+  readonly #lastParent = new PathCache();
   readonly #stat = new Uint8Array(STAT_BYTES);
   readonly #statView = new DataView(this.#stat.buffer);
   #path = new Uint8Array(1024);
@@ -123,9 +125,9 @@ export class Znodes {
     const { type, path, data } = body;
     const { zxid } = header;
     const pathEnd = this.#writePath(path);
-    const nameStart = this.#path.lastIndexOf(SLASH, pathEnd - 1) + 1;
+    const nameStart = this.#nameStart(pathEnd);
     const hintedId = this.#hintedNode(hints);
-    const parent = hintedId === NONE ? nodes.find(this.#path, 0, Math.max(0, nameStart - 1)) : hintedId;
+    const parent = hintedId === NONE ? this.#findParent(nameStart) : hintedId;
     if (parent === NONE) return { type, err: ErrorCode.NONODE, path, node: NONE };
     const aclId = acls.acquire(body.acl);
     // Hints mean that this server prepared the transaction and verified that the node does not exist.
@@ -139,9 +141,9 @@ export class Znodes {
       this.#childCreated(parent, body.parentCVersion, zxid);
       return { type, err: ErrorCode.NODEEXISTS, path, node: existing };
     }
-    const prefixCrc =
-      hints === undefined ? this.#parts.digests.prefixCrcOf(this.#path, pathEnd, data) : hints.prefixCrc;
     const node = this.#changes.insert(parent, this.#path, nameStart, pathEnd, data);
+    const prefixCrc =
+      hints === undefined ? this.#parts.digests.prefixCrcOf(node, this.#path, pathEnd) : hints.prefixCrc;
     this.#changes.initStat(node, aclId, owner, header, prefixCrc, hints?.digest);
     this.#childCreated(parent, body.parentCVersion, zxid, hints?.parentDigest);
     if (owner !== 0n) this.owned.added(node);
@@ -190,7 +192,7 @@ export class Znodes {
     if (pathEnd < 2) return ErrorCode.NONODE;
     const isGuessed = guess !== NONE && isAt(this.#parts.memory, guess, this.#path, 0, pathEnd);
     const node = isGuessed ? guess : nodes.find(this.#path, 0, pathEnd);
-    const parent = node === NONE ? this.#findParent(pathEnd) : nodes.parent(node);
+    const parent = node === NONE ? this.#findParent(this.#nameStart(pathEnd)) : nodes.parent(node);
     if (parent === NONE) return ErrorCode.NONODE;
     // Update pzxid even if the child is already gone: a fuzzy snapshot may include the deletion but not the parent's
     // update.
@@ -212,10 +214,19 @@ export class Znodes {
     return ErrorCode.OK;
   }
 
+  /** Where the last segment of the path in the scratch buffer starts. A loop is faster here than `lastIndexOf`. */
+  #nameStart(pathEnd: number): number {
+    let start = pathEnd;
+    while (start > 0 && this.#path[start - 1] !== SLASH) start--;
+    return start;
+  }
+
   /** Finds the parent of the path in the scratch buffer. */
-  #findParent(pathEnd: number): NodeId {
-    const nameStart = this.#path.lastIndexOf(SLASH, pathEnd - 1) + 1;
-    return this.nodes.find(this.#path, 0, Math.max(0, nameStart - 1));
+  #findParent(nameStart: number): NodeId {
+    const end = Math.max(0, nameStart - 1);
+    const last = this.#lastParent;
+    if (!last.isAt(this.#path, 0, end)) last.set(this.nodes.find(this.#path, 0, end), this.#path, 0, end);
+    return last.id;
   }
 
   /**
@@ -240,6 +251,7 @@ export class Znodes {
     for (const walk of this.walks) walk.removing(node);
     this.owned.removing(node);
     this.#changes.remove(node);
+    if (node === this.#lastParent.id) this.#lastParent.id = NONE;
     this.#loader = undefined;
   }
 
@@ -328,6 +340,7 @@ export class Znodes {
    */
   finishLoading(): void {
     this.#parts.index.flushDeferred();
+    this.#parts.childIndex.finishLoading();
     this.#loader = undefined;
     this.quotas.reload();
     this.#readRoles();

@@ -22,7 +22,7 @@ export class NodeFixture {
     const content = data === null ? null : encoder.encode(data);
     const parent = this.nodes.find(bytes, 0, nameStart - 1);
     const id = this.changes.insert(parent, bytes, nameStart, bytes.length, content);
-    const crc = this.parts.digests.prefixCrcOf(bytes, bytes.length, content);
+    const crc = this.parts.digests.prefixCrcOf(id, bytes, bytes.length);
     this.changes.initStat(id, aclId, owner, { zxid, time: 1000 }, crc);
     return id;
   }
