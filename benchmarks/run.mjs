@@ -27,9 +27,9 @@ const options = {
 
 const help = (suites) => `usage: npm run bench -- [options]
 
-Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 25 minutes on two cores.
+Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about an hour on two cores.
 
-  --quick            Run one smaller round of every suite (about 5 minutes)
+  --quick            Run one smaller round of every suite, without a full warm-up
   --only SUITE,...   Run only these suites
   --rounds N         Number of rounds (slow suites run half as many)
   --seconds S        Duration of each load

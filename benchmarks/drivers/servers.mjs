@@ -13,9 +13,11 @@ import {
   drawPlot,
   EARLIER_COMMIT,
   goalRows,
+  headlineTable,
   otherRows,
   parseRuns,
   plots,
+  projectionTable,
   ResultsCollector,
   replaceBetweenMarks,
   resultsText,
@@ -221,7 +223,9 @@ function writeDocs(runs) {
   const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !/^(stall|turn)\./.test(key));
   const isEtcd = ({ peer }) => peer?.role === "etcd";
   const sections = {
-    goals: `${goalsTable(runs)}\n\n${describeRuns(runs)}`,
+    headline: `${headlineTable(runs)}\n\n${describeRuns(runs)}`,
+    projection: projectionTable(runs),
+    goals: goalsTable(runs),
     plots: [...writePlots(runs), remarks(runs)].join("\n\n").trim(),
     etcd: etcdTable(others.filter(isEtcd)),
     others: table(

@@ -2,6 +2,8 @@
 import {
   type DriveResult,
   drive,
+  microseconds,
+  opsPerSecond,
   type Traffic,
   withSessions,
 } from "../../../packages/cli/dist/load-generator/index.js";
@@ -37,6 +39,18 @@ export async function loadServers(
       `${context.suite}, ${activity}: the server did not sustain ${load.ratePerSecond} requests per second`,
     );
   return result;
+}
+
+/** Records the throughput under `key`, and the CPU time per request under `key.cpu` and `key.main`. */
+export function recordThroughputAndCpu(
+  { record, target }: RunContext,
+  { key, title }: { key: string; title: string },
+  result: LoadResult,
+): void {
+  record(opsPerSecond(key, title, result.ops_s));
+  record(microseconds(`${key}.cpu`, `${title}, CPU time per request`, result.cpu_us));
+  if (target.isJvm !== true)
+    record(microseconds(`${key}.main`, `${title}, main-thread CPU time per request`, result.main_cpu_us));
 }
 
 /**

@@ -53,12 +53,12 @@ export const viewOf = (pid: number): ServerProcessView => ({
 
 export const settle = () => new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
 
-/** Returns the response to `srvr`, which is empty if the connection fails. */
-function srvr(port: number): Promise<string> {
+/** Returns the response to a four-letter word, which is empty if the connection fails. */
+export function fourLetterWord(port: number, word: string): Promise<string> {
   return new Promise((resolve) => {
     let text = "";
     const connection = network.connect({ host: HOST, port });
-    connection.onConnect = () => connection.write(Buffer.from("srvr"));
+    connection.onConnect = () => connection.write(Buffer.from(word));
     connection.onData = (chunk) => (text += Buffer.from(chunk).toString());
     connection.onClose = () => resolve(text);
   });
@@ -66,7 +66,7 @@ function srvr(port: number): Promise<string> {
 
 /** Returns the mode reported by `srvr`, such as "leader" or "follower", or undefined if the server is not serving. */
 export async function modeOf(port: number): Promise<string | undefined> {
-  return /^Mode: (\w+)/m.exec(await srvr(port))?.[1];
+  return /^Mode: (\w+)/m.exec(await fourLetterWord(port, "srvr"))?.[1];
 }
 
 export interface ServerStatus {
@@ -80,7 +80,7 @@ export interface ServerStatus {
  * @throws Error if the server is not serving.
  */
 export async function statusOf(port: number): Promise<ServerStatus> {
-  const text = await srvr(port);
+  const text = await fourLetterWord(port, "srvr");
   const [, zxid, nodeCount] = /^Zxid: (\w+)$.*^Node count: (\d+)$/ms.exec(text) ?? [];
   if (zxid === undefined) throw new Error(`the server on port ${port} is not serving; srvr returned "${text}"`);
   return { zxid: Number(zxid), nodeCount: Number(nodeCount) };

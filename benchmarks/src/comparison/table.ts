@@ -1,7 +1,8 @@
 import type { SummaryStats } from "./spread.ts";
 import type { Row } from "./summary.ts";
 
-const amount = (value: number) => {
+/** Formats a value with fewer decimals the larger it is. */
+export const amount = (value: number) => {
   if (value !== 0 && value < 0.095) return value.toFixed(3);
   return value < 9.995 ? value.toFixed(2) : Math.round(value).toLocaleString("en-US");
 };

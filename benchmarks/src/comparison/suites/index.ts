@@ -2,11 +2,13 @@
 import type { Suite } from "../suite.ts";
 import { archive } from "./archive.ts";
 import { changes } from "./changes.ts";
+import { connections, latency } from "./connections.ts";
 import { curves } from "./curves.ts";
 import { ensemble } from "./ensemble.ts";
 import { etcd } from "./etcd.ts";
 import { extensions } from "./extensions.ts";
 import { failover } from "./failover.ts";
+import { ioThreads } from "./io-threads.ts";
 import { largeTransactions } from "./large-transactions.ts";
 import { largeTree } from "./large-tree.ts";
 import { logs } from "./logs.ts";
@@ -24,6 +26,8 @@ import { workloadSuites } from "./workloads.ts";
 
 export const suites: readonly Suite[] = [
   speed,
+  connections,
+  ioThreads,
   tls,
   handshakes,
   snapshots,
@@ -34,6 +38,7 @@ export const suites: readonly Suite[] = [
   metrics,
   ensemble,
   etcd,
+  latency,
   observers,
   changes,
   failover,

@@ -14,7 +14,7 @@ import {
 import { loadServers, warmUp } from "../load-server.ts";
 import { HOST, hostsOf, network, residentMegabytes, settle } from "../server-probes.ts";
 import { allRounds, halfTheRounds, type RunContext, type Suite } from "../suite.ts";
-import type { RunningServer } from "../target.ts";
+import type { RunningServer, Settings } from "../target.ts";
 import { withServer } from "../with-server.ts";
 import { buildZkload } from "../zkload.ts";
 
@@ -24,7 +24,8 @@ const WARM_UP = 200;
 
 const pem = (name: string) =>
   fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}.pem`, import.meta.url));
-const pipelined = { connections: 50, window: 20, sizeBytes: 1024, certificate: pem("bob") };
+export const CLIENT_CERTIFICATE = pem("bob");
+const pipelined = { connections: 50, window: 20, sizeBytes: 1024, certificate: CLIENT_CERTIFICATE };
 
 /** A server process and its TLS port. */
 type SecureServer = Pick<RunningServer, "pid" | "port">;
@@ -45,9 +46,11 @@ export const handshakes: Suite = {
   run: (context) => withSecureServer(context, connections),
 };
 
-async function withSecureServer(
+/** Like `withServer`, for a server that also has a TLS port. */
+export async function withSecureServer(
   context: RunContext,
-  work: (context: RunContext, server: SecureServer) => Promise<void>,
+  work: (context: RunContext, secure: SecureServer, plain: RunningServer) => Promise<void>,
+  more: Settings = {},
 ): Promise<void> {
   const port = await freePort();
   const settings = {
@@ -56,9 +59,10 @@ async function withSecureServer(
     serverCnxnFactory: "org.apache.zookeeper.server.NettyServerCnxnFactory",
     "ssl.keyStore.location": pem("server"),
     "ssl.trustStore.location": pem("ca"),
+    ...more,
   };
   // Apache ZooKeeper opens the TLS port shortly after the plaintext port.
-  await withServer(context, ({ pid }) => settle().then(() => work(context, { pid, port })), settings);
+  await withServer(context, (plain) => settle().then(() => work(context, { pid: plain.pid, port }, plain)), settings);
 }
 
 async function connections({ record, setStatus }: RunContext, server: SecureServer): Promise<void> {

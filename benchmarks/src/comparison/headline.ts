@@ -1,0 +1,87 @@
+/** The two short tables at the top of docs/reference/performance.md: the main results, and a projection to more cores. */
+import type { Results } from "./results.ts";
+import { columnNames, rowsOfRuns } from "./runs.ts";
+import { comparedRow, plainRow, type Row } from "./summary.ts";
+import { amount, markdownTable } from "./table.ts";
+
+/** The metrics of the main table. A metric without a title here keeps its own. */
+const HEADLINES: readonly (readonly [key: string, title?: string])[] = [
+  ["connections.500.reads", "Reads: 500 connections × 1 in flight"],
+  ["connections.500.writes", "Writes: 500 × 1"],
+  ["connections.5000.reads", "Reads: 5,000 × 1"],
+  ["connections.5000.writes", "Writes: 5,000 × 1"],
+  ["connections.500.reads.cpu", "CPU time per read: 500 × 1"],
+  ["connections.500.writes.cpu", "CPU time per write: 500 × 1"],
+  ["reads", "Pipelined reads: 50 × 20"],
+  ["writes", "Pipelined writes: 50 × 20"],
+  ["ensemble.500.reads", "Three servers, reads: 500 × 1"],
+  ["ensemble.500.writes", "Three servers, writes: 500 × 1"],
+  ["ensemble.writes", "Three servers, pipelined writes: 30 × 20"],
+  ["fixed.read.p99", "Three servers, p99 read latency at half of Apache's maximum rate"],
+  ["fixed.write.p99", "Three servers, p99 write latency at the same rate"],
+  ["sequential.read", "Median read latency: 1 × 1"],
+  ["sequential.write", "Median write latency: 1 × 1"],
+  ["memory.peak"],
+  ["restart", "Restart with those znodes"],
+];
+const PROJECTED_CORES = 8;
+
+const threeDigits = (value: number): string => Number(value.toPrecision(3)).toLocaleString("en-US");
+const withUnit = (value: number, unit: string): string =>
+  `${threeDigits(value)}${unit === "ops/s" ? "/s" : ` ${unit}`}`;
+const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+const runColumn = (runs: readonly Results[]): string[] => (runs.length > 1 ? ["Run"] : []);
+
+const findRow = (runs: readonly Results[], rowOf: (results: Results) => Row | undefined): Row | undefined =>
+  rowsOfRuns(runs, (results) => [rowOf(results) ?? []].flat()).at(-1);
+const againstBaseline = (runs: readonly Results[], key: string): Row | undefined =>
+  findRow(runs, (results) => comparedRow(results, key, { role: "baseline" }));
+
+/** Formats the medians of the main results. It leaves out the metrics that were not measured on both servers. */
+export function headlineTable(runs: readonly Results[]): string {
+  const body = HEADLINES.flatMap(([key, title]) => {
+    const row = againstBaseline(runs, key);
+    if (row?.peer === undefined || row.ratio === undefined) return [];
+    const values = [row.candidate, row.peer.spread].map(({ median }) => withUnit(median, row.unit));
+    return [[title ?? capitalized(row.title), ...values, `${amount(row.ratio.median)}×`, row.run ?? ""]];
+  });
+  const { candidate, baseline } = columnNames(runs);
+  return markdownTable(["Workload", candidate, baseline, "Ratio", ...runColumn(runs)], body);
+}
+
+/** A number of cores, and the CPU time per request of the work that is spread over them. */
+type Stage = readonly [cores: number, micros: number];
+
+/** Returns the cells for a server whose throughput is limited by the slowest of its stages. */
+function projection(title: string, stages: readonly Stage[], { run = "" }: Row): string[] {
+  // The result is calculated from the values as they are shown, so that a reader gets the same result.
+  const shown = stages.map(([cores, micros]) => [cores, Number(micros.toPrecision(3))] as const);
+  const terms = shown.map(([cores, micros]) => `${cores} / ${micros} µs`).join(", ");
+  const perSecond = Math.min(...shown.map(([cores, micros]) => (cores * 1e6) / micros));
+  return [title, stages.length > 1 ? `min(${terms})` : terms, withUnit(perSecond, "ops/s"), run];
+}
+
+/** Formats upper limits for reads on a larger machine, calculated from the measured CPU time per read. */
+export function projectionTable(runs: readonly Results[]): string {
+  const ownRow = (key: string) => findRow(runs, (results) => plainRow(results, key));
+  const body: string[][] = [];
+  const cpu = againstBaseline(runs, "connections.500.reads.cpu");
+  if (cpu?.peer !== undefined)
+    body.push(projection(columnNames(runs).baseline, [[PROJECTED_CORES, cpu.peer.spread.median]], cpu));
+  const main = ownRow("connections.500.reads.main");
+  if (main !== undefined) body.push(projection("Vivarium, default settings", [[1, main.candidate.median]], main));
+  const [ioCpu, ioMain] = [ownRow("io.plain.1.cpu"), ownRow("io.plain.1.main")];
+  if (ioCpu !== undefined && ioMain !== undefined) {
+    const mainMicros = ioMain.candidate.median;
+    for (const threads of [1, PROJECTED_CORES - 1]) {
+      const stages: Stage[] = [
+        [1, mainMicros],
+        [threads, ioCpu.candidate.median - mainMicros],
+      ];
+      body.push(projection(`Vivarium, \`ioThreads=${threads}\``, stages, ioMain));
+    }
+  }
+  if (body.length === 0) return "The published results do not include the CPU time per read.";
+  const head = ["Server", "Cores / measured CPU time per read", `Projected limit on ${PROJECTED_CORES} cores`];
+  return markdownTable([...head, ...runColumn(runs)], body);
+}

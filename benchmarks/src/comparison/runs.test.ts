@@ -1,0 +1,104 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { microseconds } from "../../../packages/cli/dist/load-generator/index.js";
+import { headlineTable, projectionTable } from "./headline.ts";
+import { type Results, ResultsCollector, resultsText } from "./results.ts";
+import { combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
+import { scales } from "./suite.ts";
+import { goalRows, otherRows } from "./summary.ts";
+import type { Role } from "./target.ts";
+
+type Value = readonly [suite: string, role: Role, key: string, value: number];
+
+function runOf(commit: string, ...values: Value[]): Results {
+  const targets = values.map(([, role]) => ({ role, name: role }));
+  const collector = new ResultsCollector({ date: "2026-01-02", machine: "m", commit, scale: scales.quick }, targets);
+  for (const [suite, role, key, value] of values) {
+    collector.record({ suite, role, round: 1 }, microseconds(key, key, value));
+    collector.remark(suite, `${commit} ${suite}`);
+  }
+  return collector.results;
+}
+
+/** Returns the cells of a Markdown table below its heading. */
+const cellsOf = (table: string): string[][] =>
+  table
+    .split("\n")
+    .slice(2)
+    .map((line) =>
+      line
+        .slice(2, -2)
+        .split(" | ")
+        .map((cell) => cell.trim()),
+    );
+
+const older = runOf(
+  "old",
+  ["speed", "candidate", "reads", 500],
+  ["speed", "baseline", "reads", 100],
+  ["ensemble", "candidate", "ensemble.writes", 12_345],
+  ["ensemble", "baseline", "ensemble.writes", 10_000],
+);
+const newer = runOf("new", ["speed", "candidate", "reads", 900], ["speed", "baseline", "reads", 300]);
+
+test("a suite of a later run replaces the earlier results, and each row names its run", () => {
+  const runs = combineRuns([older, newer]);
+  assert.deepEqual(cellsOf(headlineTable(runs)), [
+    ["Pipelined reads: 50 × 20", "900 µs", "300 µs", "3.00×", "B"],
+    ["Three servers, pipelined writes: 30 × 20", "12,300 µs", "10,000 µs", "1.23×", "A"],
+  ]);
+  assert.match(
+    describeRuns(runs),
+    /^- Run A: .*commit old.*Suites: ensemble\.\n- Run B: .*commit new.*Suites: speed\.$/,
+  );
+  assert.deepEqual(
+    runs.flatMap(({ remarks }) => remarks.map(({ text }) => text)),
+    ["old ensemble", "new speed"],
+  );
+  assert.deepEqual(combineRuns([newer, older]), [older]);
+});
+
+test("a ratio never compares values from different runs", () => {
+  const runs = combineRuns([older, runOf("new", ["speed", "candidate", "reads", 900])]);
+  const rows = rowsOfRuns(runs, (results) => [...goalRows(results), ...otherRows(results)]);
+  assert.deepEqual(
+    rows.filter(({ key }) => key === "reads").map(({ run, ratio }) => [run, ratio]),
+    [["B", undefined]],
+  );
+});
+
+test("a metric has one row for each target with which it is compared", () => {
+  const results = runOf(
+    "new",
+    ["speed", "candidate", "reads", 600],
+    ["speed", "baseline", "reads", 100],
+    ["speed", "earlier", "reads", 300],
+  );
+  const ratios = [goalRows(results), otherRows(results)].map((rows) =>
+    rows.map(({ peer, ratio }) => [peer?.role, ratio?.median]),
+  );
+  assert.deepEqual(ratios, [[["baseline", 6]], [["earlier", 2]]]);
+});
+
+test("the projection divides the cores by the CPU time per read, and takes the slowest stage", () => {
+  const results = runOf(
+    "new",
+    ["connections", "candidate", "connections.500.reads.cpu", 26],
+    ["connections", "candidate", "connections.500.reads.main", 25],
+    ["connections", "baseline", "connections.500.reads.cpu", 50],
+    ["io-threads", "candidate", "io.plain.1.cpu", 24],
+    ["io-threads", "candidate", "io.plain.1.main", 4],
+  );
+  assert.deepEqual(cellsOf(projectionTable([results])), [
+    ["baseline", "8 / 50 µs", "160,000/s"],
+    ["Vivarium, default settings", "1 / 25 µs", "40,000/s"],
+    ["Vivarium, `ioThreads=1`", "min(1 / 4 µs, 1 / 20 µs)", "50,000/s"],
+    ["Vivarium, `ioThreads=7`", "min(1 / 4 µs, 7 / 20 µs)", "250,000/s"],
+  ]);
+});
+
+test("a results file holds one run or several, and other JSON is rejected", () => {
+  assert.deepEqual(parseRuns(resultsText(older)), [older]);
+  assert.deepEqual(parseRuns(runsText([older, newer])), [older, newer]);
+  for (const text of ["{}", "null", "[1]"]) assert.throws(() => parseRuns(text), /expected the raw results/);
+});
