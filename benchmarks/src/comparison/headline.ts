@@ -23,6 +23,8 @@ const HEADLINES: readonly (readonly [key: string, title?: string])[] = [
   ["sequential.write", "Median write latency: 1 × 1"],
   ["memory.peak"],
   ["restart", "Restart with those znodes"],
+  ["large.memory"],
+  ["large.restart"],
 ];
 const PROJECTED_CORES = 8;
 
@@ -34,16 +36,22 @@ const runColumn = (runs: readonly Results[]): string[] => (runs.length > 1 ? ["R
 
 const findRow = (runs: readonly Results[], rowOf: (results: Results) => Row | undefined): Row | undefined =>
   rowsOfRuns(runs, (results) => [rowOf(results) ?? []].flat()).at(-1);
+const ownRow = (runs: readonly Results[], key: string): Row | undefined =>
+  findRow(runs, (results) => plainRow(results, key));
 const againstBaseline = (runs: readonly Results[], key: string): Row | undefined =>
   findRow(runs, (results) => comparedRow(results, key, { role: "baseline" }));
 
-/** Formats the medians of the main results. It leaves out the metrics that were not measured on both servers. */
+/** Formats the medians of the main results. It leaves out the metrics that were not measured on Vivarium. */
 export function headlineTable(runs: readonly Results[]): string {
   const body = HEADLINES.flatMap(([key, title]) => {
-    const row = againstBaseline(runs, key);
-    if (row?.peer === undefined || row.ratio === undefined) return [];
-    const values = [row.candidate, row.peer.spread].map(({ median }) => withUnit(median, row.unit));
-    return [[title ?? capitalized(row.title), ...values, `${amount(row.ratio.median)}×`, row.run ?? ""]];
+    const row = againstBaseline(runs, key) ?? ownRow(runs, key);
+    if (row === undefined) return [];
+    const { candidate, peer, ratio, unit, run = "" } = row;
+    const comparison =
+      peer === undefined || ratio === undefined
+        ? ["Not measured", ""]
+        : [withUnit(peer.spread.median, unit), `${amount(ratio.median)}×`];
+    return [[title ?? capitalized(row.title), withUnit(candidate.median, unit), ...comparison, run]];
   });
   const { candidate, baseline } = columnNames(runs);
   return markdownTable(["Workload", candidate, baseline, "Ratio", ...runColumn(runs)], body);
@@ -63,14 +71,13 @@ function projection(title: string, stages: readonly Stage[], { run = "" }: Row):
 
 /** Formats upper limits for reads on a larger machine, calculated from the measured CPU time per read. */
 export function projectionTable(runs: readonly Results[]): string {
-  const ownRow = (key: string) => findRow(runs, (results) => plainRow(results, key));
   const body: string[][] = [];
   const cpu = againstBaseline(runs, "connections.500.reads.cpu");
   if (cpu?.peer !== undefined)
     body.push(projection(columnNames(runs).baseline, [[PROJECTED_CORES, cpu.peer.spread.median]], cpu));
-  const main = ownRow("connections.500.reads.main");
+  const main = ownRow(runs, "connections.500.reads.main");
   if (main !== undefined) body.push(projection("Vivarium, default settings", [[1, main.candidate.median]], main));
-  const [ioCpu, ioMain] = [ownRow("io.plain.1.cpu"), ownRow("io.plain.1.main")];
+  const [ioCpu, ioMain] = [ownRow(runs, "io.plain.1.cpu"), ownRow(runs, "io.plain.1.main")];
   if (ioCpu !== undefined && ioMain !== undefined) {
     const mainMicros = ioMain.candidate.median;
     for (const threads of [1, PROJECTED_CORES - 1]) {

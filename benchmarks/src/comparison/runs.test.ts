@@ -65,6 +65,7 @@ test("a ratio never compares values from different runs", () => {
     rows.filter(({ key }) => key === "reads").map(({ run, ratio }) => [run, ratio]),
     [["B", undefined]],
   );
+  assert.deepEqual(cellsOf(headlineTable(runs))[0], ["Pipelined reads: 50 × 20", "900 µs", "Not measured", "", "B"]);
 });
 
 test("a metric has one row for each target with which it is compared", () => {
