@@ -11,7 +11,7 @@ export interface InternalSizes {
   readonly forwardChunkBytes: number;
   /** The size of one read from a log or snapshot file. */
   readonly fileChunkBytes: number;
-  /** How much of a snapshot is serialized in one event-loop turn. */
+  /** How much of a snapshot is serialized in one step. A busy leader takes several steps per turn for a SNAP sync. */
   readonly snapshotSliceBytes: number;
   /** The size of one write to a snapshot file. Each write wakes a thread, however small it is. */
   readonly snapshotWriteBytes: number;
@@ -24,6 +24,8 @@ export interface InternalSizes {
    * How many logged but unapplied transactions a server applies per event-loop turn when it stops leading or following.
    */
   readonly tailSliceCount: number;
+  /** How many of the packets that were queued during its sync a learner processes per event-loop turn. */
+  readonly learnerSlicePackets: number;
 }
 
 const PRODUCTION_SIZES: InternalSizes = {
@@ -35,6 +37,7 @@ const PRODUCTION_SIZES: InternalSizes = {
   snapshotWriteBytes: 512 << 10,
   minLogWindowBytes: 1 << 20,
   tailSliceCount: 256,
+  learnerSlicePackets: 2048,
 };
 
 /** The current sizes. Read a size where it is used; a copy made at module load would miss {@link setInternalSizes}. */

@@ -38,6 +38,8 @@ export class MemoryDisk implements Disk {
   syncDelayMs = 0;
   /** How long a read of a file takes. */
   readDelayMs = 0;
+  /** The additional time that a write takes, in milliseconds. */
+  writeDelayMs = 0;
   /** Called before every operation. Return an error code such as "EIO" to fail it, or null to let it proceed. */
   fault: (operation: DiskOperation, path: string) => string | null = () => null;
   readonly #clock: Clock;
@@ -212,7 +214,7 @@ export class MemoryDisk implements Disk {
     operation: DiskOperation,
     path: string,
     action: () => T,
-    delayMs = operation === "read" ? this.readDelayMs : 0,
+    delayMs = operation === "read" ? this.readDelayMs : operation === "write" ? this.writeDelayMs : 0,
   ): Promise<T> {
     const generation = this.#generation;
     return new Promise((resolvePromise, reject) => {

@@ -11,12 +11,24 @@ export const ensembleSettings = {
   initLimit: optional("initLimit", {
     form: "zoo.cfg",
     kind: ticks,
-    doc: "Time allowed for a follower or observer to connect to the leader and sync. Required in an ensemble.",
+    doc: "Time allowed for a follower or observer to connect to the leader, and for its sync to make no progress. A sync that keeps `syncMinBytesPerSecond` may take longer, unless the leader is an Apache server. Required in an ensemble.",
   }),
   syncLimit: optional("syncLimit", {
     form: "zoo.cfg",
     kind: ticks,
     doc: "Time that a follower or observer may be unresponsive, or a proposal unacknowledged, before the connection is dropped. Required in an ensemble.",
+  }),
+  syncMinBytesPerSecond: withDefault("syncMinBytesPerSecond", {
+    form: "both",
+    kind: integer({ min: 0, unit: "bytes" }),
+    default: "65536",
+    doc: "Minimum rate at which a follower or observer must receive and store its sync. A sync that falls behind this rate by initLimit plus syncLimit is abandoned. 0 accepts any progress. Vivarium only.",
+  }),
+  syncThrottleLimitMs: withDefault("syncThrottleLimitMs", {
+    form: "both",
+    kind: integer({ min: 0, unit: "ms" }),
+    default: "120000",
+    doc: "Total time for which a leader delays writes so that they fit into the queue of a syncing follower or observer. After that, it disconnects such a learner when its queue is full, for a period of ten times this limit. Vivarium only.",
   }),
   connectToLearnerMasterLimit: optional("connectToLearnerMasterLimit", {
     form: "zoo.cfg",

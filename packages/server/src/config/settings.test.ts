@@ -140,6 +140,8 @@ const vivariumOnly = [
   "admin.reachabilityTimeoutMs",
   "connectAttemptIntervalMs",
   "leaderTransferTimeoutMs",
+  "syncMinBytesPerSecond",
+  "syncThrottleLimitMs",
   "quorumUseSourceAddress",
   "admin.maxConnections",
   "admin.maxConnectionsPerClient",

@@ -1,5 +1,5 @@
 import type { Timer } from "@vivarium/core/runtime";
-import { FlowControl, type Leader, type LearnerBacklog } from "../zab/index.ts";
+import { FlowControl, type Leader, type LearnerBacklog, THROTTLE_THRESHOLD } from "../zab/index.ts";
 import type { LearnerStreams } from "./learner-streams.ts";
 import type { PeerContext } from "./peer-context.ts";
 
@@ -33,7 +33,8 @@ export class LeaderFlow {
   constructor(options: LeaderFlowOptions) {
     const { limits, config, initLimit } = options.peer;
     this.#options = options;
-    this.#control = new FlowControl({ backlogBytes: limits.backlogBytes, tickTimeMs: config.tickTimeMs, initLimit });
+    const { tickTimeMs, syncThrottleLimitMs } = config;
+    this.#control = new FlowControl({ backlogBytes: limits.backlogBytes, tickTimeMs, initLimit, syncThrottleLimitMs });
   }
 
   /** Call this once per turn of the event loop in which the leader had input. */
@@ -45,7 +46,7 @@ export class LeaderFlow {
     peer.chargeBuffers(inFlightBytes + bufferedBytes);
     streams.throttleNonVoters(inFlightBytes > limits.outstandingBytes);
     const isDiskBehind = peer.unflushedBytes() - leader.outstandingBytes > limits.diskBacklogBytes;
-    if (!isDiskBehind && !this.#holdsCommits && bufferedBytes <= limits.backlogBytes) return;
+    if (!isDiskBehind && !this.#holdsCommits && bufferedBytes <= THROTTLE_THRESHOLD * limits.backlogBytes) return;
 
     streams.shedNonVoters();
     const nowMs = peer.environment.clock.monotonicMs();

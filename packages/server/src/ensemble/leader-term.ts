@@ -183,6 +183,7 @@ export class LeaderTerm implements Term {
       digestLinks,
       digestReceived: (link, packet) => this.#digests.onPacket(link, packet),
       counts: () => this.#leader.learnerCounts,
+      serverOf: (link) => this.#leader.serverOf(link),
       reportedSessions: this.#reportedSessions,
       onPacket: (link, { type, zxid }) => {
         if (type === QuorumPacketType.ACK) this.#recordAck(link, zxid);
@@ -297,7 +298,7 @@ export class LeaderTerm implements Term {
   }
 
   get observers(): ObserverLink[] {
-    return this.#streams.observerStats(this.#leader.observers, (link) => this.#leader.serverOf(link));
+    return this.#streams.observerStats(this.#leader.observers);
   }
 
   get metrics(): LeaderMetrics {

@@ -1,14 +1,6 @@
-import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
-import type { Timer } from "@vivarium/core/runtime";
 import type { PacketStream } from "../quorum-transport/index.ts";
 import type { Learner } from "../zab/index.ts";
 import type { PeerContext } from "./peer-context.ts";
-
-/**
- * The number of heartbeats per tick that a learner sends while it writes the data from its sync to disk. The leader
- * stops holding back commits for the learner after one tick without progress.
- */
-const HEARTBEATS_PER_TICK = 4;
 
 /**
  * Applies backpressure to the leader: stops reading from it while this learner's disk is too far behind, so that the
@@ -21,7 +13,6 @@ export class LearnerFlow {
   /** The size of the transactions that have been received but not applied. */
   #unappliedBytes = 0;
   #isPaused = false;
-  #heartbeat: Timer | null = null;
 
   constructor(peer: PeerContext, machine: Learner, stream: PacketStream) {
     this.#peer = peer;
@@ -52,29 +43,10 @@ export class LearnerFlow {
     const { diskBacklogBytes } = peer.limits;
     peer.chargeBuffers(this.#unappliedBytes + stream.queuedBytes + stream.receivedBytes + observerBytes);
     const isStoringSync = this.#machine.hasWaitingPackets && this.#unappliedBytes > diskBacklogBytes / 2;
-    const isPaused = isStoringSync || (this.#machine.isServing && peer.unflushedBytes() > diskBacklogBytes);
-    if (!isStoringSync) this.stop();
-    else if (this.#heartbeat === null) this.#sendHeartbeats(peer.initLimit * HEARTBEATS_PER_TICK);
+    const isPaused = isStoringSync || (this.#machine.isSynced && peer.unflushedBytes() > diskBacklogBytes);
     if (isPaused === this.#isPaused) return;
     this.#isPaused = isPaused;
     if (isPaused) stream.pause();
     else stream.resume();
-  }
-
-  stop(): void {
-    this.#heartbeat?.cancel();
-    this.#heartbeat = null;
-  }
-
-  /**
-   * Signals to the leader that the sync is still being written to disk, by sending an ACK for zxid 0. An Apache leader
-   * would mistake any ACK for the ACK of NEWLEADER, so these go only to a leader that sent Vivarium's extension.
-   */
-  #sendHeartbeats(count: number): void {
-    if (count === 0 || this.#machine.leaderExtension === null) return;
-    const { environment, config } = this.#peer;
-    this.#stream.send(quorumPacket(QuorumPacketType.ACK, 0));
-    const intervalMs = config.tickTimeMs / HEARTBEATS_PER_TICK;
-    this.#heartbeat = environment.clock.setTimer(intervalMs, () => this.#sendHeartbeats(count - 1));
   }
 }

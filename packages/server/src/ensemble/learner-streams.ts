@@ -3,6 +3,7 @@ import {
   copyOfPacket,
   type QuorumPacket,
   QuorumPacketType,
+  quorumPacketName,
   readLearnerExtension,
   type Zxid,
   zxidCounter,
@@ -12,6 +13,7 @@ import type { PacketStream } from "../quorum-transport/index.ts";
 import type { ObserverLink } from "../service/index.ts";
 import type { LearnerCounts, Link, LinkInput, LinkOutput } from "../zab/index.ts";
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
+import { OutgoingSync } from "./outgoing-sync.ts";
 import type { PeerContext } from "./peer-context.ts";
 import type { ReportedSessions } from "./reported-sessions.ts";
 import type { TermWork } from "./term-work.ts";
@@ -25,6 +27,8 @@ export interface LearnerStreamsOptions {
   /** Passes an input to the state machine's driver. */
   input(input: LinkInput): void;
   counts(): LearnerCounts;
+  /** Returns the server ID of the learner on a link. */
+  serverOf(link: Link): number | undefined;
   /** Whether the learner on a link has identified itself as a voting member. */
   isVoter(link: Link): boolean;
   /** Set only for an observer master: the current epoch, in which an observer may be ahead of the master. */
@@ -70,6 +74,8 @@ export class LearnerStreams {
   readonly #streams = new Map<Link, PacketStream>();
   /** Deferred OBSERVERINFO packets of observers that are ahead of this observer master, which will catch up shortly. */
   readonly #deferred = new Map<Link, QuorumPacket>();
+  /** The sync of each link that has begun one. */
+  readonly #syncs = new Map<Link, OutgoingSync>();
   /** The links that `throttleNonVoters` has paused. */
   readonly #paused = new Set<Link>();
   /**
@@ -113,6 +119,8 @@ export class LearnerStreams {
       if (stream.receivedBytes > UNCHECKED_INPUT_BYTES) this.shedNonVoters();
     };
     stream.onClose = () => {
+      this.#syncs.get(link)?.stop();
+      this.#syncs.delete(link);
       this.#paused.delete(link);
       this.#deferred.delete(link);
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
@@ -239,15 +247,11 @@ export class LearnerStreams {
     stream.abort(reason);
   }
 
-  /**
-   * Returns the connection stats for the admin command `observers`.
-   *
-   * @param serverOf returns the server ID of the learner on a link
-   */
-  observerStats(links: readonly Link[], serverOf: (link: Link) => number | undefined): ObserverLink[] {
+  /** Returns the connection stats for the admin command `observers`. */
+  observerStats(links: readonly Link[]): ObserverLink[] {
     return links.flatMap((link) => {
       const stream = this.#streams.get(link);
-      const serverId = serverOf(link);
+      const serverId = this.#options.serverOf(link);
       return stream === undefined || serverId === undefined ? [] : [{ serverId, ...stream.stats }];
     });
   }
@@ -284,10 +288,33 @@ export class LearnerStreams {
   #send(to: readonly Link[], packet: QuorumPacket): void {
     assertDurableBeforeSent(packet, this.#options.peer, zxidEpoch(packet.zxid));
     for (const link of to) this.#streams.get(link)?.send(packet);
-    if (packet.type !== QuorumPacketType.DIFF && packet.type !== QuorumPacketType.TRUNC) return;
-    const { stats } = this.#options.peer;
-    stats.diffsSent++;
-    stats.diffSyncsInFlight.add(this.#options.counts().diffSyncsInProgress);
+    switch (packet.type) {
+      case QuorumPacketType.DIFF:
+      case QuorumPacketType.TRUNC:
+      case QuorumPacketType.SNAP:
+        for (const link of to) this.#beginSync(link, packet.type);
+        return;
+      case QuorumPacketType.NEWLEADER:
+        for (const link of to) this.#syncs.get(link)?.newLeaderQueued();
+        return;
+      case QuorumPacketType.UPTODATE:
+        for (const link of to) this.#syncs.get(link)?.upToDateQueued();
+        return;
+    }
+  }
+
+  /** @param type DIFF, TRUNC or SNAP */
+  #beginSync(link: Link, type: number): void {
+    const { peer, input, counts, serverOf } = this.#options;
+    if (type !== QuorumPacketType.SNAP) {
+      peer.stats.diffsSent++;
+      peer.stats.diffSyncsInFlight.add(counts().diffSyncsInProgress);
+    }
+    const stream = this.#streams.get(link);
+    if (stream === undefined) return;
+    const onProgress = (bytes: number): void => input({ type: "syncProgress", link, bytes });
+    const mode = quorumPacketName(type);
+    this.#syncs.set(link, new OutgoingSync({ peer, stream, serverId: serverOf(link), mode, onProgress }));
   }
 
   close(link: Link, reason: string): void {
@@ -309,11 +336,11 @@ export class LearnerStreams {
     const stream = this.#streams.get(link);
     if (stream === undefined) return;
     const { peer, work, input, counts } = this.#options;
-    const { database, initLimit, config, stats } = peer;
+    const { database, stats } = peer;
     const source = database.tree.snapshotSource();
     stats.snapshotsSent++;
     stats.snapshotSyncsInFlight.add(counts().snapSyncsInProgress);
-    work.track(stream.sendSnapshot(source, initLimit * config.tickTimeMs), {
+    work.track(stream.sendSnapshot(source), {
       done: () => input({ type: "snapshotSent", link }),
       failed: (error) => stream.close(`the snapshot could not be sent: ${error.message}`),
     });

@@ -34,6 +34,7 @@ import {
 } from "../zab/index.ts";
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
 import { HeartbeatSchedule } from "./heartbeat-schedule.ts";
+import { IncomingSync } from "./incoming-sync.ts";
 import { Lag } from "./lag.ts";
 import { LearnerDigests } from "./learner-digests.ts";
 import { LearnerFlow } from "./learner-flow.ts";
@@ -61,6 +62,8 @@ export class LearnerTerm implements Term {
   readonly #driver: MachineDriver<LearnerInput, LearnerOutput>;
   #stream: PacketStream | null = null;
   #flow: LearnerFlow | null = null;
+  /** Null until the leader is connected, and from UPTODATE on. */
+  #incomingSync: IncomingSync | null = null;
   masterId: number | null = null;
   /** Set only on a follower that serves observers. */
   #observerPort: ObserverPort | null = null;
@@ -103,7 +106,7 @@ export class LearnerTerm implements Term {
     this.#relayTimer = new SampledTimer(peer.environment.clock);
     this.leaderId = vote.leader;
     this.#vote = vote;
-    this.#entries = new EntryMemory(() => (this.#server === null ? NOTHING_RELEASED : releaseWatermark(peer)));
+    this.#entries = new EntryMemory(() => (this.#machine.isSynced ? releaseWatermark(peer) : NOTHING_RELEASED));
     this.name = peer.role === Role.observer ? "observer" : "follower";
     this.#heartbeats = new HeartbeatSchedule(peer.config.tickTimeMs);
     this.#machine = new Learner({
@@ -158,6 +161,13 @@ export class LearnerTerm implements Term {
     this.masterId = id;
     this.#stream = stream;
     this.#flow = new LearnerFlow(this.#peer, this.#machine, stream);
+    this.#incomingSync = new IncomingSync({
+      peer: this.#peer,
+      machine: this.#machine,
+      stream,
+      masterId: id,
+      onReceived: (bytes) => this.#driver.input({ type: "syncProgress", bytes }),
+    });
     this.#connectedMs = this.#peer.environment.clock.monotonicMs();
     stream.onPacket = (packet) => {
       this.#markExactIfDue();
@@ -210,6 +220,7 @@ export class LearnerTerm implements Term {
    * be mistaken for the response to the leader's next ping.
    */
   sendHeartbeat(): void {
+    this.#incomingSync?.onTxnStep();
     const isDue = this.#server !== null && this.#heartbeats.isDue(this.#peer.environment.clock.monotonicMs());
     if (!isDue) return;
     this.#stream?.send(quorumPacket(QuorumPacketType.ACK, makeZxid(this.#epoch, 0)));
@@ -220,7 +231,7 @@ export class LearnerTerm implements Term {
   async end(): Promise<void> {
     this.#isEnded = true;
     this.#driver.stop();
-    this.#flow?.stop();
+    this.#incomingSync?.stop();
     this.#digests?.end();
     this.#digests = null;
     this.#expiry?.stop();
@@ -236,6 +247,10 @@ export class LearnerTerm implements Term {
 
   get epoch(): number {
     return this.#machine.epoch;
+  }
+
+  get syncDescription(): string | undefined {
+    return this.#incomingSync?.description;
   }
 
   get observers() {
@@ -281,6 +296,8 @@ export class LearnerTerm implements Term {
         return this.#onRefused(output.refusal, { isAlarm: true });
       case "serve":
         return this.#serve(output.epoch);
+      case "yield":
+        return this.#peer.environment.clock.defer(() => this.#driver.input({ type: "resumed" }));
       case "answerPing":
         return this.#respondToPing(output.zxid);
       case "revalidated":
@@ -302,6 +319,7 @@ export class LearnerTerm implements Term {
       this.#slice?.begin();
       if (output.type === "append") this.#append(output);
       else this.#commit(output);
+      this.#incomingSync?.onTxnStep();
       if (this.#slice?.isExhaustedAfter(output.entry.length)) this.#yieldToClients();
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
@@ -476,6 +494,8 @@ export class LearnerTerm implements Term {
 
   #serve(epoch: number): void {
     this.#epoch = epoch;
+    this.#incomingSync?.finish();
+    this.#incomingSync = null;
     const { membership, role, database } = this.#peer;
     const { version } = membership;
     const keepsLeader = membership.keepsLeader(this.leaderId);

@@ -20,6 +20,8 @@ export function machineOptions({ membership, config, database, committedLog, ...
     tickTimeMs: config.tickTimeMs,
     initLimit: peer.initLimit,
     syncLimit: peer.syncLimit,
+    syncMinBytesPerSecond: config.syncMinBytesPerSecond,
+    snapshotBytes: () => database.tree.snapshotBytes,
     leaderDetector: config.leaderDetector,
     learnerDetector: config.learnerDetector,
     acceptedEpoch,

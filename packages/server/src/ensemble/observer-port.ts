@@ -116,6 +116,7 @@ export class ObserverPort {
       work,
       input,
       counts: () => machine.counts,
+      serverOf: (link) => machine.serverOf(link),
       isVoter: () => false,
       followedEpoch: epoch,
       reportedSessions: this.#reportedSessions,
@@ -129,7 +130,7 @@ export class ObserverPort {
   get observers(): ObserverLink[] {
     const service = this.#service;
     if (service === null) return [];
-    return service.streams.observerStats(service.machine.observers, (link) => service.machine.serverOf(link));
+    return service.streams.observerStats(service.machine.observers);
   }
 
   /**

@@ -138,6 +138,8 @@ export interface Term {
   readonly epoch: number;
   /** The leader's server ID, which is this server's ID if it leads. */
   readonly leaderId: number;
+  /** Describes this learner's sync while a long one is in progress. */
+  readonly syncDescription?: string | undefined;
   /** How long this server has been behind its leader. */
   readonly lagMs: number;
   /** The ID of the server that this one syncs from: its own ID if it leads, and null until it is connected. */

@@ -36,6 +36,10 @@ export interface PeerState {
   readonly repair: MemberRepair | null;
 }
 
+function joinReasons(...reasons: (string | undefined)[]): string | undefined {
+  return reasons.filter((reason) => reason !== undefined).join("; ") || undefined;
+}
+
 export function peerStatus(state: PeerState): ServerStatus {
   const { config, server, stats, clientPort, secureClientPort, settings, membership, term, database } = state;
   return {
@@ -51,7 +55,7 @@ export function peerStatus(state: PeerState): ServerStatus {
     outOfService:
       (state.isStopping ? "the server is stopping" : undefined) ??
       database?.digestAlarm.quarantineReason ??
-      state.repair?.explanation ??
+      joinReasons(state.repair?.explanation, term?.syncDescription) ??
       state.identity?.exclusion ??
       (server === null ? state.foreignLeader : undefined),
     clusterId: state.identity?.clusterId ?? null,

@@ -26,6 +26,8 @@ interface Chunk {
 interface RunningSnapshot {
   readonly slices: Generator<Uint8Array, void, void>;
   readonly source: SnapshotSource;
+  /** The slices of the current event-loop turn. */
+  gathered: Writer;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
 }
@@ -55,8 +57,9 @@ export class PacketOutput {
   /** True while the connection signals backpressure. */
   #isBlocked = false;
   #isEnded = false;
-  /** The number of snapshot slices written so far, used to detect a stalled transfer. */
-  slices = 0;
+  /** See `PacketStream.packetBytes` and `PacketStream.snapshotBytes`. */
+  packetBytes = 0;
+  snapshotBytes = 0;
   /** When the peer last read queued data, in monotonic milliseconds. */
   drainedMs = Number.NEGATIVE_INFINITY;
   /** See `PacketStream.onWrite`. */
@@ -84,7 +87,9 @@ export class PacketOutput {
 
   send(packet: QuorumPacket): void {
     if (this.#isEnded) return;
+    const start = this.#out.length;
     QuorumPacket.write(this.#out, packet);
+    this.packetBytes += this.#out.length - start;
     if (this.onWrite !== null && this.#queuedPackets++ === 0) this.#queuedSinceMs = this.#clock.monotonicMs();
     if (this.#out.length >= CHUNK_BYTES) this.#writeOrQueue();
     if (this.#flushIsDue) return;
@@ -148,7 +153,7 @@ export class PacketOutput {
     }
     this.#write(true);
     return new Promise((resolve, reject) => {
-      this.#snapshot = { slices: snapshotStream(source), source, resolve, reject };
+      this.#snapshot = { slices: snapshotStream(source), source, gathered: new Writer(), resolve, reject };
       this.#continueWriting();
     });
   }
@@ -158,25 +163,46 @@ export class PacketOutput {
     if (this.#snapshot === null) return this.#write();
     if (this.#sliceIsDue) return;
     this.#sliceIsDue = true;
-    // Write one slice per event-loop turn, so that other work is not starved.
+    const deferredMs = this.#clock.monotonicMs();
     this.#clock.defer(() => {
       this.#sliceIsDue = false;
-      if (!this.#isBlocked && this.#snapshot !== null) this.#sendSlice(this.#snapshot);
+      if (!this.#isBlocked && this.#snapshot !== null) this.#sendSlices(this.#snapshot, deferredMs);
     });
   }
 
-  #sendSlice(snapshot: RunningSnapshot): void {
+  /**
+   * Writes the slices of one event-loop turn: at least one, and more for as long as other work has taken since
+   * `deferredMs`. The snapshot thus gets up to half of a busy server's time. With one slice per turn, its rate would
+   * fall with the load, and the queue behind it would grow for longer.
+   */
+  #sendSlices(snapshot: RunningSnapshot, deferredMs: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.drainedMs = nowMs;
+    // The connection may still be reading the previous slices.
+    if (this.#connection.bufferedBytes > 0) snapshot.gathered = new Writer();
     try {
-      const { done, value } = snapshot.slices.next();
-      this.slices++;
-      this.drainedMs = this.#clock.monotonicMs();
-      if (done !== true) this.#isBlocked = !this.#connection.write(value);
-      else this.#finishSnapshot().resolve();
+      const isComplete = this.#gatherSlices(snapshot, nowMs + (nowMs - deferredMs));
+      const { gathered } = snapshot;
+      this.snapshotBytes += gathered.length;
+      if (gathered.length > 0) this.#isBlocked = !this.#connection.write(gathered.written());
+      if (isComplete) this.#finishSnapshot().resolve();
     } catch (error) {
       this.#finishSnapshot().reject(error as Error);
       throw error;
     }
     this.#continueWriting();
+  }
+
+  /** @returns whether the snapshot is complete */
+  #gatherSlices({ slices, gathered }: RunningSnapshot, untilMs: number): boolean {
+    gathered.reset();
+    for (let slice = slices.next(); !slice.done; slice = slices.next()) {
+      gathered.raw(slice.value);
+      // An empty slice means that the source cannot continue in this turn, or has only skipped nodes.
+      const isFull = slice.value.length === 0 || gathered.length >= CHUNK_BYTES;
+      if (isFull || this.#clock.monotonicMs() >= untilMs) return false;
+    }
+    return true;
   }
 
   #finishSnapshot(): RunningSnapshot {

@@ -14,6 +14,8 @@ type Packet = Infer<typeof QuorumPacket>;
 const packet = (name: keyof typeof QuorumPacketType, zxid = 0, data: Uint8Array | null = null): Packet =>
   quorumPacket(QuorumPacketType[name], zxid, data);
 const bytesOf = (...packets: Packet[]): Uint8Array => concatBytes(packets.map((item) => encode(QuorumPacket, item)));
+const slicesOf = (state: InMemorySnapshot): Uint8Array[] =>
+  Array.from(snapshotStream(state.source()), (slice) => slice.slice());
 
 /** Records a stream's events as strings, in order. */
 function recordEvents(stream: PacketStream): string[] {
@@ -112,9 +114,7 @@ test("after SNAP, reading stops without a timeout until receiveSnapshot is calle
   const events = recordEvents(stream);
   stream.setReadTimeout(100);
   const state = InMemorySnapshot.filled(3, 10);
-  raw.connection.write(
-    concatBytes([bytesOf(packet("SNAP", 7)), ...snapshotStream(state.source()), bytesOf(packet("NEWLEADER", 8))]),
-  );
+  raw.connection.write(concatBytes([bytesOf(packet("SNAP", 7)), ...slicesOf(state), bytesOf(packet("NEWLEADER", 8))]));
   await fixture.settle(5000);
   assert.deepEqual(events, ["SNAP 7"]);
   const copy = new InMemorySnapshot();
@@ -133,7 +133,7 @@ test("packets sent during a snapshot follow it, and little is buffered for a slo
   raw.connection.pause();
   stream.send(packet("SNAP", 7));
   let isSent = false;
-  const sent = stream.sendSnapshot(state.source(), 60_000).then(() => {
+  const sent = stream.sendSnapshot(state.source()).then(() => {
     isSent = true;
   });
   stream.send(packet("NEWLEADER", 8));
@@ -144,7 +144,7 @@ test("packets sent during a snapshot follow it, and little is buffered for a slo
   await fixture.settle();
   await sent;
   assert.equal(state.isClosed, true);
-  const expected = [bytesOf(packet("SNAP", 7)), ...snapshotStream(state.source()), bytesOf(packet("NEWLEADER", 8))];
+  const expected = [bytesOf(packet("SNAP", 7)), ...slicesOf(state), bytesOf(packet("NEWLEADER", 8))];
   assert.deepEqual(concatBytes(raw.chunks), concatBytes(expected));
   assert.ok(raw.chunks.length > 20, "in slices");
 });
@@ -155,32 +155,14 @@ test("a snapshot is aborted and its source closed when the learner disconnects",
   const events = recordEvents(stream);
   const state = InMemorySnapshot.filled(200, 10_000);
   raw.connection.pause();
-  const sent = assert.rejects(stream.sendSnapshot(state.source(), 60_000), /ECONNRESET/);
+  const sent = assert.rejects(stream.sendSnapshot(state.source()), /ECONNRESET/);
   await fixture.settle(10);
-  await assert.rejects(stream.sendSnapshot(InMemorySnapshot.filled(1, 1).source(), 60_000), /being sent already/);
+  await assert.rejects(stream.sendSnapshot(InMemorySnapshot.filled(1, 1).source()), /being sent already/);
   raw.connection.destroy();
   await fixture.settle();
   await sent;
   assert.equal(state.isClosed, true);
   assert.equal(events.length, 1);
-});
-
-test("a snapshot to a slow learner continues, and one to a stalled learner times out", async () => {
-  const fixture = new TransportFixture();
-  const { stream, raw } = await fixture.stream();
-  const state = InMemorySnapshot.filled(200, 10_000);
-  const sent = assert.rejects(stream.sendSnapshot(state.source(), 1000), /read no snapshot data for 1000 ms/);
-  for (let i = 0; i < 10; i++) {
-    raw.connection.pause();
-    await fixture.settle(900);
-    assert.equal(stream.closeReason, null);
-    raw.connection.onData = () => raw.connection.pause();
-    raw.connection.resume();
-    await fixture.settle();
-  }
-  await fixture.settle(2000);
-  await sent;
-  assert.equal(state.isClosed, true);
 });
 
 test("a malformed snapshot closes the connection and rejects receiveSnapshot", async () => {
@@ -284,7 +266,7 @@ test("close flushes pending packets, and destroys the connection if the peer doe
   assert.deepEqual(events, []);
   await fixture.settle(1);
   assert.deepEqual(events, ["closed: done"]);
-  await assert.rejects(stream.sendSnapshot(InMemorySnapshot.filled(1, 1).source(), 60_000), /closed/);
+  await assert.rejects(stream.sendSnapshot(InMemorySnapshot.filled(1, 1).source()), /closed/);
   await assert.rejects(stream.receiveSnapshot(new InMemorySnapshot()), /done/);
 });
 

@@ -91,6 +91,7 @@ export class PacketStream {
   /** The number of complete packets received. */
   #packetsReceived = 0;
   #packetsSent = 0;
+  #totalReceivedBytes = 0;
   readonly #connectedWallMs: number;
   #isReading = false;
   #isPaused = false;
@@ -144,6 +145,21 @@ export class PacketStream {
     this.#output.onWrite = callback;
   }
 
+  /** The total size of the packets passed to `send`, including those that are still queued. */
+  get packetBytes(): number {
+    return this.#output.packetBytes;
+  }
+
+  /** The total size of the snapshot slices written to the connection. */
+  get snapshotBytes(): number {
+    return this.#output.snapshotBytes;
+  }
+
+  /** The total number of bytes read from the connection. */
+  get totalReceivedBytes(): number {
+    return this.#totalReceivedBytes;
+  }
+
   /** The number of unsent bytes. */
   get queuedBytes(): number {
     return this.#output.queuedBytes;
@@ -183,18 +199,10 @@ export class PacketStream {
 
   /**
    * Streams a snapshot after the SNAP packet. Packets sent meanwhile follow it. Always closes `source`. Rejects if the
-   * connection ends first, and closes the connection if the peer reads nothing for `stallTimeoutMs`.
+   * connection ends first. There is no timeout: the caller watches `snapshotBytes`.
    */
-  sendSnapshot(source: SnapshotSource, stallTimeoutMs: number): Promise<void> {
-    const sent = this.#output.sendSnapshot(source);
-    const watch = (slices: number): Timer =>
-      this.#clock.setTimer(stallTimeoutMs, () => {
-        if (this.#output.slices === slices)
-          return this.#fail(`the peer read no snapshot data for ${stallTimeoutMs} ms`);
-        timer = watch(this.#output.slices);
-      });
-    let timer = watch(this.#output.slices);
-    return sent.finally(() => timer.cancel());
+  sendSnapshot(source: SnapshotSource): Promise<void> {
+    return this.#output.sendSnapshot(source);
   }
 
   /**
@@ -272,6 +280,7 @@ export class PacketStream {
 
   #onData(chunk: Uint8Array): void {
     this.#lastReadMs = this.#clock.monotonicMs();
+    this.#totalReceivedBytes += chunk.length;
     this.#input.append(chunk);
     const before = this.#packetsReceived;
     this.#processInput();

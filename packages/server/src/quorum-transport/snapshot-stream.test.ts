@@ -34,7 +34,7 @@ for (const size of [1, 5, 64, 1_000_000]) {
         value?.["paths"],
       );
       assert.equal(state.acls.length, value?.["acls"]);
-      assert.deepEqual(concatBytes([...snapshotStream(state.source())]), bytes);
+      assert.deepEqual(concatBytes(Array.from(snapshotStream(state.source()), (slice) => slice.slice())), bytes);
     }
   });
 }

@@ -6,15 +6,15 @@ import { ProtocolError, type Reader, Writer } from "@vivarium/core/jute";
 import { SNAPSHOT_SIGNATURE, type SnapshotSink, type SnapshotSource } from "@vivarium/core/protocol";
 import { SnapshotContentParser, writeContent } from "../storage/index.ts";
 
-/** Yields the stream in slices, each in a new buffer. The caller closes the source. */
+/** Yields the stream in slices. Each is valid only until the next is requested. The caller closes the source. */
 export function* snapshotStream(source: SnapshotSource): Generator<Uint8Array, void, void> {
   const writer = new Writer();
   for (const _ of writeContent(writer, source)) {
-    yield writer.copy();
+    yield writer.written();
     writer.reset();
   }
   writer.ustring(SNAPSHOT_SIGNATURE);
-  yield writer.copy();
+  yield writer.written();
 }
 
 const SIGNATURE_BYTES = 4 + SNAPSHOT_SIGNATURE.length;

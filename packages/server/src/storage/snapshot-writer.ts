@@ -24,6 +24,8 @@ export interface WriteSnapshotOptions {
   unfinishedSuffix: string;
   /** Discards the snapshot if aborted before `onComplete` is called. */
   signal: AbortSignal;
+  /** Called after each write to the file, with its size. */
+  onWritten?(bytes: number): void;
   /** Called when the content is durable, just before the file is renamed. */
   onComplete(): void;
 }
@@ -45,13 +47,13 @@ export async function writeSnapshot(
   source: SnapshotSource,
   options: WriteSnapshotOptions,
 ): Promise<SnapshotFile | null> {
-  const { disk, clock, directory, compression, unfinishedSuffix, signal, onComplete } = options;
+  const { disk, directory, compression, unfinishedSuffix, signal, onComplete } = options;
   const path = snapshotPath(directory, source.zxid, compression);
   const unfinished = `${path}.${unfinishedSuffix}.tmp`;
   try {
     const file = await disk.open(unfinished, "create");
     try {
-      await writeChunks(file, compress(snapshotSlices(source, options), compression), { clock, signal });
+      await writeChunks(file, compress(snapshotSlices(source, options), compression), options);
     } finally {
       await file.close();
     }
@@ -72,7 +74,7 @@ export async function writeSnapshot(
 async function writeChunks(
   file: DiskFile,
   chunks: Chunks,
-  { clock, signal }: Pick<WriteSnapshotOptions, "clock" | "signal">,
+  { clock, signal, onWritten }: Pick<WriteSnapshotOptions, "clock" | "signal" | "onWritten">,
 ): Promise<void> {
   const gathered = new Writer();
   const nextTurn = () => new Promise<void>((resolve) => clock.defer(resolve));
@@ -87,6 +89,7 @@ async function writeChunks(
     }
     await file.write(gathered.written(), position);
     position += gathered.length;
+    onWritten?.(gathered.length);
     gathered.reset();
     if (position - synced >= SYNC_EVERY_BYTES) {
       await file.datasync();

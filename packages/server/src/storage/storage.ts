@@ -77,6 +77,7 @@ export class Storage {
   /** The last durable zxid, ignoring what the current log writer has flushed. */
   #durableBase: Zxid = 0;
   #snapshot: RunningSnapshot | null = null;
+  #snapshotBytesWritten = 0;
   /** True while `replace` writes its snapshot, which may be the only copy of the state on disk. */
   #isReplacing = false;
   #purgeTimer: Timer | null = null;
@@ -211,6 +212,11 @@ export class Storage {
     this.#log.roll();
   }
 
+  /** A counter that grows while a snapshot is being written. It omits the last write of each file. */
+  get snapshotBytesWritten(): number {
+    return this.#snapshotBytesWritten;
+  }
+
   get snapshotRunning(): boolean {
     return this.#snapshot !== null;
   }
@@ -236,6 +242,9 @@ export class Storage {
       lastProcessedZxid: this.#config.serializeLastProcessedZxid,
       unfinishedSuffix: this.#options.random.int(TWO_POW_32).toString(16),
       signal: controller.signal,
+      onWritten: (bytes) => {
+        this.#snapshotBytesWritten += bytes;
+      },
       onComplete: () => {
         running.isComplete = true;
       },

@@ -47,6 +47,11 @@ export class CommittedLog {
   #last: Zxid;
   /** Entries after this zxid are never evicted. A leader sets it to the last zxid that its tree has applied. */
   keepAfter: Zxid = Number.POSITIVE_INFINITY;
+  /**
+   * While this is set, only `maxBytes` limits the log. A leader sets it while it reads older entries from disk for a
+   * learner, because those are useless once there is a gap between them and this log.
+   */
+  ignoresCount = false;
 
   /**
    * @param last the last zxid applied to the tree; the first entry follows it
@@ -99,7 +104,8 @@ export class CommittedLog {
     this.#entries.push({ zxid, entry });
     this.#last = zxid;
     this.#bytes += entry.length + ENTRY_OVERHEAD_BYTES;
-    while ((this.length > this.#limit || this.#bytes > this.#maxBytes) && this.#bytes > this.#keptBytes) {
+    const limit = this.ignoresCount ? Number.POSITIVE_INFINITY : this.#limit;
+    while ((this.length > limit || this.#bytes > this.#maxBytes) && this.#bytes > this.#keptBytes) {
       const oldest = this.#entries[this.#first] as LogEntry;
       if (oldest.zxid > this.keepAfter) break;
       this.#before = oldest.zxid;

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FlowControl, type LearnerBacklog } from "./flow-control.ts";
 
-const OPTIONS = { backlogBytes: 1000, tickTimeMs: 100, initLimit: 10 };
+const OPTIONS = { backlogBytes: 1000, tickTimeMs: 100, initLimit: 10, syncThrottleLimitMs: 2500 };
 const NOW_MS = 5000;
 const STALLED = { progressMs: NOW_MS - 100 };
 
 function learner(link: number, bytes: number, overrides: Partial<LearnerBacklog> = {}): LearnerBacklog {
-  return { link, bytes, isVoter: true, maySyncSilently: false, progressMs: NOW_MS, ...overrides };
+  return { link, bytes, isVoter: true, maySyncSilently: false, isSyncing: false, progressMs: NOW_MS, ...overrides };
 }
 
 for (const { title, learners, hasHeldCommit = true, holds, shed } of [
@@ -53,8 +53,10 @@ for (const { title, learners, hasHeldCommit = true, holds, shed } of [
 for (const { kind, status, shedAtMs } of [
   { kind: "a voter", status: {}, shedAtMs: undefined },
   { kind: "an observer", status: { isVoter: false }, shedAtMs: 1000 },
+  { kind: "a syncing voter", status: { isSyncing: true }, shedAtMs: 2500 },
+  { kind: "a syncing observer", status: { isVoter: false, isSyncing: true }, shedAtMs: 2500 },
 ]) {
-  test(`writers wait for ${kind} ${shedAtMs === undefined ? "while it makes progress" : "for initLimit at most"}`, () => {
+  test(`writers wait for ${kind} ${shedAtMs === undefined ? "while it makes progress" : `for ${shedAtMs} ms at most`}`, () => {
     const control = new FlowControl(OPTIONS);
     const timesMs = Array.from({ length: 30 }, (_, index) => 100 * index);
     const isShed = (nowMs: number) =>
@@ -74,3 +76,29 @@ test("an observer that never catches up and keeps reconnecting blocks writers fo
   }
   assert.deepEqual(heldSeconds, [0, 11, 22]);
 });
+
+for (const { title, status, allowed } of [
+  {
+    title: "a syncing learner's backlog may grow ever more slowly once it exceeds half of the limit",
+    status: { isSyncing: true },
+    allowed: [600, 800, 866],
+  },
+  { title: "a synced learner's backlog may grow to the limit at once", status: {}, allowed: [1000, 1000, 1000] },
+  {
+    title: "writes are not throttled for a syncing learner that has stalled",
+    status: { isSyncing: true, progressMs: -100 },
+    allowed: [1000, 1000, 1000],
+  },
+]) {
+  test(title, () => {
+    const control = new FlowControl(OPTIONS);
+    const allowedAt = (nowMs: number): number => {
+      const isHeld = (bytes: number) =>
+        control.decide([learner(1, bytes, { progressMs: nowMs, ...status })], false, nowMs).holdsCommits;
+      let bytes = 600;
+      while (!isHeld(bytes)) bytes++;
+      return bytes - 1;
+    };
+    assert.deepEqual([0, 1000, 2000].map(allowedAt), allowed);
+  });
+}

@@ -1,10 +1,10 @@
 import type { LearnerStatus, Link } from "./link-io.ts";
 
-/**
- * The rate at which the credit refills, in milliseconds per millisecond. The credit is the time for which commits may
- * still be held for non-voting learners. It refills only while commits are not held for them.
- */
+/** The rate at which a {@link HoldCredit} refills, in milliseconds per millisecond. */
 const CREDIT_REFILL = 0.1;
+
+/** The share of the backlog limit above which writes are throttled for a syncing learner. */
+export const THROTTLE_THRESHOLD = 0.5;
 
 export interface FlowControlOptions {
   /** The maximum total backlog of all learners, in bytes. */
@@ -12,6 +12,8 @@ export interface FlowControlOptions {
   readonly tickTimeMs: number;
   /** The initLimit setting, in ticks. */
   readonly initLimit: number;
+  /** The setting `syncThrottleLimitMs`. */
+  readonly syncThrottleLimitMs: number;
 }
 
 /** The current state of a learner's connection. */
@@ -39,22 +41,25 @@ export interface FlowDecision {
  * Disconnecting alone would repeat forever under load, because the next sync queues more than the previous connection
  * did. Waiting alone would let one stalled learner stop the ensemble.
  *
+ * A syncing learner reads none of its backlog until it has stored the snapshot. Writes would fill the queue and then
+ * stop for the rest of the sync, so they are throttled before the limit is reached.
+ *
  * Invariant: a learner is shed only while a quorum without it has acknowledged a proposal.
  */
 export class FlowControl {
   readonly #options: FlowControlOptions;
-  readonly #fullCreditMs: number;
-  /**
-   * How much longer commits may be held for non-voting learners, starting at `atMs`. All of them share this credit. If
-   * each connection got new credit, a learner could stop all writes by reconnecting.
-   */
-  #credit: { readonly leftMs: number; readonly atMs: number };
-  #waitsForNonVoter = false;
+  /** The credit for syncing learners, and the one for non-voting learners that lag after their sync. */
+  readonly #syncCredit: HoldCredit;
+  readonly #nonVoterCredit: HoldCredit;
+  /** The credit that pays for the current hold, if any does. */
+  #creditInUse: HoldCredit | null = null;
+  /** The learner for which writes are throttled, since when, and the total backlog at that time. */
+  #throttle: { readonly link: Link; readonly sinceMs: number; readonly bytes: number } | null = null;
 
   constructor(options: FlowControlOptions) {
     this.#options = options;
-    this.#fullCreditMs = options.initLimit * options.tickTimeMs;
-    this.#credit = { leftMs: this.#fullCreditMs, atMs: Number.NEGATIVE_INFINITY };
+    this.#syncCredit = new HoldCredit(options.syncThrottleLimitMs);
+    this.#nonVoterCredit = new HoldCredit(options.initLimit * options.tickTimeMs);
   }
 
   /**
@@ -64,17 +69,20 @@ export class FlowControl {
    */
   decide(learners: readonly LearnerBacklog[], hasHeldCommit: boolean, nowMs: number): FlowDecision {
     const { backlogBytes } = this.#options;
-    if (this.#waitsForNonVoter) this.#spendCredit(nowMs);
-    this.#waitsForNonVoter = false;
+    this.#creditInUse?.endHold(nowMs);
+    this.#creditInUse = null;
     const shed: { link: Link; reason: string }[] = [];
     let totalBytes = learners.reduce((sum, { bytes }) => sum + bytes, 0);
     for (const learner of [...learners].sort((first, second) => second.bytes - first.bytes)) {
-      if (totalBytes <= backlogBytes) break;
+      if (totalBytes <= backlogBytes) {
+        const holdsCommits = totalBytes > this.#throttledBytes(learner, totalBytes, nowMs);
+        if (holdsCommits) this.#holdFor(learner, nowMs);
+        return { holdsCommits, shed };
+      }
       if (!hasHeldCommit) return { holdsCommits: true, shed };
       const problem = this.#reasonToShed(learner, nowMs);
       if (problem === null) {
-        this.#waitsForNonVoter = !learner.isVoter;
-        if (this.#waitsForNonVoter) this.#credit = { leftMs: this.#creditMs(nowMs), atMs: nowMs };
+        this.#holdFor(learner, nowMs);
         return { holdsCommits: true, shed };
       }
       const reason = `${learner.bytes} bytes are queued for it, the limit for all learners is ${backlogBytes} (replicationMemoryLimit), and ${problem}`;
@@ -84,29 +92,83 @@ export class FlowControl {
     return { holdsCommits: false, shed };
   }
 
+  /**
+   * Returns the total backlog that is allowed now, given the learner with the largest one. While writes are throttled,
+   * the allowance approaches the limit without reaching it: the free space has shrunk to 1/2 after initLimit, to 1/3
+   * after twice that time, and so on. The length of the sync therefore need not be known.
+   */
+  #throttledBytes(learner: LearnerBacklog, totalBytes: number, nowMs: number): number {
+    const { backlogBytes, initLimit, tickTimeMs } = this.#options;
+    const isThrottled = learner.isSyncing && totalBytes > THROTTLE_THRESHOLD * backlogBytes;
+    if (!isThrottled || this.#reasonToShed(learner, nowMs) !== null) {
+      this.#throttle = null;
+      return backlogBytes;
+    }
+    if (this.#throttle?.link !== learner.link)
+      this.#throttle = { link: learner.link, sinceMs: nowMs, bytes: totalBytes };
+    const { sinceMs, bytes } = this.#throttle;
+    return backlogBytes - (backlogBytes - bytes) / (1 + (nowMs - sinceMs) / (initLimit * tickTimeMs));
+  }
+
   /** Returns the reason to shed this learner, or null if the leader should wait for it. */
   #reasonToShed(learner: LearnerBacklog, nowMs: number): string | null {
     const silentMs = nowMs - learner.progressMs;
     if (silentMs >= this.#options.tickTimeMs && !learner.maySyncSilently) {
       return `it has made no progress for ${Math.round(silentMs)} ms`;
     }
-    // A voter must catch up however long that takes. The leader's own deadlines, initLimit and syncLimit, still apply.
-    if (learner.isVoter || this.#creditMs(nowMs) > 0) return null;
-    return "writes have waited for observers for initLimit ticks; raise initLimit or the memory limit if this repeats";
+    const credit = this.#creditFor(learner);
+    if (credit === null || credit.leftMs(nowMs) > 0) return null;
+    return learner.isSyncing
+      ? "writes have waited for syncs for syncThrottleLimitMs; raise that setting or the memory limit if this repeats"
+      : "writes have waited for observers for initLimit ticks; raise initLimit or the memory limit if this repeats";
   }
 
-  #creditMs(nowMs: number): number {
-    const { leftMs, atMs } = this.#credit;
-    return nowMs < atMs ? 0 : Math.min(this.#fullCreditMs, leftMs + (nowMs - atMs) * CREDIT_REFILL);
+  /** A synced voter needs no credit, because the leader disconnects it if it lags for syncLimit. */
+  #creditFor({ isSyncing, isVoter }: LearnerBacklog): HoldCredit | null {
+    if (isSyncing) return this.#syncCredit;
+    return isVoter ? null : this.#nonVoterCredit;
+  }
+
+  #holdFor(learner: LearnerBacklog, nowMs: number): void {
+    this.#creditInUse = this.#creditFor(learner);
+    this.#creditInUse?.beginHold(nowMs);
+  }
+}
+
+/**
+ * The time for which commits may still be held for a class of learners. It refills only while commits are not held for
+ * them. All learners of the class share it: if each connection got new credit, a learner could stop all writes by
+ * reconnecting.
+ */
+class HoldCredit {
+  readonly #fullMs: number;
+  /** The credit at the time `#atMs`. Before that time, there is none. */
+  #leftMs: number;
+  #atMs = Number.NEGATIVE_INFINITY;
+
+  constructor(fullMs: number) {
+    this.#fullMs = fullMs;
+    this.#leftMs = fullMs;
+  }
+
+  leftMs(nowMs: number): number {
+    return nowMs < this.#atMs ? 0 : Math.min(this.#fullMs, this.#leftMs + (nowMs - this.#atMs) * CREDIT_REFILL);
+  }
+
+  beginHold(nowMs: number): void {
+    this.#leftMs = this.leftMs(nowMs);
+    this.#atMs = nowMs;
   }
 
   /**
-   * Deducts the time for which commits were held from the credit. Exhausted credit is restored all at once after the
-   * refill time, because a sync needs one long wait and gains nothing from many short ones.
+   * Deducts the time since `beginHold`. Exhausted credit is restored all at once after the refill time, because a sync
+   * needs one long wait and gains nothing from many short ones.
    */
-  #spendCredit(nowMs: number): void {
-    const leftMs = this.#credit.leftMs - (nowMs - this.#credit.atMs);
-    const fullMs = this.#fullCreditMs;
-    this.#credit = leftMs > 0 ? { leftMs, atMs: nowMs } : { leftMs: fullMs, atMs: nowMs + fullMs / CREDIT_REFILL };
+  endHold(nowMs: number): void {
+    this.#leftMs -= nowMs - this.#atMs;
+    this.#atMs = nowMs;
+    if (this.#leftMs > 0) return;
+    this.#leftMs = this.#fullMs;
+    this.#atMs += this.#fullMs / CREDIT_REFILL;
   }
 }

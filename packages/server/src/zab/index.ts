@@ -21,13 +21,13 @@ export {
 export type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 export { canProposeEpoch, maxLeaderEpoch } from "./epoch-limits.ts";
 export { FastLeaderElection } from "./fast-leader-election.ts";
-export { FlowControl, type LearnerBacklog } from "./flow-control.ts";
+export { FlowControl, type LearnerBacklog, THROTTLE_THRESHOLD } from "./flow-control.ts";
 export type { History } from "./foreign-history.ts";
 export { containsHistory, forkConflict } from "./history-conflict.ts";
 export { Leader } from "./leader.ts";
 export type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 export { Learner } from "./learner.ts";
-export type { CommittedEntry, LearnerInput, LearnerOptions, LearnerOutput } from "./learner-io.ts";
+export type { CommittedEntry, LearnerInput, LearnerOptions, LearnerOutput, SyncStage } from "./learner-io.ts";
 export type { LearnerCounts, LearnerStatus, Link, LinkInput, LinkOutput } from "./link-io.ts";
 export { Membership } from "./membership.ts";
 export { misdirection } from "./misdirection.ts";

@@ -83,6 +83,8 @@ export class Leader {
   #transferTimeoutMs = 0;
   #lastProposed: Zxid;
   #phaseDeadlineMs = Number.POSITIVE_INFINITY;
+  /** When initLimit expired for the ACKs of NEWLEADER; null until then. */
+  #syncOverdueMs: number | null = null;
   #nextHalfTickMs = Number.POSITIVE_INFINITY;
   #halfTicks = 0;
   #nowMs = 0;
@@ -273,6 +275,8 @@ export class Leader {
         return links.logRead(input.link, input.entries);
       case "snapshotSent":
         return links.snapshotSent(input.link);
+      case "syncProgress":
+        return links.syncProgress(input.link, input.bytes);
       case "sync":
         return this.#sync(input.link, input.id);
       case "revalidated":
@@ -499,7 +503,7 @@ export class Leader {
         this.#transfer === null ? "a reconfiguration transfers leadership to another server" : SHUTTING_DOWN;
       return this.#stepDown(reason, this.#successor);
     }
-    if (this.#nowMs >= this.#phaseDeadlineMs) {
+    if (this.#nowMs >= this.#phaseDeadlineMs && !this.#extendSyncPhase()) {
       return this.#stepDown(
         `timed out after initLimit (${this.#options.initLimit} ticks) waiting for ${waitingFor[this.#phase]}`,
       );
@@ -518,6 +522,24 @@ export class Leader {
     if (!membership.hasQuorum((id) => id === ownId || this.#links.isLiveFollower(id))) {
       this.#stepDown("too few followers are left for a quorum");
     }
+  }
+
+  /**
+   * Waits another half tick for the ACKs of NEWLEADER, if the syncs that are making progress would complete a quorum.
+   * Syncs that began after initLimit do not count, so a learner cannot prolong the wait by reconnecting.
+   *
+   * @returns whether the phase was extended
+   */
+  #extendSyncPhase(): boolean {
+    if (this.#phase !== LeaderPhase.newLeaderAcks) return false;
+    const { id: ownId, membership, tickTimeMs } = this.#options;
+    const links = this.#links;
+    this.#syncOverdueMs ??= this.#phaseDeadlineMs;
+    const overdueMs = this.#syncOverdueMs;
+    const counts = (id: number): boolean => id === ownId || links.isSynced(id) || links.isSyncAdvancing(id, overdueMs);
+    if (!this.#currentStored || !membership.hasQuorum(counts)) return false;
+    this.#phaseDeadlineMs = this.#nowMs + tickTimeMs / 2;
+    return true;
   }
 
   /** Whether the ensemble has an oracle and another voter is synced. */

@@ -40,6 +40,11 @@ export class LearnerHistory {
     return this.#delivered;
   }
 
+  /** Whether a reconfiguration is committed and not delivered yet. */
+  get hasUndeliveredChange(): boolean {
+    return this.#leaders.size > 0;
+  }
+
   /** Restarts the history at `last`, after the tree and the log were replaced. */
   reset(last: Zxid): void {
     this.#pending = new Fifo();

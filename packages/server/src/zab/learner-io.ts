@@ -14,6 +14,8 @@ export interface LearnerOptions {
   readonly tickTimeMs: number;
   /** The timeout for packets from the leader until the learner has acknowledged NEWLEADER, in ticks. */
   readonly initLimit: number;
+  /** The setting of that name. Default: 64 KiB. */
+  readonly syncMinBytesPerSecond?: number;
   /** The timeout for packets from the leader after the learner has acknowledged NEWLEADER, in ticks. */
   readonly syncLimit: number;
   /** A failure detector that may suspect the leader before syncLimit expires. Used only while serving clients. */
@@ -32,6 +34,12 @@ export interface LearnerOptions {
   readonly rules?: Rules;
 }
 
+/**
+ * What a syncing learner is doing: receiving the sync, writing it to disk, or processing the transactions that the
+ * leader committed in the meantime.
+ */
+export type SyncStage = "receiving" | "storing" | "catching up";
+
 export type LearnerInput =
   /** The connection to the leader is open. */
   | {
@@ -48,6 +56,10 @@ export type LearnerInput =
   | { readonly type: "packets"; readonly packets: readonly QuorumPacket[] }
   /** Part of a packet has arrived. This counts as a heartbeat, because a large packet can delay the PINGs behind it. */
   | { readonly type: "alive" }
+  /** The number of bytes received since the last such input, which may be 0. Send it periodically until `serve`. */
+  | { readonly type: "syncProgress"; readonly bytes: number }
+  /** Response to `yield`. */
+  | { readonly type: "resumed" }
   | { readonly type: "disconnected" }
   | { readonly type: "acceptedEpochStored"; readonly epoch: number }
   | { readonly type: "currentEpochStored"; readonly epoch: number }
@@ -108,6 +120,8 @@ export type LearnerOutput =
   | { readonly type: "verifyLeader" }
   /** The leader has confirmed the cluster ID: store it. */
   | { readonly type: "clusterIdConfirmed"; readonly clusterId: ClusterId }
+  /** More packets are queued than one step processes. Report `resumed` in the next event-loop turn. */
+  | { readonly type: "yield" }
   /** The leader has sent UPTODATE: start serving clients. */
   | { readonly type: "serve"; readonly epoch: number }
   /** Send PING back with this zxid and the sessions touched since the last one. */

@@ -52,6 +52,9 @@ export class LearnerLink {
   lastReceivedMs: number;
   /** The sync in progress, if any. */
   sync: SyncKind | null = null;
+  /** When the leader queued the sync, and how many of its bytes the learner has read. */
+  syncStartMs = 0;
+  syncBytes = 0;
   /** The last PING round that the learner has answered, or -1 before its first response after UPTODATE. */
   answeredRound = -1;
   /** The last PING round before UPTODATE. The learner does not answer it or earlier rounds. */
@@ -73,6 +76,9 @@ export class LearnerLink {
   #timedSinceMs = 0;
   #newest: Zxid = -1;
   #newestSinceMs = 0;
+  /** The last proposal before UPTODATE, or -1 if the learner had acknowledged all proposals by then. */
+  #backlogEnd: Zxid = -1;
+  #lastAcked: Zxid = -1;
   /** When the first PING since the learner's last packet was sent, or Infinity. */
   #pingedMs = Number.POSITIVE_INFINITY;
 
@@ -119,17 +125,28 @@ export class LearnerLink {
   }
 
   /**
-   * Records that UPTODATE was sent. The learner acknowledges no proposal before that, so the proposal timers restart
-   * here.
+   * Records that UPTODATE was sent. The learner need not acknowledge a proposal before that, so the proposal timers
+   * restart here.
    */
   onUpToDateSent(round: number, nowMs: number): void {
     this.phase = LinkPhase.active;
     this.roundBefore = round;
+    this.#backlogEnd = Math.max(this.#timedZxid, this.#newest);
+    this.restartProposalTimers(nowMs);
+  }
+
+  restartProposalTimers(nowMs: number): void {
     this.#timedSinceMs = nowMs;
     this.#newestSinceMs = nowMs;
   }
 
+  /** Whether an ACK shows progress on the proposals that were made during the sync. */
+  advancesBacklog(zxid: Zxid): boolean {
+    return this.#lastAcked < this.#backlogEnd && zxid > this.#lastAcked;
+  }
+
   acked(zxid: Zxid): void {
+    if (zxid > this.#lastAcked) this.#lastAcked = zxid;
     if (this.#timedZxid === -1 || zxid < this.#timedZxid) return;
     this.#timedZxid = this.#newest > zxid ? this.#newest : -1;
     this.#timedSinceMs = this.#newestSinceMs;

@@ -34,6 +34,7 @@ import { Outbox } from "./outbox.ts";
 import { PingRounds } from "./ping-rounds.ts";
 import type { Proposals } from "./proposals.ts";
 import type { Rules } from "./rules.ts";
+import { SyncRate } from "./sync-rate.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -54,6 +55,7 @@ export class LearnerLinks {
   readonly #proposals: Proposals;
   readonly #admission: Admission;
   readonly #outbox = new Outbox();
+  readonly #syncRate: SyncRate;
   readonly feed: LearnerFeed;
   readonly pings: PingRounds;
   readonly #links = new Map<Link, LearnerLink>();
@@ -70,6 +72,8 @@ export class LearnerLinks {
     this.#options = options;
     this.#rules = rules;
     this.#proposals = proposals;
+    this.#syncRate = new SyncRate(options.syncMinBytesPerSecond);
+    this.#retainLogWhileReading();
     this.feed = new LearnerFeed(this.#outbox, proposals);
     this.pings = new PingRounds(options.id, options.membership, (id) => this.#byServer.get(id));
   }
@@ -81,8 +85,8 @@ export class LearnerLinks {
 
   /**
    * Whether a follower counts towards the leader's quorum. A follower that is still syncing keeps its connection for
-   * initLimit without sending a packet. Like a synced follower, however, it counts here only for syncLimit after its
-   * last packet.
+   * initLimit without making progress. Like a synced follower, however, it counts here only for syncLimit after its
+   * last packet or progress.
    */
   isLiveFollower(serverId: number): boolean {
     const link = this.#byServer.get(serverId);
@@ -132,6 +136,14 @@ export class LearnerLinks {
     return (this.#byServer.get(serverId)?.phase ?? -1) >= LinkPhase.synced;
   }
 
+  /** Whether a server's sync began before `beforeMs` and is less than initLimit behind the minimum rate. */
+  isSyncAdvancing(serverId: number, beforeMs: number): boolean {
+    const link = this.#byServer.get(serverId);
+    if (link?.phase !== LinkPhase.syncing || link.syncStartMs >= beforeMs) return false;
+    const { syncLimit, tickTimeMs } = this.#options;
+    return this.#outbox.nowMs < link.deadlineMs - syncLimit * tickTimeMs;
+  }
+
   /** A later epoch that a voter accepted from a leader that was never established, or 0 if there is none. */
   get higherEpoch(): number {
     return this.#higherEpoch;
@@ -172,11 +184,13 @@ export class LearnerLinks {
   statusOf(link: Link): LearnerStatus | undefined {
     const learner = this.#links.get(link);
     if (learner === undefined) return undefined;
-    const { follower, serverId, phase, extension } = learner;
+    const { follower, serverId, phase, extension, answeredRound } = learner;
     return {
       isFollower: follower,
       isVoter: follower && this.#options.membership.isVoter(serverId),
       maySyncSilently: phase === LinkPhase.syncing && extension === null,
+      // A learner answers no PING until it has processed UPTODATE.
+      isSyncing: phase >= LinkPhase.syncing && answeredRound === -1,
     };
   }
 
@@ -202,6 +216,13 @@ export class LearnerLinks {
       if (this.#rules.acksEndWithLink) this.#proposals.forget(learner.serverId);
     }
     this.feed.remove(learner);
+    this.#retainLogWhileReading();
+  }
+
+  #retainLogWhileReading(): void {
+    this.#options.committedLog.ignoresCount = [...this.#links.values()].some(
+      ({ phase }) => phase === LinkPhase.reading,
+    );
   }
 
   #close(link: Link, reason: string): void {
@@ -237,7 +258,7 @@ export class LearnerLinks {
     const { tickTimeMs, syncLimit } = this.#options;
     const synced = learner.phase >= LinkPhase.synced;
     learner.onPacket(this.#outbox.nowMs);
-    if (learner.deadlineMs !== NEVER) {
+    if (learner.deadlineMs !== NEVER && (learner.phase !== LinkPhase.syncing || this.#isSyncPlausible(learner))) {
       learner.deadlineMs = this.#outbox.nowMs + (synced ? syncLimit * tickTimeMs : this.#syncTimeoutMs());
     }
   }
@@ -386,7 +407,10 @@ export class LearnerLinks {
   }
 
   #startSync(learner: LearnerLink): void {
-    this.#closeIf(learner, this.#sync?.begin(learner));
+    if (this.#sync === null) return;
+    learner.deadlineMs = this.#outbox.nowMs + this.#syncTimeoutMs();
+    this.#closeIf(learner, this.#sync.begin(learner));
+    this.#retainLogWhileReading();
   }
 
   logRead(link: Link, entries: readonly LogEntry[] | null): void {
@@ -394,6 +418,7 @@ export class LearnerLinks {
     if (learner?.phase !== LinkPhase.reading) return;
     learner.deadlineMs = this.#outbox.nowMs + this.#syncTimeoutMs();
     this.#closeIf(learner, this.#sync?.logRead(learner, entries));
+    this.#retainLogWhileReading();
   }
 
   #closeIf({ link }: LearnerLink, refusal: string | null = null): void {
@@ -402,7 +427,31 @@ export class LearnerLinks {
 
   snapshotSent(link: Link): void {
     const learner = this.#links.get(link);
-    if (learner !== undefined) learner.deadlineMs = this.#outbox.nowMs + this.#syncTimeoutMs();
+    if (learner?.phase === LinkPhase.syncing) learner.deadlineMs = this.#outbox.nowMs + this.#syncTimeoutMs();
+  }
+
+  /** Postpones the timeouts of a learner that has read `bytes` more of its sync. */
+  syncProgress(link: Link, bytes: number): void {
+    const learner = this.#links.get(link);
+    if (learner === undefined) return;
+    const { nowMs } = this.#outbox;
+    learner.syncBytes += bytes;
+    if (learner.phase === LinkPhase.syncing) {
+      const latestMs = nowMs + this.#syncTimeoutMs();
+      learner.deadlineMs = this.#syncRate.postpone(learner.deadlineMs, { bytes, latestMs });
+    } else if (learner.phase === LinkPhase.active && this.#isSyncPlausible(learner)) {
+      learner.deadlineMs = nowMs + this.#options.syncLimit * this.#options.tickTimeMs;
+      learner.restartProposalTimers(nowMs);
+    }
+  }
+
+  /**
+   * Whether a learner that keeps the minimum rate could still be working on its sync. It reads the sync, stores it, and
+   * may load the tree from its own disk. After that time, its heartbeats no longer postpone a timeout.
+   */
+  #isSyncPlausible({ syncStartMs, syncBytes }: LearnerLink): boolean {
+    const workMs = this.#syncRate.durationMs(2 * syncBytes + (this.#options.snapshotBytes?.() ?? 0));
+    return this.#outbox.nowMs < syncStartMs + this.#syncTimeoutMs() + workMs;
   }
 
   #ack(learner: LearnerLink, zxid: Zxid): void {
@@ -418,6 +467,8 @@ export class LearnerLinks {
         `ACK of 0x${zxidHex(zxid)}, but the last proposal is 0x${zxidHex(Math.max(0, lastSent))}`,
       );
     }
+    if (learner.advancesBacklog(zxid) && this.#isSyncPlausible(learner))
+      learner.restartProposalTimers(this.#outbox.nowMs);
     learner.acked(zxid);
     this.#proposals.ack(learner.serverId, zxid);
   }
@@ -472,7 +523,7 @@ export class LearnerLinks {
   closeTimedOut(): void {
     const { tickTimeMs, syncLimit } = this.#options;
     for (const learner of [...this.#links.values()]) {
-      if (this.#outbox.nowMs >= learner.deadlineMs) this.#close(learner.link, `server ${learner.serverId} is silent`);
+      if (this.#outbox.nowMs >= learner.deadlineMs) this.#close(learner.link, timeoutReason(learner));
       else if (this.#outbox.nowMs >= (learner.liveness?.deadlineMs ?? NEVER)) {
         this.#close(learner.link, `server ${learner.serverId} is silent, and failureDetector.learners suspects it`);
       } else if (learner.phase >= LinkPhase.active && learner.lags(this.#outbox.nowMs, syncLimit * tickTimeMs)) {
@@ -486,6 +537,11 @@ export class LearnerLinks {
     const { link, serverId } = learner;
     this.#outbox.push({ type: "revalidate", link, serverId, sessionId, timeOut });
   }
+}
+
+function timeoutReason({ serverId, phase }: LearnerLink): string {
+  if (phase !== LinkPhase.syncing) return `server ${serverId} is silent`;
+  return `the sync of server ${serverId} has stalled or is slower than syncMinBytesPerSecond; check its disk and the network`;
 }
 
 /**

@@ -104,6 +104,7 @@ export class LearnerSync {
       newLeaderPacket(this.#newLeader, rules.newLeaderCompletesChange ? membership.newLeaderText : membership.text),
     );
     learner.phase = LinkPhase.syncing;
+    learner.syncStartMs = outbox.nowMs;
     return null;
   }
 
@@ -127,7 +128,6 @@ export class LearnerSync {
     const zxid = committedLog.keepAfter;
     outbox.send([link], quorumPacket(QuorumPacketType.SNAP, zxid));
     outbox.push({ type: "sendSnapshot", to: link, zxid });
-    learner.deadlineMs = Number.POSITIVE_INFINITY;
     return committedLog.after(zxid);
   }
 

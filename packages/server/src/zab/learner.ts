@@ -1,4 +1,4 @@
-import { Fifo, invariant, unreachable } from "@vivarium/core/base";
+import { Fifo, internalSizes, invariant, unreachable } from "@vivarium/core/base";
 import { LivenessMonitor } from "@vivarium/core/failure-detector";
 import { encode, number, ProtocolError, utf8Read } from "@vivarium/core/jute";
 import {
@@ -27,10 +27,11 @@ import {
   zxidHex,
 } from "@vivarium/core/protocol";
 import { LearnerHistory } from "./learner-history.ts";
-import type { LearnerInput, LearnerOptions, LearnerOutput } from "./learner-io.ts";
+import type { LearnerInput, LearnerOptions, LearnerOutput, SyncStage } from "./learner-io.ts";
 import { checkZxid, designatedLeader, entryOf } from "./packet-content.ts";
 import { checkLeaderCluster, checkLeaderEpoch } from "./refusal.ts";
 import { allRules, type Rules } from "./rules.ts";
+import { SyncRate } from "./sync-rate.ts";
 
 /** The phases of a learner's term, in order. */
 const LearnerPhase = {
@@ -60,7 +61,7 @@ const NEVER = Number.POSITIVE_INFINITY;
  * - It acknowledges no proposal before NEWLEADER, and none before the proposal is durable.
  * - After SNAP, the disk is unchanged until NEWLEADER, when one snapshot replaces the old state.
  *
- * Packets are queued while a disk operation of the sync is in progress.
+ * Packets are queued while a disk operation of the sync is in progress, and are then processed in slices.
  *
  * @see Learner.syncWithLeader
  */
@@ -92,6 +93,9 @@ export class Learner {
   readonly #syncs = new Fifo<number>();
   readonly #liveness: LivenessMonitor | undefined;
   #deadlineMs = NEVER;
+  readonly #syncRate: SyncRate;
+  /** The deadline that only bytes of the sync postpone; see {@link SyncRate}. */
+  #syncDeadlineMs = NEVER;
   #nowMs = 0;
   #outputs: LearnerOutput[] = [];
 
@@ -103,7 +107,9 @@ export class Learner {
     this.#acknowledges = options.role !== Role.observer;
     this.#history = new LearnerHistory(lastZxid, committedLog, this.#rules);
     this.#liveness = options.leaderDetector && new LivenessMonitor(options.leaderDetector, options.tickTimeMs / 2);
+    this.#syncRate = new SyncRate(options.syncMinBytesPerSecond);
     committedLog.keepAfter = NEVER;
+    committedLog.ignoresCount = false;
   }
 
   /** The leader's epoch, or 0 before LEADERINFO. */
@@ -121,6 +127,17 @@ export class Learner {
 
   get isServing(): boolean {
     return this.#phase === LearnerPhase.serving;
+  }
+
+  /** Whether the learner has stored its sync and has not stepped down. */
+  get isSynced(): boolean {
+    return this.#phase === LearnerPhase.synced || this.#phase === LearnerPhase.serving;
+  }
+
+  /** Null before DIFF, TRUNC or SNAP, and from UPTODATE on. */
+  get syncStage(): SyncStage | null {
+    if (this.#phase !== LearnerPhase.syncing) return this.#phase === LearnerPhase.synced ? "catching up" : null;
+    return this.#busy === null || this.#busy === "snapshotReceived" ? "receiving" : "storing";
   }
 
   /** Whether packets are queued behind a disk operation of the sync. */
@@ -147,13 +164,23 @@ export class Learner {
     this.#outputs = [];
     try {
       this.#handle(input);
-      while (this.#busy === null && this.#queuedPackets.length > 0)
-        this.#packet(this.#queuedPackets.shift() as QuorumPacket);
+      this.#processQueuedPackets();
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#stepDown(error.message);
     }
     return this.#outputs;
+  }
+
+  #processQueuedPackets(): void {
+    for (let count = 0; this.#busy === null && this.#phase !== LearnerPhase.ended && this.hasWaitingPackets; count++) {
+      if (count < internalSizes.learnerSlicePackets) {
+        this.#packet(this.#queuedPackets.shift() as QuorumPacket);
+      } else {
+        this.#busy = "resumed";
+        this.#outputs.push({ type: "yield" });
+      }
+    }
   }
 
   #handle(input: LearnerInput): void {
@@ -174,6 +201,10 @@ export class Learner {
         return this.#resetTimeout();
       case "alive":
         return this.#resetTimeout();
+      case "syncProgress":
+        return this.#checkSyncRate(input.bytes);
+      case "resumed":
+        return;
       case "disconnected":
         return this.#stepDown("the connection to the leader ended");
       case "acceptedEpochStored":
@@ -301,6 +332,18 @@ export class Learner {
     }
   }
 
+  /** Gives up on a leader that sends the sync too slowly. The time that this server spends on its disk does not count. */
+  #checkSyncRate(bytes: number): void {
+    const { tickTimeMs, initLimit, syncLimit } = this.#options;
+    const latestMs = this.#nowMs + (initLimit + syncLimit) * tickTimeMs;
+    const isReceiving = this.syncStage === "receiving";
+    this.#syncDeadlineMs = isReceiving ? this.#syncRate.postpone(this.#syncDeadlineMs, { bytes, latestMs }) : NEVER;
+    if (this.#nowMs < this.#syncDeadlineMs) return;
+    this.#stepDown(
+      "the leader sends the sync more slowly than syncMinBytesPerSecond; check the network and the leader",
+    );
+  }
+
   #truncated(zxid: Zxid): void {
     this.#history.reset(zxid);
     // The log did not contain the TRUNC zxid, so the remaining history may differ from the leader's. Reconnect, so that
@@ -344,7 +387,12 @@ export class Learner {
 
   #syncCommit(packet: QuorumPacket): void {
     this.#commit(packet, this.#rules.changeDuringSync ? designatedLeader(packet) : undefined);
-    if (this.#memoryOnly) this.#history.deliver(this.#outputs, true);
+    if (this.#memoryOnly) return this.#history.deliver(this.#outputs, true);
+    // After a long sync, very many transactions precede UPTODATE. They are handled as they arrive, except from a
+    // reconfiguration on, which may change this server's role or leader and therefore waits until the learner serves.
+    if (this.#phase !== LearnerPhase.synced || this.#history.hasUndeliveredChange) return;
+    this.#log("committed");
+    this.#history.deliver(this.#outputs, !this.#rules.syncJoinsCommittedLog);
   }
 
   #newLeader({ zxid, data }: QuorumPacket): void {

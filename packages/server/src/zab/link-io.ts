@@ -17,8 +17,12 @@ export interface LinkOptions {
   readonly capabilities?: number;
   readonly membership: Membership;
   readonly tickTimeMs: number;
-  /** The timeout, in ticks, for each of these waits: FOLLOWERINFO, ACKEPOCH, and the ACK of NEWLEADER. */
+  /** The timeout, in ticks, for each of these waits: FOLLOWERINFO, ACKEPOCH, and progress of the sync. */
   readonly initLimit: number;
+  /** The setting of that name. Default: 64 KiB. */
+  readonly syncMinBytesPerSecond?: number;
+  /** Returns the approximate size of a snapshot, which a syncing learner may have to write or load. Default: 0. */
+  readonly snapshotBytes?: () => number;
   /** The timeout, in ticks, for a learner's next packet and for the ACK of a proposal. */
   readonly syncLimit: number;
   /** A failure detector that may suspect a learner before syncLimit expires. Used only after UPTODATE. */
@@ -57,6 +61,8 @@ export interface LearnerStatus {
    * progress while it stores the sync.
    */
   readonly maySyncSilently: boolean;
+  /** Whether the learner has not yet processed its sync and the transactions that were queued behind it. */
+  readonly isSyncing: boolean;
 }
 
 export type LinkInput =
@@ -73,6 +79,8 @@ export type LinkInput =
   | { readonly type: "logRead"; readonly link: Link; readonly entries: readonly LogEntry[] | null }
   /** The snapshot requested by `sendSnapshot` has been sent. */
   | { readonly type: "snapshotSent"; readonly link: Link }
+  /** The learner has read `bytes` more of its sync: up to NEWLEADER, or up to UPTODATE once that has been sent. */
+  | { readonly type: "syncProgress"; readonly link: Link; readonly bytes: number }
   /** Response to `revalidate`. */
   | {
       readonly type: "revalidated";

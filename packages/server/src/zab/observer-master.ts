@@ -134,6 +134,8 @@ export class ObserverMaster {
         return links.logRead(input.link, input.entries);
       case "snapshotSent":
         return links.snapshotSent(input.link);
+      case "syncProgress":
+        return links.syncProgress(input.link, input.bytes);
       case "synced":
         return links.send(input.link, quorumPacket(QuorumPacketType.SYNC, 0));
       case "revalidated":

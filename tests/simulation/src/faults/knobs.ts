@@ -27,6 +27,7 @@ const SIZES: Readonly<Record<keyof InternalSizes, readonly number[]>> = {
   snapshotWriteBytes: [300, 2048],
   minLogWindowBytes: [1, 2048],
   tailSliceCount: [1, 4],
+  learnerSlicePackets: [1, 8],
 };
 
 const SETTINGS: Readonly<Record<string, readonly number[]>> = {

@@ -23,6 +23,16 @@ const notServing: Check = forEachServer(({ name, view }) => {
   // A member without a known client port was not queried; `checkEnsemble` reports it as unchecked.
   if (view.isServing || view.client === null) return undefined;
   const reason = /^Reason: (.*)$/m.exec(view.problem ?? "")?.[1];
+  if (reason?.startsWith("it is syncing")) {
+    return {
+      kind: "not-serving",
+      severity: "error",
+      where: name,
+      cause: "This server is not serving until it has synced with the leader.",
+      evidence: [`${reason}.`],
+      remedy: "Wait while the numbers grow. If the sync keeps starting again, see docs/operations/sync.md.",
+    };
+  }
   if (reason !== undefined) {
     const isQuarantined = reason.startsWith("it is quarantined");
     return {

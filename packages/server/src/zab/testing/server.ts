@@ -457,6 +457,9 @@ export class TestServer {
         if (this.learner?.isServing) world.checker.checkEntry(id, this.tree, this.tree.length - 1);
         this.#masterStep({ ...output, type: "committed" });
         return this.#activateMembership(output);
+      case "yield":
+        this.diskWork.push(() => this.learnerStep({ type: "resumed" }));
+        return;
       case "answerPing":
         return world.toLeader(id, quorumPacket(QuorumPacketType.PING, output.zxid, new Uint8Array(0)));
       case "serve":

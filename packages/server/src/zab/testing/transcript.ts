@@ -36,7 +36,7 @@ const MACHINES = new Set(["learner", "leader", "election", "observerMaster"]);
 type Values = Record<string, string>;
 type Machine = { readonly deadlineMs: number; step(input: unknown, nowMs: number): { type: string }[] };
 
-const timing = { tickTimeMs: 100, initLimit: 10, syncLimit: 5 };
+const timing = { tickTimeMs: 100, initLimit: 10, syncLimit: 5, syncMinBytesPerSecond: 1000 };
 
 function parseZxid(text = "0.0"): Zxid {
   const [epoch, counter] = text.split(".").map(Number) as [number, number];
@@ -186,6 +186,10 @@ function parseInput(kind: string, tokens: readonly string[]): Input {
       return kind === "election" ? { type } : { type, link: Number(first) };
     case "snapshotSent":
       return { type, link: Number(first) };
+    case "syncProgress":
+      return kind === "learner"
+        ? { type, bytes: Number(first) }
+        : { type, link: Number(first), bytes: Number(rest[0]) };
     case "acceptedEpochStored":
     case "currentEpochStored":
     case "established":
@@ -280,6 +284,7 @@ function membershipTokens({ type, data }: QuorumPacket): string[] {
  *   committed 1.3 2                              for an observerMaster: a reconfiguration with leader 2
  *   delivered 1.3                                adds to the committed log, ahead of its `committed` input
  *   tick 500                                     sets the time
+ *   syncProgress 7 500                           500 more bytes of the sync; the minimum rate is 1 per millisecond
  *   committedLog                                 prints the committed log
  *   leader … voters=1,2 oracle=no                the oracle does not permit this voter to continue alone
  *   oracle yes                                   the oracle now permits it
