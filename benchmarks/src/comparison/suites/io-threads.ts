@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { loadServers, recordThroughputAndCpu, warmUp } from "../load-server.ts";
 import { fourLetterWord } from "../server-probes.ts";
-import { allRounds, inOrderOfRound, type RunContext, type Suite } from "../suite.ts";
+import { halfTheRounds, inOrderOfRound, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
 import { withServer } from "../with-server.ts";
 import { buildZkload, type Load, type LoadedServer } from "../zkload.ts";
@@ -15,7 +15,7 @@ export const ioThreads: Suite = {
   name: "io-threads",
   about: "ioThreads=1 against ioThreads=0: reads with 500 connections × 1 in flight, plaintext and TLS",
   roles: ["candidate"],
-  rounds: allRounds,
+  rounds: halfTheRounds,
   async run(context) {
     await compare(context, { key: "plain", title: "plaintext", load: reads }, (threads, work) =>
       withServer(context, (server) => expectIoThreads(server, threads).then(() => work(server)), {
@@ -41,11 +41,11 @@ function compare(
 ): Promise<void> {
   const { round, scale } = context;
   const measure = async (variants: readonly { threads: number; server: LoadedServer }[]) => {
-    for (const { server } of variants) await warmUp(context, [server], load);
+    // Every load opens its own connections, and 500 TLS handshakes take several seconds.
+    for (const { server } of variants) await warmUp(context, [server], { ...load, connections: 50 });
     for (const { threads, server } of [...inOrderOfRound(round, variants), ...inOrderOfRound(round + 1, variants)]) {
       const metric = { key: `io.${key}.${threads}`, title: `ioThreads=${threads}, ${title}: reads` };
-      const durations = { seconds: scale.seconds / 2, leadInSeconds: 0.5 };
-      const result = await loadServers(context, metric.title, [server], { ...load, ...durations });
+      const result = await loadServers(context, metric.title, [server], { ...load, seconds: scale.seconds / 2 });
       recordThroughputAndCpu(context, metric, result);
     }
   };
