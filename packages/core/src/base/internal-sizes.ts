@@ -26,6 +26,13 @@ export interface InternalSizes {
   readonly tailSliceCount: number;
   /** How many of the packets that were queued during its sync a learner processes per event-loop turn. */
   readonly learnerSlicePackets: number;
+  /** How many operations of a multi, or ephemerals of a closing session, are prepared or applied per event-loop turn. */
+  readonly txnSliceCount: number;
+  /**
+   * The pause before each of those slices; 0 means the next turn. A turn takes no time on a virtual clock, so tests need a
+   * pause for anything to happen between two slices.
+   */
+  readonly txnSlicePauseMs: number;
 }
 
 const PRODUCTION_SIZES: InternalSizes = {
@@ -38,6 +45,8 @@ const PRODUCTION_SIZES: InternalSizes = {
   minLogWindowBytes: 1 << 20,
   tailSliceCount: 256,
   learnerSlicePackets: 2048,
+  txnSliceCount: 2048,
+  txnSlicePauseMs: 0,
 };
 
 /** The current sizes. Read a size where it is used; a copy made at module load would miss {@link setInternalSizes}. */

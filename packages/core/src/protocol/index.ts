@@ -17,6 +17,7 @@ export * from "./multi.ts";
 export * from "./notification.ts";
 export * from "./op-code.ts";
 export * from "./path.ts";
+export * from "./path-list.ts";
 export * from "./quorum-auth.ts";
 export * from "./quorum-extension.ts";
 export * from "./quorum-packet.ts";

@@ -26,6 +26,7 @@ import {
 } from "../jute/index.ts";
 import { ACL, readAcl, writeAcl } from "./acl.ts";
 import { OpCode, opName } from "./op-code.ts";
+import { pathList } from "./path-list.ts";
 
 export const TxnHeader = handWritten(
   {
@@ -123,7 +124,7 @@ export function digestFromBigInt(value: bigint): TxnDigest {
 }
 
 const CreateSessionBody = record({ timeOut: int });
-const CloseSessionBody = record({ paths2Delete: vector(ustring) });
+const CloseSessionBody = record({ paths2Delete: pathList });
 const CreateBodyV0 = record({ path: ustring, data: bufferView, acl: vector(ACL), ephemeral: bool });
 const CreateBody = handWritten(
   { ...CreateBodyV0.fields, parentCVersion: int },

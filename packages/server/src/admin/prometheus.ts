@@ -37,8 +37,10 @@ export function prometheusExporter({ status, includesProcessMetrics }: Prometheu
   return {
     contentType: process.contentType,
     async text() {
+      const diskFamilies = await disks.read();
+      await status().server?.barrier.opened();
       const families = [
-        ...(await disks.read()),
+        ...diskFamilies,
         ...[...collectMetrics(status())].map((metric) => familyOf(metric, recent)),
         ...(includesProcessMetrics ? await jvmMetrics(status(), process) : []),
       ];

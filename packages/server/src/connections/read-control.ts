@@ -1,10 +1,24 @@
 import type { Connection } from "@vivarium/core/runtime";
 
 /** The reasons for pausing a socket, as bit flags. */
-export const PauseReason = { handshake: 1, limits: 2, turn: 4, auth: 8, rate: 16, weight: 32, shed: 64 } as const;
+export const PauseReason = {
+  handshake: 1,
+  limits: 2,
+  turn: 4,
+  auth: 8,
+  rate: 16,
+  weight: 32,
+  shed: 64,
+  barrier: 128,
+} as const;
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
 const BLOCKS_BUFFERED_REQUESTS =
-  PauseReason.limits | PauseReason.auth | PauseReason.rate | PauseReason.weight | PauseReason.shed;
+  PauseReason.limits |
+  PauseReason.auth |
+  PauseReason.rate |
+  PauseReason.weight |
+  PauseReason.shed |
+  PauseReason.barrier;
 
 /**
  * Applies backpressure to a client's socket. The socket is paused while at least one reason is set. Each reason is set
@@ -17,6 +31,7 @@ const BLOCKS_BUFFERED_REQUESTS =
  *   auth        ClientAuthenticator       an auth packet has been verified
  *   rate        TrafficMonitor            the rate limit allows another request
  *   weight      RequestDispatcher         the limits admit the next request, large write or login
+ *   barrier     RequestDispatcher         a large transaction is prepared or applied
  *   shed        ClientConnection          never resumed: the memory budget has dropped the connection
  *
  * A closed connection is always read, because the client's FIN arrives after all its other data.
@@ -46,7 +61,7 @@ export class ReadControl {
   }
 
   get waitsForCapacity(): boolean {
-    return (this.#reasons & (PauseReason.limits | PauseReason.weight)) !== 0;
+    return (this.#reasons & (PauseReason.limits | PauseReason.weight | PauseReason.barrier)) !== 0;
   }
 
   /**

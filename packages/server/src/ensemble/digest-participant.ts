@@ -104,7 +104,8 @@ export class DigestParticipant {
    */
   #beginScan(comparison: Comparison): void {
     const { tree } = this.#peer.database;
-    const hasDigest = tree.digestEnabled && !tree.digests.isFuzzy && tree.lastProcessedZxid <= comparison.zxid;
+    const isAtZxid = tree.lastProcessedZxid <= comparison.zxid && !tree.isHalfApplied;
+    const hasDigest = tree.digestEnabled && !tree.digests.isFuzzy && isAtZxid;
     if (hasDigest) comparison.scan = tree.scanDigest();
     this.#scanLater(comparison);
   }

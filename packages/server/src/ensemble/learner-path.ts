@@ -16,7 +16,7 @@ import {
 import { ForwardedStreams } from "../extensions/index.ts";
 import type { ClientConnection, OwnedWrite, PendingRequest, WriteHost, WritePath } from "../service/index.ts";
 import { replyToWrite } from "../service/index.ts";
-import type { TxnResult } from "../tree/index.ts";
+import { isLargeTxn, type TxnResult } from "../tree/index.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 
 /** Sends a learner's requests to the leader. */
@@ -109,19 +109,30 @@ export class LearnerPath implements WritePath {
     this.#forwarding.sync(encode(ForwardedRequestHeader, { sessionId: 0n, cxid: 0, type: OpCode.sync }), [], done);
   }
 
-  /** Applies a committed transaction, and replies to the client if the request came from this server. */
+  /**
+   * Applies a committed transaction, and replies to the client if the request came from this server. The barrier must be
+   * open. A large transaction closes it, and is applied in the following turns.
+   */
   committed(txn: Txn): void {
-    this.#server.meter.beginBatch(1);
-    this.#applyAndReply(txn);
+    const { tree, meter } = this.#server;
+    meter.beginBatch(1);
+    meter.beginApply();
+    if (isLargeTxn(txn)) this.#applyInSlices(txn);
+    else this.#applied(txn, tree.apply(txn));
+  }
+
+  #applyInSlices(txn: Txn): void {
+    this.#server.barrier.run(this.#server.applyInSlices(txn), (result) => this.#applied(txn, result));
+  }
+
+  #applied(txn: Txn, result: TxnResult): void {
+    this.#server.meter.endApply();
+    this.#reply(txn, result);
     this.#server.meter.endBatch();
   }
 
-  #applyAndReply(txn: Txn): void {
+  #reply(txn: Txn, result: TxnResult): void {
     const { header } = txn;
-    const { tree, meter } = this.#server;
-    meter.beginApply();
-    const result = tree.apply(txn);
-    meter.endApply();
     const forwardedCxid = this.#streams.committed(txn);
     const waiting = this.#waitingFor(header, forwardedCxid);
     this.#server.applied(txn, waiting?.connection ?? null);

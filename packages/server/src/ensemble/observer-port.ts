@@ -26,6 +26,8 @@ import { ReportedSessions } from "./reported-sessions.ts";
 import type { TermWork } from "./term-work.ts";
 
 export interface ObserverPortOptions {
+  /** Applies the committed transactions that wait behind a large one. */
+  applyCommitted(): void;
   readonly peer: PeerContext;
   readonly work: TermWork;
   /** See `PeerContext.listenForObservers`. */
@@ -146,7 +148,7 @@ export class ObserverPort {
     return streams?.bufferedBytes ?? 0;
   }
 
-  /** Passes a transaction to the observers after this follower has applied it. */
+  /** Passes a transaction to the observers once it is committed. This follower may still be applying it. */
   committed({ zxid, entry, designatedLeader }: CommittedEntry): void {
     const leaderChange = designatedLeader === undefined ? {} : { designatedLeader };
     this.#service?.driver.input({ type: "committed", zxid, entry, ...leaderChange });
@@ -205,6 +207,10 @@ export class ObserverPort {
           this.#respond({ type: "revalidated", link, sessionId, valid }),
         );
       }
+      case "sendSnapshot":
+        // The snapshot must contain every transaction that has been passed to the observers.
+        this.#options.applyCommitted();
+        return this.#service?.streams.perform(output);
       default:
         return this.#service?.streams.perform(output);
     }

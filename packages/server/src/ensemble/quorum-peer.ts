@@ -541,6 +541,7 @@ export class QuorumPeer implements RunningServer {
   }
 
   async #shutDown(transfersLeadership: boolean): Promise<void> {
+    this.#term?.server?.barrier.stop();
     this.#memberRepair?.close();
     this.#readOnly?.end();
     await this.#election.close();

@@ -5,9 +5,9 @@
  *
  * The output matches Apache ZooKeeper's exactly, because tools parse it.
  */
-import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import { requiredSchemes } from "../service/required-authentication.ts";
+import type { ServerInService } from "../service/server-in-service.ts";
 import type { FourLetterWordContext } from "./context.ts";
 import { dump } from "./dump.ts";
 import { environment } from "./environment.ts";
@@ -95,15 +95,23 @@ export function answerFourLetterWord(
   }
   connection.state = "answering";
   connection.countReceived();
-  const text = refusal === undefined ? answer(context, name) : `${name} is not executed because ${refusal}.\n`;
+  const { server } = context;
+  if (refusal !== undefined) finish(connection, name, `${name} is not executed because ${refusal}.\n`);
+  else if (server === null || commands[name]?.worksWhileNotServing) respond(context, connection, name);
+  else server.barrier.whenOpen(() => respond(context, connection, name));
+  return true;
+}
+
+function respond(context: FourLetterWordContext, connection: ClientConnection, name: string): void {
+  if (connection.state !== "answering") return;
+  const text = answer(context, name);
   if (typeof text === "string") finish(connection, name, text);
   else if (text instanceof Promise) {
     text.then(
       (response) => finish(connection, name, response),
       (error) => connection.close(String(error)),
     );
-  } else if (context.server !== null) streamResponse(connection, name, text, context.server.clock);
-  return true;
+  } else if (context.server !== null) streamResponse(connection, name, text, context.server);
 }
 
 /**
@@ -122,8 +130,9 @@ function streamResponse(
   connection: ClientConnection,
   name: string,
   chunks: Generator<string, void, void>,
-  clock: Clock,
+  server: ServerInService,
 ): void {
+  const { clock, barrier } = server;
   let text = "";
   while (text.length < TURN_CHARACTERS) {
     const chunk = chunks.next();
@@ -134,8 +143,9 @@ function streamResponse(
   connection.sendBuffer.flush();
   const sendNext = () => {
     if (connection.state !== "answering") return;
-    if (connection.sendBuffer.needsBackpressure()) clock.setTimer(SLOW_READER_MS, sendNext);
-    else streamResponse(connection, name, chunks, clock);
+    if (barrier.isClosed) barrier.wait(sendNext);
+    else if (connection.sendBuffer.needsBackpressure()) clock.setTimer(SLOW_READER_MS, sendNext);
+    else streamResponse(connection, name, chunks, server);
   };
   clock.defer(sendNext);
 }

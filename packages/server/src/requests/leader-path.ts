@@ -21,7 +21,17 @@ import type { TurnBudget } from "../connections/turn-budget.ts";
 import { prepareKeeperWrite, StreamFence } from "../extensions/index.ts";
 import { SampledTimer } from "../metrics/sampled-timer.ts";
 import type { SessionTracker } from "../sessions/session-tracker.ts";
-import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "../tree/index.ts";
+import {
+  type AuthRegistry,
+  type Crc32,
+  type Hints,
+  isLargeTxn,
+  Prepare,
+  type Prepared,
+  type Slices,
+  type TxnResult,
+  type WriteRequest,
+} from "../tree/index.ts";
 import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { replyToWrite } from "./reply-to-write.ts";
@@ -94,7 +104,7 @@ interface Proposal {
  *
  * Proposals are committed in zxid order, and nothing is applied or answered before it is committed. On a standalone
  * server, committed means durable on disk. A large batch of commits is applied in slices, so that no event-loop turn
- * exceeds its budget.
+ * exceeds its budget. One large transaction is prepared and applied in slices too, behind the server's `Barrier`.
  */
 export class LeaderPath implements WritePath {
   readonly #server: LeaderPathHost;
@@ -114,6 +124,8 @@ export class LeaderPath implements WritePath {
   readonly #laterCommits = new Fifo<{ afterZxid: Zxid; atMs: number }>();
   #proposedZxid: Zxid = -1;
   #committedZxid: Zxid = -1;
+  /** True while a large transaction is being prepared in slices. */
+  #isPreparing = false;
   #isApplying = false;
   #isStopped = false;
 
@@ -176,12 +188,35 @@ export class LeaderPath implements WritePath {
     return this.#proposals.length;
   }
 
-  submit(submitted: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
+  submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
+    this.#submit(this.#afterSlices(write), connection, request);
+  }
+
+  /**
+   * Finishes a large transaction for a write whose caller could not wait at the barrier. Returns the write with a copy of
+   * its record in that case, because finishing can close the client's connection, which frees the original.
+   */
+  #afterSlices(write: OwnedWrite): OwnedWrite {
+    const { barrier } = this.#server;
+    if (!barrier.isClosed) return write;
+    const copy = withCopiedRecord(write);
+    barrier.finishSlices();
+    return copy;
+  }
+
+  #submit(submitted: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
     if (submitted.type === ExtendedOp.openStream) return this.#openStream(submitted, connection, request);
     const write = this.#passFence(submitted, connection, request);
     if (write === null) return;
     // Client requests can use the wall time cached for the current turn. Forwarded requests arrive outside such turns.
     const nowMs = connection === null ? this.#server.clock.wallMs() : this.#server.listener.turn.wallMs;
+    // Later requests of a closing session must fail.
+    if (write.type === OpCode.closeSession) this.#sessions.setClosing(write.sessionId);
+    if (this.#prepare.mayBeLarge(write)) {
+      const slices = this.#proposeInSlices(withCopiedRecord(write), nowMs, { connection, request });
+      if (!slices.next().done) this.#server.barrier.run(slices);
+      return;
+    }
     const prepared = this.#prepareTimed(write, nowMs);
     if (prepared === undefined && connection !== null && request !== null) {
       this.#server.dispatcher.answer(connection, request, ErrorCode.MARSHALLINGERROR);
@@ -189,9 +224,20 @@ export class LeaderPath implements WritePath {
     }
     if (prepared === undefined) return this.#proposeError(write, ErrorCode.MARSHALLINGERROR);
     invariant(!isStreamMarker(prepared.err), "no write fails with the error code of a marker");
-    // Once closeSession is prepared, later requests of the session must fail.
-    if (write.type === OpCode.closeSession) this.#sessions.setClosing(write.sessionId);
     this.#propose({ prepared: prepared, connection, request });
+  }
+
+  *#proposeInSlices(write: OwnedWrite, nowMs: number, waiting: Omit<Proposal, "prepared">): Slices {
+    const { clock, stats } = this.#server;
+    stats.pipeline.writesSubmitted++;
+    const startMs = clock.monotonicMs();
+    this.#isPreparing = true;
+    const prepared = yield* this.#prepare.prepareInSlices(write, nowMs);
+    this.#isPreparing = false;
+    const tookMs = clock.monotonicMs() - startMs;
+    stats.pipeline.prepareTime.add(tookMs);
+    if (write.type === OpCode.closeSession) stats.pipeline.closeSessionPrepareTime.add(tookMs);
+    this.#propose({ prepared, connection: waiting.connection, request: waiting.request });
   }
 
   /** Logs the OPEN marker that starts a write stream and fences the session's previous one. */
@@ -240,7 +286,8 @@ export class LeaderPath implements WritePath {
   /**
    * Refuses a write with an error transaction. That is the only way to answer a server that has forwarded the write.
    */
-  refuse(write: OwnedWrite, err: number): void {
+  refuse(refused: OwnedWrite, err: number): void {
+    const write = this.#afterSlices(refused);
     if (this.#passFence(write, null, null) !== null) this.#proposeError(write, err);
   }
 
@@ -265,6 +312,8 @@ export class LeaderPath implements WritePath {
    * session may have sent some of them on a lost connection and may now be checking whether they took effect.
    */
   sync(connection: ClientConnection, request: PendingRequest): boolean {
+    // A session that resumes does not wait at the barrier, and the write that is being prepared may be its own.
+    if (this.#isPreparing) this.#server.barrier.finishSlices();
     const done = (): void => {
       if (connection.state === "open") this.#server.dispatcher.synced(connection, request);
       this.#server.endOfTurn();
@@ -310,6 +359,7 @@ export class LeaderPath implements WritePath {
 
   #applyTurn(): void {
     const { budget } = this.#server.listener;
+    const { barrier } = this.#server;
     let isOutOfTime = false;
     let applied = 0;
     this.#isApplying = true;
@@ -322,9 +372,11 @@ export class LeaderPath implements WritePath {
       isOutOfTime = (applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isExhausted();
     }
     if (commits > 0) this.#server.meter.endBatch();
+    const isHeld = !isOutOfTime && this.#nextCommitted() !== undefined;
     if (isOutOfTime) this.#server.clock.defer(() => this.#applyLater());
+    else if (isHeld) barrier.wait(() => this.#applyAfterBarrier());
     if (applied > 0) this.#onApplied(this.#server.tree.lastProcessedZxid);
-    this.#isApplying = isOutOfTime;
+    this.#isApplying = isOutOfTime || isHeld;
     this.#notifyWaiters();
   }
 
@@ -333,6 +385,30 @@ export class LeaderPath implements WritePath {
     this.#server.listener.budget.beginSlice(this.#server.clock.monotonicMs());
     this.#applyTurn();
     this.#server.endOfTurn();
+  }
+
+  /** Continues with a transaction that is large, or that found the barrier closed. */
+  #applyAfterBarrier(): void {
+    if (this.#isStopped) return;
+    const proposal = this.#nextCommitted();
+    if (proposal === undefined || !isLargeTxn(proposal.prepared.txn)) return this.#applyTurn();
+    const { barrier, meter } = this.#server;
+    barrier.run(this.#applyInSlices(proposal), (result) => {
+      this.#proposals.shift();
+      this.#reply(proposal, result);
+      meter.endBatch();
+      if (!this.#isStopped) this.#applyTurn();
+    });
+  }
+
+  *#applyInSlices(proposal: Proposal): Slices<TxnResult> {
+    const { txn } = proposal.prepared;
+    this.#server.meter.beginBatch(1);
+    const result = yield* this.#server.applyInSlices(txn, this.#beginApply(proposal));
+    this.#server.meter.endApply();
+    this.#onApplied(txn.header.zxid);
+    yield* this.#prepare.appliedInSlices(txn.header.zxid);
+    return result;
   }
 
   #notifyWaiters(): void {
@@ -352,25 +428,41 @@ export class LeaderPath implements WritePath {
     }
   }
 
-  /** Applies the next committed transaction and returns its size; 0 if there is none. */
-  #applyNext(): number {
+  #nextCommitted(): Proposal | undefined {
     const proposal = this.#proposals.peek();
-    if (proposal === undefined || proposal.prepared.txn.header.zxid > this.#committedZxid) return 0;
+    return proposal !== undefined && proposal.prepared.txn.header.zxid <= this.#committedZxid ? proposal : undefined;
+  }
+
+  /** Applies the next committed transaction and returns its size; 0 if there is none, or if it must pass the barrier. */
+  #applyNext(): number {
+    const proposal = this.#nextCommitted();
+    const { tree, meter, barrier } = this.#server;
+    if (proposal === undefined || barrier.isClosed || isLargeTxn(proposal.prepared.txn)) return 0;
     this.#proposals.shift();
-    const { txn, hints } = proposal.prepared;
-    const { zxid } = txn.header;
+    const { txn, entry } = proposal.prepared;
+    const result = tree.apply(txn, this.#beginApply(proposal));
+    meter.endApply();
+    this.#prepare.applied(txn.header.zxid);
+    this.#reply(proposal, result);
+    return entry.length;
+  }
+
+  /** Checks and measures the transaction that is about to be applied. Returns the hints to apply it with. */
+  #beginApply({ prepared, connection }: Proposal): Hints | undefined {
+    const { zxid } = prepared.txn.header;
     const { tree, meter } = this.#server;
     invariant(zxid > tree.lastProcessedZxid, "transactions are applied once, in the order of their zxids");
-    assertEntryZxid(proposal.prepared.entry, zxid, "that is applied");
+    assertEntryZxid(prepared.entry, zxid, "that is applied");
     if (this.#laterCommits.length > 0) this.#advanceCommitTime(zxid);
     const weight = meter.beginApply();
-    if (weight > 0) meter.recordCommitWait(this.#committedMs, proposal.connection !== null, weight);
-    const result = tree.apply(txn, zxidCounter(zxid) % SAMPLE_INTERVAL === 0 ? undefined : hints);
-    meter.endApply();
-    this.#prepare.applied(zxid);
+    if (weight > 0) meter.recordCommitWait(this.#committedMs, connection !== null, weight);
+    return zxidCounter(zxid) % SAMPLE_INTERVAL === 0 ? undefined : prepared.hints;
+  }
+
+  #reply(proposal: Proposal, result: TxnResult): void {
+    const { txn } = proposal.prepared;
     this.#server.applied(txn, proposal.connection);
-    replyToWrite(this.#server, proposal, { zxid, result });
-    return proposal.prepared.entry.length;
+    replyToWrite(this.#server, proposal, { zxid: txn.header.zxid, result });
   }
 }
 

@@ -36,11 +36,14 @@ export class ContainerReaper {
   }
 
   #reapLater(): void {
-    this.#after(this.#server.config.containerCheckIntervalMs, () => {
-      const { tree, config } = this.#server;
-      const maxNeverUsedMs = config.containerMaxNeverUsedIntervalMs;
-      this.#reap(tree.reapCandidates(this.#clock.wallMs(), { maxNeverUsedMs }));
-    });
+    this.#after(this.#server.config.containerCheckIntervalMs, () => this.#check());
+  }
+
+  #check(): void {
+    const { tree, config } = this.#server;
+    if (tree.isHalfApplied) return this.#after(REAP_SLICE_MS, () => this.#check());
+    const maxNeverUsedMs = config.containerMaxNeverUsedIntervalMs;
+    this.#reap(tree.reapCandidates(this.#clock.wallMs(), { maxNeverUsedMs }));
   }
 
   #reap(candidates: string[]): void {

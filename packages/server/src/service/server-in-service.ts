@@ -8,6 +8,7 @@ export type ServerInService = Pick<
   ZooKeeperServer,
   | "audit"
   | "auth"
+  | "barrier"
   | "clock"
   | "closeSession"
   | "config"

@@ -23,6 +23,7 @@ import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { WatchLimit } from "../connections/watch-limit.ts";
 import { Extensions, type OutcomeHistory, readKeeperHandshake, type TermSupport } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
+import { Barrier } from "../requests/barrier.ts";
 import { ClientAuthenticator } from "../requests/client-authenticator.ts";
 import { PipelineMeter } from "../requests/pipeline-meter.ts";
 import { RequestDispatcher } from "../requests/request-dispatcher.ts";
@@ -39,9 +40,14 @@ import type { Sessions } from "../sessions/sessions.ts";
 import {
   type AuthRegistry,
   type DataTree,
+  type Hints,
+  isLargeTxn,
   NONE,
   OPEN_ACL_ID,
   Reads,
+  runToEnd,
+  type Slices,
+  type TxnResult,
   type WatchEvent,
   type Watcher,
 } from "../tree/index.ts";
@@ -93,6 +99,7 @@ export interface ZooKeeperServerOptions {
 export class ZooKeeperServer implements ClientService, WriteHost {
   readonly config: ServerConfig;
   readonly tree: DataTree;
+  readonly barrier: Barrier;
   readonly auth: AuthRegistry;
   readonly clock: Clock;
   readonly memory: MemoryGauge;
@@ -122,6 +129,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     const { config, tree, clock, listener } = options;
     this.config = config;
     this.tree = tree;
+    this.barrier = new Barrier({
+      clock,
+      whileBusy: tree.whileBusy,
+      beforeAction: () => listener.budget.beginSlice(clock.monotonicMs()),
+      endOfTurn: () => this.endOfTurn(),
+    });
     this.auth = options.auth.registry;
     this.clock = clock;
     this.memory = options.memory;
@@ -142,7 +155,11 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       config,
       stats: options.stats,
       clock,
-      dataOf: (path) => dataOf(tree, path),
+      dataOf: (path) => {
+        // An asynchronous provider can call this at any time.
+        this.barrier.finishSlices();
+        return dataOf(tree, path);
+      },
       resume: (connection) => listener.postpone(connection),
       warn: (message, fields) => this.log.warn(message, fields),
     });
@@ -210,7 +227,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     connection: ClientConnection | null = null,
   ): void {
     const write = { sessionId, cxid: 0, type, owner: null, stream: null, authInfo: [], reader: new Reader(record) };
-    this.#path.submit(write, connection, null);
+    this.barrier.whenOpen(() => this.#path.submit(write, connection, null));
   }
 
   connectionOf(sessionId: bigint): ClientConnection | undefined {
@@ -276,14 +293,24 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // Callbacks from the write path
 
+  *applyInSlices(txn: Txn, hints?: Hints): Slices<TxnResult> {
+    const { header, body } = txn;
+    // The audit log comes first, because the caller must learn of the new zxid in the slice that completes the tree.
+    if (body.type === OpCode.closeSession && this.audit !== null)
+      yield* this.audit.sessionEnded(header.clientId, body.paths2Delete);
+    return yield* this.tree.applyInSlices(txn, hints);
+  }
+
   /** Starts or ends sessions for an applied transaction, before any reply is sent. */
-  applied({ header, body }: Txn, connection: ClientConnection | null): void {
+  applied(txn: Txn, connection: ClientConnection | null): void {
+    const { header, body } = txn;
     this.stats.propagation.add(Math.max(0, this.listener.turn.wallMs - header.time));
     if (body.type === OpCode.createSession) {
       this.sessions.global.track(header.clientId, body.timeOut, this.nowMs);
       if (connection !== null) this.sessionBegun(connection);
     } else if (body.type === OpCode.closeSession) {
-      this.audit?.sessionEnded(header.clientId, body.paths2Delete);
+      if (this.audit !== null && !isLargeTxn(txn))
+        runToEnd(this.audit.sessionEnded(header.clientId, body.paths2Delete));
       this.sessionEnded(header.clientId, connection);
       this.sessionCloser.ended(header.clientId);
     }
@@ -366,6 +393,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     const refusesExtendedWrites = !extensions?.hasCapableLeader && !isReadOnly;
     return new RequestDispatcher({
       tree,
+      barrier: this.barrier,
       clock: this.clock,
       limits: requestLimits(this.config, limitBytes, writeWindowBytes),
       stats: this.stats,
@@ -439,7 +467,8 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       passwords: auth.sessionPasswords,
       acceptsTraceContext: this.dispatcher.traffic?.acceptsTraceContext ?? false,
       limits: config,
-      lastProcessedZxid: () => this.lastZxid,
+      // A client may have seen a watch event of a half-applied transaction. Its requests wait at the barrier.
+      lastProcessedZxid: () => Math.max(this.lastZxid, this.tree.lastStartedZxid),
       isRestored: () => (clusterId?.()?.origin?.baseZxid ?? 0) > 0,
       sync: (done) => {
         void this.latestCommitted().then((zxid) => {

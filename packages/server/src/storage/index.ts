@@ -73,7 +73,7 @@ export {
   writeRepairMarker,
 } from "./repair-marker.ts";
 export { SnapshotContentParser } from "./snapshot-content-parser.ts";
-export { writeContent } from "./snapshot-content-writer.ts";
+export { EMPTY_SLICE_PAUSE_MS, writeContent } from "./snapshot-content-writer.ts";
 export { SnapshotParser } from "./snapshot-parser.ts";
 export { isBadContent, loadNewestSnapshot, readSnapshot, readSnapshotFile } from "./snapshot-reader.ts";
 export { writeSnapshot } from "./snapshot-writer.ts";

@@ -6,7 +6,7 @@ import type { Clock, Disk, DiskFile } from "@vivarium/core/runtime";
 import { ADLER32_START, adler32OfView } from "./adler32.ts";
 import { type Compression, type SnapshotFile, snapshotPath } from "./file-names.ts";
 import { type Chunks, compress } from "./snapshot-compression.ts";
-import { writeContent } from "./snapshot-content-writer.ts";
+import { EMPTY_SLICE_PAUSE_MS, writeContent } from "./snapshot-content-writer.ts";
 import { SNAPSHOT_MAGIC, SNAPSHOT_VERSION, writeSeal } from "./snapshot-format.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 
@@ -53,7 +53,8 @@ export async function writeSnapshot(
   try {
     const file = await disk.open(unfinished, "create");
     try {
-      await writeChunks(file, compress(snapshotSlices(source, options), compression), options);
+      const slices = nonEmpty(snapshotSlices(source, options), options.clock);
+      await writeChunks(file, compress(slices, compression), options);
     } finally {
       await file.close();
     }
@@ -98,6 +99,17 @@ async function writeChunks(
   }
   await file.write(gathered.written(), position);
   await file.datasync();
+}
+
+/**
+ * Pauses after each empty slice, which usually means that the source is waiting for a large transaction to be applied. A
+ * compressor would otherwise ask for more input in an endless chain of microtasks.
+ */
+async function* nonEmpty(slices: Iterable<Uint8Array>, clock: Clock): AsyncGenerator<Uint8Array> {
+  for (const slice of slices) {
+    if (slice.length > 0) yield slice;
+    else await new Promise<void>((resolve) => clock.setTimer(EMPTY_SLICE_PAUSE_MS, resolve));
+  }
 }
 
 /** Yields the uncompressed file content. Each slice is valid only until the next is requested. */

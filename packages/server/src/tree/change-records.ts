@@ -1,12 +1,13 @@
 import { invariant, unreachable } from "@vivarium/core/base";
-import { utf8Length } from "@vivarium/core/jute";
+import { utf8Length, type Writer } from "@vivarium/core/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/core/protocol";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";
-import { BUSY_NODES, type DataTree } from "./data-tree.ts";
+import type { DataTree } from "./data-tree.ts";
 import { Kind } from "./node-record.ts";
 import { NONE, type NodeId } from "./node-store.ts";
 import { writtenPathBytes } from "./owned-nodes.ts";
 import { PathMap } from "./path-map.ts";
+import { endsSlice, type Slices } from "./slices.ts";
 import { DIGEST_STAT_BYTES, TreeDigest } from "./tree-digest.ts";
 
 const UNCHANGED: Zxid = -1;
@@ -243,42 +244,59 @@ export class ChangeRecords {
     return this.#tree.owned.ephemeralPathBytes(sessionId) + (this.#owned.get(sessionId)?.bytes ?? 0);
   }
 
-  /** Marks all ephemeral nodes of a session as deleted, and returns their paths. */
-  endSession(sessionId: bigint, zxid: Zxid): string[] {
-    const paths = this.#ended.has(sessionId) ? [] : this.#endInTree(sessionId, zxid);
+  /** An upper bound on the number of ephemeral nodes that closing the session would delete. */
+  ephemeralCount(sessionId: bigint): number {
+    return this.#tree.owned.ephemerals(sessionId).size + (this.#owned.get(sessionId)?.records.size ?? 0);
+  }
+
+  /** Marks all ephemeral nodes of a session as deleted. Appends their paths to `writer`, and returns their number. */
+  *endSession(sessionId: bigint, zxid: Zxid, writer: Writer): Slices<number> {
+    let count = this.#ended.has(sessionId) ? 0 : yield* this.#endInTree(sessionId, zxid, writer);
     for (const record of [...(this.#owned.get(sessionId)?.records.keys() ?? [])]) {
-      paths.push(record.path);
+      if (endsSlice(count++)) yield;
+      writer.ustring(record.path);
       this.remove(record, this.parentOf(record.path) ?? unreachable("a node that will exist has a parent"), zxid);
     }
-    return paths;
+    return count;
   }
 
   /** Handles the session's ephemeral nodes that have no change record. Each parent is updated only once. */
-  #endInTree(sessionId: bigint, zxid: Zxid): string[] {
+  *#endInTree(sessionId: bigint, zxid: Zxid, writer: Writer): Slices<number> {
     const { nodes, owned } = this.#tree;
-    const paths: string[] = [];
     const removedChildCounts = new Map<NodeId, number>();
-    // Skip the lookups if there are no records, because looking up a path costs as much as building it.
+    // Skip the lookups if there are no records, because each needs the path as a string.
     const isAnyChanging = this.#byPath.size > 0;
+    let count = 0;
     for (const node of owned.ephemerals(sessionId)) {
-      const path = nodes.path(node);
-      if (isAnyChanging && this.#byPath.get(path) !== undefined) continue;
-      if (paths.push(path) % BUSY_NODES === 0) this.#tree.whileBusy();
+      if (isAnyChanging && this.#byPath.get(nodes.path(node)) !== undefined) continue;
+      if (endsSlice(count++)) yield;
+      const pathLength = nodes.pathLength(node);
+      writer.int(pathLength);
+      const pathAt = writer.claim(pathLength);
+      nodes.copyPath(node, writer.bytes, pathAt);
       this.digest.subtract(nodes.digest(node));
       const parent = nodes.parent(node);
       removedChildCounts.set(parent, (removedChildCounts.get(parent) ?? 0) + 1);
     }
-    for (const [parent, count] of removedChildCounts) {
+    let parentCount = 0;
+    for (const [parent, childCount] of removedChildCounts) {
+      if (endsSlice(parentCount++)) yield;
       const record = this.find(nodes.path(parent)) ?? unreachable("a node that will exist has a parent");
-      this.#removeChildren(record, count, zxid);
+      this.#removeChildren(record, childCount, zxid);
     }
-    if (paths.length > 0) this.#ended.set(sessionId, zxid);
-    return paths;
+    if (count > 0) this.#ended.set(sessionId, zxid);
+    return count;
   }
 
-  /** Drops the records of transactions up to `zxid`, which the tree has now applied. */
-  applied(zxid: Zxid): void {
+  /**
+   * Drops the records of transactions up to `zxid`, which the tree has now applied.
+   * @param maxChanges the most changes to drop in this call; -1 for no limit
+   * @returns whether it has dropped all of them
+   */
+  applied(zxid: Zxid, maxChanges: number): boolean {
+    const start = this.#oldest;
     while (this.#oldest < this.#zxids.length && (this.#zxids[this.#oldest] as Zxid) <= zxid) {
+      if (this.#oldest - start === maxChanges) return false;
       const record = this.#records[this.#oldest++] as ChangeRecord;
       this.#stats.pipeline.changesRemoved++;
       if (record.zxid > zxid || !this.#byPath.delete(record.path)) continue;
@@ -290,6 +308,7 @@ export class ChangeRecords {
     }
     if (this.#ended.size > 0) this.#forgetEnded(zxid);
     if (this.#oldest === this.#zxids.length || this.#oldest >= COMPACT_AFTER) this.#forget(this.#oldest);
+    return true;
   }
 
   #forgetEnded(zxid: Zxid): void {

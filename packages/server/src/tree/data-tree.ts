@@ -1,3 +1,4 @@
+import { internalSizes, invariant } from "@vivarium/core/base";
 import { utf8Length, utf8Write } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
@@ -5,6 +6,7 @@ import {
   ErrorCode,
   OpCode,
   type OwnerRules,
+  type PathList,
   PROC_PATH,
   QUOTA_PATH,
   READ_ACL_UNSAFE,
@@ -32,6 +34,7 @@ import type { Hints } from "./hints.ts";
 import { NONE, type NodeStore, ROOT } from "./node-store.ts";
 import type { OwnedNodes } from "./owned-nodes.ts";
 import type { QuotaStats } from "./quota-stats.ts";
+import { endsSlice, runToEnd, type Slices } from "./slices.ts";
 import { SnapshotWalk } from "./snapshot-walk.ts";
 import type { WatchTable } from "./watch-table.ts";
 import { type OnRoles, type TxnResult, Znodes } from "./znodes.ts";
@@ -49,7 +52,7 @@ export interface DataTreeOptions extends OwnerRules {
   /** Called when the tree does not match the digest in a transaction or snapshot. */
   onDigestMismatch?: DigestMismatch | undefined;
   onRoles?: OnRoles | undefined;
-  /** Called periodically while preparing or applying a long transaction, which blocks the event loop. */
+  /** Called periodically while a large transaction is prepared or applied in one event-loop turn. */
   whileBusy?: (() => void) | undefined;
   /**
    * Records the tree's largest size. Pass the same object to a tree that replaces this one, so that the peak carries
@@ -61,13 +64,17 @@ export interface DataTreeOptions extends OwnerRules {
 }
 
 const EMPTY = new Uint8Array(0);
-/** The number of nodes (a few milliseconds of work) between calls to {@link DataTree.whileBusy}. */
-export const BUSY_NODES = 2048;
 /** The approximate memory of a znode besides its path and data. */
 export const ZNODE_BYTES = 128;
 /** The size of a znode in a snapshot besides its path and data: their lengths, the ACL ID and the Stat. */
 const SNAPSHOT_NODE_BYTES = 4 + 4 + 8 + 60;
 const SNAPSHOT_SESSION_BYTES = 8 + 4;
+
+/** Whether applying the transaction takes more than one slice. See {@link DataTree.applyInSlices}. */
+export function isLargeTxn({ body }: Txn): boolean {
+  if (body.type === OpCode.multi) return body.txns.length > internalSizes.txnSliceCount;
+  return body.type === OpCode.closeSession && body.paths2Delete.length > internalSizes.txnSliceCount;
+}
 
 /**
  * The replicated state. `apply` executes transactions in zxid order. It is deterministic, whether a transaction comes
@@ -97,6 +104,8 @@ export class DataTree {
   resultRecorder: { record(txn: Txn, result: TxnResult): void } | null = null;
   /** Set if `markExact` was called before the tree reached the zxid of its snapshot's digest. */
   #isExactPending = false;
+  /** The zxid of the transaction that is half applied, and the tree's digest before it. */
+  #halfApplied: { readonly zxid: Zxid; readonly digestBefore: bigint } | null = null;
   readonly #znodes: Znodes;
   readonly #peakSize: { bytes: number };
   readonly #onApplied: DataTreeOptions["onApplied"];
@@ -125,13 +134,28 @@ export class DataTree {
     this.#addConfigNode();
   }
 
-  /** The tree's digest (version 2) as a signed 64-bit integer; 0 when digests are off. */
+  /** The tree's digest (version 2) at `lastProcessedZxid`, as a signed 64-bit integer; 0 when digests are off. */
   digest(): bigint {
-    return this.nodes.treeDigest.toBigInt();
+    return this.#halfApplied?.digestBefore ?? this.nodes.treeDigest.toBigInt();
+  }
+
+  /** True between two slices of a transaction, when the znodes must not be read. */
+  get isHalfApplied(): boolean {
+    return this.nodes.isHalfApplied;
+  }
+
+  /** The newest zxid that a watch event may have carried: that of a half-applied transaction, or `lastProcessedZxid`. */
+  get lastStartedZxid(): Zxid {
+    return this.#halfApplied?.zxid ?? this.lastProcessedZxid;
+  }
+
+  #assertComplete(): void {
+    invariant(!this.nodes.isHalfApplied, "the tree is not used while a transaction is half applied");
   }
 
   /** Starts recomputing the current digest from the nodes. Close the scan before starting another. */
   scanDigest(): DigestScan {
+    this.#assertComplete();
     return this.#znodes.scanDigest();
   }
 
@@ -174,11 +198,13 @@ export class DataTree {
 
   /** Paths of the nodes that a session owns. */
   ephemerals(sessionId: bigint): string[] {
+    this.#assertComplete();
     return Array.from(this.owned.ephemerals(sessionId), (id) => this.nodes.path(id));
   }
 
   /** Paths that the reaper may delete now. */
   reapCandidates(nowMs: number, options: { maxNeverUsedMs: number }): string[] {
+    this.#assertComplete();
     return this.owned.reapCandidates(nowMs, options);
   }
 
@@ -187,8 +213,40 @@ export class DataTree {
   /** @param hints values that were computed when this server prepared the transaction */
   apply(txn: Txn, hints?: Hints): TxnResult {
     const { header } = txn;
+    this.#assertComplete();
     this.#peakSize.bytes = this.peakSizeBytes;
     const result = this.#applyBody(txn.body, header, hints);
+    return this.#applied(txn, result);
+  }
+
+  /**
+   * Like `apply`, for a multi or a closeSession. The caller must run all slices, and may return to the event loop between
+   * them. Until the last one, `lastProcessedZxid`, `digest` and `sessions` describe the previous transaction, snapshot walks
+   * pause, and reading a znode violates an invariant. Watch events are sent as their changes are made.
+   */
+  *applyInSlices(txn: Txn, hints?: Hints): Slices<TxnResult> {
+    const { header, body } = txn;
+    this.#assertComplete();
+    invariant(body.type === OpCode.multi || body.type === OpCode.closeSession, "only large transactions have slices");
+    this.#peakSize.bytes = this.peakSizeBytes;
+    this.#halfApplied = { zxid: header.zxid, digestBefore: this.digest() };
+    const slices =
+      body.type === OpCode.multi
+        ? this.#multi(body.txns, header, hints?.parts)
+        : this.#closeSession(body.paths2Delete, header);
+    let slice = slices.next();
+    while (!slice.done) {
+      this.nodes.isHalfApplied = true;
+      yield;
+      this.nodes.isHalfApplied = false;
+      slice = slices.next();
+    }
+    this.#halfApplied = null;
+    return this.#applied(txn, slice.value);
+  }
+
+  #applied(txn: Txn, result: TxnResult): TxnResult {
+    const { header } = txn;
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
     // Ignore the digest of an error record, because Apache can attach the digest of an earlier request to it.
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
@@ -219,23 +277,23 @@ export class DataTree {
         this.sessions.set(header.clientId, body.timeOut);
         return { type: body.type, err: ErrorCode.OK, node: NONE };
       case OpCode.closeSession:
-        this.#closeSession(header.clientId, body.paths2Delete, header.zxid);
-        return { type: body.type, err: ErrorCode.OK, node: NONE };
+        return runToEnd(this.#closeSession(body.paths2Delete, header), this.whileBusy);
       case OpCode.check:
         return { type: body.type, err: ErrorCode.OK, path: body.path, node: NONE };
       case OpCode.error:
         return { type: body.type, err: body.err, node: NONE };
       case OpCode.multi:
-        return this.#multi(body.txns, header, hints?.parts);
+        return runToEnd(this.#multi(body.txns, header, hints?.parts), this.whileBusy);
     }
   }
 
   /** Applies a multi atomically: if any operation is an error, none is applied. */
-  #multi(txns: readonly TxnBody[], header: TxnHeader, hints: Hints["parts"]): TxnResult {
+  *#multi(txns: readonly TxnBody[], header: TxnHeader, hints: Hints["parts"]): Slices<TxnResult> {
     const results: TxnResult[] = [];
     const failedAt = txns.findIndex((txn) => txn.type === OpCode.error);
     let err: number = ErrorCode.OK;
     for (let i = 0; i < txns.length; i++) {
+      if (endsSlice(i)) yield;
       const body = txns[i] as TxnBody;
       const result =
         failedAt === -1 || body.type === OpCode.error
@@ -252,24 +310,27 @@ export class DataTree {
    * Deletes the paths that the transaction lists, then any other ephemerals of the session, which can only be left over
    * from replay.
    */
-  #closeSession(sessionId: bigint, paths: readonly string[], zxid: Zxid): void {
-    this.sessions.delete(sessionId);
+  *#closeSession(paths: PathList, { clientId: sessionId, zxid }: TxnHeader): Slices<TxnResult> {
     // The list is usually in the same order as `owned`, so its first node is a good guess for each path.
     const owned = this.owned.ephemerals(sessionId);
-    for (const [index, path] of paths.entries()) {
-      if (index % BUSY_NODES === BUSY_NODES - 1) this.whileBusy();
+    let count = 0;
+    for (const path of paths) {
+      if (endsSlice(count++)) yield;
       this.#znodes.delete(path, zxid, owned.first);
     }
     const unlisted = this.ephemerals(sessionId);
     // Servers may delete these nodes in different orders.
     if (unlisted.length > 0) this.changeRecorder?.forgetThrough(zxid);
     for (const path of unlisted) this.#znodes.delete(path, zxid);
+    this.sessions.delete(sessionId);
+    return { type: OpCode.closeSession, err: ErrorCode.OK, node: NONE };
   }
 
   // Changes outside transactions
 
   /** Call once every transaction that the tree's snapshot may include has been applied. See {@link Exactness}. */
   markExact(): void {
+    this.#assertComplete();
     this.digests.markConsistent();
     this.#isExactPending = this.digests.isFuzzy;
     if (!this.#isExactPending) this.exactness.begin(this.lastProcessedZxid);

@@ -11,7 +11,7 @@ export { type AlternativeNameRule, X509Provider, type X509ProviderOptions } from
 export type { ChangeRecorder } from "./change-recorder.ts";
 export type { ChangeRecord } from "./change-records.ts";
 export { type Crc32, crc32 } from "./crc32.ts";
-export { DataTree, type DataTreeOptions, type TxnResult, ZNODE_BYTES } from "./data-tree.ts";
+export { DataTree, type DataTreeOptions, isLargeTxn, type TxnResult, ZNODE_BYTES } from "./data-tree.ts";
 export type { DigestScan, RecomputedDigest } from "./digest-scan.ts";
 export { EntryMemory } from "./entry-memory.ts";
 export type { ExactnessListener } from "./exactness.ts";
@@ -28,6 +28,7 @@ export { type QuotaChange, quotaExceeded } from "./quota.ts";
 export { PARSED_BYTE_WEIGHT, readWeight } from "./read-weight.ts";
 export { type Caller, type ReadableTree, Reads } from "./reads.ts";
 export { type Mismatch, ReplayMismatches } from "./replay-mismatches.ts";
+export { endsSlice, runToEnd, type Slices } from "./slices.ts";
 export { SnapshotLoader } from "./snapshot-loader.ts";
 export type { ChildKey } from "./sorted-children.ts";
 export { SubtreeMap } from "./subtree-map.ts";

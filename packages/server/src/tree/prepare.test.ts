@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { Reader, Writer } from "@vivarium/core/jute";
 import {
   type ACL,
+  type CloseSessionTxn,
   CONFIG_PATH,
   CreateMode,
   ErrorCode,
@@ -310,7 +311,7 @@ test("closing a session deletes its ephemerals according to the pending state", 
   fixture.errorCodeOf(create, { path: "/a/new", flags: ephemeral });
   fixture.errorCodeOf(create, { path: "/a/plain" });
   const { body } = fixture.submit(closeSession, new Uint8Array(0)).txn;
-  const paths = (body as { paths2Delete: string[] }).paths2Delete;
+  const paths = [...(body as CloseSessionTxn).paths2Delete];
   assert.deepEqual([...paths].sort(), ["/a/new", "/changed", "/e"]);
   assert.equal(fixture.errorCodeOf(setData, { path: "/e" }), E.NONODE);
   const again = fixture.submit(closeSession, new Uint8Array(0)).txn.body;

@@ -1,5 +1,5 @@
-import { unreachable } from "@vivarium/core/base";
-import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { internalSizes, unreachable } from "@vivarium/core/base";
+import { ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
   ErrorCode,
@@ -7,6 +7,7 @@ import {
   OpCode,
   opName,
   Perms,
+  pathList,
   ReconfigRequest,
   type TxnBody,
   type TxnHeader,
@@ -19,10 +20,14 @@ import type { Crc32 } from "./crc32.ts";
 import type { DataTree } from "./data-tree.ts";
 import type { Released } from "./entry-memory.ts";
 import { MultiDraft, type PrepareContext } from "./multi-draft.ts";
+import { endsSlice, runToEnd, type Slices } from "./slices.ts";
 import { type Prepared, TxnDraft } from "./txn-draft.ts";
-import { isSingleWrite, readMultiOps, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
+import { isSingleWrite, readMultiOpsInSlices, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
 import { WriteValidator } from "./write-validator.ts";
+
+/** The encoded size of the smallest operation of a multi: a header, an empty path and a version. */
+const MIN_OPERATION_BYTES = 17;
 
 export interface PrepareOptions {
   tree: DataTree;
@@ -98,14 +103,40 @@ export class Prepare {
    * @param timeMs the transaction's timestamp, in milliseconds since 1970
    */
   prepare(request: WriteRequest, timeMs: number): Prepared | undefined {
-    const { sessionId: clientId, cxid, type } = request;
+    const { type } = request;
+    if (type === OpCode.multi || type === OpCode.closeSession)
+      return runToEnd(this.prepareInSlices(request, timeMs), this.#tree.whileBusy);
     const requestBytes = request.reader.remaining;
     const op = isSingleWrite(type) ? tryReadWriteOp(request) : null;
     if (op === undefined || (type === OpCode.reconfig && !isReconfig(request.reader))) return undefined;
+    this.#begin(request, timeMs, requestBytes);
+    return this.#end(op === null ? this.#prepareBody(request) : this.#validator.perform(op, request, this.#draft));
+  }
+
+  /** Whether preparing the request can take more than one slice. */
+  mayBeLarge({ type, sessionId, reader }: WriteRequest): boolean {
+    if (type === OpCode.multi) return reader.remaining > internalSizes.txnSliceCount * MIN_OPERATION_BYTES;
+    return type === OpCode.closeSession && this.#records.ephemeralCount(sessionId) > internalSizes.txnSliceCount;
+  }
+
+  /**
+   * Like `prepare`, for a multi or a closeSession. Until the last slice, the request's memory must stay valid, and no other
+   * transaction may be prepared or applied.
+   */
+  *prepareInSlices(request: WriteRequest, timeMs: number): Slices<Prepared> {
+    const isMulti = request.type === OpCode.multi;
+    const bodyBytes = isMulti ? request.reader.remaining : this.#records.ephemeralPathBytes(request.sessionId);
+    this.#begin(request, timeMs, bodyBytes);
+    return this.#end(yield* isMulti ? this.#multi(request) : this.#closeSession());
+  }
+
+  #begin({ sessionId: clientId, cxid, type }: WriteRequest, timeMs: number, requestBytes: number): void {
     const header: TxnHeader = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type: txnTypeOf(type) };
     this.#records.refresh();
     this.#draft.begin(header, requestBytes);
-    const body = op === null ? this.#prepareBody(request) : this.#validator.perform(op, request, this.#draft);
+  }
+
+  #end(body: TxnBody | number): Prepared {
     if (typeof body === "number") return this.#draft.refused(body);
     return this.#draft.finished(body, this.#tree.digestEnabled ? this.#records.digest : null, multiError(body));
   }
@@ -124,19 +155,21 @@ export class Prepare {
 
   /** To be called once a transaction is applied to the tree. */
   applied(zxid: Zxid): void {
-    this.#records.applied(zxid);
+    this.#records.applied(zxid, -1);
     this.#validator.pendingRoles.applied(zxid);
+  }
+
+  /** Like `applied`, for a transaction that may have changed very many nodes. */
+  *appliedInSlices(zxid: Zxid): Slices {
+    while (!this.#records.applied(zxid, internalSizes.txnSliceCount)) yield;
+    this.applied(zxid);
   }
 
   #prepareBody(request: WriteRequest): TxnBody | number {
     try {
       switch (request.type) {
-        case OpCode.multi:
-          return this.#multi(readMultiOps(request.reader), request);
         case OpCode.createSession:
           return this.#draft.write({ type: OpCode.createSession, timeOut: request.reader.int() });
-        case OpCode.closeSession:
-          return this.#closeSession(this.#draft.header);
         case OpCode.reconfig:
           return this.#prepareReconfig(request);
         case ExtendedOp.extendedWrite:
@@ -153,9 +186,17 @@ export class Prepare {
    * Prepares a multi atomically. Each operation sees the changes of the earlier ones, and the first failure rolls all
    * of them back. A marshalling error in one operation fails the whole request.
    */
-  #multi(ops: readonly WriteOp[], request: WriteRequest): TxnBody | number {
+  *#multi(request: WriteRequest): Slices<TxnBody | number> {
+    let ops: WriteOp[];
+    try {
+      ops = yield* readMultiOpsInSlices(request.reader);
+    } catch (error) {
+      if (error instanceof ProtocolError) return ErrorCode.MARSHALLINGERROR;
+      throw error;
+    }
     const multi = new MultiDraft(this.#context, request);
     for (let index = 0; index < ops.length; index++) {
+      if (endsSlice(index)) yield;
       const err = multi.perform(ops[index] as WriteOp);
       if (err !== ErrorCode.OK) return multi.fail({ partCount: ops.length, failedAt: index, err });
     }
@@ -166,9 +207,11 @@ export class Prepare {
    * Prepares a closeSession without checking the session. Both expiry and an explicit close arrive here, and a second
    * close has no effect.
    */
-  #closeSession(header: TxnHeader): TxnBody {
-    const paths2Delete = this.#records.endSession(header.clientId, header.zxid);
-    return this.#draft.write({ type: OpCode.closeSession, paths2Delete });
+  *#closeSession(): Slices<TxnBody> {
+    const { header, writer } = this.#draft;
+    const listAt = writer.claim(4);
+    writer.setInt(listAt, yield* this.#records.endSession(header.clientId, header.zxid, writer));
+    return { type: OpCode.closeSession, paths2Delete: pathList.read(new Reader(writer.bytes, listAt, writer.length)) };
   }
 
   #prepareReconfig(request: WriteRequest): TxnBody | number {

@@ -12,6 +12,7 @@ import {
   opName,
   readAcl,
 } from "@vivarium/core/protocol";
+import { endsSlice, runToEnd, type Slices } from "./slices.ts";
 
 /** A write from the request pipeline. `reader` holds the request record. */
 export interface WriteRequest {
@@ -122,8 +123,14 @@ export function readWriteOp(type: number, reader: Reader): WriteOp {
  * @throws ProtocolError if the request is malformed or has an operation that a multi does not allow
  */
 export function readMultiOps(reader: Reader): WriteOp[] {
+  return runToEnd(readMultiOpsInSlices(reader));
+}
+
+/** @see readMultiOps */
+export function* readMultiOpsInSlices(reader: Reader): Slices<WriteOp[]> {
   const ops: WriteOp[] = [];
   for (let header = MultiHeader.read(reader); !header.done; header = MultiHeader.read(reader)) {
+    if (endsSlice(ops.length)) yield;
     const op = readMultiOp(header.type, reader);
     if (op.nullPath) throw new ProtocolError("a null path in a multi");
     ops.push(op);

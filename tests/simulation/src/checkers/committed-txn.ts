@@ -28,7 +28,7 @@ export interface CommittedTxn {
 export function committedFrom(txn: Txn, digest: bigint | null, atMs: number): CommittedTxn {
   const { zxid, clientId: sessionId, cxid, type, time } = txn.header;
   const { body } = txn;
-  const deletedEphemerals = body.type === OpCode.closeSession ? body.paths2Delete : [];
+  const deletedEphemerals = body.type === OpCode.closeSession ? [...body.paths2Delete] : [];
   const effects = effectsOf(body, sessionId);
   return { zxid, sessionId, cxid, type, time, effects, errorCode: errorCodeOf(body), deletedEphemerals, digest, atMs };
 }

@@ -16,7 +16,7 @@ export interface Knobs {
 
 export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
 
-const SIZES: Readonly<Record<keyof InternalSizes, readonly number[]>> = {
+const SIZES: Readonly<Record<Exclude<keyof InternalSizes, `txnSlice${string}`>, readonly number[]>> = {
   // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
   // use-after-free.
   entryChunkBytes: [128, 512, 4096],
@@ -40,6 +40,10 @@ const SETTINGS: Readonly<Record<string, readonly number[]>> = {
   replicationMemoryLimit: [512, 4096, 32_768],
 };
 
+/** With these, most multis are prepared and applied in slices, and packets and faults arrive between the slices. */
+const TXN_SLICE_COUNTS = [1, 1, 2];
+const TXN_SLICE_PAUSES_MS = [0, 1, 5, 20];
+
 const COMMIT_LOG_COUNTS = [1, 2, 5, 20];
 
 /** The possible probabilities of changing each knob. Each run picks one, so some runs keep all defaults. */
@@ -53,7 +57,10 @@ export function drawKnobs(rng: Rng): Knobs {
         .filter(() => rng.chance(share))
         .map(([name, values]) => [name, rng.pick(values)]),
     );
-  return { sizes: draw(SIZES), settings: draw(SETTINGS), ...draw({ commitLogCount: COMMIT_LOG_COUNTS }) };
+  const knobs = { sizes: draw(SIZES), settings: draw(SETTINGS), ...draw({ commitLogCount: COMMIT_LOG_COUNTS }) };
+  if (!rng.chance(share)) return knobs;
+  const slices = { txnSliceCount: rng.pick(TXN_SLICE_COUNTS), txnSlicePauseMs: rng.pick(TXN_SLICE_PAUSES_MS) };
+  return { ...knobs, sizes: { ...knobs.sizes, ...slices } };
 }
 
 export function describeKnobs({ sizes, settings, ...others }: Knobs): string {

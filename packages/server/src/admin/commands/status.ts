@@ -14,10 +14,11 @@ import { connections } from "./clients.ts";
 import { CHANGES_COUNTERS, type Command, type CommandContext, type Data, SHOWS_STATUS } from "./command.ts";
 
 export const statusCommands: readonly Command[] = [
-  { names: ["ruok"], access: SHOWS_STATUS, run: () => ({}) },
+  { names: ["ruok"], access: SHOWS_STATUS, isHealthCheck: true, run: () => ({}) },
   {
     names: ["is_read_only", "isro"],
     access: SHOWS_STATUS,
+    isHealthCheck: true,
     run: (_, { status }) => ({ read_only: status.serverState === "read-only" }),
   },
   { names: ["configuration", "conf", "config"], access: SHOWS_STATUS, run: (_, { status }) => configuration(status) },
@@ -49,7 +50,10 @@ export const statusCommands: readonly Command[] = [
     names: ["monitor", "mntr"],
     access: SHOWS_STATUS,
     always: true,
-    run: ({ status }) => Object.fromEntries([...monitorLines(status)].map(({ name, value }) => [name, value])),
+    async run({ status }) {
+      await status.server?.barrier.opened();
+      return Object.fromEntries([...monitorLines(status)].map(({ name, value }) => [name, value]));
+    },
   },
   { names: ["server_stats", "srvr"], access: SHOWS_STATUS, run: serverStats },
   {

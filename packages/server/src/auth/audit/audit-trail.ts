@@ -1,6 +1,7 @@
 import type { Reader } from "@vivarium/core/jute";
 import { type Id, sessionHex } from "@vivarium/core/protocol";
 import type { AuthRegistry, TxnResult } from "../../tree/index.ts";
+import { endsSlice, type Slices } from "../../tree/index.ts";
 import type { AuditEvent } from "./audit-event.ts";
 import { type AuditedRequest, eventsOf, readAudited } from "./audited-write.ts";
 
@@ -77,11 +78,15 @@ export class AuditTrail {
   }
 
   /** Records the ephemeral nodes that were deleted when a session ended. */
-  sessionEnded(sessionId: bigint, paths: readonly string[]): void {
+  *sessionEnded(sessionId: bigint, paths: Iterable<string>): Slices {
     const { serverUser: user, record } = this.#options;
     const operation = "ephemeralZNodeDeletionOnSessionCloseOrExpire";
     const session = `0x${sessionHex(sessionId)}`;
-    for (const znode of paths) record({ session, user, operation, znode, result: "success" });
+    let count = 0;
+    for (const znode of paths) {
+      if (endsSlice(count++)) yield;
+      record({ session, user, operation, znode, result: "success" });
+    }
   }
 
   serverStarted(): void {

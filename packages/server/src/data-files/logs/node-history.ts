@@ -140,7 +140,7 @@ export class NodeHistory {
   #applyOne(body: TxnBody, header: TxnHeader): NodeChange[] {
     if (body.type === OpCode.closeSession) {
       const isOwnedBySession =
-        body.paths2Delete.includes(this.#path) || (this.#owner !== 0n && this.#owner === header.clientId);
+        [...body.paths2Delete].includes(this.#path) || (this.#owner !== 0n && this.#owner === header.clientId);
       return isOwnedBySession ? [this.#change(header, "deleted", null, true)] : [];
     }
     if (!("path" in body) || body.path !== this.#path) return [];

@@ -41,7 +41,7 @@ export function isSelected({ header, body, digest }: Txn, selection: Selection):
 const partsOf = (body: TxnBody): readonly TxnBody[] => ("txns" in body ? [body, ...body.txns] : [body]);
 
 function pathsOf(body: TxnBody): readonly string[] {
-  if ("paths2Delete" in body) return body.paths2Delete;
+  if ("paths2Delete" in body) return [...body.paths2Delete];
   return "path" in body ? [body.path] : [];
 }
 

@@ -53,7 +53,7 @@ function bodyText(body: TxnBody): string {
   if ("txns" in body) return `${name} [${body.txns.map(bodyText).join("; ")}]`;
   if ("err" in body) return `${name} ${errorName(body.err)}`;
   if ("timeOut" in body) return `${name} ${body.timeOut} ms`;
-  if ("paths2Delete" in body) return [name, ...body.paths2Delete.map(pathText)].join(" ");
+  if ("paths2Delete" in body) return [name, ...Array.from(body.paths2Delete, (path) => pathText(path))].join(" ");
   const data = "data" in body ? ` ${dataText(body.data)}` : "";
   const version = "version" in body ? ` version ${body.version}` : "";
   const ephemeral = "ephemeral" in body && body.ephemeral ? " ephemeral" : "";
