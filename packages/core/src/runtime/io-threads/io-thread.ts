@@ -1,4 +1,3 @@
-import type { EventLoopUtilization } from "node:perf_hooks";
 import type { Worker } from "node:worker_threads";
 import { errorMessage, invariant, unreachable } from "../../base/index.ts";
 import type { Connection, Listener, ListenOptions } from "../network.ts";
@@ -76,10 +75,6 @@ export class IoThread {
     this.#worker.on("error", (error) => this.#fail(`crashed: ${errorMessage(error)}`, error));
     this.#worker.on("exit", (code) => this.#fail(`exited unexpectedly with code ${code}`));
     this.#watchdog = setInterval(() => this.#checkForHang(), hangTimeoutMs / HANG_TICKS).unref();
-  }
-
-  get utilization(): EventLoopUtilization {
-    return this.#worker.performance.eventLoopUtilization();
   }
 
   /** Runs an operation in the thread. Rejects with its error, or if the thread is gone. */

@@ -1,4 +1,3 @@
-import type { EventLoopUtilization } from "node:perf_hooks";
 import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "../network.ts";
 import { canSharePort, NodeNetwork } from "../node-network.ts";
 import { IoThread } from "./io-thread.ts";
@@ -86,11 +85,6 @@ export class ThreadedNetwork implements Network {
   /** Passes a clone of `message` to `onRequest` in each thread, and returns their results. */
   request(message: unknown): Promise<unknown[]> {
     return Promise.all(this.#threads.map((thread) => thread.call({ name: "request", message })));
-  }
-
-  /** Returns each thread's event-loop utilization since its start. */
-  utilization(): EventLoopUtilization[] {
-    return this.#threads.map((thread) => thread.utilization);
   }
 
   /**
