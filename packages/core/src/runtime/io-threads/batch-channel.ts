@@ -19,6 +19,8 @@ export interface Batch<Message> {
 }
 
 export interface BatchChannelOptions<Outgoing, Incoming> {
+  /** A batch is posted early when it has this many records. Default: no limit. */
+  readonly maxRecords?: number;
   /** Passes a batch to the other side's `receive`. */
   post(batch: Batch<Outgoing>): void;
   /** Calls back when the records that are being produced now should be posted. */
@@ -42,6 +44,7 @@ export class BatchChannel<Outgoing, Incoming> {
   #bytes = new Uint8Array(BATCH_BYTES);
   #view = new DataView(this.#bytes.buffer);
   #length = 0;
+  #records = 0;
   #messages: Outgoing[] = [];
   #isFlushDue = false;
 
@@ -89,13 +92,16 @@ export class BatchChannel<Outgoing, Incoming> {
         throwLater(error);
       }
     }
+    if (buffer.byteLength < BATCH_BYTES) return;
     if (this.#spareBuffers.length < MAX_SPARE_BUFFERS) this.#spareBuffers.push(buffer);
     else freeMemory(new Uint8Array(buffer));
   }
 
   #beginRecord(kind: RecordKind, id: number, size: number): void {
     const bodyBytes = kind === RecordKind.data ? size : 0;
-    if (this.#length + HEADER_BYTES + bodyBytes > BATCH_BYTES) this.#post();
+    const isFull = this.#length + HEADER_BYTES + bodyBytes > BATCH_BYTES;
+    if (isFull || this.#records === this.#options.maxRecords) this.#post();
+    this.#records++;
     const at = this.#length;
     this.#view.setUint8(at, kind);
     this.#view.setInt32(at + 1, id, true);
@@ -112,13 +118,24 @@ export class BatchChannel<Outgoing, Incoming> {
   };
 
   #post(): void {
-    const batch = { buffer: this.#bytes.buffer, length: this.#length, messages: this.#messages };
-    const buffer = this.#spareBuffers.pop() ?? new ArrayBuffer(BATCH_BYTES);
-    this.#bytes = new Uint8Array(buffer);
-    this.#view = new DataView(buffer);
+    const batch = { buffer: this.#takeBuffer(), length: this.#length, messages: this.#messages };
     this.#length = 0;
+    this.#records = 0;
     this.#messages = [];
     this.#options.post(batch);
+  }
+
+  /**
+   * Returns a buffer with the current records. A stalled receiver returns no buffers, and small batches are then copied,
+   * so that each batch that waits for it takes at most twice the size of its records.
+   */
+  #takeBuffer(): ArrayBuffer {
+    const { buffer } = this.#bytes;
+    const spare = this.#spareBuffers.pop();
+    if (spare === undefined && this.#length < BATCH_BYTES / 2) return buffer.slice(0, this.#length);
+    this.#bytes = new Uint8Array(spare ?? new ArrayBuffer(BATCH_BYTES));
+    this.#view = new DataView(this.#bytes.buffer);
+    return buffer;
   }
 }
 

@@ -1,4 +1,5 @@
 import { invariant, unreachable } from "../../base/index.ts";
+import { acceptPriority } from "../accept-priority.ts";
 import type { Handshake } from "../handshake.ts";
 import type { Connection, Listener } from "../network.ts";
 import { NodeNetwork } from "../node-network.ts";
@@ -15,6 +16,8 @@ import { SocketRelay } from "./socket-relay.ts";
 
 /** Connection IDs wrap around here, which keeps them small integers. */
 const MAX_CONNECTION_ID = 2 ** 30 - 1;
+/** A long turn posts its input in parts of this size, so that the main thread works while this thread still reads. */
+const MAX_BATCH_RECORDS = 128;
 
 /** What the entry module of an I/O thread receives. */
 export interface IoThreadContext {
@@ -54,7 +57,8 @@ export function runIoThread(setUp: SetUp): void {
     parentPort.postMessage(batch, [batch.buffer]);
   };
   const loop = new IoThreadLoop({ index, data, setUp, post });
-  parentPort.on("message", (batch: Batch<ToIoThread>) => loop.channel.receive(batch));
+  // Writing is most of a turn's work. Deferring it lets a busy thread accept a burst of connections quickly.
+  parentPort.on("message", (batch: Batch<ToIoThread>) => acceptPriority.defer(() => loop.channel.receive(batch)));
 }
 
 interface IoThreadLoopOptions extends Pick<IoThreadContext, "index" | "data"> {
@@ -78,6 +82,7 @@ class IoThreadLoop {
     this.#options = options;
     this.channel = new BatchChannel({
       post: options.post,
+      maxRecords: MAX_BATCH_RECORDS,
       // Each socket is read in a callback of its own, so a batch ends with the event-loop turn.
       defer: (flush) => setImmediate(flush),
       onData: (id, bytes) => this.#relays.get(id)?.write(bytes),

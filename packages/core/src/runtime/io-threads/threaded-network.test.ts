@@ -3,6 +3,7 @@ import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import net from "node:net";
+import { platform } from "node:process";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import {
@@ -288,12 +289,33 @@ test("two networks share a port only if that is requested", { skip: !canSharePor
   assert.deepEqual(race.map(({ status }) => status).sort(), ["fulfilled", "rejected"]);
 });
 
+/** The start of a program that runs in a child process. */
+const START_NETWORK = `
+    import { ThreadedNetwork } from ${JSON.stringify(new URL("./threaded-network.js", import.meta.url))};
+    const network = await ThreadedNetwork.start({ threads: 1, entry: new URL(${JSON.stringify(entry)}), onFatal() {} });`;
+
 test("a thread keeps the process alive only while it has a listener or a connection", async () => {
   const script = `
-    import { ThreadedNetwork } from ${JSON.stringify(new URL("./threaded-network.js", import.meta.url))};
-    const network = await ThreadedNetwork.start({ threads: 1, entry: new URL(${JSON.stringify(entry)}), onFatal() {} });
+    ${START_NETWORK}
     const listener = await network.listen({ host: "${host}", port: 0 }, () => {});
     setTimeout(() => listener.close().then(() => console.log("closed")), 1).unref();`;
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script]);
   assert.equal(stdout, "closed\n");
+});
+
+test("a connection that would use a spare descriptor is reported to onError", {
+  skip: platform !== "linux",
+}, async () => {
+  // The limit is 256, so descriptors from 192 on are spare.
+  const script = `
+    import { openSync } from "node:fs";
+    ${START_NETWORK}
+    const report = (outcome) => process.stdout.write(outcome, () => process.exit());
+    const options = { host: "${host}", port: 0, spareDescriptors: 64, onError: ({ message }) => report(message) };
+    const { port } = await network.listen(options, () => report("accepted"));
+    while (openSync("/dev/null") < 200);
+    network.connect({ host: "${host}", port });`;
+  const command = 'ulimit -n 256 && exec "$0" --input-type=module -e "$1"';
+  const { stdout } = await promisify(execFile)("sh", ["-c", command, process.execPath, script]);
+  assert.match(stdout, /few file descriptors left/);
 });
