@@ -5,8 +5,8 @@ import { allRounds, type RunContext, type Suite } from "../suite.ts";
 import type { RunningServer } from "../target.ts";
 import { recordStall, withServer } from "../with-server.ts";
 
-export const unpipelined = { connections: 500, window: 1, sizeBytes: 1024 };
-const mixed = { ...unpipelined, readPercent: 67 };
+export const oneInFlight = { connections: 500, window: 1, sizeBytes: 1024 };
+const mixed = { ...oneInFlight, readPercent: 67 };
 const MIXED_KEY = "ensemble.500.mixed";
 
 export const connections: Suite = {
@@ -56,7 +56,7 @@ async function measureReadsAndWrites(
   for (const [name, readPercent] of Object.entries({ reads: 100, writes: 0 })) {
     const metric = { key: `${key}.${name}`, title: `${title}: ${name}` };
     const result = await loadServers(context, metric.title, servers, {
-      ...unpipelined,
+      ...oneInFlight,
       connections: count,
       readPercent,
     });

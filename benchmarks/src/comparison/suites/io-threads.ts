@@ -5,10 +5,10 @@ import { halfTheRounds, inOrderOfRound, type RunContext, type Suite } from "../s
 import type { RunningServer } from "../target.ts";
 import { withServer } from "../with-server.ts";
 import { buildZkload, type Load, type LoadedServer } from "../zkload.ts";
-import { unpipelined } from "./connections.ts";
+import { oneInFlight } from "./connections.ts";
 import { CLIENT_CERTIFICATE, withSecureServer } from "./tls.ts";
 
-const reads = { ...unpipelined, readPercent: 100 };
+const reads = { ...oneInFlight, readPercent: 100 };
 
 /** Compares two Vivarium servers that differ only in `ioThreads`. One is idle while the other is measured. */
 export const ioThreads: Suite = {
