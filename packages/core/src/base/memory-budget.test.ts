@@ -9,6 +9,7 @@ interface Holder {
   protectedBytes?: number;
   isProgressing?: boolean;
   isEstablished?: boolean;
+  inTransitBytes?: number;
   isFixed?: boolean;
 }
 
@@ -47,6 +48,8 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
     ],
     [1],
   ],
+  ["a small consumer before one whose output is in transit", [{ bytes: 90, inTransitBytes: 88 }, { bytes: 20 }], [1]],
+  ["output in transit if little else is held", [{ bytes: 100, inTransitBytes: 100 }, { bytes: 2 }], [0]],
   ["an established consumer that is far larger", [{ bytes: 90, isEstablished: true }, { bytes: 20 }], [0]],
   ["an unprotected consumer first", [{ bytes: 70, protectedBytes: 70 }, { bytes: 40 }], [1]],
   [
@@ -77,6 +80,7 @@ for (const [title, holders, expected] of CASES) {
         owner,
         protectedBytes,
         isProgressing: () => holder.isProgressing === true,
+        inTransitBytes: () => holder.inTransitBytes ?? 0,
         isEstablished: () => holder.isEstablished === true,
       } as const;
       const isOpen = budget.open(isFixed ? consumer : { ...consumer, shed: () => shed.push(i) }).charge(bytes);

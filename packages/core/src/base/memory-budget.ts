@@ -19,6 +19,12 @@ const MIN_SHEDDABLE_SHARE = 1 / 4;
  */
 const ESTABLISHED_WEIGHT = 1 / 4;
 
+/**
+ * The weight of output that is on its way to an I/O thread. Without I/O threads the kernel would already have taken it,
+ * so it says little about the client. It is not 0, so that a flood of such output is still traced to its owner.
+ */
+const IN_TRANSIT_WEIGHT = 1 / 32;
+
 /** Something whose buffers a client or a peer can grow: a connection, an event stream, a learner's queue. */
 export interface MemoryConsumer {
   readonly kind: MemoryKind;
@@ -42,6 +48,11 @@ export interface MemoryConsumer {
    * false.
    */
   isEstablished?(): boolean;
+  /**
+   * The part of the consumer's bytes that waits for an I/O thread, and not for the remote party. It counts fully towards
+   * the limit, but hardly when choosing what to shed. Default 0.
+   */
+  inTransitBytes?(): number;
   /**
    * Drops the consumer's buffers, usually by closing the connection. The account is already closed. This is called from
    * inside `charge` or `set` of any account, so it must defer work that is not re-entrant. A consumer without this
@@ -228,7 +239,9 @@ function chooseVictim(accounts: Iterable<Account>): Account | undefined {
 }
 
 function weightOf({ consumer, bytes }: Account): number {
-  return consumer.isEstablished?.() === true ? ESTABLISHED_WEIGHT * bytes : bytes;
+  const inTransitBytes = Math.min(bytes, consumer.inTransitBytes?.() ?? 0);
+  const weight = bytes - inTransitBytes + IN_TRANSIT_WEIGHT * inTransitBytes;
+  return consumer.isEstablished?.() === true ? ESTABLISHED_WEIGHT * weight : weight;
 }
 
 function accountsOfLargestOwner(accounts: readonly Account[]): Account[] {

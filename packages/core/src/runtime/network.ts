@@ -54,6 +54,8 @@ export interface Connection {
    * own copy of buffered output. It can grow without a callback. Only the connections of I/O threads have it.
    */
   readonly heldBytes?: number;
+  /** Whether `bufferedBytes` wait for an I/O thread, and not for the peer to read. */
+  readonly isOutputInTransit?: boolean;
   /** The TLS version and peer certificate. Set by the connection's TLS handshake, if it had one. */
   security?: Security;
   /** True if the remote address did not come from resolving the peer's host name, so it does not identify the peer. */

@@ -99,6 +99,12 @@ export class ConnectionMemory implements MemoryConsumer {
     return this.#host.clock.monotonicMs() - this.#openedMs >= ESTABLISHED_MS;
   }
 
+  inTransitBytes(): number {
+    const { socket, sendBuffer } = this.#connection;
+    if (socket.isOutputInTransit !== true) return 0;
+    return (this.#isTls ? 2 : 1) * sendBuffer.socketBytes + socket.bufferedBytes;
+  }
+
   shed(): void {
     this.#connection.shed();
   }

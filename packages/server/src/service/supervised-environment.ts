@@ -153,6 +153,10 @@ class SupervisedConnection implements Connection {
     return this.#connection.heldBytes ?? 0;
   }
 
+  get isOutputInTransit(): boolean {
+    return this.#connection.isOutputInTransit === true;
+  }
+
   write(bytes: Uint8Array): boolean {
     return this.#connection.write(bytes);
   }

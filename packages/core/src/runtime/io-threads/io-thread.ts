@@ -138,6 +138,8 @@ export class IoThread {
         return this.#acceptors.get(message.listenerId)?.options.onError?.(errorFrom(message.error));
       case "ready":
         return this.#connections.get(message.id)?.receiveReady(message.security);
+      case "blocked":
+        return this.#connections.get(message.id)?.receiveBlocked();
       case "ended":
         return this.#connections.get(message.id)?.receiveEnd();
       case "closed":

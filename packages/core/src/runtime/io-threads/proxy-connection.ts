@@ -46,6 +46,7 @@ export class ProxyConnection implements Connection {
   #isPaused = false;
   #unconfirmedOutputBytes = 0;
   #needsDrain = false;
+  #isBlocked = false;
   #unconfirmedInputBytes = 0;
   /** Input that waits for `resume`, in one buffer, because many tiny chunks would take far more memory. */
   #heldInput = NO_BYTES;
@@ -72,6 +73,10 @@ export class ProxyConnection implements Connection {
 
   get heldBytes(): number {
     return this.#heldInput.length + this.bufferedBytes;
+  }
+
+  get isOutputInTransit(): boolean {
+    return this.#needsDrain && !this.#isBlocked;
   }
 
   write(bytes: Uint8Array): boolean {
@@ -130,7 +135,12 @@ export class ProxyConnection implements Connection {
     else this.#deliver(this.#zeroCopyReads ? bytes : bytes.slice());
   }
 
+  receiveBlocked(): void {
+    this.#isBlocked = true;
+  }
+
   receiveConfirmation(sizeBytes: number): void {
+    this.#isBlocked = false;
     this.#unconfirmedOutputBytes -= sizeBytes;
     // The I/O thread does not confirm a remainder below CONFIRM_BYTES.
     if (!this.#needsDrain || this.#unconfirmedOutputBytes >= CONFIRM_BYTES) return;

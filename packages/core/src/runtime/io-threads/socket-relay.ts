@@ -35,6 +35,7 @@ export class SocketRelay {
   readonly #channel: SocketRelayOptions["channel"];
   #unconfirmedInputBytes = 0;
   #unconfirmedOutputBytes = 0;
+  #isBlocked = false;
   #isEnded = false;
 
   constructor({ id, connection, channel, onGone }: SocketRelayOptions) {
@@ -84,7 +85,9 @@ export class SocketRelay {
       if (connection.bufferedBytes > 0) writeBuffer = null;
     }
     // Below its high-water mark a socket never calls `onDrain`, so such output is confirmed now.
-    if (hasSpace || connection.bufferedBytes === 0) this.#confirmOutput();
+    if (hasSpace || connection.bufferedBytes === 0) return this.#confirmOutput();
+    if (!this.#isBlocked) this.#channel.sendMessage({ type: "blocked", id: this.#id });
+    this.#isBlocked = true;
   }
 
   receiveConfirmation(sizeBytes: number): void {
@@ -112,5 +115,6 @@ export class SocketRelay {
     if (this.#unconfirmedOutputBytes < CONFIRM_BYTES) return;
     this.#channel.sendConfirmation(this.#id, this.#unconfirmedOutputBytes);
     this.#unconfirmedOutputBytes = 0;
+    this.#isBlocked = false;
   }
 }

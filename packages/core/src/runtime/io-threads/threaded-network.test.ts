@@ -140,6 +140,20 @@ test("data, the end of the stream and a clean close wait for resume, in that ord
   assert.deepEqual(events, ["data", "end", "close null"]);
 });
 
+test("output is in transit until the I/O thread finds that the client does not read it", async (t) => {
+  const { connect, pollUntil } = await start(t);
+  const { client, server } = await connect();
+  for (let round = 0; round < 2; round++) {
+    client.pause();
+    server.write(new Uint8Array(48 << 20));
+    assert.equal(server.isOutputInTransit, true);
+    await pollUntil(() => server.isOutputInTransit === false);
+    assert.ok(server.bufferedBytes > 0);
+    client.resume();
+    await pollUntil(() => server.bufferedBytes === 0);
+  }
+});
+
 test("output to a client that does not read is buffered until it drains, and arrives intact", async (t) => {
   const { connect, poll } = await start(t);
   const { client, server } = await connect();
