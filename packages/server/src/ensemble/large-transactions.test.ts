@@ -211,6 +211,19 @@ test("a server that stops during a close completes it and replies", async () => 
   assert.equal(writer.replyTo(xid)?.err, 0);
 });
 
+test("a multi succeeds although its session moves to the leader while it is being prepared", async () => {
+  const target = await member(({ followers }) => followers[0]);
+  const { ensemble } = target;
+  const writer = await writerOf(target);
+  const resumed = await ensemble.connect(ensemble.leader);
+  const xid = writer.send(createAll("n"));
+  await target.run(2 * PAUSE_MS);
+  resumed.sendConnectRequest({ ...writer.session, timeOut: 20_000 });
+  await until(target, () => writer.isClosed || writer.replyTo(xid) !== undefined);
+  assert.equal(await childCount(target, resumed), NODES);
+  await target.end();
+});
+
 test("a follower that loses its leader during a multi completes it", async () => {
   const target = await member(({ followers }) => followers[0]);
   const { ensemble } = target;

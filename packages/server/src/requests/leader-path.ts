@@ -124,14 +124,19 @@ export class LeaderPath implements WritePath {
   readonly #laterCommits = new Fifo<{ afterZxid: Zxid; atMs: number }>();
   #proposedZxid: Zxid = -1;
   #committedZxid: Zxid = -1;
-  /** True while a large transaction is being prepared in slices. */
-  #isPreparing = false;
+  readonly #checkSession: NonNullable<LeaderPathOptions["checkSession"]>;
+  /**
+   * Set while a transaction is being prepared in slices: the results of its session checks, from before the first slice. The
+   * session may move or expire between two slices, but a write that has passed the fence must not fail for that reason.
+   */
+  #preparing: { readonly ephemeralErr: number; readonly otherErr: number } | null = null;
   #isApplying = false;
   #isStopped = false;
 
   constructor(server: LeaderPathHost, options: LeaderPathOptions) {
     const { replication, sessions, crc32, applied = () => {} } = options;
     const check = options.checkSession ?? (({ sessionId, owner }: OwnedWrite) => sessions.check(sessionId, owner));
+    this.#checkSession = check;
     this.#server = server;
     this.#replication = replication;
     this.#sessions = sessions;
@@ -168,7 +173,10 @@ export class LeaderPath implements WritePath {
           if (kind === "hard") stats.recordQuotaExceeded(path);
           log.warn(`a ${kind} quota is exceeded`, { path });
         },
-        checkSession: (request, isEphemeral) => check(request as OwnedWrite, isEphemeral),
+        checkSession: (request, isEphemeral) => {
+          if (this.#preparing === null) return check(request as OwnedWrite, isEphemeral);
+          return isEphemeral ? this.#preparing.ephemeralErr : this.#preparing.otherErr;
+        },
       },
       nextZxid: () => replication.nextZxid(),
       reconfig: config.reconfigEnabled
@@ -231,9 +239,9 @@ export class LeaderPath implements WritePath {
     const { clock, stats } = this.#server;
     stats.pipeline.writesSubmitted++;
     const startMs = clock.monotonicMs();
-    this.#isPreparing = true;
+    this.#preparing = { ephemeralErr: this.#checkSession(write, true), otherErr: this.#checkSession(write, false) };
     const prepared = yield* this.#prepare.prepareInSlices(write, nowMs);
-    this.#isPreparing = false;
+    this.#preparing = null;
     const tookMs = clock.monotonicMs() - startMs;
     stats.pipeline.prepareTime.add(tookMs);
     if (write.type === OpCode.closeSession) stats.pipeline.closeSessionPrepareTime.add(tookMs);
@@ -313,7 +321,7 @@ export class LeaderPath implements WritePath {
    */
   sync(connection: ClientConnection, request: PendingRequest): boolean {
     // A session that resumes does not wait at the barrier, and the write that is being prepared may be its own.
-    if (this.#isPreparing) this.#server.barrier.finishSlices();
+    if (this.#preparing !== null) this.#server.barrier.finishSlices();
     const done = (): void => {
       if (connection.state === "open") this.#server.dispatcher.synced(connection, request);
       this.#server.endOfTurn();

@@ -49,7 +49,7 @@ for (const [source, czxidOf] of Object.entries(CZXIDS)) {
     };
     const remove = () => {
       const [child] = children.splice(random.int(3) === 0 ? 0 : random.int(children.length), 1);
-      fixture.changes.remove((child as Child).id);
+      fixture.remove((child as Child).id);
     };
     for (const size of [100, 600, 3000, 1200, 300, 2000, 260, 200, 600, 0]) {
       while (children.length !== size) {
@@ -98,7 +98,7 @@ for (const [source, czxidOf] of Object.entries(LOADED_CZXIDS)) {
     children.push({ id: fixture.add("/p/late", "", { zxid: 700 }), czxid: 700, name: "late" });
     const ids = children.sort(byKey).map(({ id }) => id);
     assert.deepEqual(listAfter(fixture, parent, -1, ""), ids);
-    for (const id of ids) fixture.changes.remove(id);
+    for (const id of ids) fixture.remove(id);
     assert.equal(childIndex.bytes, 0);
   });
 }
@@ -116,7 +116,7 @@ for (const [title, indexesChildren, count, nameLength, isIndexed] of [
     const ids = names.map((name) => fixture.add(`/p/${name}`));
     assert.equal(fixture.parts.childIndex.bytes > 0, isIndexed);
     assert.deepEqual(listAfter(fixture, parent, -1, ""), [...ids].reverse());
-    for (const id of ids) fixture.changes.remove(id);
+    for (const id of ids) fixture.remove(id);
     assert.equal(fixture.parts.childIndex.bytes, 0);
   });
 }

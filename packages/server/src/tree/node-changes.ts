@@ -4,7 +4,6 @@ import type { Hints } from "./hints.ts";
 import { LARGE_DATA_BYTES } from "./node-extras.ts";
 import type { NodeId, NodeMemory } from "./node-memory.ts";
 import type { NodeParts } from "./node-parts.ts";
-import { copyPath, pathLength } from "./node-path.ts";
 import * as at from "./node-record.ts";
 
 /** The zxid and time of a change, from the transaction header. */
@@ -61,13 +60,13 @@ export class NodeChanges {
     this.#parts.childIndex.added(id);
   }
 
-  /** Removes a node without children. It updates the parent's child count, but not its cversion or pzxid. */
-  remove(id: NodeId): void {
+  /**
+   * Removes a node without children, whose path is `path[0, pathEnd)`. It updates the parent's child count, but not its
+   * cversion or pzxid.
+   */
+  remove(id: NodeId, path: Uint8Array, pathEnd: number): void {
     const { index, digests, cells, links, nodes } = this.#parts;
     const memory = this.#memory;
-    const pathEnd = pathLength(memory, id);
-    const path = memory.scratch(pathEnd);
-    copyPath(memory, id, path, 0);
     index.remove(path, 0, pathEnd, id);
     memory.removals++;
     this.#parts.highCounters.removing(id);

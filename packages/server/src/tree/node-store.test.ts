@@ -93,7 +93,7 @@ test("stat returns the values that clients see", () => {
     numChildren: 2,
     pzxid: 10,
   });
-  changes.remove(container);
+  fixture.remove(container);
   changes.setChildrenChanged(a, 2, 11);
   assert.equal(nodes.stat(a).cversion, 3);
   assert.equal(nodes.stat(session).ephemeralOwner, 0x1000abcdef00001n);
@@ -125,7 +125,7 @@ test("random creates, deletes and updates of all sizes match a Map", () => {
       fixture.add(path, data, { zxid: 5 });
       expected.set(path, data);
     } else if (next(2) === 0) {
-      changes.remove(id);
+      fixture.remove(id);
       expected.delete(path);
     } else {
       changes.setData(id, encoder.encode(data), 0, { zxid: 5, time: 1000 });

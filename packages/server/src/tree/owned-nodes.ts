@@ -37,6 +37,8 @@ export class OwnedNodes {
   readonly #bySession = new Map<bigint, Ephemerals>();
   readonly #memory: NodeMemory;
   readonly #noEphemerals: Ephemerals;
+  /** The session that most recently lost a node. */
+  #lastShrunk: Ephemerals;
   #ephemeralCount = 0;
 
   constructor({ nodes, memory }: { nodes: NodeStore; memory: NodeMemory }) {
@@ -44,6 +46,7 @@ export class OwnedNodes {
     this.containers = new NodeList(memory);
     this.ttls = new NodeList(memory);
     this.#noEphemerals = { sessionId: 0n, nodes: new NodeList(memory), pathBytes: 0 };
+    this.#lastShrunk = this.#noEphemerals;
     this.#nodes = nodes;
   }
 
@@ -85,10 +88,10 @@ export class OwnedNodes {
   }
 
   /** Call before a node is removed. */
-  removing(id: NodeId): void {
+  removing(id: NodeId, pathLength: number): void {
     switch (this.#nodes.kind(id)) {
       case Kind.ephemeral:
-        this.#removeEphemeral(id);
+        this.#removeEphemeral(id, pathLength);
         break;
       case Kind.container:
         this.containers.delete(id);
@@ -141,10 +144,15 @@ export class OwnedNodes {
     this.#ephemeralCount++;
   }
 
-  #removeEphemeral(id: NodeId): void {
-    const owned = this.#bySession.get(this.#nodes.owner(id)) ?? unreachable("an ephemeral is listed under its session");
+  #removeEphemeral(id: NodeId, pathLength: number): void {
+    // A closing session removes its nodes from first to last, which needs neither a bigint nor a lookup.
+    const owned =
+      this.#lastShrunk.nodes.first === id
+        ? this.#lastShrunk
+        : (this.#bySession.get(this.#nodes.owner(id)) ?? unreachable("an ephemeral is listed under its session"));
+    this.#lastShrunk = owned;
     owned.nodes.delete(id);
-    owned.pathBytes -= writtenPathBytes(this.#nodes.pathLength(id));
+    owned.pathBytes -= writtenPathBytes(pathLength);
     this.#ephemeralCount--;
     if (owned.nodes.size === 0) this.#bySession.delete(owned.sessionId);
   }

@@ -200,8 +200,11 @@ export class Znodes {
     if (node === NONE) return ErrorCode.NONODE;
     const aclId = nodes.aclId(node);
     const dataLength = Math.max(0, nodes.dataLength(node));
-    this.removeDescendants(node);
-    this.#removeNode(node);
+    if (nodes.firstChild(node) !== NONE) {
+      this.removeDescendants(node);
+      this.#writePath(path);
+    }
+    this.#removeNode(node, pathEnd);
     this.quotas.deleted(path, dataLength);
     if (path === ROLES_PATH) this.#rolesChanged(zxid);
     this.recorder?.changed(EventType.NodeDeleted, path, zxid, aclId, nodes.aclId(parent));
@@ -241,16 +244,17 @@ export class Znodes {
       const path = nodes.path(leaf);
       const dataLength = Math.max(0, nodes.dataLength(leaf));
       const aclId = nodes.aclId(leaf);
-      this.#removeNode(leaf);
+      this.#removeNode(leaf, this.#writePath(path));
       this.acls.release(aclId);
       this.quotas.deleted(path, dataLength);
     }
   }
 
-  #removeNode(node: NodeId): void {
+  /** Removes the node whose path is in the scratch buffer. */
+  #removeNode(node: NodeId, pathEnd: number): void {
     for (const walk of this.walks) walk.removing(node);
-    this.owned.removing(node);
-    this.#changes.remove(node);
+    this.owned.removing(node, pathEnd);
+    this.#changes.remove(node, this.#path, pathEnd);
     if (node === this.#lastParent.id) this.#lastParent.id = NONE;
     this.#loader = undefined;
   }

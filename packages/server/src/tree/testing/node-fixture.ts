@@ -26,4 +26,9 @@ export class NodeFixture {
     this.changes.initStat(id, aclId, owner, { zxid, time: 1000 }, crc);
     return id;
   }
+
+  remove(id: NodeId): void {
+    const path = encoder.encode(this.nodes.path(id));
+    this.changes.remove(id, path, path.length);
+  }
 }
