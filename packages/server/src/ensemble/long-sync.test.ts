@@ -25,10 +25,13 @@ async function start(learnerId: number, options: EnsembleOptions = {}) {
   });
   const { leader } = ensemble;
   const learner = ensemble.member(learnerId);
-  await learner.kill();
   const client = await ensemble.client(leader);
+  await learner.kill();
   client.sendBatch(...Array.from({ length: NODES }, (_, i) => create(`/n${i}`, { data: VALUE })));
   await ensemble.until("the nodes are created", () => client.replies.length === NODES);
+  // The committed log drops its oldest entries only when another one is added.
+  await client.call(setData("/n0", ""));
+  client.take();
   return { ensemble, leader, learner, link, client };
 }
 
@@ -72,7 +75,7 @@ for (const { name, learnerId, options, writeDelayMs = 0, latencyMs = 2 } of [
   {
     name: "an observer's SNAP sync from a follower to a slow disk",
     learnerId: 4,
-    options: { observers: 1, settings: { observerMasterPort: 2191 } },
+    options: { observers: 1, settings: { observerMasterPort: 2191, "observerMaster.sizeLimit": 0 } },
     writeDelayMs: 700,
   },
 ]) {
@@ -145,7 +148,7 @@ test("a learner gets a DIFF although clients overrun the committed log while the
   await learner.start();
   await ensemble.until("the leader reads its log", () => syncsInProgress() === 1);
   client.sendBatch(...Array.from({ length: NODES }, () => setData("/n0", "")));
-  await ensemble.until("the writes are committed", () => client.replies.length === 2 * NODES);
+  await ensemble.until("the writes are committed", () => client.replies.length === NODES);
   assert.equal(learner.role, null);
   await ensemble.waitUntilServing();
   assert.equal(leader.peer.status().stats.snapshotsSent, 0);

@@ -180,9 +180,11 @@ test("an observer that takes a fuzzy snapshot to a slower master raises no diges
   client.sendBatch(...paths.map((path) => setData(path, "new")));
   await ensemble.until("the writes are applied", () => client.replies.length === paths.length);
   network.heal(master.host, observer.host);
-  await ensemble.until("the snapshot has arrived", () => !observer.peer.database.isTreeDiscarded);
-  await ensemble.settle();
+  // The master fails while the observer stores its epoch, so the observer does not apply the writes behind the snapshot.
+  observer.disk.syncDelayMs = 20;
+  await ensemble.until("the snapshot is stored", () => (observer.peer.database.lastSnapshot?.zxid ?? 0) > 0);
   await master.kill();
+  observer.disk.syncDelayMs = 0;
   network.heal(observer.host, master.host);
   await ensemble.until("the observer serves", () => observer.role === "observer");
   await ensemble.settle();
