@@ -24,7 +24,7 @@ export interface WriteSnapshotOptions {
   unfinishedSuffix: string;
   /** Discards the snapshot if aborted before `onComplete` is called. */
   signal: AbortSignal;
-  /** Called after each write to the file, with its size. */
+  /** Called with the size of each write to the file, once the previous one has completed. */
   onWritten?(bytes: number): void;
   /** Called when the content is durable, just before the file is renamed. */
   onComplete(): void;
@@ -72,33 +72,50 @@ export async function writeSnapshot(
   }
 }
 
+/** Writes and syncs the file. One write and one sync may be in flight while the next chunks are serialized. */
 async function writeChunks(
   file: DiskFile,
   chunks: Chunks,
   { clock, signal, onWritten }: Pick<WriteSnapshotOptions, "clock" | "signal" | "onWritten">,
 ): Promise<void> {
-  const gathered = new Writer();
+  let [gathered, spare] = [new Writer(), new Writer()];
   const nextTurn = () => new Promise<void>((resolve) => clock.defer(resolve));
   let position = 0;
   let synced = 0;
-  for await (const chunk of chunks) {
-    signal.throwIfAborted();
-    gathered.raw(chunk);
-    if (gathered.length < internalSizes.snapshotWriteBytes) {
-      await nextTurn();
-      continue;
+  let [writing, syncing] = [Promise.resolve(), Promise.resolve()];
+  try {
+    for await (const chunk of chunks) {
+      signal.throwIfAborted();
+      gathered.raw(chunk);
+      if (gathered.length < internalSizes.snapshotWriteBytes) {
+        await nextTurn();
+        continue;
+      }
+      await writing;
+      if (position - synced >= SYNC_EVERY_BYTES) {
+        await syncing;
+        syncing = awaitedLater(file.datasync());
+        synced = position;
+      }
+      writing = awaitedLater(file.write(gathered.written(), position));
+      position += gathered.length;
+      onWritten?.(gathered.length);
+      [gathered, spare] = [spare, gathered];
+      gathered.reset();
     }
-    await file.write(gathered.written(), position);
-    position += gathered.length;
-    onWritten?.(gathered.length);
-    gathered.reset();
-    if (position - synced >= SYNC_EVERY_BYTES) {
-      await file.datasync();
-      synced = position;
-    }
+  } finally {
+    // The caller closes the file next.
+    await Promise.allSettled([writing, syncing]);
   }
+  await Promise.all([writing, syncing]);
   await file.write(gathered.written(), position);
   await file.datasync();
+}
+
+/** Keeps a failure from being reported as an unhandled rejection before the caller awaits the operation. */
+function awaitedLater(operation: Promise<void>): Promise<void> {
+  operation.catch(() => {});
+  return operation;
 }
 
 /**
