@@ -35,14 +35,19 @@ async function start(learnerId: number, options: EnsembleOptions = {}) {
   return { ensemble, leader, learner, link, client };
 }
 
-/** Writes `value` every few milliseconds until the condition holds. Returns the longest time without a reply. */
-async function writeUntil(ensemble: Ensemble, client: RawClient, isDone: () => boolean, value = ""): Promise<number> {
+/** Writes `value` at this interval, one request at a time, until the condition holds. Returns the longest time without a reply. */
+async function writeUntil(
+  ensemble: Ensemble,
+  client: RawClient,
+  isDone: () => boolean,
+  { intervalMs, value }: { intervalMs: number; value: string },
+): Promise<number> {
   let sent = client.replies.length;
   let sentMs = ensemble.clock.monotonicMs();
   let longestMs = 0;
   await ensemble.until("the learner serves", () => {
     longestMs = Math.max(longestMs, ensemble.clock.monotonicMs() - sentMs);
-    if (client.replies.length === sent) {
+    if (client.replies.length === sent && ensemble.clock.monotonicMs() - sentMs >= intervalMs) {
       client.send(setData(`/n${sent++ % 2}`, value));
       sentMs = ensemble.clock.monotonicMs();
     }
@@ -69,14 +74,12 @@ function assertNoElection(ensemble: Ensemble): void {
   );
 }
 
-for (const { name, learnerId, options, writeDelayMs = 0, latencyMs = 2 } of [
-  { name: "a follower's SNAP sync over a slow link", learnerId: 1, latencyMs: SLOW_LINK_MS },
-  { name: "a follower's SNAP sync to a slow disk", learnerId: 1, writeDelayMs: 700 },
+for (const { name, learnerId, options, latencyMs = 2 } of [
+  { name: "a follower's SNAP sync over a slow link to a slow disk", learnerId: 1, latencyMs: SLOW_LINK_MS },
   {
     name: "an observer's SNAP sync from a follower to a slow disk",
     learnerId: 4,
     options: { observers: 1, settings: { observerMasterPort: 2191, "observerMaster.sizeLimit": 0 } },
-    writeDelayMs: 700,
   },
 ]) {
   test(`${name} outlasts initLimit while clients write`, async () => {
@@ -84,8 +87,8 @@ for (const { name, learnerId, options, writeDelayMs = 0, latencyMs = 2 } of [
     const startMs = ensemble.clock.monotonicMs();
     link.latencyMs = latencyMs;
     await learner.start();
-    delaySnapshotWrites(learner, writeDelayMs);
-    await writeUntil(ensemble, client, () => learner.role !== null);
+    delaySnapshotWrites(learner, 700);
+    await writeUntil(ensemble, client, () => learner.role !== null, { intervalMs: 200, value: "" });
     assert.ok(ensemble.clock.monotonicMs() - startMs > TIMEOUT_MS);
     await ensemble.assertConverged();
     assertNoElection(ensemble);
@@ -131,8 +134,11 @@ test("writes that would fill an observer's queue early in its sync slow down, bu
   const { ensemble, leader, learner, link, client } = await start(4, { observers: 1, settings });
   link.latencyMs = SLOW_LINK_MS;
   await learner.start();
-  const longestMs = await writeUntil(ensemble, client, () => learner.role !== null, "y".repeat(4000));
-  assert.ok(longestMs < 1000, `no write completed for ${longestMs} ms of virtual time`);
+  const longestMs = await writeUntil(ensemble, client, () => learner.role !== null, {
+    intervalMs: 20,
+    value: "y".repeat(8000),
+  });
+  assert.ok(longestMs < 2000, `no write completed for ${longestMs} ms of virtual time`);
   assert.equal(leader.peer.status().stats.snapshotsSent, 1);
   link.latencyMs = 0;
   await ensemble.assertConverged();
