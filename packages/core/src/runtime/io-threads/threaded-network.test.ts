@@ -157,22 +157,28 @@ test("output is in transit until the I/O thread finds that the client does not r
 test("output to a client that does not read is buffered until it drains, and arrives intact", async (t) => {
   const { connect, poll } = await start(t);
   const { client, server } = await connect();
+  const other = await connect();
+  other.client.resume();
   const stream = patternOf(64 << 20);
   let writtenBytes = 0;
+  const writeNext = (): boolean => {
+    const hasSpace = server.write(stream.subarray(writtenBytes, writtenBytes + 5000));
+    writtenBytes += 5000;
+    // This overwrites the I/O thread's write buffer, unless a blocked socket has kept that.
+    other.server.write(new Uint8Array(5000));
+    return hasSpace;
+  };
   // Small writes fill the kernel's buffers, until the I/O thread no longer confirms them.
   while (server.bufferedBytes === 0) {
-    while (server.write(stream.subarray(writtenBytes, writtenBytes + 5000))) writtenBytes += 5000;
-    writtenBytes += 5000;
+    while (writeNext());
     assert.ok(writtenBytes < stream.length, "the writes were never refused");
     assert.ok(server.bufferedBytes > OUTPUT_WINDOW_BYTES);
     await poll();
   }
-  // This write reuses the I/O thread's write buffer, unless the blocked socket has kept that.
-  (await connect()).server.write(new Uint8Array(5000));
   const drained = deferred();
   server.onDrain = drained.resolve;
   const received = readAll(client);
-  if (server.bufferedBytes > 0) await drained.promise;
+  await drained.promise;
   assert.equal(server.bufferedBytes, 0);
   server.end();
   assert.equal(digestOf(await received), digestOf(stream.subarray(0, writtenBytes)));
@@ -197,8 +203,8 @@ test("afterPendingInput waits for a stalled thread, and for the input that arriv
   const { network, connect, poll } = await start(t);
   const { client, events } = await connect();
   const release = stall(network);
-  await new Promise((resolve) => client.write("ping", resolve));
   const polled = poll().then(() => events.push("polled"));
+  await new Promise((resolve) => client.write("ping", resolve));
   await new Promise(setImmediate);
   release();
   await polled;
