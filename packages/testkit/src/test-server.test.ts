@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { ConnectionLossError, connect } from "@vivarium/client";
+import { setImmediate } from "node:timers/promises";
+import { ConnectionLossError, CreateMode, connect } from "@vivarium/client";
 import { ConfigError } from "@vivarium/server/internal/config";
 import { TestServer, type TestServerOptions } from "./index.ts";
 import { serverTest } from "./node-test.ts";
@@ -165,3 +166,20 @@ test("with TLS and SASL users, each server has its own certificate, and faults a
   await assert.rejects(server.connect({ tls: otherServer.tls, connectTimeoutMs: 300 }), ConnectionLossError);
   await assert.rejects(TestServer.start({ tls: true, time: "virtual" }), /remove tls/);
 });
+
+for (const method of ["dump", "node", "leaks"] as const) {
+  serverTest({ time: "real" })(`${method} shows all of a large multi or none of it`, async ({ server, client }) => {
+    const size = 2100;
+    const countNodes = {
+      dump: () => Object.keys(server.dump()).length,
+      node: () => (server.node("/")?.children.length ?? 0) - 1,
+      leaks: () => server.leaks().ephemerals.length,
+    }[method];
+    const transaction = client.multi();
+    for (let index = 0; index < size; index++) transaction.create(`/n${index}`, "", { mode: CreateMode.EPHEMERAL });
+    const done = transaction.commit();
+    while (countNodes() === 0) await setImmediate();
+    assert.equal(countNodes(), size);
+    await done;
+  });
+}

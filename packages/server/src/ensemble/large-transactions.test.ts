@@ -109,10 +109,11 @@ const TRANSACTIONS = [
 
 for (const [targetName, start] of Object.entries(TARGETS)) {
   for (const { name, ephemerals, request, timeOut, childrenAfter } of TRANSACTIONS) {
-    test(`${targetName} answers pings and ruok during ${name}, and reads only after it`, async () => {
+    test(`${targetName} answers pings and probes during ${name}, and reads only after it`, async () => {
       const target = await start();
       const [pinger, reader] = [await target.client({ timeOut: 20_000 }), await target.client({ timeOut: 20_000 })];
       const [ruok, mntr] = [await target.connect(), await target.connect()];
+      const srvr = await target.connect();
       const writer = await writerOf(target, ephemerals, { timeOut });
       const tree = target.tree();
       const before = { zxid: tree.lastProcessedZxid, znodes: tree.nodes.size - ephemerals };
@@ -121,6 +122,7 @@ for (const [targetName, start] of Object.entries(TARGETS)) {
 
       pinger.send(ping);
       ruok.sendBytes("ruok");
+      srvr.sendBytes("srvr");
       mntr.sendBytes("mntr");
       const readXid = reader.send(getChildren("/p"));
       reader.send(ping);
@@ -128,6 +130,7 @@ for (const [targetName, start] of Object.entries(TARGETS)) {
       assert.ok(tree.isHalfApplied);
       assert.equal(pinger.replyTo(SpecialXid.ping)?.zxid, before.zxid);
       assert.deepEqual([ruok.text, mntr.text, reader.replies], ["imok", "", []]);
+      assert.match(srvr.text, new RegExp(`Node count: ${before.znodes + ephemerals}\n`));
 
       assert.equal(await childCount(target, reader, readXid), childrenAfter);
       assert.deepEqual(
@@ -222,6 +225,26 @@ test("a multi succeeds although its session moves to the leader while it is bein
   await until(target, () => writer.isClosed || writer.replyTo(xid) !== undefined);
   assert.equal(await childCount(target, resumed), NODES);
   await target.end();
+});
+
+test("a server that stops while it prepares a multi replies once that is committed", async () => {
+  const target = await standalone();
+  const writer = await writerOf(target);
+  const xid = writer.send(createAll("n"));
+  await target.run(2 * PAUSE_MS);
+  await target.end();
+  assert.equal(writer.replyTo(xid)?.err, 0);
+});
+
+test("a leader that transfers leadership while it prepares a multi replies once that is committed", async () => {
+  const target = await member(({ leader }) => leader);
+  const writer = await writerOf(target);
+  const xid = writer.send(createAll("n"));
+  await target.run(2 * PAUSE_MS);
+  await target.member.stop({ transferLeadership: true });
+  await target.ensemble.waitUntilServing();
+  assert.equal(writer.replyTo(xid)?.err, 0);
+  await target.ensemble.end();
 });
 
 test("a follower that loses its leader during a multi completes it", async () => {

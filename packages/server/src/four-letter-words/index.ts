@@ -35,6 +35,8 @@ interface Command {
   answer(context: FourLetterWordContext): Answer;
   /** Whether the command also works while the server is not serving clients. */
   worksWhileNotServing?: boolean;
+  /** The command reads no znode, and is answered even while a large transaction is being applied. */
+  isHealthCheck?: boolean;
   /**
    * Whether the command needs authentication on a server that requires it, like the equivalent admin command. Set for
    * commands that show session IDs or znode paths, or that change counters.
@@ -58,8 +60,8 @@ const commands: Record<string, Command> = {
   mntr: { answer: monitor },
   ruok: { answer: () => "imok", worksWhileNotServing: true },
   srst: { answer: resetServer, isRestricted: true },
-  srvr: { answer: (context) => serverStatus(context, { withClients: false }) },
-  stat: { answer: (context) => serverStatus(context, { withClients: true }) },
+  srvr: { answer: (context) => serverStatus(context, { withClients: false }), isHealthCheck: true },
+  stat: { answer: (context) => serverStatus(context, { withClients: true }), isHealthCheck: true },
   stmk: { answer: () => String(trace.mask), worksWhileNotServing: true, isRestricted: true },
   wchc: { answer: watchesBySession, isRestricted: true },
   wchp: { answer: watchesByPath, isRestricted: true },
@@ -96,8 +98,9 @@ export function answerFourLetterWord(
   connection.state = "answering";
   connection.countReceived();
   const { server } = context;
+  const mayRunNow = commands[name]?.worksWhileNotServing || commands[name]?.isHealthCheck;
   if (refusal !== undefined) finish(connection, name, `${name} is not executed because ${refusal}.\n`);
-  else if (server === null || commands[name]?.worksWhileNotServing) respond(context, connection, name);
+  else if (server === null || mayRunNow) respond(context, connection, name);
   else server.barrier.whenOpen(() => respond(context, connection, name));
   return true;
 }

@@ -27,7 +27,7 @@ export function serverStatus(context: FourLetterWordContext, options: { withClie
     `Outstanding: ${server.dispatcher.outstanding}\n`,
     `Zxid: 0x${zxidHex(context.serverState === "leader" ? server.lastZxid : server.lastProcessedZxid)}\n`,
     `Mode: ${context.serverState}\n`,
-    `Node count: ${server.tree.nodes.size}\n`,
+    `Node count: ${server.tree.nodeCount}\n`,
     sizes === undefined ? "" : `Proposal sizes last/min/max: ${sizes}\n`,
   ].join("");
 }

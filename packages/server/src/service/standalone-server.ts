@@ -214,7 +214,11 @@ export class StandaloneServer implements RunningServer {
     this.#expiry?.stop();
     this.#reaper?.stop();
     this.#server?.barrier.stop();
-    await this.#port.close(async () => this.#database?.storage.drained());
+    await this.#port.close(async () => {
+      await this.#database?.storage.drained();
+      // Reply to a large transaction that has just been committed, and to the writes behind it.
+      this.#server?.barrier.flush();
+    });
     this.#options.environment.handshakes.close();
     this.#server?.log.flush();
     await this.#database?.digestAlarm.saved();

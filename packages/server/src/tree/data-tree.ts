@@ -104,8 +104,8 @@ export class DataTree {
   resultRecorder: { record(txn: Txn, result: TxnResult): void } | null = null;
   /** Set if `markExact` was called before the tree reached the zxid of its snapshot's digest. */
   #isExactPending = false;
-  /** The zxid of the transaction that is half applied, and the tree's digest before it. */
-  #halfApplied: { readonly zxid: Zxid; readonly digestBefore: bigint } | null = null;
+  /** The zxid of the transaction that is half applied, and the tree's digest and node count before it. */
+  #halfApplied: { readonly zxid: Zxid; readonly digestBefore: bigint; readonly nodeCountBefore: number } | null = null;
   readonly #znodes: Znodes;
   readonly #peakSize: { bytes: number };
   readonly #onApplied: DataTreeOptions["onApplied"];
@@ -137,6 +137,11 @@ export class DataTree {
   /** The tree's digest (version 2) at `lastProcessedZxid`, as a signed 64-bit integer; 0 when digests are off. */
   digest(): bigint {
     return this.#halfApplied?.digestBefore ?? this.nodes.treeDigest.toBigInt();
+  }
+
+  /** The number of znodes at `lastProcessedZxid`. */
+  get nodeCount(): number {
+    return this.#halfApplied?.nodeCountBefore ?? this.nodes.size;
   }
 
   /** True between two slices of a transaction, when the znodes must not be read. */
@@ -221,15 +226,15 @@ export class DataTree {
 
   /**
    * Like `apply`, for a multi or a closeSession. The caller must run all slices, and may return to the event loop between
-   * them. Until the last one, `lastProcessedZxid`, `digest` and `sessions` describe the previous transaction, snapshot walks
-   * pause, and reading a znode violates an invariant. Watch events are sent as their changes are made.
+   * them. Until the last one, `lastProcessedZxid`, `digest`, `nodeCount` and `sessions` describe the previous transaction,
+   * snapshot walks pause, and reading a znode violates an invariant. Watch events are sent as their changes are made.
    */
   *applyInSlices(txn: Txn, hints?: Hints): Slices<TxnResult> {
     const { header, body } = txn;
     this.#assertComplete();
     invariant(body.type === OpCode.multi || body.type === OpCode.closeSession, "only large transactions have slices");
     this.#peakSize.bytes = this.peakSizeBytes;
-    this.#halfApplied = { zxid: header.zxid, digestBefore: this.digest() };
+    this.#halfApplied = { zxid: header.zxid, digestBefore: this.digest(), nodeCountBefore: this.nodes.size };
     const slices =
       body.type === OpCode.multi
         ? this.#multi(body.txns, header, hints?.parts)

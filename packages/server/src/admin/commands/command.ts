@@ -81,7 +81,7 @@ interface CommandDescription {
   readonly names: readonly [string, ...string[]];
   readonly method?: "GET" | "POST";
   readonly access: Access;
-  /** The command does not read the tree, and is answered even while a large transaction is being applied. */
+  /** The command reads no znode, and is answered even while a large transaction is being applied. */
   readonly isHealthCheck?: true;
 }
 

@@ -55,10 +55,11 @@ export const statusCommands: readonly Command[] = [
       return Object.fromEntries([...monitorLines(status)].map(({ name, value }) => [name, value]));
     },
   },
-  { names: ["server_stats", "srvr"], access: SHOWS_STATUS, run: serverStats },
+  { names: ["server_stats", "srvr"], access: SHOWS_STATUS, isHealthCheck: true, run: serverStats },
   {
     names: ["stats", "stat"],
     access: SHOWS_STATUS,
+    isHealthCheck: true,
     run: async (server, context) => ({
       ...(await serverStats(server, context)),
       connections: connections(server, { brief: true }),
@@ -155,7 +156,7 @@ async function serverStats(server: ServerInService, { status }: CommandContext):
         max_buffer_size: proposals.max,
       },
     }),
-    node_count: server.tree.nodes.size,
+    node_count: server.tree.nodeCount,
   };
 }
 

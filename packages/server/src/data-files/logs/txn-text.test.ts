@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ErrorCode, OpCode, StreamMarker, type Txn } from "@vivarium/core/protocol";
+import { encode, Reader } from "@vivarium/core/jute";
+import { ErrorCode, OpCode, pathList, StreamMarker, type Txn } from "@vivarium/core/protocol";
 import { isSelected } from "./selection.ts";
 import { txnFields, txnText } from "./txn-text.ts";
 
@@ -21,3 +22,11 @@ for (const [err, op, detail] of [
     );
   });
 }
+
+test("the JSON of a large closeSession lists its paths", () => {
+  const paths = Array.from({ length: 3000 }, (_, index) => `/n${index}`);
+  const header = { clientId: 1n, cxid: 2, zxid: 3, time: 0, type: OpCode.closeSession };
+  const paths2Delete = pathList.read(new Reader(encode(pathList, paths)));
+  const fields = txnFields({ header, body: { type: OpCode.closeSession, paths2Delete }, digest: null });
+  assert.deepEqual(JSON.parse(JSON.stringify(fields)).paths2Delete, paths);
+});

@@ -86,6 +86,7 @@ function bodyFields(body: TxnBody): TxnFields {
   if (marker !== undefined) return { op, marker: MARKER_NAMES[marker] };
   if ("txns" in body) return { op, txns: body.txns.map(bodyFields) };
   if ("err" in body) return { op, error: errorName(body.err) };
+  if ("paths2Delete" in body) return { op, paths2Delete: [...body.paths2Delete] };
   const { type: _, ...fields } = body;
   return {
     op,
