@@ -3,6 +3,7 @@
 import { copyFileSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { restoreConstants } from "./restore-constants.mjs";
 
 const root = join(fileURLToPath(import.meta.url), "..", "..");
 const packages = join(root, "packages");
@@ -61,6 +62,7 @@ async function bundle() {
     splitting: true,
     sourcemap: "linked",
   });
+  for (const name of readdirSync(stagingDir)) if (name.endsWith(".js")) restoreConstants(join(stagingDir, name), root);
   const consoleFolder = join(stagingDir, "console");
   const consoleMetafile = await bundleConsole(build, consoleFolder);
   // Browsers receive the console without the rest of the package, so it has its own notices.
