@@ -44,6 +44,9 @@ const SETTINGS: Readonly<Record<string, readonly number[]>> = {
 const TXN_SLICE_COUNTS = [1, 1, 2];
 const TXN_SLICE_PAUSES_MS = [0, 1, 5, 20];
 
+/** A simulated tree is small, so only high ratios delay a snapshot by many rolls of the log. */
+const SNAP_LOG_RATIOS = [0.55, 2, 10];
+
 const COMMIT_LOG_COUNTS = [1, 2, 5, 20];
 
 /** The possible probabilities of changing each knob. Each run picks one, so some runs keep all defaults. */
@@ -58,9 +61,12 @@ export function drawKnobs(rng: Rng): Knobs {
         .map(([name, values]) => [name, rng.pick(values)]),
     );
   const knobs = { sizes: draw(SIZES), settings: draw(SETTINGS), ...draw({ commitLogCount: COMMIT_LOG_COUNTS }) };
-  if (!rng.chance(share)) return knobs;
-  const slices = { txnSliceCount: rng.pick(TXN_SLICE_COUNTS), txnSlicePauseMs: rng.pick(TXN_SLICE_PAUSES_MS) };
-  return { ...knobs, sizes: { ...knobs.sizes, ...slices } };
+  const slices = rng.chance(share)
+    ? { txnSliceCount: rng.pick(TXN_SLICE_COUNTS), txnSlicePauseMs: rng.pick(TXN_SLICE_PAUSES_MS) }
+    : {};
+  // Drawn last, so that the other knobs of a seed keep their values.
+  const schedule = draw({ snapLogRatio: SNAP_LOG_RATIOS });
+  return { ...knobs, sizes: { ...knobs.sizes, ...slices }, settings: { ...knobs.settings, ...schedule } };
 }
 
 export function describeKnobs({ sizes, settings, ...others }: Knobs): string {
