@@ -75,27 +75,25 @@ export function utf8Write(text: string, target: Uint8Array, offset: number): num
 
 /** Decodes `bytes[start, end)`. */
 export function utf8Read(bytes: Uint8Array, start: number, end: number): string {
-  for (let i = start; i < end; i++) {
-    if ((bytes[i] as number) >= 0x80) return decoder.decode(bytes.subarray(start, end));
+  const length = end - start;
+  if (length > UNITS_LIMIT) return decoder.decode(bytes.subarray(start, end));
+  // Paths are nearly always short ASCII. One fromCharCode call creates a flat string and avoids the native call to
+  // TextDecoder.
+  const codes = units[length] as number[];
+  let bits = 0;
+  for (let i = 0; i < length; i++) {
+    const code = bytes[start + i] as number;
+    bits |= code;
+    codes[i] = code;
   }
-  return ascii(bytes, start, end);
+  return bits < 0x80 ? String.fromCharCode.apply(null, codes) : decoder.decode(bytes.subarray(start, end));
 }
 
 /**
- * The longest string that `ascii` decodes itself. It reuses one array of code units for each length up to this limit.
+ * The longest string that `utf8Read` decodes itself. It reuses one array of code units for each length up to this limit.
  */
 const UNITS_LIMIT = 256;
 const units: number[][] = Array.from({ length: UNITS_LIMIT + 1 }, (_, length) => new Array<number>(length).fill(0));
-
-// Paths are nearly always short ASCII. One fromCharCode call creates a flat string and avoids the native call to
-// TextDecoder.
-function ascii(b: Uint8Array, start: number, end: number): string {
-  const length = end - start;
-  if (length > UNITS_LIMIT) return decoder.decode(b.subarray(start, end));
-  const codes = units[length] as number[];
-  for (let i = 0; i < length; i++) codes[i] = b[start + i] as number;
-  return String.fromCharCode.apply(null, codes);
-}
 
 function isHighSurrogate(unit: number): boolean {
   return unit >= 0xd800 && unit <= 0xdbff;

@@ -64,6 +64,7 @@ const OPEN_ACL_BYTES = Uint8Array.of(
   110,
   101,
 );
+const OPEN_ACL_VIEW = new DataView(OPEN_ACL_BYTES.buffer);
 
 /**
  * Reads the ACL of a request or transaction. The common open ACL is recognized by its bytes, without decoding strings.
@@ -87,10 +88,12 @@ export function writeAcl(writer: Writer, acl: readonly ACL[]): void {
 
 function isOpenAclAhead(reader: Reader): boolean {
   if (reader.remaining < OPEN_ACL_BYTES.length) return false;
-  for (let i = 0; i < OPEN_ACL_BYTES.length; i++) {
-    if (reader.bytes[reader.offset + i] !== OPEN_ACL_BYTES[i]) return false;
-  }
-  return true;
+  const { view, offset } = reader;
+  // Compare four bytes at a time. The last word overlaps the one before it.
+  const last = OPEN_ACL_BYTES.length - 4;
+  for (let i = 0; i < last; i += 4)
+    if (view.getInt32(offset + i, true) !== OPEN_ACL_VIEW.getInt32(i, true)) return false;
+  return view.getInt32(offset + last, true) === OPEN_ACL_VIEW.getInt32(last, true);
 }
 
 /** Formats permissions as a subset of the letters "cdrwa", in that order. */

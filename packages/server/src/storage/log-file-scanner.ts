@@ -88,28 +88,41 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
         ? { kind: "complete", goodBytes: window.position }
         : classifyInvalidRecord(window, "it is truncated");
     }
-    const { view } = window.reader;
-    const at = window.reader.offset;
+    const pause = visitBuffered(window, entry, visit);
+    if (pause.kind === "stopped") return { kind: "stopped", goodBytes: window.position };
+    if (pause.kind === "zeros") return endAtZeros(window);
+    if (pause.kind === "invalid") return classifyInvalidRecord(window, pause.reason);
+    if (pause.kind === "entry" && !(await window.fill(pause.size + RECORD_OVERHEAD_BYTES)))
+      return classifyInvalidRecord(window, `its length is ${pause.size}, but the file ends before that`);
+  }
+}
+
+/** Why {@link visitBuffered} returned. "header" and "entry" name the part of the next record that is not buffered. */
+type Pause =
+  | { kind: "stopped" | "zeros" | "header" }
+  | { kind: "entry"; size: number }
+  | { kind: "invalid"; reason: string };
+
+/** Verifies and visits the buffered records. This loop is synchronous, because V8 optimizes async functions less well. */
+function visitBuffered(window: FileWindow, entry: Reader, visit: VisitRecord): Pause {
+  const { reader, filled } = window;
+  const { bytes, view } = reader;
+  for (let at = reader.offset; filled - at >= RECORD_HEADER_BYTES; at = reader.offset) {
     const size = view.getInt32(at + 8);
     const checksum = view.getUint32(at + 4);
-    if (size === 0 && checksum === 0) return endAtZeros(window);
-    if (size < ENTRY_MIN_BYTES) return classifyInvalidRecord(window, `its length is ${size}`);
-    const total = size + RECORD_OVERHEAD_BYTES;
-    if (window.available < total) {
-      if (!(await window.fill(total)))
-        return classifyInvalidRecord(window, `its length is ${size}, but the file ends before that`);
-      continue;
-    }
+    if (size === 0 && checksum === 0) return { kind: "zeros" };
+    if (size < ENTRY_MIN_BYTES) return { kind: "invalid", reason: `its length is ${size}` };
+    if (filled - at - RECORD_OVERHEAD_BYTES < size) return { kind: "entry", size };
     const start = at + RECORD_HEADER_BYTES;
     const end = start + size;
-    const { bytes } = window.reader;
-    if (bytes[end] !== RECORD_END) return classifyInvalidRecord(window, "its end mark is missing");
+    if (bytes[end] !== RECORD_END) return { kind: "invalid", reason: "its end mark is missing" };
     if (view.getUint32(at) !== 0 || adler32OfView(view, start, end) !== checksum)
-      return classifyInvalidRecord(window, "its checksum is wrong");
+      return { kind: "invalid", reason: "its checksum is wrong" };
     entry.reset(bytes, start, end);
-    if (!visit(entry, entryZxid(view, start), window.position)) return { kind: "stopped", goodBytes: window.position };
-    window.reader.offset = end + 1;
+    if (!visit(entry, entryZxid(view, start), window.position)) return { kind: "stopped" };
+    reader.offset = end + 1;
   }
+  return { kind: "header" };
 }
 
 /**

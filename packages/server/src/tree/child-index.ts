@@ -54,7 +54,7 @@ export class ChildIndex {
     if (index === undefined) {
       if (this.#isLarge(parent) && !this.#unsorted.has(parent)) this.#build(parent, this.#childrenOf(parent));
     } else if (
-      records.number(child, at.CZXID) >= records.number(index.last, at.CZXID) ||
+      records.number(child, at.CZXID) >= index.highestCzxid ||
       this.#memory.extraInt(parent, at.NUM_CHILDREN) <= MAX_UNORDERED_INSERTS
     ) {
       this.#insert(index, child);

@@ -219,7 +219,8 @@ export class DataTree {
   apply(txn: Txn, hints?: Hints): TxnResult {
     const { header } = txn;
     this.#assertComplete();
-    this.#peakSize.bytes = this.peakSizeBytes;
+    // The peak must be recorded only before the tree can shrink.
+    if (txn.body.type !== OpCode.create && txn.body.type !== OpCode.create2) this.#peakSize.bytes = this.peakSizeBytes;
     const result = this.#applyBody(txn.body, header, hints);
     return this.#applied(txn, result);
   }

@@ -6,6 +6,7 @@ import { DigestScan } from "./digest-scan.ts";
 import { NodeChanges } from "./node-changes.ts";
 import { NodeParts } from "./node-parts.ts";
 import { ROOT } from "./node-store.ts";
+import { NodeFixture } from "./testing/node-fixture.ts";
 import { PrepareFixture } from "./testing/prepare-fixture.ts";
 
 const paths = fc.constantFrom("/a", "/b", "/c", "/a/a", "/a/b", "/b/a", "/a/a/a", "/zookeeper/x", "/");
@@ -51,4 +52,17 @@ test("a scan stops when its budget is spent", () => {
   const scan = fixture.tree.scanDigest();
   assert.deepEqual([scan.advance(10_000), scan.advance(10_000)], [null, null]);
   assert.equal(scan.advance(20_000)?.digest, fixture.tree.digest());
+});
+
+test("the digest of a parent equals a recomputed one after any change of its cversion and pzxid", () => {
+  const changes = fc.array(fc.tuple(fc.integer(), fc.maxSafeNat()), { minLength: 1 });
+  const property = fc.property(changes, (values) => {
+    const fixture = new NodeFixture();
+    const parent = fixture.add("/parent", "data");
+    for (const [cversion, pzxid] of values) {
+      fixture.changes.setChildrenChanged(parent, cversion, pzxid);
+      assert.equal(fixture.nodes.digest(parent), fixture.parts.digests.recompute(parent));
+    }
+  });
+  fc.assert(property);
 });

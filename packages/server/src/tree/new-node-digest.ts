@@ -1,5 +1,6 @@
 /**
- * Fast digest of a node that is unchanged since its creation, whose Stat is determined by czxid and ctime.
+ * Fast digest of a node that is unchanged since its creation, whose Stat is determined by czxid and ctime, and
+ * fast update of a parent's digest.
  *
  * CRC-32 is linear, so the checksum of the 60 Stat bytes is the XOR of the contributions of the preceding checksum, the
  * czxid and the ctime. The contribution of each of their bytes is looked up in a table. Twenty independent lookups are
@@ -13,17 +14,22 @@ import { DIGEST_STAT_BYTES } from "./tree-digest.ts";
 /** Offsets in the 60 Stat bytes of czxid, mzxid and pzxid, and of ctime and mtime. */
 const ZXIDS_AT = [0, 8, 16];
 const TIMES_AT = [24, 32];
+const PZXID_AT = [16];
+const CVERSION_AT = [44];
 const BYTE_VALUES = 256;
 const INT_ENTRIES = 4 * BYTE_VALUES;
 
-/** The contribution of every value of every byte (least significant first) of the five 32-bit inputs. */
-const T = new Int32Array(5 * INT_ENTRIES);
+/** The contribution of every value of every byte (least significant first) of the eight 32-bit inputs. */
+const T = new Int32Array(8 * INT_ENTRIES);
 const empty = new DataView(new ArrayBuffer(DIGEST_STAT_BYTES));
 fillTable(0, (value) => rawCrc(empty, value));
 fillTable(1, (value) => crcOf(ZXIDS_AT, 0, value));
 fillTable(2, (value) => crcOf(ZXIDS_AT, 4, value));
 fillTable(3, (value) => crcOf(TIMES_AT, 0, value));
 fillTable(4, (value) => crcOf(TIMES_AT, 4, value));
+fillTable(5, (value) => crcOf(CVERSION_AT, 0, value));
+fillTable(6, (value) => crcOf(PZXID_AT, 0, value));
+fillTable(7, (value) => crcOf(PZXID_AT, 4, value));
 
 /**
  * Returns the digest of a newly created node as a signed integer. `prefixCrc` is the checksum of its path and data. Its
@@ -37,6 +43,11 @@ export function newNodeDigest(prefixCrc: number, record: Int32Array, czxidAt: nu
     contribution(3, record[ctimeAt] as number) ^
     contribution(4, record[ctimeAt + 1] as number)
   );
+}
+
+/** Returns the bits of a node's digest that flip when these bits of its cversion and of the halves of its pzxid flip. */
+export function digestChange(cversionBits: number, pzxidHighBits: number, pzxidLowBits: number): number {
+  return contribution(5, cversionBits) ^ contribution(6, pzxidHighBits) ^ contribution(7, pzxidLowBits);
 }
 
 function contribution(int: number, value: number): number {

@@ -1,6 +1,8 @@
+import { copyBytes } from "@vivarium/core/jute";
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import type { DigestScan } from "./digest-scan.ts";
 import type { Hints } from "./hints.ts";
+import { digestChange } from "./new-node-digest.ts";
 import { LARGE_DATA_BYTES } from "./node-extras.ts";
 import type { NodeId, NodeMemory } from "./node-memory.ts";
 import type { NodeParts } from "./node-parts.ts";
@@ -30,14 +32,23 @@ export class NodeChanges {
   /**
    * Adds a new node under `parent`; {@link initStat} must follow. `path[0, pathEnd)` is the full path, and its last
    * segment begins at `nameStart`. It updates the parent's child count, but not its cversion or pzxid.
+   * @param hashState the index's hash state after the path
    */
-  insert(parent: NodeId, path: Uint8Array, nameStart: number, pathEnd: number, data: Uint8Array | null): NodeId {
+  insert(
+    parent: NodeId,
+    path: Uint8Array,
+    nameStart: number,
+    pathEnd: number,
+    data: Uint8Array | null,
+    hashState: number,
+  ): NodeId {
     const { index, cells, links } = this.#parts;
     const id = this.#memory.records.allocate();
     this.scan?.created(id);
-    index.insert(path, 0, pathEnd, id);
+    index.insert(hashState, id);
     cells.allocate(id, path, nameStart, pathEnd - nameStart, data === null ? -1 : data.length);
-    if (data !== null) cells.fill(id, data);
+    const { slab } = this.#memory;
+    if (data !== null) copyBytes(data, 0, data.length, slab.memory.bytes, slab.at + pathEnd - nameStart);
     links.attach(parent, id, pathEnd);
     return id;
   }
@@ -119,10 +130,18 @@ export class NodeChanges {
     this.scan?.changing(id);
     const { extras } = this.#memory;
     const extra = this.#parts.extras.ensure(id);
-    extras.setInt(extra, at.CVERSION, cversion);
-    this.#parts.highCounters.changed(id, cversion);
+    const fields = extras.chunk(extra);
+    const f = extras.start(extra);
+    const cversionBits = (fields[f + at.CVERSION] as number) ^ cversion;
+    const highBefore = fields[f + at.PZXID] as number;
+    const lowBefore = fields[f + at.PZXID + 1] as number;
+    fields[f + at.CVERSION] = cversion;
     extras.setNumber(extra, at.PZXID, pzxid);
-    this.#parts.digests.update(id, undefined, digest);
+    this.#parts.highCounters.changed(id, cversion);
+    const highBits = highBefore ^ (fields[f + at.PZXID] as number);
+    const lowBits = lowBefore ^ (fields[f + at.PZXID + 1] as number);
+    const after = digest ?? this.#memory.records.int(id, at.DIGEST) ^ digestChange(cversionBits, highBits, lowBits);
+    this.#parts.digests.update(id, undefined, after);
   }
 
   /** Moves a node to the end of its parent's children, as if it had just been created. */

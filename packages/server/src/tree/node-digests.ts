@@ -43,15 +43,19 @@ export class NodeDigests {
 
   /** Computes the prefix checksum of the node at `path[0, pathEnd)` from its stored data. */
   prefixCrcOf(id: NodeId, path: Uint8Array, pathEnd: number): number {
+    return this.isEnabled ? this.withData(id, this.crc32(path, 0, pathEnd, 0) | 0) >>> 0 : 0;
+  }
+
+  /** Continues the checksum of a node's path over its stored data. Both checksums are signed. */
+  withData(id: NodeId, pathCrc: number): number {
     if (!this.isEnabled) return 0;
     const memory = this.#memory;
-    const pathCrc = this.crc32(path, 0, pathEnd, 0);
     const dataLength = memory.records.int(id, at.DATA_LENGTH);
     if (dataLength <= 0) return pathCrc;
     const dataAt = memory.locate(id) + memory.slab.at;
     const { bytes, view } = memory.slab.memory;
-    if (dataLength > WORDS_MAX_BYTES) return this.crc32(bytes, dataAt, dataAt + dataLength, pathCrc);
-    return crc32OfView(view, dataAt, dataAt + dataLength, pathCrc | 0) >>> 0;
+    if (dataLength > WORDS_MAX_BYTES) return this.crc32(bytes, dataAt, dataAt + dataLength, pathCrc >>> 0) | 0;
+    return crc32OfView(view, dataAt, dataAt + dataLength, pathCrc);
   }
 
   /** Computes the prefix checksum from the stored path and data, ignoring the cached value. */

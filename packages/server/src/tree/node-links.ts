@@ -20,12 +20,15 @@ export class NodeLinks {
   attach(parent: NodeId, id: NodeId, pathLength: number): void {
     const { records, extras } = this.#memory;
     const extra = this.#extras.ensure(parent);
-    const branch = this.#branchOf(extra);
+    const fields = extras.chunk(extra);
+    const f = extras.start(extra);
+    let branch = fields[f + at.BRANCH] as number;
+    if (branch === at.NO_BRANCH) branch = this.#addBranch(extra);
+    fields[f + at.NUM_CHILDREN] = (fields[f + at.NUM_CHILDREN] as number) + 1;
     this.#link(branch, id);
-    this.#countName(branch, records.int(id, at.NAME_LENGTH));
-    extras.setInt(extra, at.NUM_CHILDREN, extras.int(extra, at.NUM_CHILDREN) + 1);
     const record = records.chunk(id);
     const r = records.start(id);
+    this.#countName(branch, record[r + at.NAME_LENGTH] as number);
     record[r + at.PARENT] = parent;
     record[r + at.EXTRA] = at.NO_EXTRA;
     record[r + at.DIGEST] = 0;
@@ -62,27 +65,41 @@ export class NodeLinks {
 
   /** Adds the (possibly negative) deltas to the descendant totals of `parent` and all its ancestors. */
   addToTotals(parent: NodeId, nodes: number, bytes: number): void {
-    const { records, branches } = this.#memory;
-    for (let node = parent; node !== NONE; node = records.int(node, at.PARENT)) {
-      const branch = this.#memory.extraInt(node, at.BRANCH);
-      if (nodes !== 0) branches.setInt(branch, at.DESCENDANTS, branches.int(branch, at.DESCENDANTS) + nodes);
-      if (bytes !== 0) branches.add(branch, at.BYTES_BELOW, bytes);
+    const { records, extras, branches } = this.#memory;
+    for (let node = parent; node !== NONE; ) {
+      const record = records.chunk(node);
+      const r = records.start(node);
+      const branch = extras.int(record[r + at.EXTRA] as number, at.BRANCH);
+      const totals = branches.chunk(branch);
+      const t = branches.start(branch);
+      totals[t + at.DESCENDANTS] = (totals[t + at.DESCENDANTS] as number) + nodes;
+      at.addToLong(totals, t + at.BYTES_BELOW, bytes);
+      node = record[r + at.PARENT] as number;
     }
   }
 
   #countName(branch: number, bytes: number): void {
-    this.#memory.branches.add(branch, at.NAME_BYTES, bytes);
+    const { branches } = this.#memory;
+    at.addToLong(branches.chunk(branch), branches.start(branch) + at.NAME_BYTES, bytes);
   }
 
   #link(branch: number, id: NodeId): void {
     const { records, branches } = this.#memory;
     const first = branches.int(branch, at.FIRST_CHILD);
-    const last = first === NONE ? id : records.int(first, at.PREV_SIBLING);
-    if (first === NONE) branches.setInt(branch, at.FIRST_CHILD, id);
-    else records.setInt(last, at.NEXT_SIBLING, id);
-    records.setInt(id, at.PREV_SIBLING, last);
-    records.setInt(id, at.NEXT_SIBLING, NONE);
-    if (first !== NONE) records.setInt(first, at.PREV_SIBLING, id);
+    let last = id;
+    if (first === NONE) {
+      branches.setInt(branch, at.FIRST_CHILD, id);
+    } else {
+      const firstRecord = records.chunk(first);
+      const lastAt = records.start(first) + at.PREV_SIBLING;
+      last = firstRecord[lastAt] as number;
+      firstRecord[lastAt] = id;
+      records.setInt(last, at.NEXT_SIBLING, id);
+    }
+    const record = records.chunk(id);
+    const r = records.start(id);
+    record[r + at.PREV_SIBLING] = last;
+    record[r + at.NEXT_SIBLING] = NONE;
   }
 
   #unlink(branch: number, id: NodeId): void {
@@ -95,14 +112,9 @@ export class NodeLinks {
     records.setInt(next === NONE ? first : next, at.PREV_SIBLING, previous);
   }
 
-  /**
-   * Returns the branch record (first child and descendant totals) of the node with this extra record, allocating it if
-   * necessary.
-   */
-  #branchOf(extra: number): number {
+  /** Allocates the branch record (first child and descendant totals) of the node with this extra record. */
+  #addBranch(extra: number): number {
     const { extras, branches } = this.#memory;
-    const before = extras.int(extra, at.BRANCH);
-    if (before !== at.NO_BRANCH) return before;
     const branch = branches.allocate();
     branches.setInt(branch, at.FIRST_CHILD, NONE);
     branches.setInt(branch, at.DESCENDANTS, 0);

@@ -64,15 +64,13 @@ export class NodeLoader {
     const last = this.#lastParent;
     const { index, digests } = this.#parts;
     const hasName = nameStart > pathAt && nameStart < pathEnd;
-    if (hasName && last.isAt(bytes, pathAt, end)) return last.id;
+    if (hasName && last.isAt(view, pathAt, end)) return last.id;
     const parent = hasName ? this.#findNear(bytes, pathAt, end) : NONE;
     if (parent === NONE || (parent === ROOT && end > pathAt)) {
       const path = utf8Read(bytes, pathAt, pathEnd);
       throw new ProtocolError(`the snapshot has ${path} but not its parent before it: the file is damaged`);
     }
-    last.set(parent, bytes, pathAt, end);
-    last.hashState = extendHash(index.emptyPath, bytes, pathAt, end);
-    last.crc = crc32OfView(view, pathAt, end, 0);
+    last.set(parent, index.stateOf(bytes, pathAt, end), view, pathAt, end);
     last.hasUndigested = digests.hasUndigested(parent);
     return parent;
   }
@@ -148,9 +146,6 @@ function copyLong(from: DataView, at: number, target: Int32Array, index: number)
 
 /** The parent of the most recently loaded node, with the values that all its children need. */
 class LastParent extends PathCache {
-  /** The hash state and the checksum after the parent's path. */
-  hashState = 0;
-  crc = 0;
   /** Whether its children are excluded from the tree digest. */
   hasUndigested = false;
 }

@@ -77,6 +77,15 @@ const TWO_POW_32 = 0x1_0000_0000;
 const FIRST_RECORDS = 128;
 const NO_RECORDS = new Int32Array(0);
 
+/** Adds a signed 32-bit integer to the 64-bit field at `ints[at]`, without converting the field to floating point. */
+export function addToLong(ints: Int32Array, at: number, delta: number): void {
+  const before = ints[at + 1] as number;
+  const after = (before + delta) | 0;
+  ints[at + 1] = after;
+  const carry = after >>> 0 < before >>> 0 ? 1 : 0;
+  ints[at] = (ints[at] as number) + (delta >> 31) + carry;
+}
+
 /** Records of one size, in chunks of two megabytes at most. */
 export class RecordPool extends SlotPool {
   readonly #recordInts: number;
@@ -127,15 +136,6 @@ export class RecordPool extends SlotPool {
     const at = (id & CHUNK_MASK) * this.#recordInts + field;
     ints[at] = Math.floor(value / TWO_POW_32);
     ints[at + 1] = value;
-  }
-
-  /** Adds a signed 32-bit integer to a 64-bit field, without converting the field to floating point. */
-  add(id: number, field: number, delta: number): void {
-    const ints = this.#chunks[id >>> CHUNK_SHIFT] as Int32Array;
-    const at = (id & CHUNK_MASK) * this.#recordInts + field;
-    const low = ((ints[at + 1] as number) >>> 0) + delta;
-    ints[at + 1] = low;
-    if (low < 0 || low >= TWO_POW_32) ints[at] = (ints[at] as number) + Math.sign(delta);
   }
 
   /** Returns the array that holds a record, at offset {@link start}. Use it to access many fields. */

@@ -41,11 +41,14 @@ export class NodeStore {
     this.#childIndex = parts.childIndex;
   }
 
-  /** Returns the node at the path `bytes[start, end)`, or NONE if it does not exist or the path is malformed. */
-  find(bytes: Uint8Array, start: number, end: number): NodeId {
+  /**
+   * Returns the node at the path `bytes[start, end)`, or NONE if it does not exist or the path is malformed.
+   * @param hashState the index's hash state after the path, if already known
+   */
+  find(bytes: Uint8Array, start: number, end: number, hashState?: number): NodeId {
     if (this.isHalfApplied) unreachable("no znode is looked up while a transaction is half applied");
     if (end - start <= 1 && (end === start || bytes[start] === SLASH)) return ROOT;
-    return this.#index.find(bytes, start, end);
+    return this.#index.find(bytes, start, end, hashState);
   }
 
   findPath(path: string): NodeId {

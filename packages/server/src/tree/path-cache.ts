@@ -1,26 +1,37 @@
+import { crc32OfView } from "./crc32.ts";
 import { NONE, type NodeId } from "./node-memory.ts";
+import { copyWords } from "./slab.ts";
 
 /**
- * Remembers one node and its path, so that a comparison can replace a lookup. It pays for parents, because siblings are
- * consecutive in a snapshot and often in the log. The owner must set `id` to NONE when the node is removed.
+ * Remembers one parent and its path, so that a comparison can replace a lookup, and only the name of a child has to be
+ * hashed and checksummed. Siblings are consecutive in a snapshot and often in the log. The owner must set `id` to NONE
+ * when the node is removed.
  */
 export class PathCache {
   id: NodeId = NONE;
-  #path = new Uint8Array(256);
+  /** The state of the index's hash, and the signed checksum, after the path. */
+  hashState = 0;
+  crc = 0;
+  #path = new DataView(new ArrayBuffer(256));
   #length = 0;
 
-  isAt(bytes: Uint8Array, start: number, end: number): boolean {
-    if (this.id === NONE || end - start !== this.#length) return false;
+  isAt(view: DataView, start: number, end: number): boolean {
+    const length = end - start;
+    if (this.id === NONE || length !== this.#length) return false;
     const path = this.#path;
-    for (let i = start, j = 0; i < end; i++, j++) if (bytes[i] !== path[j]) return false;
+    let i = 0;
+    for (; i + 4 <= length; i += 4) if (view.getInt32(start + i, true) !== path.getInt32(i, true)) return false;
+    for (; i < length; i++) if (view.getUint8(start + i) !== path.getUint8(i)) return false;
     return true;
   }
 
-  set(id: NodeId, bytes: Uint8Array, start: number, end: number): void {
+  set(id: NodeId, hashState: number, view: DataView, start: number, end: number): void {
     const length = end - start;
-    if (length > this.#path.length) this.#path = new Uint8Array(2 * length);
-    for (let i = 0; i < length; i++) this.#path[i] = bytes[start + i] as number;
+    if (length > this.#path.byteLength) this.#path = new DataView(new ArrayBuffer(2 * length));
+    copyWords(view, start, length, this.#path, 0);
     this.#length = length;
     this.id = id;
+    this.hashState = hashState;
+    this.crc = crc32OfView(view, start, end, 0);
   }
 }

@@ -30,7 +30,7 @@ test("lookups reflect any sequence of inserts and removals", () => {
     if (present.delete(id)) {
       index.remove(path, 0, path.length, id);
     } else {
-      index.insert(path, 0, path.length, id);
+      index.insert(index.stateOf(path, 0, path.length), id);
       present.add(id);
     }
   }
@@ -48,7 +48,7 @@ test("removing an absent node throws InvariantError instead of looping forever",
     index.remove(path, 0, path.length, id);
   };
   assert.throws(() => remove(0), InvariantError);
-  index.insert(Buffer.from("/a"), 0, 2, 0);
+  index.insert(index.stateOf(Buffer.from("/a"), 0, 2), 0);
   assert.throws(() => remove(1), InvariantError);
   remove(0);
   assert.throws(() => remove(0), InvariantError);
@@ -85,7 +85,7 @@ test("a lookup compares only about one stored path, because hash collisions are 
   for (let i = 0; i < 50_000; i++) {
     const path = Buffer.from(`/a/${i.toString(36)}`);
     paths.byId.push(path);
-    index.insert(path, 0, path.length, i);
+    index.insert(index.stateOf(path, 0, path.length), i);
   }
   for (const path of paths.byId) index.find(path, 0, path.length);
   assert.ok(paths.comparisons < paths.byId.length * 1.01, `${paths.comparisons} comparisons`);

@@ -45,10 +45,15 @@ export class PathIndex {
     this.emptyPath = FNV_OFFSET ^ seed;
   }
 
-  /** The node whose path is `bytes[start, end)`, or -1. */
-  find(bytes: Uint8Array, start: number, end: number): number {
+  /** The hash state after the path `bytes[start, end)`. */
+  stateOf(bytes: Uint8Array, start: number, end: number): number {
+    return extendHash(this.emptyPath, bytes, start, end);
+  }
+
+  /** The node whose path is `bytes[start, end)`, or -1. Pass the path's hash state if it is already known. */
+  find(bytes: Uint8Array, start: number, end: number, state = this.stateOf(bytes, start, end)): number {
     if (this.#deferredCount > 0) this.flushDeferred();
-    const hash = hashOf(extendHash(this.emptyPath, bytes, start, end));
+    const hash = hashOf(state);
     const slots = this.#segments[hash >>> 24] as Int32Array;
     const mask = slots.length - 1;
     for (let i = (hash << 1) & mask; ; i = (i + 2) & mask) {
@@ -58,10 +63,10 @@ export class PathIndex {
     }
   }
 
-  /** Adds a node that is not in the index. */
-  insert(bytes: Uint8Array, start: number, end: number, id: number): void {
+  /** Adds a node that is not in the index. `state` is the hash state after its path. */
+  insert(state: number, id: number): void {
     if (this.#deferredCount > 0) this.flushDeferred();
-    const hash = hashOf(extendHash(this.emptyPath, bytes, start, end));
+    const hash = hashOf(state);
     place(this.#segmentForInsert(hash >>> 24), hash, id + 1);
   }
 
@@ -156,7 +161,7 @@ export class PathIndex {
   /** Removes a node, which must be in the index. */
   remove(bytes: Uint8Array, start: number, end: number, id: number): void {
     if (this.#deferredCount > 0) this.flushDeferred();
-    const hash = hashOf(extendHash(this.emptyPath, bytes, start, end));
+    const hash = hashOf(this.stateOf(bytes, start, end));
     const slots = this.#segments[hash >>> 24] as Int32Array;
     const mask = slots.length - 1;
     let hole = (hash << 1) & mask;

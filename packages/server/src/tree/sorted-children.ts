@@ -34,6 +34,9 @@ export class SortedChildren {
   /** The czxid of each block's first child. Searching this array avoids a CPU cache miss for each block and node. */
   readonly #firstCzxids: number[] = [];
 
+  /** No child has a higher czxid. It is that of the last child, unless that child was removed. */
+  highestCzxid = Number.NEGATIVE_INFINITY;
+
   /** @param isFinal whether no child will be added, so that a few children need no whole block */
   constructor(memory: NodeMemory, children: NodeId[], isFinal: boolean) {
     this.#memory = memory;
@@ -66,13 +69,13 @@ export class SortedChildren {
   /** Adds a child whose name and czxid are stored. */
   insert(child: NodeId): void {
     const memory = this.#memory;
-    const { last } = this;
-    if (last === NONE || memory.records.number(last, at.CZXID) < memory.records.number(child, at.CZXID)) {
+    if (memory.records.number(child, at.CZXID) > this.highestCzxid) {
       this.#append(child, BLOCK_CHILDREN);
       return;
     }
+    const { last } = this;
     const key = keyOf(this.#memory, child);
-    if (compare(memory, last, key) < 0) {
+    if (last === NONE || compare(memory, last, key) < 0) {
       this.#append(child, BLOCK_CHILDREN);
       return;
     }
@@ -112,11 +115,13 @@ export class SortedChildren {
   }
 
   #append(child: NodeId, capacity: number): void {
+    const czxid = this.#memory.records.number(child, at.CZXID);
+    this.highestCzxid = czxid;
     let block = this.#blocks[this.#blocks.length - 1];
     if (block === undefined || block.length === block.ids.length) {
       block = { ids: new Int32Array(capacity), length: 0 };
       this.#blocks.push(block);
-      this.#firstCzxids.push(this.#memory.records.number(child, at.CZXID));
+      this.#firstCzxids.push(czxid);
     }
     block.ids[block.length++] = child;
   }

@@ -19,6 +19,7 @@ import {
 import { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
 import type { ChangeRecorder } from "./change-recorder.ts";
+import { crc32OfView } from "./crc32.ts";
 import { DigestScan } from "./digest-scan.ts";
 import type { HighCounters } from "./high-counters.ts";
 import type { Hints } from "./hints.ts";
@@ -30,6 +31,7 @@ import { Kind } from "./node-record.ts";
 import { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";
 import { OwnedNodes } from "./owned-nodes.ts";
 import { PathCache } from "./path-cache.ts";
+import { extendHash } from "./path-index.ts";
 import { QuotaStats } from "./quota-stats.ts";
 import { WatchTable } from "./watch-table.ts";
 
@@ -91,6 +93,7 @@ export class Znodes {
   readonly #stat = new Uint8Array(STAT_BYTES);
   readonly #statView = new DataView(this.#stat.buffer);
   #path = new Uint8Array(1024);
+  #pathView = new DataView(this.#path.buffer);
 
   constructor(options: NodeOptions, onRoles?: OnRoles) {
     this.#onRoles = onRoles;
@@ -130,8 +133,13 @@ export class Znodes {
     const parent = hintedId === NONE ? this.#findParent(nameStart) : hintedId;
     if (parent === NONE) return { type, err: ErrorCode.NONODE, path, node: NONE };
     const aclId = acls.acquire(body.acl);
+    const parentEnd = Math.max(0, nameStart - 1);
+    const hashState =
+      hintedId === NONE
+        ? extendHash(this.#lastParent.hashState, this.#path, parentEnd, pathEnd)
+        : this.#parts.index.stateOf(this.#path, 0, pathEnd);
     // Hints mean that this server prepared the transaction and verified that the node does not exist.
-    const existing = hints === undefined ? nodes.find(this.#path, 0, pathEnd) : NONE;
+    const existing = hints === undefined ? nodes.find(this.#path, 0, pathEnd, hashState) : NONE;
     if (existing !== NONE) {
       // Move the node to the end to restore creation order. The snapshot may hold a later node of the same name, or
       // replay may have moved its siblings behind it. Skip this during a walk, which would otherwise visit the node
@@ -141,9 +149,11 @@ export class Znodes {
       this.#childCreated(parent, body.parentCVersion, zxid);
       return { type, err: ErrorCode.NODEEXISTS, path, node: existing };
     }
-    const node = this.#changes.insert(parent, this.#path, nameStart, pathEnd, data);
+    const node = this.#changes.insert(parent, this.#path, nameStart, pathEnd, data, hashState);
     const prefixCrc =
-      hints === undefined ? this.#parts.digests.prefixCrcOf(node, this.#path, pathEnd) : hints.prefixCrc;
+      hints === undefined
+        ? this.#parts.digests.withData(node, crc32OfView(this.#pathView, parentEnd, pathEnd, this.#lastParent.crc))
+        : hints.prefixCrc;
     this.#changes.initStat(node, aclId, owner, header, prefixCrc, hints?.digest);
     this.#childCreated(parent, body.parentCVersion, zxid, hints?.parentDigest);
     if (owner !== 0n) this.owned.added(node);
@@ -224,11 +234,13 @@ export class Znodes {
     return start;
   }
 
-  /** Finds the parent of the path in the scratch buffer. */
+  /** Finds the parent of the path in the scratch buffer, and leaves it in `#lastParent`. */
   #findParent(nameStart: number): NodeId {
     const end = Math.max(0, nameStart - 1);
     const last = this.#lastParent;
-    if (!last.isAt(this.#path, 0, end)) last.set(this.nodes.find(this.#path, 0, end), this.#path, 0, end);
+    if (last.isAt(this.#pathView, 0, end)) return last.id;
+    const hashState = this.#parts.index.stateOf(this.#path, 0, end);
+    last.set(this.nodes.find(this.#path, 0, end, hashState), hashState, this.#pathView, 0, end);
     return last.id;
   }
 
@@ -355,7 +367,10 @@ export class Znodes {
   #writePath(path: string): number {
     if (asciiWrite(path, this.#path, 0)) return path.length;
     const length = utf8Length(path);
-    if (length > this.#path.length) this.#path = new Uint8Array(2 * length);
+    if (length > this.#path.length) {
+      this.#path = new Uint8Array(2 * length);
+      this.#pathView = new DataView(this.#path.buffer);
+    }
     return utf8Write(path, this.#path, 0);
   }
 }

@@ -21,7 +21,8 @@ export class NodeFixture {
     const nameStart = bytes.lastIndexOf(0x2f) + 1;
     const content = data === null ? null : encoder.encode(data);
     const parent = this.nodes.find(bytes, 0, nameStart - 1);
-    const id = this.changes.insert(parent, bytes, nameStart, bytes.length, content);
+    const hashState = this.parts.index.stateOf(bytes, 0, bytes.length);
+    const id = this.changes.insert(parent, bytes, nameStart, bytes.length, content, hashState);
     const crc = this.parts.digests.prefixCrcOf(id, bytes, bytes.length);
     this.changes.initStat(id, aclId, owner, { zxid, time: 1000 }, crc);
     return id;
