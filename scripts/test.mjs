@@ -56,7 +56,9 @@ const files = typeScriptProjects
   .concat(join("scripts", "docs", "html-checks.test.mjs"))
   .concat(join("scripts", "docs", "pages.test.mjs"), join("scripts", "docs", "tutorial.test.mjs"))
   .concat(join("scripts", "docs", "protocol-pages.test.mjs"))
-  .concat(["platform", "third-party", "version"].map((name) => join("scripts", `${name}.test.mjs`)))
+  .concat(
+    ["platform", "restore-constants", "third-party", "version"].map((name) => join("scripts", `${name}.test.mjs`)),
+  )
   .concat(join("examples", "fastify-service", "app.test.mjs"))
   .filter(isSelected)
   .sort();
