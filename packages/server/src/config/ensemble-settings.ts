@@ -28,7 +28,7 @@ export const ensembleSettings = {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),
     default: "120000",
-    doc: "Total time for which a leader delays writes so that they fit into the queue of a syncing follower or observer. After that, it disconnects such a learner when its queue is full, for a period of ten times this limit. Vivarium only.",
+    doc: "Total time for which a leader delays writes so that they fit into the queue of a syncing follower or observer. After that, it disconnects such a learner when its queue is full, for a period of ten times this limit. Voters and observers are counted separately, and a completed sync of a voter restarts the count for voters. Vivarium only.",
   }),
   connectToLearnerMasterLimit: optional("connectToLearnerMasterLimit", {
     form: "zoo.cfg",

@@ -65,6 +65,23 @@ for (const { kind, status, shedAtMs } of [
   });
 }
 
+for (const { earlier, isVoter, completes, waitMs } of [
+  { earlier: "an observer's sync", isVoter: false, completes: false, waitMs: 2500 },
+  { earlier: "a voter's completed sync", isVoter: true, completes: true, waitMs: 2500 },
+  { earlier: "a voter's abandoned sync", isVoter: true, completes: false, waitMs: 500 },
+]) {
+  test(`after ${earlier} has delayed writers for 2000 ms, they wait ${waitMs} ms for a syncing voter`, () => {
+    const control = new FlowControl(OPTIONS);
+    control.decide([learner(1, 2000, { isVoter, isSyncing: true, progressMs: 0 })], true, 0);
+    const others = completes ? [learner(1, 0)] : [];
+    const isShed = (nowMs: number) =>
+      control.decide([...others, learner(2, 2000, { isSyncing: true, progressMs: nowMs })], true, nowMs).shed.length >
+      0;
+    const timesMs = Array.from({ length: 30 }, (_, index) => 2000 + 100 * index);
+    assert.equal(timesMs.find(isShed), 2000 + waitMs);
+  });
+}
+
 test("an observer that never catches up and keeps reconnecting blocks writers for only a tenth of the time", () => {
   const control = new FlowControl(OPTIONS);
   const heldSeconds: number[] = [];

@@ -48,8 +48,12 @@ export interface FlowDecision {
  */
 export class FlowControl {
   readonly #options: FlowControlOptions;
-  /** The credit for syncing learners, and the one for non-voting learners that lag after their sync. */
-  readonly #syncCredit: HoldCredit;
+  /** Voters have their own credit for syncs, so that a slow observer cannot keep a voter from rejoining. */
+  #voterSyncCredit: HoldCredit;
+  /** The voter whose sync last used that credit. */
+  #syncingVoter: Link | null = null;
+  /** The credit for non-voting learners during their sync, and the one for those that lag afterwards. */
+  readonly #nonVoterSyncCredit: HoldCredit;
   readonly #nonVoterCredit: HoldCredit;
   /** The credit that pays for the current hold, if any does. */
   #creditInUse: HoldCredit | null = null;
@@ -58,7 +62,8 @@ export class FlowControl {
 
   constructor(options: FlowControlOptions) {
     this.#options = options;
-    this.#syncCredit = new HoldCredit(options.syncThrottleLimitMs);
+    this.#voterSyncCredit = new HoldCredit(options.syncThrottleLimitMs);
+    this.#nonVoterSyncCredit = new HoldCredit(options.syncThrottleLimitMs);
     this.#nonVoterCredit = new HoldCredit(options.initLimit * options.tickTimeMs);
   }
 
@@ -71,6 +76,7 @@ export class FlowControl {
     const { backlogBytes } = this.#options;
     this.#creditInUse?.endHold(nowMs);
     this.#creditInUse = null;
+    this.#restoreCreditAfterSync(learners);
     const shed: { link: Link; reason: string }[] = [];
     let totalBytes = learners.reduce((sum, { bytes }) => sum + bytes, 0);
     for (const learner of [...learners].sort((first, second) => second.bytes - first.bytes)) {
@@ -90,6 +96,16 @@ export class FlowControl {
       totalBytes -= learner.bytes;
     }
     return { holdsCommits: false, shed };
+  }
+
+  /**
+   * Restores the voters' credit once the sync that used it has completed. Otherwise, when voters are replaced one after
+   * another, the second would get only what the first has left.
+   */
+  #restoreCreditAfterSync(learners: readonly LearnerBacklog[]): void {
+    if (!learners.some(({ link, isSyncing }) => link === this.#syncingVoter && !isSyncing)) return;
+    this.#syncingVoter = null;
+    this.#voterSyncCredit = new HoldCredit(this.#options.syncThrottleLimitMs);
   }
 
   /**
@@ -125,13 +141,14 @@ export class FlowControl {
 
   /** A synced voter needs no credit, because the leader disconnects it if it lags for syncLimit. */
   #creditFor({ isSyncing, isVoter }: LearnerBacklog): HoldCredit | null {
-    if (isSyncing) return this.#syncCredit;
+    if (isSyncing) return isVoter ? this.#voterSyncCredit : this.#nonVoterSyncCredit;
     return isVoter ? null : this.#nonVoterCredit;
   }
 
   #holdFor(learner: LearnerBacklog, nowMs: number): void {
     this.#creditInUse = this.#creditFor(learner);
     this.#creditInUse?.beginHold(nowMs);
+    if (this.#creditInUse === this.#voterSyncCredit) this.#syncingVoter = learner.link;
   }
 }
 

@@ -447,10 +447,12 @@ export class LearnerLinks {
 
   /**
    * Whether a learner that keeps the minimum rate could still be working on its sync. It reads the sync, stores it, and
-   * may load the tree from its own disk. After that time, its heartbeats no longer postpone a timeout.
+   * may load the tree from its own disk unless it gets a snapshot. After that time, its heartbeats no longer postpone a
+   * timeout.
    */
-  #isSyncPlausible({ syncStartMs, syncBytes }: LearnerLink): boolean {
-    const workMs = this.#syncRate.durationMs(2 * syncBytes + (this.#options.snapshotBytes?.() ?? 0));
+  #isSyncPlausible({ sync, syncStartMs, syncBytes }: LearnerLink): boolean {
+    const loadedBytes = sync === "snap" ? 0 : (this.#options.snapshotBytes?.() ?? 0);
+    const workMs = this.#syncRate.durationMs(2 * syncBytes + loadedBytes);
     return this.#outbox.nowMs < syncStartMs + this.#syncTimeoutMs() + workMs;
   }
 

@@ -141,7 +141,8 @@ function newMachine(
     const concurrentSyncs = { snap: Number(values["snaps"] ?? 10), diff: Number(values["diffs"] ?? 100) };
     const histories = parseHistories(values["told"]);
     const historyOf = (server: number) => histories.get(server);
-    return new Leader({ ...options, membership, concurrentSyncs, historyOf }) as Machine;
+    const snapshotBytes = () => Number(values["snapshotBytes"] ?? 0);
+    return new Leader({ ...options, membership, concurrentSyncs, historyOf, snapshotBytes }) as Machine;
   }
   const role = values["role"] === "observer" ? Role.observer : Role.participant;
   return new Learner({ ...options, role, configVersion: 0 }) as Machine;
