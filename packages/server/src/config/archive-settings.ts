@@ -19,7 +19,7 @@ export const archiveSettings = {
     form: "property",
     kind: integer({ min: 10, unit: "ms" }),
     default: "86400000",
-    doc: "Interval at which a new backup is started from the latest snapshot. The default is one day. A restore reads one snapshot and the log that follows it.",
+    doc: "Interval at which a new backup is started from the latest snapshot, if the server has written one since the last backup began. The default is one day. A restore reads one snapshot and the log that follows it.",
   }),
   archiveKept: optional("archive.keep", {
     form: "property",
