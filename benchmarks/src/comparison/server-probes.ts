@@ -34,7 +34,7 @@ export const residentMegabytes = (pid: number): number => statusMegabytes(pid, "
 /** Returns the peak resident set size. */
 export const peakMegabytes = (pid: number): number => statusMegabytes(pid, "VmHWM");
 
-export function cpuSeconds(pid: number): number {
+function cpuSeconds(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
   // Skip the process name in parentheses, which may contain spaces. State is field 3, utime 14 and stime 15.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");

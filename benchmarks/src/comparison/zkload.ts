@@ -5,7 +5,6 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import type { RunningServer } from "./target.ts";
 
 const run = promisify(execFile);
 const SOURCE = fileURLToPath(new URL("../../zkload.c", import.meta.url));
@@ -69,7 +68,10 @@ export interface LoadResult {
   readonly lag_p99_us?: number;
 }
 
-export type LoadedServer = Pick<RunningServer, "pid" | "port">;
+export interface LoadedServer {
+  readonly pid: number;
+  readonly port: number;
+}
 
 /**
  * Runs zkload with its connections spread evenly over the servers.

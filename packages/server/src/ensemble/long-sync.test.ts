@@ -129,7 +129,7 @@ for (const { name, settings = {}, latencyMs = 2, writeDelayMs = 0 } of [
 }
 
 test("writes that would fill an observer's queue early in its sync slow down, but do not stop", async () => {
-  // The queue holds 500 kB, and unthrottled writes add 400 kB per second.
+  // The queue holds 500 kB, and writes at full speed add 400 kB per second.
   const settings = { replicationMemoryLimit: 2_000_000 };
   const { ensemble, leader, learner, link, client } = await start(4, { observers: 1, settings });
   link.latencyMs = SLOW_LINK_MS;

@@ -1,7 +1,10 @@
 import { type Clock, type CpuTimes, cpuLimitCores, readCpuTimes, type Timer } from "@vivarium/core/runtime";
-import type { IoThreads } from "../service/server-environment.ts";
 
-type MonitoredThreads = Pick<IoThreads, "count" | "busyMs">;
+/** The part of the server's `IoThreads` that the monitor reads. */
+interface MonitoredThreads {
+  readonly count: number;
+  busyMs(): Promise<readonly number[]>;
+}
 
 const SAMPLE_INTERVAL_MS = 5000;
 /** The number of intervals that are averaged, so that a snapshot or a short burst does not look like saturation. */

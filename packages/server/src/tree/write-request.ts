@@ -122,7 +122,7 @@ export function readWriteOp(type: number, reader: Reader): WriteOp {
  * Reads the operations of a multi.
  * @throws ProtocolError if the request is malformed or has an operation that a multi does not allow
  */
-export function readMultiOps(reader: Reader): WriteOp[] {
+function readMultiOps(reader: Reader): WriteOp[] {
   return runToEnd(readMultiOpsInSlices(reader));
 }
 

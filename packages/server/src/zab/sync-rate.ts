@@ -1,5 +1,5 @@
 /** The default of the setting `syncMinBytesPerSecond`. */
-export const SYNC_MIN_BYTES_PER_SECOND = 64 << 10;
+const SYNC_MIN_BYTES_PER_SECOND = 64 << 10;
 
 /**
  * The minimum rate of a sync. It turns the timeout of a sync from a limit on its duration into a limit on how far it
