@@ -29,7 +29,7 @@ const bugs: readonly Bug[] = [
       },
       { file: "storage/storage.ts", from: 'assertEntryZxid(entry, zxid, "appended to the log");', to: "" },
     ],
-    from: 53,
+    from: 403,
     fails: /recovers from its files alone|starts from its own files|logs no error|do not throw/,
     isSuitable: ({ faults, knobs }) =>
       faults.memberChange !== undefined &&
@@ -57,7 +57,7 @@ const bugs: readonly Bug[] = [
         to: "if (next > last) return UNPROVEN; const replaced = this.",
       },
     ],
-    from: 22,
+    from: 34,
     fails: /snapshot\./,
     isSuitable: ({ servers }) => servers > 1,
   },
