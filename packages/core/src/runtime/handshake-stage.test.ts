@@ -28,7 +28,7 @@ function exchange(connection: Connection, onReady: () => void): void {
   };
 }
 
-async function setUp(overrides: Partial<HandshakeLimits> = {}) {
+async function setUp(overrides: Partial<HandshakeLimits> = {}, onReady?: (connection: Connection) => void) {
   const clock = new VirtualClock();
   const network = new MemoryNetwork({ clock });
   const { logger, records } = collectLogs();
@@ -48,7 +48,7 @@ async function setUp(overrides: Partial<HandshakeLimits> = {}) {
     accepted.push({ connection, received });
   };
   const listening = network.host(SERVER).listen({ port: PORT }, (connection) => {
-    stage.accept(connection, () => onConnection(connection));
+    stage.accept(connection, () => (onReady ?? onConnection)(connection));
   });
   await clock.runUntil(listening);
   /** Connects a raw client, which the test controls. */
@@ -132,6 +132,15 @@ test("one address cannot exceed maxHandshakesPerAddress", async () => {
   assert.deepEqual(problems(), [
     "2 handshakes from this address are already in progress; if these clients are legitimate, raise each",
   ]);
+});
+
+test("a connection that its owner refuses after the handshake does not count as a failed handshake", async () => {
+  const { clock, connect, metrics, problems } = await setUp({}, (connection) => connection.destroy());
+  const client = await connect("10.0.0.9");
+  client.connection.write(Uint8Array.of(7));
+  await clock.run(0);
+  assert.notEqual(client.error, undefined);
+  assert.deepEqual([metrics.handshakesFailed, problems()], [0, []]);
 });
 
 test("close aborts the handshakes in progress without logging", async () => {

@@ -91,6 +91,8 @@ export class HandshakeStage implements Handshake {
     handshake.accept(connection, () => {
       isFinished = true;
       this.#end(connection);
+      // The owner may refuse the connection without installing callbacks, which is not a failed handshake.
+      connection.onClose = () => {};
       onReady();
     });
     if (!isFinished) this.#begin(connection);
