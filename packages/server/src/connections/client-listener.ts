@@ -219,7 +219,7 @@ export class ClientListener implements ConnectionHost {
     for (const connection of this.#connections.values()) {
       // A closed connection must keep reading to see the client's FIN.
       if (connection.state === "closed") continue;
-      connection.receiveBuffer.readControl.pause(PauseReason.limits);
+      connection.receiveBuffer.readControl.pause(PauseReason.stopping);
     }
   }
 

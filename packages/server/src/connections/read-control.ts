@@ -10,6 +10,7 @@ export const PauseReason = {
   weight: 32,
   shed: 64,
   barrier: 128,
+  stopping: 256,
 } as const;
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
 const BLOCKS_BUFFERED_REQUESTS =
@@ -18,7 +19,9 @@ const BLOCKS_BUFFERED_REQUESTS =
   PauseReason.rate |
   PauseReason.weight |
   PauseReason.shed |
-  PauseReason.barrier;
+  PauseReason.barrier |
+  PauseReason.stopping;
+const WAITS_FOR_CAPACITY = PauseReason.limits | PauseReason.weight | PauseReason.barrier | PauseReason.stopping;
 
 /**
  * Applies backpressure to a client's socket. The socket is paused while at least one reason is set. Each reason is set
@@ -33,6 +36,7 @@ const BLOCKS_BUFFERED_REQUESTS =
  *   weight      RequestDispatcher         the limits admit the next request, large write or login
  *   barrier     RequestDispatcher         a large transaction is prepared or applied
  *   shed        ClientConnection          never resumed: the memory budget has dropped the connection
+ *   stopping    ClientListener            never resumed: the server is shutting down
  *
  * A closed connection is always read, because the client's FIN arrives after all its other data.
  */
@@ -61,7 +65,7 @@ export class ReadControl {
   }
 
   get waitsForCapacity(): boolean {
-    return (this.#reasons & (PauseReason.limits | PauseReason.weight | PauseReason.barrier)) !== 0;
+    return (this.#reasons & WAITS_FOR_CAPACITY) !== 0;
   }
 
   /**

@@ -555,8 +555,7 @@ export class QuorumPeer implements RunningServer {
     await this.#port.close(async () => {
       await this.#membershipApplier.drained();
       await this.#database?.storage.drained();
-      // Reply to a large transaction that has just been committed, and to the writes behind it.
-      this.#term?.server?.barrier.flush();
+      this.#term?.server?.applyAllCommitted();
     });
     await transfer?.ended;
     await this.#term?.end();

@@ -131,6 +131,8 @@ export class LeaderPath implements WritePath {
    */
   #preparing: { readonly ephemeralErr: number; readonly otherErr: number } | null = null;
   #isApplying = false;
+  /** Whether committed transactions are left for a later turn because the time budget ran out. */
+  #hasDeferred = false;
   #isStopped = false;
 
   constructor(server: LeaderPathHost, options: LeaderPathOptions) {
@@ -381,6 +383,7 @@ export class LeaderPath implements WritePath {
     }
     if (commits > 0) this.#server.meter.endBatch();
     const isHeld = !isOutOfTime && this.#nextCommitted() !== undefined;
+    this.#hasDeferred = isOutOfTime;
     if (isOutOfTime) this.#server.clock.defer(() => this.#applyLater());
     else if (isHeld) barrier.wait(() => this.#applyAfterBarrier());
     if (applied > 0) this.#onApplied(this.#server.tree.lastProcessedZxid);
@@ -388,7 +391,15 @@ export class LeaderPath implements WritePath {
     this.#notifyWaiters();
   }
 
+  applyDeferred(): boolean {
+    if (!this.#hasDeferred) return false;
+    this.#applyLater();
+    return true;
+  }
+
   #applyLater(): void {
+    if (!this.#hasDeferred) return;
+    this.#hasDeferred = false;
     if (this.#isStopped) return;
     this.#server.listener.budget.beginSlice(this.#server.clock.monotonicMs());
     this.#applyTurn();

@@ -31,6 +31,8 @@ export interface WritePath {
    * quorum.
    */
   catchUp?(done: () => void): void;
+  /** Applies the next slice of the committed transactions that were left for a later turn. Returns false if there is none. */
+  applyDeferred?(): boolean;
 }
 
 /** The parts of the server that a write path uses. */

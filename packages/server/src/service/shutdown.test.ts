@@ -32,6 +32,38 @@ test("stop flushes and answers proposed writes, ignores new requests, then close
   await bed.stop();
 });
 
+test("stop answers the committed writes that do not fit into one turn", async (t) => {
+  const bed = await TestBed.start();
+  const client = await bed.client();
+  bed.disk.syncDelayMs = 50;
+  client.sendBatch(...Array.from({ length: 200 }, (_, i) => create(`/n${i}`)));
+  await bed.settle();
+  // A slow machine: time passes whenever the server reads the clock.
+  let nowMs = bed.clock.monotonicMs();
+  t.mock.method(bed.clock, "monotonicMs", () => (nowMs += 5));
+  await bed.clock.runUntil(bed.running.stop());
+  await bed.settle();
+  assert.equal(client.take().length, 200);
+});
+
+test("stop admits no more writes of a throttled client, and answers all that it has admitted", async () => {
+  const bed = await TestBed.start({ globalOutstandingLimit: 10 });
+  const client = await bed.client();
+  const { tree } = bed.server;
+  const zxidBefore = tree.lastProcessedZxid;
+  bed.disk.syncDelayMs = 50;
+  client.sendBatch(...Array.from({ length: 200 }, (_, i) => create(`/n${i}`)));
+  await bed.settle();
+  await bed.clock.runUntil(bed.running.stop());
+  await bed.settle();
+  const answered = client.take().length;
+  assert.ok(answered > 0 && answered < 20, `${answered} replies`);
+  bed.disk.syncDelayMs = 0;
+  await bed.start();
+  assert.equal(bed.server.lastProcessedZxid, zxidBefore + answered);
+  await bed.stop();
+});
+
 test("stop is idempotent and leaves no timer, connection or lock behind", async () => {
   const bed = await TestBed.start();
   await bed.client();

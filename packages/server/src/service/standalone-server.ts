@@ -216,8 +216,7 @@ export class StandaloneServer implements RunningServer {
     this.#server?.barrier.stop();
     await this.#port.close(async () => {
       await this.#database?.storage.drained();
-      // Reply to a large transaction that has just been committed, and to the writes behind it.
-      this.#server?.barrier.flush();
+      this.#server?.applyAllCommitted();
     });
     this.#options.environment.handshakes.close();
     this.#server?.log.flush();

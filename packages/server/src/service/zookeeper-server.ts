@@ -369,6 +369,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     budget.end();
   }
 
+  /** Applies and answers all committed transactions now, whatever the time budget. Called before a shutdown closes the clients. */
+  applyAllCommitted(): void {
+    do this.barrier.flush();
+    while (this.#path.applyDeferred?.());
+  }
+
   /**
    * Resets the session and connection timeouts. Only complete requests count, at their arrival time; otherwise a client
    * that trickles bytes could hold its locks forever. Returns false for a closing session, because a reply would

@@ -42,6 +42,10 @@ export class LocalSessionPath implements WritePath {
     return this.#path.sync(connection, request);
   }
 
+  applyDeferred(): boolean {
+    return this.#path.applyDeferred?.() ?? false;
+  }
+
   catchUp(done: () => void): void {
     this.#path.catchUp?.(done);
   }

@@ -114,9 +114,9 @@ test("connection and handshake limits apply to all I/O threads together", option
   await Promise.all(Array.from({ length: 12 }, () => socketTo(t, port)));
   await until(t, () => stats.connectionsRejected >= 8);
   assert.equal(serving?.listener.size, 4);
-  const failedBefore = stats.handshakesFailed;
+  assert.equal(stats.handshakesFailed, 0);
   await Promise.all(Array.from({ length: 12 }, () => socketTo(t, securePort)));
-  await until(t, () => stats.handshakesFailed - failedBefore >= 9);
+  await until(t, () => stats.handshakesFailed >= 9);
   assert.equal(serving?.listener.pendingHandshakes, 3);
 });
 
