@@ -211,7 +211,8 @@ export const scenarios: readonly Scenario[] = [
         bug: "a lost commit is resent without reading the nodes again",
         file: "recipes/transactions/transaction-attempt.ts",
         from: "if (results === NOT_APPLIED) return false;",
-        to: "if (results === NOT_APPLIED) return this.commit();",
+        // Only once, because a commit without a connection is refused at once, and would be resent in an endless loop.
+        to: "if (results === NOT_APPLIED) return (this.resends = (this.resends ?? 0) + 1) === 1 && this.commit();",
         fails: /a resent commit overwrites no re-created node/,
       },
     ],
