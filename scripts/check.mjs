@@ -2,7 +2,6 @@
 import { join } from "node:path";
 import process from "node:process";
 import { apiReportProblems } from "./api-report.mjs";
-import { docCommentProblems, docExampleProblems } from "./doc-comments.mjs";
 import { hygieneProblems } from "./repository-hygiene.mjs";
 import { install, root, typeScriptProjects } from "./setup.mjs";
 
@@ -19,12 +18,15 @@ function tool(name, ...args) {
   };
 }
 
+/** Imported late, because the module needs an installed package. */
+const docComments = () => import("./doc-comments.mjs");
+
 const sourceFolders = typeScriptProjects.map((folder) => `${folder}/src`);
 const steps = {
   lint: tool("biome", "check", "--error-on-warnings", "."),
   types: tool("tsc", "-b"),
-  docComments: docCommentProblems,
-  docExamples: docExampleProblems,
+  docComments: async () => (await docComments()).docCommentProblems(),
+  docExamples: async () => (await docComments()).docExampleProblems(),
   apiReport: apiReportProblems,
   purity: tool("tsc", "-p", "tsconfig.pure.json"),
   layering: tool("depcruise", ...sourceFolders),
