@@ -1,7 +1,6 @@
 // `npm run check`: the static checks. Every step runs, even after one has failed.
 import { join } from "node:path";
 import process from "node:process";
-import { apiReportProblems } from "./api-report.mjs";
 import { hygieneProblems } from "./repository-hygiene.mjs";
 import { install, root, typeScriptProjects } from "./setup.mjs";
 
@@ -18,7 +17,8 @@ function tool(name, ...args) {
   };
 }
 
-/** Imported late, because the module needs an installed package. */
+// These modules are imported late, because they need an installed package.
+const apiReport = () => import("./api-report.mjs");
 const docComments = () => import("./doc-comments.mjs");
 
 const sourceFolders = typeScriptProjects.map((folder) => `${folder}/src`);
@@ -27,7 +27,7 @@ const steps = {
   types: tool("tsc", "-b"),
   docComments: async () => (await docComments()).docCommentProblems(),
   docExamples: async () => (await docComments()).docExampleProblems(),
-  apiReport: apiReportProblems,
+  apiReport: async () => (await apiReport()).apiReportProblems(),
   purity: tool("tsc", "-p", "tsconfig.pure.json"),
   layering: tool("depcruise", ...sourceFolders),
   unused: tool("knip", "--no-progress", "--reporter", "compact"),
