@@ -2,7 +2,7 @@
 // start many servers and depend on timing.
 
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -112,7 +112,7 @@ function selectSuites() {
 function runSuite({ name, file }) {
   const path = join(interopDir, `${file}.test.mjs`);
   const dir = mkdtempSync(join(tmpdir(), "interop-report-"));
-  const report = join(dir, "report.tap");
+  const passFile = join(dir, "passed");
   const { long, verbose, only, grep } = options;
   const suiteOptions = { suite: name, against, long, verbose, isNamed: only !== undefined };
   const flags = [
@@ -121,18 +121,16 @@ function runSuite({ name, file }) {
     "--test-force-exit",
     "--test-reporter=spec",
     "--test-reporter-destination=stdout",
-    "--test-reporter=tap",
-    `--test-reporter-destination=${report}`,
+    `--test-reporter=${new URL("./lib/pass-reporter.mjs", import.meta.url)}`,
+    "--test-reporter-destination=stdout",
     ...(grep === undefined ? [] : [`--test-name-pattern=${grep}`]),
   ];
-  const env = { ...process.env, INTEROP_OPTIONS: JSON.stringify(suiteOptions) };
+  const env = { ...process.env, INTEROP_OPTIONS: JSON.stringify(suiteOptions), INTEROP_PASS_FILE: passFile };
   const { status } = spawnSync(process.execPath, [...flags, path], { env, stdio: "inherit" });
-  const tap = existsSync(report) ? readFileSync(report, "utf8") : "";
+  const hasPassedTest = existsSync(passFile);
   rmSync(dir, { recursive: true });
   if (status !== 0) return "tests failed";
-  // Node.js reports a file without tests as one passing test, named after the file.
-  const passed = tap.split("\n").filter((line) => /^ok \d+ - (?!.*(# SKIP|\.test\.mjs$))/.test(line));
-  return passed.length === 0 ? "no test ran" : undefined;
+  return hasPassedTest ? undefined : "no test ran";
 }
 
 async function build() {
