@@ -6,6 +6,7 @@ import { Transform } from "node:stream";
  * A node:test reporter that creates the file named by INTEROP_PASS_FILE when a test passes. It writes synchronously,
  * because `--test-force-exit` can end the process before a reporter's destination file is flushed.
  */
+// biome-ignore lint/style/noDefaultExport: node:test loads the default export of a reporter
 export default new Transform({
   writableObjectMode: true,
   transform({ type, data }, _encoding, done) {
