@@ -136,16 +136,18 @@ test("clients that do not read are disconnected at the memory budget, and others
   assert.equal((await bystander.getData("/large")).data?.length, 1_000_000);
 });
 
-test("a stopping server delivers the replies that it has written, and releases its port", options, async (t) => {
+test("a stopping server answers every committed write, and releases its port", options, async (t) => {
   const { server, port } = await serve(t, {});
   const { stats } = server.status();
   const client = await rawSession(t, port);
+  const { tree } = server.server;
+  const zxidBefore = tree.lastProcessedZxid;
   client.sendBatch(...Array.from({ length: 500 }, (_, i) => create(`/n${i}`)));
   await until(t, () => stats.received > 1);
   await server.stop();
   await until(t, () => client.isClosed);
-  // The first packet is the ConnectResponse. The server writes most replies while it stops, after its last fsync.
-  assert.equal(client.replies.length, stats.sent - 1);
+  assert.ok(client.replies.length > 0);
+  assert.equal(client.replies.length, tree.lastProcessedZxid - zxidBefore);
   await assert.rejects(socketTo(t, port), { code: "ECONNREFUSED" });
 });
 
