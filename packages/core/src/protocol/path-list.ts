@@ -32,10 +32,19 @@ function readEncoded(reader: Reader, length: number): PathList {
     reader.skip(size);
   }
   const end = reader.offset;
-  return {
-    length,
-    *[Symbol.iterator]() {
-      for (const paths = new Reader(bytes, offset, end); paths.remaining > 0; ) yield paths.ustring();
-    },
-  };
+  return { length, [Symbol.iterator]: () => new PathIterator(new Reader(bytes, offset, end)) };
+}
+
+/** Decodes consecutive paths. Unlike a generator, it is inlined into the caller's loop. */
+class PathIterator implements Iterator<string> {
+  readonly #reader: Reader;
+
+  constructor(reader: Reader) {
+    this.#reader = reader;
+  }
+
+  next(): IteratorResult<string> {
+    if (this.#reader.remaining === 0) return { done: true, value: undefined };
+    return { done: false, value: this.#reader.ustring() };
+  }
 }

@@ -1,8 +1,9 @@
-import { invariant, unreachable } from "@vivarium/core/base";
-import { utf8Length, type Writer } from "@vivarium/core/jute";
+import { internalSizes, invariant, unreachable } from "@vivarium/core/base";
+import { copyBytes, utf8Length, type Writer } from "@vivarium/core/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/core/protocol";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";
 import type { DataTree } from "./data-tree.ts";
+import type { NodeList } from "./node-list.ts";
 import { Kind } from "./node-record.ts";
 import { NONE, type NodeId } from "./node-store.ts";
 import { writtenPathBytes } from "./owned-nodes.ts";
@@ -35,7 +36,7 @@ export class ChangeRecord {
   numChildren = 0;
   dataLength = 0;
   acl: readonly ACL[] = NO_ACL;
-  /** The checksum of path and data, and the node's contribution to the tree digest. */
+  /** The checksum of path and data, and the node's contribution to the tree digest. Signed, as in `Hints`. */
   prefixCrc = 0;
   digest = 0;
   /** The node's ID in the tree, or NONE. Valid only while the tree's removal count equals `removals`. */
@@ -87,8 +88,10 @@ export interface ChangeCounts {
 /** The state to restore if a multi fails. */
 interface Savepoint {
   readonly digest: TreeDigest;
-  /** The previous records by path; undefined for paths that had none. */
-  readonly before: Map<string, ChangeRecord | undefined>;
+  /** The `queueLength` before the multi. The records behind it are those that the multi has changed. */
+  readonly queueLength: number;
+  /** The previous state of each of these records that an earlier transaction had changed. */
+  readonly before: Map<ChangeRecord, ChangeRecord>;
 }
 
 /**
@@ -198,10 +201,8 @@ export class ChangeRecords {
 
   /** Begins a change to a record returned by `find` or `absent`. {@link changed} must follow. */
   changing(record: ChangeRecord, zxid: Zxid): void {
-    const isKnown = record.zxid !== UNCHANGED;
-    const before = this.#savepoint?.before;
-    if (before !== undefined && !before.has(record.path)) before.set(record.path, isKnown ? copyOf(record) : undefined);
-    if (!isKnown) this.#byPath.set(record.path, record);
+    if (record.zxid === UNCHANGED) this.#byPath.set(record.path, record);
+    else if (record.zxid !== zxid) this.#savepoint?.before.set(record, copyOf(record));
     this.#unlistOwner(record);
     record.zxid = zxid;
     this.#zxids.push(zxid);
@@ -214,14 +215,14 @@ export class ChangeRecords {
     invariant(record.zxid !== UNCHANGED, "a record is touched before it is changed");
     this.#listOwner(record);
     if (!this.#tree.digestEnabled) return;
-    this.digest.subtract(record.digest);
+    this.digest.subtract(record.digest >>> 0);
     record.digest = record.exists && !record.path.startsWith(UNDIGESTED) ? this.#digestOf(record) : 0;
-    this.digest.add(record.digest);
+    this.digest.add(record.digest >>> 0);
   }
 
-  /** Checksum of bytes that belong to a node's path or data. */
+  /** The signed checksum of bytes that belong to a node's path or data. */
   crc(bytes: Uint8Array, start: number, end: number, seed: number): number {
-    return this.#tree.digestEnabled ? this.#crc32(bytes, start, end, seed) : 0;
+    return this.#tree.digestEnabled ? this.#crc32(bytes, start, end, seed >>> 0) | 0 : 0;
   }
 
   /** Marks a node as deleted. */
@@ -263,24 +264,17 @@ export class ChangeRecords {
   /** Handles the session's ephemeral nodes that have no change record. Each parent is updated only once. */
   *#endInTree(sessionId: bigint, zxid: Zxid, writer: Writer): Slices<number> {
     const { nodes, owned } = this.#tree;
-    const removedChildCounts = new Map<NodeId, number>();
-    // Skip the lookups if there are no records, because each needs the path as a string.
-    const isAnyChanging = this.#byPath.size > 0;
-    let count = 0;
-    for (const node of owned.ephemerals(sessionId)) {
-      if (isAnyChanging && this.#byPath.get(nodes.path(node)) !== undefined) continue;
-      if (endsSlice(count++)) yield;
-      const pathLength = nodes.pathLength(node);
-      writer.int(pathLength);
-      const pathAt = writer.claim(pathLength);
-      nodes.copyPath(node, writer.bytes, pathAt);
-      this.digest.subtract(nodes.digest(node));
-      const parent = nodes.parent(node);
-      removedChildCounts.set(parent, (removedChildCounts.get(parent) ?? 0) + 1);
+    const removedChildCounts = new Map<NodeId, { count: number }>();
+    const ephemerals = owned.ephemerals(sessionId);
+    for (let node = ephemerals.first; node !== NONE; ) {
+      if (node !== ephemerals.first) yield;
+      node = this.#endSlice(ephemerals, node, writer, removedChildCounts);
     }
+    let count = 0;
     let parentCount = 0;
-    for (const [parent, childCount] of removedChildCounts) {
+    for (const [parent, { count: childCount }] of removedChildCounts) {
       if (endsSlice(parentCount++)) yield;
+      count += childCount;
       const record = this.find(nodes.path(parent)) ?? unreachable("a node that will exist has a parent");
       this.#removeChildren(record, childCount, zxid);
     }
@@ -289,11 +283,51 @@ export class ChangeRecords {
   }
 
   /**
+   * Writes the paths of one slice of `ephemerals`, starting at `first`, and counts them by parent.
+   * @returns the first node of the next slice, or NONE
+   */
+  #endSlice(ephemerals: NodeList, first: NodeId, writer: Writer, counts: Map<NodeId, { count: number }>): NodeId {
+    const { nodes } = this.#tree;
+    // Skip the lookups if there are no records, because each needs the path as a string.
+    const isAnyChanging = this.#byPath.size > 0;
+    // Consecutive nodes are usually siblings, whose paths begin with the same `prefixLength` bytes at `prefixAt`.
+    let parent = NONE;
+    let siblings = { count: 0 };
+    let prefixAt = 0;
+    let prefixLength = 0;
+    let node = first;
+    for (let left = internalSizes.txnSliceCount; left > 0 && node !== NONE; left--, node = ephemerals.next(node)) {
+      if (isAnyChanging && this.#byPath.get(nodes.path(node)) !== undefined) continue;
+      const isSibling = nodes.parent(node) === parent;
+      if (!isSibling) {
+        parent = nodes.parent(node);
+        siblings = counts.get(parent) ?? { count: 0 };
+        counts.set(parent, siblings);
+        prefixLength = nodes.pathLength(parent) + 1;
+      }
+      const pathLength = prefixLength + nodes.nameLength(node);
+      writer.int(pathLength);
+      const pathAt = writer.claim(pathLength);
+      if (isSibling) {
+        copyBytes(writer.bytes, prefixAt, prefixLength, writer.bytes, pathAt);
+        nodes.copyName(node, writer.bytes, pathAt + prefixLength);
+      } else {
+        nodes.copyPath(node, writer.bytes, pathAt);
+        prefixAt = pathAt;
+      }
+      this.digest.subtract(nodes.digest(node));
+      siblings.count++;
+    }
+    return node;
+  }
+
+  /**
    * Drops the records of transactions up to `zxid`, which the tree has now applied.
    * @param maxChanges the most changes to drop in this call; -1 for no limit
    * @returns whether it has dropped all of them
    */
   applied(zxid: Zxid, maxChanges: number): boolean {
+    if (this.queueLength > FREE_RECORDS && (this.#zxids.at(-1) as Zxid) <= zxid) this.#dropAll();
     const start = this.#oldest;
     while (this.#oldest < this.#zxids.length && (this.#zxids[this.#oldest] as Zxid) <= zxid) {
       if (this.#oldest - start === maxChanges) return false;
@@ -311,6 +345,16 @@ export class ChangeRecords {
     return true;
   }
 
+  /** Drops all records at once, which is much faster than one by one. None of them is reused. */
+  #dropAll(): void {
+    this.#stats.pipeline.changesRemoved += this.queueLength;
+    this.#byPath.clear();
+    this.#owned.clear();
+    this.#zxids.length = 0;
+    this.#records.length = 0;
+    this.#oldest = 0;
+  }
+
   #forgetEnded(zxid: Zxid): void {
     for (const [sessionId, endedAt] of this.#ended) {
       if (endedAt > zxid) break;
@@ -318,11 +362,11 @@ export class ChangeRecords {
     }
   }
 
-  /** Starts a savepoint that lasts until {@link commit} or {@link rollback}. */
+  /** Starts a savepoint before the first change of a transaction. It lasts until {@link commit} or {@link rollback}. */
   begin(): void {
     const digest = new TreeDigest();
     digest.assign(this.digest);
-    this.#savepoint = { digest, before: new Map() };
+    this.#savepoint = { digest, queueLength: this.queueLength, before: new Map() };
   }
 
   commit(): void {
@@ -334,18 +378,21 @@ export class ChangeRecords {
     const savepoint = this.#savepoint ?? unreachable("rollback is preceded by begin");
     this.#savepoint = undefined;
     this.digest.assign(savepoint.digest);
-    for (const [path, before] of savepoint.before) {
-      const record = this.#byPath.get(path);
-      if (record === undefined) continue;
+    const start = this.#oldest + savepoint.queueLength;
+    this.#stats.pipeline.changesRemoved += this.#zxids.length - start;
+    this.#zxids.length = start;
+    for (const record of this.#records.splice(start)) {
+      // A record that was changed several times is restored only once.
+      if (record.zxid !== zxid) continue;
       this.#unlistOwner(record);
-      if (before === undefined) this.#byPath.delete(path);
-      else record.assign(before);
-      if (before !== undefined) this.#listOwner(record);
-    }
-    while (this.#zxids.at(-1) === zxid) {
-      this.#zxids.pop();
-      this.#records.pop();
-      this.#stats.pipeline.changesRemoved++;
+      const before = savepoint.before.get(record);
+      if (before === undefined) {
+        this.#byPath.delete(record.path);
+        record.zxid = UNCHANGED;
+      } else {
+        record.assign(before);
+        this.#listOwner(record);
+      }
     }
   }
 
@@ -389,8 +436,8 @@ export class ChangeRecords {
     record.numChildren = nodes.numChildren(node);
     record.dataLength = Math.max(0, nodes.dataLength(node));
     record.acl = acls.get(nodes.aclId(node));
-    record.prefixCrc = nodes.prefixCrc(node);
-    record.digest = nodes.digest(node);
+    record.prefixCrc = nodes.prefixCrc(node) | 0;
+    record.digest = nodes.digest(node) | 0;
     record.node = node;
     record.removals = nodes.removals;
     return record;
@@ -408,7 +455,7 @@ export class ChangeRecords {
     view.setInt32(44, record.cversion);
     view.setInt32(48, record.aversion);
     view.setBigInt64(52, record.owner);
-    return crc32OfView(view, 0, DIGEST_STAT_BYTES, record.prefixCrc) >>> 0;
+    return crc32OfView(view, 0, DIGEST_STAT_BYTES, record.prefixCrc) | 0;
   }
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Reader, Writer } from "@vivarium/core/jute";
+import { decode, Reader, Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   digestFromBigInt,
@@ -307,9 +307,14 @@ test("a failed multi changes nothing and reports which operation failed", () => 
 test("each operation of a multi reports the Stat right after that operation", () => {
   const tree = new DataTree(options);
   const setData = (version: number) => ({ type: OpCode.setData, path: "/a", data: null, version });
-  const { results = [] } = applier(tree)({ type: OpCode.multi, txns: [create("/a"), setData(1), setData(2)] });
-  const versions = results.map(({ stat }) => new DataView((stat as Uint8Array).buffer).getInt32(32));
-  assert.deepEqual(versions, [0, 1, 2]);
+  // More Stats than one shared buffer holds.
+  const versions = Array.from({ length: 200 }, (_, version) => version);
+  const txns = [{ ...create("/a"), type: OpCode.create2 } as TxnBody, ...versions.slice(1).map(setData)];
+  const { results = [] } = applier(tree)({ type: OpCode.multi, txns });
+  assert.deepEqual(
+    results.map(({ stat }) => decode(Stat, stat as Uint8Array).version),
+    versions,
+  );
 });
 
 test("closing a session deletes the listed nodes and any other ephemerals that it owns", () => {

@@ -31,6 +31,7 @@ import type { DigestScan } from "./digest-scan.ts";
 import { Exactness } from "./exactness.ts";
 import type { HighCounters } from "./high-counters.ts";
 import type { Hints } from "./hints.ts";
+import type { NodeList } from "./node-list.ts";
 import { NONE, type NodeStore, ROOT } from "./node-store.ts";
 import type { OwnedNodes } from "./owned-nodes.ts";
 import type { QuotaStats } from "./quota-stats.ts";
@@ -305,7 +306,8 @@ export class DataTree {
         failedAt === -1 || body.type === OpCode.error
           ? this.#applyBody(body, header, hints?.[i])
           : skippedResult(i < failedAt ? ErrorCode.OK : ErrorCode.RUNTIMEINCONSISTENCY);
-      if (result.node !== NONE) result.stat ??= this.#znodes.statOf(result.node);
+      // The response to a plain create has no Stat.
+      if (result.node !== NONE && result.type !== OpCode.create) result.stat ??= this.#znodes.statOf(result.node);
       if (err === ErrorCode.OK) err = result.err;
       results.push(result);
     }
@@ -317,12 +319,11 @@ export class DataTree {
    * from replay.
    */
   *#closeSession(paths: PathList, { clientId: sessionId, zxid }: TxnHeader): Slices<TxnResult> {
-    // The list is usually in the same order as `owned`, so its first node is a good guess for each path.
     const owned = this.owned.ephemerals(sessionId);
-    let count = 0;
-    for (const path of paths) {
-      if (endsSlice(count++)) yield;
-      this.#znodes.delete(path, zxid, owned.first);
+    const remaining = paths[Symbol.iterator]();
+    for (let left = paths.length; left > 0; left -= internalSizes.txnSliceCount) {
+      if (left < paths.length) yield;
+      this.#deleteSlice(remaining, owned, zxid);
     }
     const unlisted = this.ephemerals(sessionId);
     // Servers may delete these nodes in different orders.
@@ -330,6 +331,15 @@ export class DataTree {
     for (const path of unlisted) this.#znodes.delete(path, zxid);
     this.sessions.delete(sessionId);
     return { type: OpCode.closeSession, err: ErrorCode.OK, node: NONE };
+  }
+
+  #deleteSlice(paths: Iterator<string>, owned: NodeList, zxid: Zxid): void {
+    for (let left = internalSizes.txnSliceCount; left > 0; left--) {
+      const path = paths.next();
+      if (path.done) return;
+      // The paths are usually in the same order as `owned`, so its first node is a good guess.
+      this.#znodes.delete(path.value, zxid, owned.first);
+    }
   }
 
   // Changes outside transactions

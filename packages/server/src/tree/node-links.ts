@@ -43,7 +43,8 @@ export class NodeLinks {
     const extra = records.int(parent, at.EXTRA);
     const branch = extras.int(extra, at.BRANCH);
     invariant(branch !== at.NO_BRANCH, "a node's parent has children");
-    this.addToTotals(parent, -1, -Math.max(0, records.int(id, at.DATA_LENGTH)));
+    // Negating 0 would give -0, after which V8 uses floating point for all totals.
+    this.addToTotals(parent, -1, 0 - Math.max(0, records.int(id, at.DATA_LENGTH)));
     this.#unlink(branch, id);
     this.#countName(branch, -records.int(id, at.NAME_LENGTH));
     const numChildren = extras.int(extra, at.NUM_CHILDREN) - 1;

@@ -26,6 +26,11 @@ export class NodeList {
     return this.#first;
   }
 
+  /** The node after `id`, which must be in the list, or NONE. */
+  next(id: NodeId): NodeId {
+    return this.#memory.extraInt(id, at.NEXT_OWNED);
+  }
+
   add(id: NodeId): void {
     this.#join(this.#last, id);
     this.#join(id, NONE);
@@ -48,6 +53,6 @@ export class NodeList {
 
   /** The list must not change during iteration. */
   *[Symbol.iterator](): Iterator<NodeId> {
-    for (let id = this.#first; id !== NONE; id = this.#memory.extraInt(id, at.NEXT_OWNED)) yield id;
+    for (let id = this.#first; id !== NONE; id = this.next(id)) yield id;
   }
 }

@@ -46,6 +46,8 @@ test("removing an absent node throws InvariantError instead of looping forever",
   const remove = (id: number) => {
     const path = paths.byId[id] as Buffer;
     index.remove(path, 0, path.length, id);
+    // The removal is deferred until the next lookup.
+    index.find(path, 0, path.length);
   };
   assert.throws(() => remove(0), InvariantError);
   index.insert(index.stateOf(Buffer.from("/a"), 0, 2), 0);

@@ -18,13 +18,14 @@ export interface PathMatcher {
 /** The maximum number of deferred inserts. */
 const MAX_DEFERRED = 64 * 1024;
 const FIRST_WAITING = 256;
+const MAX_DEFERRED_REMOVALS = 128;
 
 /**
  * A hash index from path to node ID. The top byte of the hash selects one of 256 open-addressing tables. Each table
  * doubles independently when it is three quarters full, so no insert moves more than 1/256 of the entries.
  *
- * Inserts of new nodes can be deferred and batched. Each insert is a CPU cache miss, and a tight loop lets several
- * misses overlap.
+ * Inserts of new nodes can be deferred and batched, and removals always are. Each is a CPU cache miss, and a tight loop
+ * lets several misses overlap.
  *
  * A slot is two ints: the hash, and the node ID + 1 (0 means empty). Deletion uses linear probing with backward shift,
  * so there are no tombstones and lookups do not degrade over time.
@@ -38,6 +39,9 @@ export class PathIndex {
   /** The hash and ID of each deferred insert. */
   #waiting = new Int32Array(0);
   #deferredCount = 0;
+  /** The hash and ID of each deferred removal. Inserts and removals are never deferred at the same time. */
+  readonly #removals = new Int32Array(2 * MAX_DEFERRED_REMOVALS);
+  #removalCount = 0;
 
   /** @param seed any integer; a secret seed prevents hash flooding with chosen paths */
   constructor(matcher: PathMatcher, seed = 0) {
@@ -53,6 +57,7 @@ export class PathIndex {
   /** The node whose path is `bytes[start, end)`, or -1. Pass the path's hash state if it is already known. */
   find(bytes: Uint8Array, start: number, end: number, state = this.stateOf(bytes, start, end)): number {
     if (this.#deferredCount > 0) this.flushDeferred();
+    if (this.#removalCount > 0) this.#flushRemovals();
     const hash = hashOf(state);
     const slots = this.#segments[hash >>> 24] as Int32Array;
     const mask = slots.length - 1;
@@ -65,6 +70,7 @@ export class PathIndex {
 
   /** Adds a node that is not in the index. `state` is the hash state after its path. */
   insert(state: number, id: number): void {
+    if (this.#removalCount > 0) this.#flushRemovals();
     if (this.#deferredCount > 0) this.flushDeferred();
     const hash = hashOf(state);
     place(this.#segmentForInsert(hash >>> 24), hash, id + 1);
@@ -76,6 +82,7 @@ export class PathIndex {
    * @throws ProtocolError if a deferred node has a duplicate path
    */
   insertLater(state: number, id: number): void {
+    if (this.#removalCount > 0) this.#flushRemovals();
     if (2 * this.#deferredCount === this.#waiting.length) {
       // Grow on demand, because most trees are small.
       const grown = new Int32Array(2 * Math.max(FIRST_WAITING, 16 * this.#deferredCount));
@@ -161,7 +168,25 @@ export class PathIndex {
   /** Removes a node, which must be in the index. */
   remove(bytes: Uint8Array, start: number, end: number, id: number): void {
     if (this.#deferredCount > 0) this.flushDeferred();
-    const hash = hashOf(this.stateOf(bytes, start, end));
+    this.#removals[2 * this.#removalCount] = hashOf(this.stateOf(bytes, start, end));
+    this.#removals[2 * this.#removalCount + 1] = id;
+    if (++this.#removalCount === MAX_DEFERRED_REMOVALS) this.#flushRemovals();
+  }
+
+  #flushRemovals(): void {
+    const removals = this.#removals;
+    const end = 2 * this.#removalCount;
+    this.#removalCount = 0;
+    // This loop loads the slots into the CPU cache. No iteration depends on another, so the cache misses overlap.
+    for (let i = 0; i < end; i += 2) {
+      const hash = removals[i] as number;
+      const slots = this.#segments[hash >>> 24] as Int32Array;
+      invariant(slots[((hash << 1) & (slots.length - 1)) + 1] !== 0, "a node that is removed is in the index of paths");
+    }
+    for (let i = 0; i < end; i += 2) this.#removeNow(removals[i] as number, removals[i + 1] as number);
+  }
+
+  #removeNow(hash: number, id: number): void {
     const slots = this.#segments[hash >>> 24] as Int32Array;
     const mask = slots.length - 1;
     let hole = (hash << 1) & mask;
@@ -186,6 +211,7 @@ export class PathIndex {
 
   /** The allocated bytes, including empty slots. */
   get bytes(): number {
+    this.#flushRemovals();
     return this.#segments.reduce((sum, slots) => sum + (slots === NO_SLOTS ? 0 : slots.byteLength), 0);
   }
 }

@@ -173,6 +173,16 @@ test("a decodable but invalid request becomes a MARSHALLINGERROR transaction wit
         ],
       }),
     ],
+    // A malformed operation behind one that succeeds, and behind one that fails.
+    ...["/x", "/a"].map((path): [number, Uint8Array] => [
+      multi,
+      encodeRequest(multi, {
+        ops: [
+          { type: create, path },
+          { type: create, path: "/y", flags: 9 },
+        ],
+      }),
+    ]),
     [multi, encodeRequest(multi, { ops: [{ type: OpCode.getData, path: "/a", watch: false }] })],
     [multi, Uint8Array.of(0, 0, 0, 20, 0, 255, 255, 255, 255)],
   ];
@@ -188,6 +198,27 @@ test("a decodable but invalid request becomes a MARSHALLINGERROR transaction wit
   fixture.apply();
   assert.equal(fixture.errorCodeOf(create, { path: "/x" }), E.OK);
 });
+
+for (const pendingCount of [0, 1]) {
+  test(`a large multi with ${pendingCount} writes behind it and the close of its session leave a consistent tree`, () => {
+    const fixture = populatedFixture();
+    const parents = ["/a/", "/", `/${"é".repeat(100)}/`];
+    fixture.execute(create, { path: `/${"é".repeat(100)}` });
+    const paths = Array.from({ length: 5000 }, (_, nth) => `${parents[Math.floor(nth / 7) % 3]}n${nth}`);
+    const ops = paths.map((path) => ({ type: create, path, flags: CreateMode.EPHEMERAL }));
+    assert.equal(fixture.errorCodeOf(multi, { ops: [...ops, { type: create, path: "/a" }] }), E.NODEEXISTS);
+    assert.equal(fixture.prepare.outstandingChanges, 0);
+    assert.equal(fixture.errorCodeOf(multi, { ops }), E.OK);
+    if (pendingCount > 0) fixture.errorCodeOf(setData, { path: "/a/n0" });
+    fixture.apply(2);
+    assert.equal(fixture.prepare.outstandingChanges, pendingCount);
+    const { body } = fixture.submit(closeSession, new Uint8Array(0)).txn;
+    assert.deepEqual([...(body as CloseSessionTxn).paths2Delete].sort(), ["/e", ...paths].sort());
+    fixture.apply();
+    assert.equal(fixture.tree.owned.ephemeralCount, 0);
+    assert.deepEqual(fixture.digestMismatches, []);
+  });
+}
 
 test("requests see changes that are prepared but not applied", () => {
   const fixture = populatedFixture();

@@ -22,7 +22,7 @@ import type { Released } from "./entry-memory.ts";
 import { MultiDraft, type PrepareContext } from "./multi-draft.ts";
 import { endsSlice, runToEnd, type Slices } from "./slices.ts";
 import { type Prepared, TxnDraft } from "./txn-draft.ts";
-import { isSingleWrite, readMultiOpsInSlices, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
+import { isSingleWrite, readNextMultiOp, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
 import { WriteValidator } from "./write-validator.ts";
 
@@ -187,20 +187,20 @@ export class Prepare {
    * of them back. A marshalling error in one operation fails the whole request.
    */
   *#multi(request: WriteRequest): Slices<TxnBody | number> {
-    let ops: WriteOp[];
-    try {
-      ops = yield* readMultiOpsInSlices(request.reader);
-    } catch (error) {
-      if (error instanceof ProtocolError) return ErrorCode.MARSHALLINGERROR;
-      throw error;
-    }
     const multi = new MultiDraft(this.#context, request);
-    for (let index = 0; index < ops.length; index++) {
-      if (endsSlice(index)) yield;
-      const err = multi.perform(ops[index] as WriteOp);
-      if (err !== ErrorCode.OK) return multi.fail({ partCount: ops.length, failedAt: index, err });
+    let err: number = ErrorCode.OK;
+    let failedAt = 0;
+    let partCount = 0;
+    // Operations are decoded one at a time, because keeping all of them would burden the garbage collector.
+    for (let op = tryReadNextMultiOp(request); op !== null; op = tryReadNextMultiOp(request)) {
+      if (op === undefined) return multi.fail({ partCount, failedAt, err: ErrorCode.MARSHALLINGERROR });
+      if (err === ErrorCode.OK) {
+        err = multi.perform(op);
+        failedAt = partCount;
+      }
+      if (endsSlice(++partCount)) yield;
     }
-    return multi.finish();
+    return err === ErrorCode.OK ? multi.finish() : multi.fail({ partCount, failedAt, err });
   }
 
   /**
@@ -230,6 +230,16 @@ export class Prepare {
 function tryReadWriteOp({ type, reader }: WriteRequest): WriteOp | undefined {
   try {
     return readWriteOp(type, reader);
+  } catch (error) {
+    if (error instanceof ProtocolError) return undefined;
+    throw error;
+  }
+}
+
+/** Returns null at the end of the multi, and undefined if it is malformed. */
+function tryReadNextMultiOp({ reader }: WriteRequest): WriteOp | null | undefined {
+  try {
+    return readNextMultiOp(reader);
   } catch (error) {
     if (error instanceof ProtocolError) return undefined;
     throw error;

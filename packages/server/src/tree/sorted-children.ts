@@ -26,13 +26,19 @@ export interface ChildKey {
  * change, so every server has the same order.
  *
  * It is an array of sorted blocks of node IDs. A search is a binary search over the blocks and then within one.
- * Invariant: two adjacent blocks hold more than half a block together, which bounds the memory per child.
+ * Invariant: two adjacent blocks after the first hold more than half a block together, which bounds the memory per child.
  */
 export class SortedChildren {
   readonly #memory: NodeMemory;
   readonly #blocks: Block[] = [];
   /** The czxid of each block's first child. Searching this array avoids a CPU cache miss for each block and node. */
   readonly #firstCzxids: number[] = [];
+
+  /**
+   * The number of children at the start of the first block that are removed, but still stored. Queues, locks, recursive
+   * deletes and closing sessions remove the oldest children, and this avoids moving the block's other IDs each time.
+   */
+  #removedCount = 0;
 
   /** No child has a higher czxid. It is that of the last child, unless that child was removed. */
   highestCzxid = Number.NEGATIVE_INFINITY;
@@ -61,6 +67,7 @@ export class SortedChildren {
 
   /** Returns an iterator at the first child after `key`. It is valid until the next change. */
   after(key: ChildKey): ChildIterator {
+    this.#dropRemoved();
     const index = this.#blockOf(key);
     const block = this.#blocks[index];
     return new ChildIterator(this.#blocks, index, block === undefined ? 0 : this.#slotAfter(block, key));
@@ -79,6 +86,7 @@ export class SortedChildren {
       this.#append(child, BLOCK_CHILDREN);
       return;
     }
+    this.#dropRemoved();
     const index = this.#blockOf(key);
     const block = this.#blocks[index] as Block;
     const slot = this.#slotAfter(block, key);
@@ -94,17 +102,18 @@ export class SortedChildren {
 
   /** Removes a child whose name and czxid are still stored. */
   remove(child: NodeId): void {
-    const blocks = this.#blocks;
-    let index = 0;
-    let slot = 0;
-    // Queues, locks and recursive deletes remove the oldest child, which needs no search.
-    if (blocks[0]?.ids[0] !== child) {
-      const key = keyOf(this.#memory, child);
-      index = this.#blockOf(key);
-      // Scanning the IDs is faster than a binary search, which reads one node record per step.
-      slot = blocks[index]?.ids.indexOf(child) ?? -1;
+    const first = this.#blocks[0];
+    if (first !== undefined && first.ids[this.#removedCount] === child) {
+      if (++this.#removedCount < first.length) return;
+      this.#removedCount = 0;
+      this.#removeBlock(0);
+      return;
     }
-    const block = blocks[index];
+    this.#dropRemoved();
+    const index = this.#blockOf(keyOf(this.#memory, child));
+    const block = this.#blocks[index];
+    // Scanning the IDs is faster than a binary search, which reads one node record per step.
+    const slot = block?.ids.indexOf(child) ?? -1;
     invariant(block !== undefined && slot >= 0 && slot < block.length, "a child that is removed is in its index");
     block.ids.copyWithin(slot, slot + 1, block.length--);
     if (slot === 0 && block.length > 0) this.#firstCzxids[index] = this.#firstCzxidOf(block);
@@ -112,6 +121,16 @@ export class SortedChildren {
     if (block.length === 0) this.#removeBlock(index);
     else this.#mergeWithNext(index);
     this.#mergeWithNext(index - 1);
+  }
+
+  /** Call before a search, which reads the records of the stored children. It does not change `bytes`. */
+  #dropRemoved(): void {
+    if (this.#removedCount === 0) return;
+    const first = this.#blocks[0] as Block;
+    first.ids.copyWithin(0, this.#removedCount, first.length);
+    first.length -= this.#removedCount;
+    this.#removedCount = 0;
+    this.#firstCzxids[0] = this.#firstCzxidOf(first);
   }
 
   #append(child: NodeId, capacity: number): void {

@@ -12,7 +12,6 @@ import {
   opName,
   readAcl,
 } from "@vivarium/core/protocol";
-import { endsSlice, runToEnd, type Slices } from "./slices.ts";
 
 /** A write from the request pipeline. `reader` holds the request record. */
 export interface WriteRequest {
@@ -119,23 +118,15 @@ export function readWriteOp(type: number, reader: Reader): WriteOp {
 }
 
 /**
- * Reads the operations of a multi.
+ * Reads the next operation of a multi, or returns null at its end.
  * @throws ProtocolError if the request is malformed or has an operation that a multi does not allow
  */
-function readMultiOps(reader: Reader): WriteOp[] {
-  return runToEnd(readMultiOpsInSlices(reader));
-}
-
-/** @see readMultiOps */
-export function* readMultiOpsInSlices(reader: Reader): Slices<WriteOp[]> {
-  const ops: WriteOp[] = [];
-  for (let header = MultiHeader.read(reader); !header.done; header = MultiHeader.read(reader)) {
-    if (endsSlice(ops.length)) yield;
-    const op = readMultiOp(header.type, reader);
-    if (op.nullPath) throw new ProtocolError("a null path in a multi");
-    ops.push(op);
-  }
-  return ops;
+export function readNextMultiOp(reader: Reader): WriteOp | null {
+  const header = MultiHeader.read(reader);
+  if (header.done) return null;
+  const op = readMultiOp(header.type, reader);
+  if (op.nullPath) throw new ProtocolError("a null path in a multi");
+  return op;
 }
 
 /** @throws ProtocolError if the operation is malformed, or if a multi does not allow it */
@@ -176,14 +167,20 @@ export function createsEphemeral(type: number, reader: Reader): boolean {
   if (!isPlainCreate(type) && type !== OpCode.multi) return false;
   const at = reader.offset;
   try {
-    const ops = type === OpCode.multi ? readMultiOps(reader) : [readWriteOp(type, reader)];
-    return ops.some((op) => isPlainCreate(op.type) && isEphemeral(op.flags));
+    if (type !== OpCode.multi) return isEphemeralCreate(readWriteOp(type, reader));
+    let isFound = false;
+    for (let op = readNextMultiOp(reader); op !== null; op = readNextMultiOp(reader)) isFound ||= isEphemeralCreate(op);
+    return isFound;
   } catch (error) {
     if (error instanceof ProtocolError) return false;
     throw error;
   } finally {
     reader.offset = at;
   }
+}
+
+function isEphemeralCreate({ type, flags }: WriteOp): boolean {
+  return isPlainCreate(type) && isEphemeral(flags);
 }
 
 function isPlainCreate(type: number): boolean {

@@ -348,9 +348,9 @@ function hintsOf(hintedRecord: ChangeRecord, node: ChangeRecord, parentDigest: n
   return {
     node: hintedRecord.node,
     removals: hintedRecord.removals,
-    prefixCrc: node.prefixCrc | 0,
-    digest: node.digest | 0,
-    parentDigest: parentDigest | 0,
+    prefixCrc: node.prefixCrc,
+    digest: node.digest,
+    parentDigest,
     parts: undefined,
   };
 }

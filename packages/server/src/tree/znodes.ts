@@ -64,6 +64,8 @@ export interface NodeWalk {
 export type OnRoles = (roles: Roles | null, problem: string | undefined) => void;
 
 const SLASH = 0x2f;
+/** Copies of Stats share buffers, because allocating a buffer costs more than applying an operation. */
+const STATS_PER_BUFFER = 64;
 
 /**
  * Changes znodes together with everything that depends on them: parent counters, ACL reference counts, owner lists,
@@ -90,8 +92,9 @@ export class Znodes {
   readonly #onRoles: OnRoles | undefined;
   #loader: NodeLoader | undefined;
   readonly #lastParent = new PathCache();
-  readonly #stat = new Uint8Array(STAT_BYTES);
-  readonly #statView = new DataView(this.#stat.buffer);
+  /** The buffer for the next results of `statOf`, which is used up to `#statsEnd`. */
+  #stats = new DataView(new ArrayBuffer(0));
+  #statsEnd = 0;
   #path = new Uint8Array(1024);
   #pathView = new DataView(this.#path.buffer);
 
@@ -176,10 +179,14 @@ export class Znodes {
 
   /** Returns a copy of the node's 68-byte Stat. */
   statOf(id: NodeId): Uint8Array {
-    this.nodes.copyStat(id, this.#statView, 0);
-    const stat = new Uint8Array(STAT_BYTES);
-    for (let i = 0; i < STAT_BYTES; i++) stat[i] = this.#stat[i] as number;
-    return stat;
+    if (this.#statsEnd === this.#stats.byteLength) {
+      this.#stats = new DataView(new ArrayBuffer(STATS_PER_BUFFER * STAT_BYTES));
+      this.#statsEnd = 0;
+    }
+    const start = this.#statsEnd;
+    this.#statsEnd += STAT_BYTES;
+    this.nodes.copyStat(id, this.#stats, start);
+    return new Uint8Array(this.#stats.buffer, start, STAT_BYTES);
   }
 
   /**
