@@ -7,7 +7,7 @@ import type { NodeList } from "./node-list.ts";
 import { Kind } from "./node-record.ts";
 import { NONE, type NodeId } from "./node-store.ts";
 import { writtenPathBytes } from "./owned-nodes.ts";
-import { PathMap } from "./path-map.ts";
+import { RecordIndex } from "./record-index.ts";
 import { endsSlice, type Slices } from "./slices.ts";
 import { DIGEST_STAT_BYTES, TreeDigest } from "./tree-digest.ts";
 
@@ -16,6 +16,8 @@ const UNCHANGED: Zxid = -1;
 export class ChangeRecord {
   /** The node's path. The root is always "/", never "". */
   path: string;
+  pathHash: number;
+  nextInBucket: ChangeRecord | undefined = undefined;
   /**
    * The newest transaction that changes the node. UNCHANGED if the record is only a copy of the node in the tree, with
    * no pending change.
@@ -43,8 +45,9 @@ export class ChangeRecord {
   node: NodeId = NONE;
   removals = 0;
 
-  constructor(path: string) {
+  constructor(path: string, pathHash: number) {
     this.path = path;
+    this.pathHash = pathHash;
   }
 
   /** Initializes the record for a newly created node. */
@@ -65,8 +68,11 @@ export class ChangeRecord {
     this.acl = acl;
   }
 
+  /** Copies the state of another record for the same path. This record keeps its place in the index. */
   assign(other: ChangeRecord): void {
+    const { nextInBucket } = this;
     Object.assign(this, other);
+    this.nextInBucket = nextInBucket;
   }
 }
 
@@ -109,7 +115,7 @@ export class ChangeRecords {
   readonly digest = new TreeDigest();
   readonly #tree: DataTree;
   readonly #crc32: Crc32;
-  readonly #byPath: PathMap<ChangeRecord>;
+  readonly #byPath: RecordIndex<ChangeRecord>;
   /** Records of ephemeral nodes by session, with the total size of the paths that are not in the tree yet. */
   readonly #owned = new Map<bigint, { readonly records: Map<ChangeRecord, number>; bytes: number }>();
   /**
@@ -134,7 +140,7 @@ export class ChangeRecords {
   }) {
     this.#stats = options.stats ?? { pipeline: { changesQueued: 0, changesRemoved: 0 } };
     this.#tree = options.tree;
-    this.#byPath = new PathMap(options.tree.hashSeed);
+    this.#byPath = new RecordIndex(options.tree.hashSeed);
     this.#crc32 = options.crc32 ?? portableCrc32;
     this.digest.assign(options.tree.nodes.treeDigest);
   }
@@ -164,10 +170,12 @@ export class ChangeRecords {
    * @param at the encoded path, if available
    */
   find(path: string, at?: PathBytes): ChangeRecord | undefined {
-    const record = this.#byPath.get(path === "" ? "/" : path);
+    const key = path === "" ? "/" : path;
+    const keyHash = this.#byPath.hashOf(key);
+    const record = this.#byPath.get(key, keyHash);
     if (record !== undefined) return record.exists ? record : undefined;
     const node = this.#inTree(path, at);
-    return node === NONE ? undefined : this.#fromTree(path === "" ? "/" : path, node);
+    return node === NONE ? undefined : this.#fromTree(key, keyHash, node);
   }
 
   parentOf(path: string): ChangeRecord | undefined {
@@ -176,9 +184,10 @@ export class ChangeRecords {
 
   /** Returns a record with which to create a node, or undefined if the node will already exist. */
   absent(path: string, at?: PathBytes): ChangeRecord | undefined {
-    const record = this.#byPath.get(path);
+    const pathHash = this.#byPath.hashOf(path);
+    const record = this.#byPath.get(path, pathHash);
     if (record !== undefined) return record.exists ? undefined : record;
-    return this.#inTree(path, at) === NONE ? this.#newRecord(path) : undefined;
+    return this.#inTree(path, at) === NONE ? this.#newRecord(path, pathHash) : undefined;
   }
 
   #inTree(path: string, at: PathBytes | undefined): NodeId {
@@ -188,10 +197,11 @@ export class ChangeRecords {
     return this.#ended.has(nodes.owner(node)) ? NONE : node;
   }
 
-  #newRecord(path: string): ChangeRecord {
+  #newRecord(path: string, pathHash: number): ChangeRecord {
     const record = this.#free.pop();
-    if (record === undefined) return new ChangeRecord(path);
+    if (record === undefined) return new ChangeRecord(path, pathHash);
     record.path = path;
+    record.pathHash = pathHash;
     record.zxid = UNCHANGED;
     record.exists = false;
     record.digest = 0;
@@ -201,7 +211,7 @@ export class ChangeRecords {
 
   /** Begins a change to a record returned by `find` or `absent`. {@link changed} must follow. */
   changing(record: ChangeRecord, zxid: Zxid): void {
-    if (record.zxid === UNCHANGED) this.#byPath.set(record.path, record);
+    if (record.zxid === UNCHANGED) this.#byPath.add(record);
     else if (record.zxid !== zxid) this.#savepoint?.before.set(record, copyOf(record));
     this.#unlistOwner(record);
     record.zxid = zxid;
@@ -333,7 +343,7 @@ export class ChangeRecords {
       if (this.#oldest - start === maxChanges) return false;
       const record = this.#records[this.#oldest++] as ChangeRecord;
       this.#stats.pipeline.changesRemoved++;
-      if (record.zxid > zxid || !this.#byPath.delete(record.path)) continue;
+      if (record.zxid > zxid || !this.#byPath.delete(record)) continue;
       this.#unlistOwner(record);
       // Drop the references to the path and the ACL, because each can be a megabyte.
       record.path = "";
@@ -387,7 +397,7 @@ export class ChangeRecords {
       this.#unlistOwner(record);
       const before = savepoint.before.get(record);
       if (before === undefined) {
-        this.#byPath.delete(record.path);
+        this.#byPath.delete(record);
         record.zxid = UNCHANGED;
       } else {
         record.assign(before);
@@ -419,9 +429,9 @@ export class ChangeRecords {
     if (owned.records.delete(record) && owned.records.size === 0) this.#owned.delete(record.owner);
   }
 
-  #fromTree(path: string, node: NodeId): ChangeRecord {
+  #fromTree(path: string, pathHash: number, node: NodeId): ChangeRecord {
     const { nodes, acls } = this.#tree;
-    const record = this.#newRecord(path);
+    const record = this.#newRecord(path, pathHash);
     record.exists = true;
     record.czxid = nodes.czxid(node);
     record.mzxid = nodes.mzxid(node);
@@ -474,7 +484,7 @@ function setNumber(view: DataView, at: number, value: number): void {
 }
 
 function copyOf(record: ChangeRecord): ChangeRecord {
-  const copy = new ChangeRecord(record.path);
+  const copy = new ChangeRecord(record.path, record.pathHash);
   copy.assign(record);
   return copy;
 }

@@ -43,12 +43,6 @@ export class PathMap<V> {
     return existed;
   }
 
-  clear(): void {
-    this.#shards = [new Map()];
-    this.#longPathBuckets = undefined;
-    this.#size = 0;
-  }
-
   /** Entries may be deleted during iteration. Entries added during iteration may or may not be visited. */
   *[Symbol.iterator](): Iterator<[path: string, value: V]> {
     for (const shard of this.#allShards()) yield* shard;
