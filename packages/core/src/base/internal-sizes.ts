@@ -24,7 +24,7 @@ export interface InternalSizes {
    * How many logged but unapplied transactions a server applies per event-loop turn when it stops leading or following.
    */
   readonly tailSliceCount: number;
-  /** How many of the packets that were queued during its sync a learner processes per event-loop turn. */
+  /** How many queued packets, or transactions of a DIFF, a syncing learner processes per event-loop turn. */
   readonly learnerSlicePackets: number;
   /** How many operations of a multi, or ephemerals of a closing session, are prepared or applied per event-loop turn. */
   readonly txnSliceCount: number;

@@ -56,8 +56,8 @@ export class IncomingSync {
   }
 
   /**
-   * Call this when a transaction has been logged or applied, and during a long one. A long DIFF is stored without a
-   * pause in which the timer could fire.
+   * Call this when a transaction has been logged or applied, and during a long one. The timer cannot fire
+   * during that work.
    */
   onTxnStep(): void {
     this.#txnSteps++;

@@ -1,9 +1,12 @@
-import { Fifo, invariant, unreachable } from "@vivarium/core/base";
+import { Fifo, internalSizes, invariant, unreachable } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import { entryZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type CommittedLog, isSuccessor } from "./committed-log.ts";
 import type { LearnerOutput } from "./learner-io.ts";
 import type { Rules } from "./rules.ts";
+
+/** A slice of a sync ends with the transaction that brings it to this size. */
+const SLICE_BYTES = 1 << 20;
 
 /** A received transaction is kept as the output that logs it. */
 type Append = Extract<LearnerOutput, { type: "append" }>;
@@ -43,6 +46,11 @@ export class LearnerHistory {
   /** Whether a reconfiguration is committed and not delivered yet. */
   get hasUndeliveredChange(): boolean {
     return this.#leaders.size > 0;
+  }
+
+  /** Whether a committed transaction is not logged yet. */
+  get hasUnloggedCommit(): boolean {
+    return this.#loggedCount < this.#committedCount;
   }
 
   /** Restarts the history at `last`, after the tree and the log were replaced. */
@@ -99,12 +107,14 @@ export class LearnerHistory {
   }
 
   /**
-   * Emits `append` for the transactions that are not logged yet: only the committed ones, or all.
+   * Emits `append` for the transactions that are not logged yet: one slice of the committed ones, all committed
+   * ones, or all.
    * @returns the last appended zxid, or -1 if there was none
    */
-  append(scope: "committed" | "all", outputs: LearnerOutput[]): Zxid {
+  append(scope: "slice" | "committed" | "all", outputs: LearnerOutput[]): Zxid {
     let last = -1;
-    const end = scope === "committed" ? this.#committedCount : this.#pending.length;
+    let end = scope === "all" ? this.#pending.length : this.#committedCount;
+    if (scope === "slice") end = this.#sliceEnd(this.#loggedCount);
     for (; this.#loggedCount < end; this.#loggedCount++) {
       const append = this.#pending.at(this.#loggedCount) ?? unreachable("every logged transaction was proposed");
       outputs.push(append);
@@ -113,9 +123,31 @@ export class LearnerHistory {
     return last;
   }
 
+  /** The end of the committed transactions, from index `start` on, that one event-loop turn can log or apply. */
+  #sliceEnd(start: number): number {
+    const limit = Math.min(this.#committedCount, start + internalSizes.learnerSlicePackets);
+    let end = start;
+    for (let bytes = 0; end < limit && bytes < SLICE_BYTES; end++)
+      bytes += (this.#pending.at(end) as Append).entry.length;
+    return end;
+  }
+
+  /**
+   * Emits `commit` for one slice of the committed transactions of a sync.
+   * @returns whether all of them are delivered
+   */
+  deliverSlice(outputs: LearnerOutput[]): boolean {
+    this.#deliver(outputs, true, this.#sliceEnd(0));
+    return this.#committedCount === 0;
+  }
+
   /** Emits `commit` for each committed transaction. */
   deliver(outputs: LearnerOutput[], duringSync: boolean): void {
-    for (; this.#committedCount > 0; this.#committedCount--) {
+    this.#deliver(outputs, duringSync, this.#committedCount);
+  }
+
+  #deliver(outputs: LearnerOutput[], duringSync: boolean, count: number): void {
+    for (let left = count; left > 0; left--, this.#committedCount--) {
       const { zxid, entry } = this.#pending.shift() ?? unreachable("every committed transaction was proposed");
       this.#loggedCount = Math.max(0, this.#loggedCount - 1);
       invariant(zxid > this.#delivered, "a learner delivers transactions in zxid order");

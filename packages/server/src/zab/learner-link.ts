@@ -55,6 +55,8 @@ export class LearnerLink {
   /** When the leader queued the sync, and how many of its bytes the learner has read. */
   syncStartMs = 0;
   syncBytes = 0;
+  /** Whether the sync began with TRUNC, after which the learner reloads its tree from its own disk. */
+  reloadsTree = false;
   /** The last PING round that the learner has answered, or -1 before its first response after UPTODATE. */
   answeredRound = -1;
   /** The last PING round before UPTODATE. The learner does not answer it or earlier rounds. */

@@ -446,13 +446,12 @@ export class LearnerLinks {
   }
 
   /**
-   * Whether a learner that keeps the minimum rate could still be working on its sync. It reads the sync, stores it, and
-   * may load the tree from its own disk unless it gets a snapshot. After that time, its heartbeats no longer postpone a
-   * timeout.
+   * Whether a learner that keeps the minimum rate could still be working on its sync. It reads the sync and stores
+   * it, and after TRUNC it also reloads its tree. After that time, its heartbeats no longer postpone a timeout.
    */
-  #isSyncPlausible({ sync, syncStartMs, syncBytes }: LearnerLink): boolean {
-    const loadedBytes = sync === "snap" ? 0 : (this.#options.snapshotBytes?.() ?? 0);
-    const workMs = this.#syncRate.durationMs(2 * syncBytes + loadedBytes);
+  #isSyncPlausible({ reloadsTree, syncStartMs, syncBytes }: LearnerLink): boolean {
+    const reloadedBytes = reloadsTree ? (this.#options.snapshotBytes?.() ?? 0) : 0;
+    const workMs = this.#syncRate.durationMs(2 * syncBytes) + this.#syncRate.reloadDurationMs(reloadedBytes);
     return this.#outbox.nowMs < syncStartMs + this.#syncTimeoutMs() + workMs;
   }
 

@@ -104,6 +104,7 @@ export class LearnerSync {
       newLeaderPacket(this.#newLeader, rules.newLeaderCompletesChange ? membership.newLeaderText : membership.text),
     );
     learner.phase = LinkPhase.syncing;
+    learner.reloadsTree = plan.mode === "trunc";
     learner.syncStartMs = outbox.nowMs;
     return null;
   }

@@ -61,7 +61,8 @@ const NEVER = Number.POSITIVE_INFINITY;
  * - It acknowledges no proposal before NEWLEADER, and none before the proposal is durable.
  * - After SNAP, the disk is unchanged until NEWLEADER, when one snapshot replaces the old state.
  *
- * Packets are queued while a disk operation of the sync is in progress, and are then processed in slices.
+ * Packets are queued while a disk operation of the sync is in progress, and are then processed in slices. The
+ * transactions of a DIFF are logged and applied in slices too.
  *
  * @see Learner.syncWithLeader
  */
@@ -76,6 +77,8 @@ export class Learner {
   #isCumulative = false;
   /** The input that must arrive before queued packets are processed. */
   #busy: LearnerInput["type"] | null = null;
+  /** The step of the sync that continues with its next slice at the input `resumed`, before any queued packet. */
+  #nextSlice: "log" | "deliver" | null = null;
   readonly #queuedPackets = new Fifo<QuorumPacket>();
   /** The zxid of the TRUNC or SNAP packet. */
   #target: Zxid = -1;
@@ -177,10 +180,22 @@ export class Learner {
       if (count < internalSizes.learnerSlicePackets) {
         this.#packet(this.#queuedPackets.shift() as QuorumPacket);
       } else {
-        this.#busy = "resumed";
-        this.#outputs.push({ type: "yield" });
+        this.#yield(null);
       }
     }
+  }
+
+  #yield(nextSlice: "log" | "deliver" | null): void {
+    this.#nextSlice = nextSlice;
+    this.#busy = "resumed";
+    this.#outputs.push({ type: "yield" });
+  }
+
+  #resumed(): void {
+    const nextSlice = this.#nextSlice;
+    this.#nextSlice = null;
+    if (nextSlice === "log") this.#logSync();
+    else if (nextSlice === "deliver") this.#historyStored();
   }
 
   #handle(input: LearnerInput): void {
@@ -204,7 +219,7 @@ export class Learner {
       case "syncProgress":
         return this.#checkSyncRate(input.bytes);
       case "resumed":
-        return;
+        return this.#resumed();
       case "disconnected":
         return this.#stepDown("the connection to the leader ended");
       case "acceptedEpochStored":
@@ -408,14 +423,21 @@ export class Learner {
       this.#outputs.push({ type: "storeSnapshot", zxid: this.#history.delivered });
       return;
     }
-    this.#syncEnd = this.#history.append("committed", this.#outputs);
+    this.#logSync();
+  }
+
+  /** Logs the committed transactions of a DIFF or TRUNC sync, and then waits until they are durable. */
+  #logSync(): void {
+    const last = this.#history.append("slice", this.#outputs);
+    if (this.#history.hasUnloggedCommit) return this.#yield("log");
+    this.#syncEnd = last;
     if (this.#syncEnd === -1 || !this.#rules.epochAfterData) return this.#historyStored();
     this.#busy = "flushed";
   }
 
   #historyStored(): void {
     this.#syncEnd = -1;
-    this.#history.deliver(this.#outputs, true);
+    if (!this.#history.deliverSlice(this.#outputs)) return this.#yield("deliver");
     this.#busy = "currentEpochStored";
     this.#outputs.push({ type: "storeCurrentEpoch", epoch: this.#epoch });
   }

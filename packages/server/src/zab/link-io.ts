@@ -21,7 +21,7 @@ export interface LinkOptions {
   readonly initLimit: number;
   /** The setting of that name. Default: 64 KiB. */
   readonly syncMinBytesPerSecond?: number;
-  /** Returns the approximate size of a snapshot, which a syncing learner may have to write or load. Default: 0. */
+  /** Returns the approximate size of a snapshot, which a learner has to load after TRUNC. Default: 0. */
   readonly snapshotBytes?: () => number;
   /** The timeout, in ticks, for a learner's next packet and for the ACK of a proposal. */
   readonly syncLimit: number;

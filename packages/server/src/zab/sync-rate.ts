@@ -1,5 +1,7 @@
 /** The default of the setting `syncMinBytesPerSecond`. */
 const SYNC_MIN_BYTES_PER_SECOND = 64 << 10;
+/** Loading a tree from the local disk must be this many times as fast as a sync: 4 MiB per second by default. */
+const RELOAD_RATE_FACTOR = 64;
 
 /**
  * The minimum rate of a sync. It turns the timeout of a sync from a limit on its duration into a limit on how far it
@@ -18,6 +20,11 @@ export class SyncRate {
   /** The time that `bytes` may take. */
   durationMs(bytes: number): number {
     return bytes === 0 ? 0 : (1000 * bytes) / this.#minBytesPerSecond;
+  }
+
+  /** The time that a learner may take to reload a tree whose snapshot has `bytes`. */
+  reloadDurationMs(bytes: number): number {
+    return this.durationMs(bytes) / RELOAD_RATE_FACTOR;
   }
 
   /**
