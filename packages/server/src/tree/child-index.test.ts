@@ -93,6 +93,7 @@ for (const [source, czxidOf] of Object.entries(LOADED_CZXIDS)) {
       const id = loader.load(SnapshotNode.of(Buffer.from(`/p/${name}`), null, -1, { ...ZERO_STAT, czxid }));
       return { id, czxid, name };
     });
+    loader.flush();
     childIndex.finishLoading();
     assert.ok(childIndex.bytes >= 4 * children.length, "the parent has an index");
     children.push({ id: fixture.add("/p/late", "", { zxid: 700 }), czxid: 700, name: "late" });

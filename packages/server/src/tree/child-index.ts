@@ -36,32 +36,38 @@ export class ChildIndex {
     return this.#byParent.get(parent) ?? new SortedChildren(this.#memory, this.#childrenOf(parent), true);
   }
 
-  /** Call after a node is linked to its parent and its czxid is stored. */
-  added(child: NodeId): void {
-    if (!this.#isEnabled) return;
-    const parent = this.#memory.records.int(child, at.PARENT);
-    const index = this.#byParent.get(parent);
-    if (index !== undefined) this.#insert(index, child);
-    else if (this.#isLarge(parent)) this.#build(parent, this.#childrenOf(parent));
-  }
-
-  /** Like {@link added}, for a node from a snapshot. {@link finishLoading} must follow before a node is removed. */
-  loaded(child: NodeId): void {
+  /** Call after `first` and the siblings after it are linked to their parent and their czxids are stored. */
+  added(first: NodeId): void {
     if (!this.#isEnabled) return;
     const { records } = this.#memory;
-    const parent = records.int(child, at.PARENT);
+    const parent = records.int(first, at.PARENT);
+    const index = this.#byParent.get(parent);
+    if (index === undefined) {
+      if (this.#isLarge(parent)) this.#build(parent, this.#childrenOf(parent));
+      return;
+    }
+    for (let child = first; child !== NONE; child = records.int(child, at.NEXT_SIBLING)) this.#insert(index, child);
+  }
+
+  /** Like {@link added}, for nodes from a snapshot. {@link finishLoading} must follow before a node is removed. */
+  loaded(first: NodeId): void {
+    if (!this.#isEnabled) return;
+    const { records } = this.#memory;
+    const parent = records.int(first, at.PARENT);
     const index = this.#byParent.get(parent);
     if (index === undefined) {
       if (this.#isLarge(parent) && !this.#unsorted.has(parent)) this.#build(parent, this.#childrenOf(parent));
-    } else if (
-      records.number(child, at.CZXID) >= index.highestCzxid ||
-      this.#memory.extraInt(parent, at.NUM_CHILDREN) <= MAX_UNORDERED_INSERTS
-    ) {
+      return;
+    }
+    const needsOrder = this.#memory.extraInt(parent, at.NUM_CHILDREN) > MAX_UNORDERED_INSERTS;
+    for (let child = first; child !== NONE; child = records.int(child, at.NEXT_SIBLING)) {
+      if (needsOrder && records.number(child, at.CZXID) < index.highestCzxid) {
+        this.#byParent.delete(parent);
+        this.bytes -= index.bytes;
+        this.#unsorted.add(parent);
+        return;
+      }
       this.#insert(index, child);
-    } else {
-      this.#byParent.delete(parent);
-      this.bytes -= index.bytes;
-      this.#unsorted.add(parent);
     }
   }
 

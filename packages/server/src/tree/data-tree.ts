@@ -421,6 +421,7 @@ export class DataTree {
     const bytes = new Uint8Array(utf8Length(path));
     utf8Write(path, bytes, 0);
     this.#znodes.restore(SnapshotNode.of(bytes, EMPTY, aclId, stat));
+    this.#znodes.flushRestored();
   }
 
   #addConfigNode(): void {

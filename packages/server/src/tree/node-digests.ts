@@ -112,6 +112,14 @@ export class NodeDigests {
     this.#set(id, crc32OfView(this.#stat, 0, DIGEST_STAT_BYTES, crc));
   }
 
+  /** Like {@link update}, for a node that has no digest yet and no extra record. Its record is at `record[r]`. */
+  addNew(record: Int32Array, r: number, prefixCrc: number): void {
+    if (!this.isEnabled) return;
+    const digest = newNodeDigest(prefixCrc, record, r + at.CZXID, r + at.CTIME);
+    record[r + at.DIGEST] = digest;
+    this.ofTree.add(digest >>> 0);
+  }
+
   /** @param digest a signed or unsigned 32-bit integer */
   #set(id: NodeId, digest: number): void {
     const record = this.#memory.records.chunk(id);

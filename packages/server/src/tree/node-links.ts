@@ -7,6 +7,15 @@ import type { NodeExtras } from "./node-extras.ts";
 import { NONE, type NodeId, type NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";
 
+/** New siblings that are linked to each other and to their parent, with the total sizes of their names and data. */
+export interface SiblingChain {
+  readonly first: NodeId;
+  readonly last: NodeId;
+  readonly count: number;
+  readonly nameBytes: number;
+  readonly dataBytes: number;
+}
+
 export class NodeLinks {
   readonly #memory: NodeMemory;
   readonly #extras: NodeExtras;
@@ -18,14 +27,9 @@ export class NodeLinks {
 
   /** Appends a new node, whose name and data are already stored, to its parent's children. */
   attach(parent: NodeId, id: NodeId, pathLength: number): void {
-    const { records, extras } = this.#memory;
-    const extra = this.#extras.ensure(parent);
-    const fields = extras.chunk(extra);
-    const f = extras.start(extra);
-    let branch = fields[f + at.BRANCH] as number;
-    if (branch === at.NO_BRANCH) branch = this.#addBranch(extra);
-    fields[f + at.NUM_CHILDREN] = (fields[f + at.NUM_CHILDREN] as number) + 1;
-    this.#link(branch, id);
+    const { records } = this.#memory;
+    const branch = this.#countChildren(parent, 1);
+    this.#link(branch, id, id);
     const record = records.chunk(id);
     const r = records.start(id);
     this.#countName(branch, record[r + at.NAME_LENGTH] as number);
@@ -34,6 +38,25 @@ export class NodeLinks {
     record[r + at.DIGEST] = 0;
     this.#memory.pathBytes += pathLength;
     this.addToTotals(parent, 1, Math.max(0, record[r + at.DATA_LENGTH] as number));
+  }
+
+  /** Appends several new nodes to their parent's children. The caller counts the bytes of their paths. */
+  attachChain(parent: NodeId, { first, last, count, nameBytes, dataBytes }: SiblingChain): void {
+    const branch = this.#countChildren(parent, count);
+    this.#link(branch, first, last);
+    this.#countName(branch, nameBytes);
+    this.addToTotals(parent, count, dataBytes);
+  }
+
+  /** Adds to a parent's number of children, and returns its branch record. */
+  #countChildren(parent: NodeId, count: number): number {
+    const { extras } = this.#memory;
+    const extra = this.#extras.ensure(parent);
+    const fields = extras.chunk(extra);
+    const f = extras.start(extra);
+    fields[f + at.NUM_CHILDREN] = (fields[f + at.NUM_CHILDREN] as number) + count;
+    const branch = fields[f + at.BRANCH] as number;
+    return branch === at.NO_BRANCH ? this.#addBranch(extra) : branch;
   }
 
   /** Removes a node from its parent's children. */
@@ -61,7 +84,7 @@ export class NodeLinks {
     const { records } = this.#memory;
     const branch = this.#memory.extraInt(records.int(id, at.PARENT), at.BRANCH);
     this.#unlink(branch, id);
-    this.#link(branch, id);
+    this.#link(branch, id, id);
   }
 
   /** Adds the (possibly negative) deltas to the descendant totals of `parent` and all its ancestors. */
@@ -84,23 +107,22 @@ export class NodeLinks {
     at.addToLong(branches.chunk(branch), branches.start(branch) + at.NAME_BYTES, bytes);
   }
 
-  #link(branch: number, id: NodeId): void {
+  /** Appends the nodes from `from` to `to`, which are already linked to each other, to a list of children. */
+  #link(branch: number, from: NodeId, to: NodeId): void {
     const { records, branches } = this.#memory;
     const first = branches.int(branch, at.FIRST_CHILD);
-    let last = id;
+    let last = to;
     if (first === NONE) {
-      branches.setInt(branch, at.FIRST_CHILD, id);
+      branches.setInt(branch, at.FIRST_CHILD, from);
     } else {
       const firstRecord = records.chunk(first);
       const lastAt = records.start(first) + at.PREV_SIBLING;
       last = firstRecord[lastAt] as number;
-      firstRecord[lastAt] = id;
-      records.setInt(last, at.NEXT_SIBLING, id);
+      firstRecord[lastAt] = to;
+      records.setInt(last, at.NEXT_SIBLING, from);
     }
-    const record = records.chunk(id);
-    const r = records.start(id);
-    record[r + at.PREV_SIBLING] = last;
-    record[r + at.NEXT_SIBLING] = NONE;
+    records.setInt(from, at.PREV_SIBLING, last);
+    records.setInt(to, at.NEXT_SIBLING, NONE);
   }
 
   #unlink(branch: number, id: NodeId): void {

@@ -86,6 +86,12 @@ export function addToLong(ints: Int32Array, at: number, delta: number): void {
   ints[at] = (ints[at] as number) + (delta >> 31) + carry;
 }
 
+/** Copies a big-endian 64-bit integer into the field at `ints[at]`. */
+export function copyLong(from: DataView, offset: number, ints: Int32Array, at: number): void {
+  ints[at] = from.getInt32(offset);
+  ints[at + 1] = from.getInt32(offset + 4);
+}
+
 /** Records of one size, in chunks of two megabytes at most. */
 export class RecordPool extends SlotPool {
   readonly #recordInts: number;

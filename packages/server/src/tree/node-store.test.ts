@@ -42,7 +42,9 @@ test("the digest of a new node equals the checksum over its full Stat", () => {
 test("a new tree's digest matches Apache's", () => {
   const fixture = new NodeFixture();
   const { nodes } = fixture;
-  new NodeLoader(fixture.parts).load(SnapshotNode.of(encoder.encode("/zookeeper"), new Uint8Array(0), -1, ZERO_STAT));
+  const loader = new NodeLoader(fixture.parts);
+  loader.load(SnapshotNode.of(encoder.encode("/zookeeper"), new Uint8Array(0), -1, ZERO_STAT));
+  loader.flush();
   fixture.add("/zookeeper/quota");
   assert.equal(nodes.treeDigest.toBigInt(), 1371985504n);
 });

@@ -47,9 +47,11 @@ export class SortedChildren {
   constructor(memory: NodeMemory, children: NodeId[], isFinal: boolean) {
     this.#memory = memory;
     const { records } = memory;
-    children.sort(
-      (a, b) => records.number(a, at.CZXID) - records.number(b, at.CZXID) || compare(memory, a, keyOf(memory, b)),
-    );
+    if (!hasRisingCzxids(memory, children)) {
+      children.sort(
+        (a, b) => records.number(a, at.CZXID) - records.number(b, at.CZXID) || compare(memory, a, keyOf(memory, b)),
+      );
+    }
     const capacity = isFinal ? children.length : BLOCK_CHILDREN;
     for (const child of children) this.#append(child, capacity);
   }
@@ -243,6 +245,17 @@ export class ChildIterator {
     this.#index++;
     this.#slot = 0;
   }
+}
+
+/** Whether the children are already in order, as they usually are. Checking is several times faster than sorting them. */
+function hasRisingCzxids({ records }: NodeMemory, children: readonly NodeId[]): boolean {
+  let previous = Number.NEGATIVE_INFINITY;
+  for (let i = 0; i < children.length; i++) {
+    const czxid = records.number(children[i] as NodeId, at.CZXID);
+    if (czxid <= previous) return false;
+    previous = czxid;
+  }
+  return true;
 }
 
 function insertAt(block: Block, slot: number, child: NodeId): void {

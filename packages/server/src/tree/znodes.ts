@@ -340,7 +340,7 @@ export class Znodes {
   }
 
   /**
-   * Adds a node from a snapshot, parents first.
+   * Adds a node from a snapshot, parents first. {@link flushRestored} or {@link finishLoading} must follow.
    * @throws ProtocolError if its parent is missing, or if its path is a duplicate (which may be detected only later)
    */
   restore(snapshotNode: SnapshotNode): void {
@@ -357,11 +357,17 @@ export class Znodes {
     if (aclId !== OPEN_ACL_ID) acls.use(aclId);
   }
 
+  /** Attaches the latest restored nodes to their parent. */
+  flushRestored(): void {
+    this.#loader?.flush();
+  }
+
   /**
    * Call after all nodes are restored.
    * @throws ProtocolError if a path occurs twice
    */
   finishLoading(): void {
+    this.flushRestored();
     this.#parts.index.flushDeferred();
     this.#parts.childIndex.finishLoading();
     this.#loader = undefined;
