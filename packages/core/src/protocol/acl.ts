@@ -65,12 +65,14 @@ const OPEN_ACL_BYTES = Uint8Array.of(
   101,
 );
 const OPEN_ACL_VIEW = new DataView(OPEN_ACL_BYTES.buffer);
+/** The size of the encoded open ACL, in bytes. */
+export const OPEN_ACL_SIZE = OPEN_ACL_BYTES.length;
 
 /**
  * Reads the ACL of a request or transaction. The common open ACL is recognized by its bytes, without decoding strings.
  */
 export function readAcl(reader: Reader): ACL[] {
-  if (isOpenAclAhead(reader)) {
+  if (isOpenAclAt(reader.view, reader.offset, reader.end)) {
     reader.skip(OPEN_ACL_BYTES.length);
     return OPEN_ACL_UNSAFE;
   }
@@ -86,11 +88,11 @@ export function writeAcl(writer: Writer, acl: readonly ACL[]): void {
   for (const entry of acl) ACL.write(writer, entry);
 }
 
-function isOpenAclAhead(reader: Reader): boolean {
-  if (reader.remaining < OPEN_ACL_BYTES.length) return false;
-  const { view, offset } = reader;
+/** Whether `view[offset, end)` starts with the encoding of {@link OPEN_ACL_UNSAFE}. */
+export function isOpenAclAt(view: DataView, offset: number, end: number): boolean {
+  if (end - offset < OPEN_ACL_SIZE) return false;
   // Compare four bytes at a time. The last word overlaps the one before it.
-  const last = OPEN_ACL_BYTES.length - 4;
+  const last = OPEN_ACL_SIZE - 4;
   for (let i = 0; i < last; i += 4)
     if (view.getInt32(offset + i, true) !== OPEN_ACL_VIEW.getInt32(i, true)) return false;
   return view.getInt32(offset + last, true) === OPEN_ACL_VIEW.getInt32(last, true);

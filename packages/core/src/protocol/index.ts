@@ -23,6 +23,7 @@ export * from "./quorum-extension.ts";
 export * from "./quorum-packet.ts";
 export * from "./quota.ts";
 export * from "./records.ts";
+export * from "./replay.ts";
 export * from "./session-password.ts";
 export * from "./snapshot.ts";
 export * from "./stat.ts";

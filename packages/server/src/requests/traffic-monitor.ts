@@ -1,5 +1,5 @@
 import type { Reader, Writer } from "@vivarium/core/jute";
-import type { Zxid } from "@vivarium/core/protocol";
+import type { TxnBody, Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
@@ -36,4 +36,6 @@ export interface TrafficMonitor {
   onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void;
   /** Called immediately after the request's reply is written. */
   onResponse(request: PendingRequest, err: number, zxid: Zxid): void;
+  /** Called after the tree has applied a transaction, except while the log is replayed. */
+  applied(body: TxnBody): void;
 }

@@ -163,7 +163,7 @@ export class Database {
     this.#tree = this.#withHistories(tree);
   }
 
-  /** Attaches the histories that the protocol extensions record while the tree is exact. */
+  /** Attaches the histories that the protocol extensions record while the tree is exact, and the traffic monitor. */
   #withHistories(tree: DataTree): DataTree {
     const { config, environment } = this.#options;
     if (config.extensionsEnabled && config.watchHistoryBytes > 0) {
@@ -172,6 +172,7 @@ export class Database {
       tree.changeRecorder = events;
       tree.exactness.listen(events);
     }
+    tree.writeMonitor = environment.traffic ?? null;
     this.#outcomes = this.#newOutcomeHistory(tree);
     return tree;
   }
@@ -229,15 +230,16 @@ export class Database {
       {
         createEmpty: () => new DataTree(this.#treeOptions),
         createSink: (zxid) => this.loader(zxid),
-        apply: (tree: DataTree, txn: Txn) => {
-          if (txnsMs === 0) txnsMs = environment.clock.monotonicMs();
-          tree.apply(txn);
+        apply: (tree: DataTree, txn: Txn) => void tree.apply(txn),
+        fastPath: (tree) => {
+          txnsMs = environment.clock.monotonicMs();
+          return tree.replayFastPath();
         },
       },
       this.#progressReporter(startMs),
     );
     const tookMs = environment.clock.monotonicMs() - startMs;
-    const txnsTookMs = txnsMs === 0 ? 0 : startMs + tookMs - txnsMs;
+    const txnsTookMs = recovered.replayed === 0 ? 0 : startMs + tookMs - txnsMs;
     stats.dbInit.add(tookMs);
     stats.startupSnapLoad.add(tookMs - txnsTookMs);
     stats.startupTxnsLoad.add(txnsTookMs);

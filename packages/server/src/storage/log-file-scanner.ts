@@ -1,6 +1,6 @@
 import { internalSizes } from "@vivarium/core/base";
 import { Reader } from "@vivarium/core/jute";
-import type { Zxid } from "@vivarium/core/protocol";
+import { ENTRY_PATH_AT, entryPathLength, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { adler32OfView } from "./adler32.ts";
 import { fileChunks, type ReadableFile } from "./file-chunks.ts";
@@ -23,6 +23,12 @@ import {
  */
 export type VisitRecord = (entry: Reader, zxid: Zxid, fileOffset: number) => boolean;
 
+/** Receives the path `bytes[start, end)` of a record that is visited soon. The record is not verified yet. */
+export type PrefetchPath = (bytes: Uint8Array, start: number, end: number) => void;
+
+/** The number of records whose paths are prefetched together, before the first of them is visited. */
+const PREFETCH_RECORDS = 256;
+
 export type LogFileEnd =
   /** The file ends, or its zero padding begins, right after a complete record. */
   | { kind: "complete"; goodBytes: number }
@@ -41,25 +47,36 @@ export type LogFileEnd =
  * decides what that means for the whole log.
  * @param from a record boundary found by an earlier scan. Default: the start of the file
  */
-export async function scanLogFile(file: ReadableFile, visit: VisitRecord, from = 0): Promise<LogFileEnd> {
+export async function scanLogFile(
+  file: ReadableFile,
+  visit: VisitRecord,
+  from = 0,
+  prefetch?: PrefetchPath,
+): Promise<LogFileEnd> {
   const window = new FileWindow(file, await file.size(), from);
   try {
-    if (from > 0) return await scanRecords(window, visit);
+    if (from > 0) return await scanRecords(window, visit, prefetch);
     if (!(await window.fill(LOG_HEADER_BYTES))) return { kind: "headerless", goodBytes: 0 };
     if (window.reader.int() !== LOG_MAGIC) return await classifyMissingHeader(window);
     window.reader.offset = LOG_HEADER_BYTES;
-    return await scanRecords(window, visit);
+    return await scanRecords(window, visit, prefetch);
   } finally {
     await window.close();
   }
 }
 
 /** Opens a log file and scans it. @throws StorageError on an I/O error */
-export async function scanFile(disk: Disk, path: string, visit: VisitRecord, from = 0): Promise<LogFileEnd> {
+export async function scanFile(
+  disk: Disk,
+  path: string,
+  visit: VisitRecord,
+  from = 0,
+  prefetch?: PrefetchPath,
+): Promise<LogFileEnd> {
   try {
     const file = await disk.open(path, "read");
     try {
-      return await scanLogFile(file, visit, from);
+      return await scanLogFile(file, visit, from, prefetch);
     } finally {
       await file.close();
     }
@@ -80,7 +97,7 @@ async function classifyMissingHeader(window: FileWindow): Promise<LogFileEnd> {
   return { kind: headerIsLost && isZero(beyond, 0, beyond.length) ? "headerless" : "not a log", goodBytes: 0 };
 }
 
-async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogFileEnd> {
+async function scanRecords(window: FileWindow, visit: VisitRecord, prefetch?: PrefetchPath): Promise<LogFileEnd> {
   const entry = new Reader(window.reader.bytes);
   for (;;) {
     if (window.available < RECORD_HEADER_BYTES && !(await window.fill(RECORD_HEADER_BYTES))) {
@@ -88,7 +105,7 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
         ? { kind: "complete", goodBytes: window.position }
         : classifyInvalidRecord(window, "it is truncated");
     }
-    const pause = visitBuffered(window, entry, visit);
+    const pause = visitBuffered(window, entry, visit, prefetch);
     if (pause.kind === "stopped") return { kind: "stopped", goodBytes: window.position };
     if (pause.kind === "zeros") return endAtZeros(window);
     if (pause.kind === "invalid") return classifyInvalidRecord(window, pause.reason);
@@ -104,10 +121,12 @@ type Pause =
   | { kind: "invalid"; reason: string };
 
 /** Verifies and visits the buffered records. This loop is synchronous, because V8 optimizes async functions less well. */
-function visitBuffered(window: FileWindow, entry: Reader, visit: VisitRecord): Pause {
+function visitBuffered(window: FileWindow, entry: Reader, visit: VisitRecord, prefetch?: PrefetchPath): Pause {
   const { reader, filled } = window;
   const { bytes, view } = reader;
+  let prefetchedTo = 0;
   for (let at = reader.offset; filled - at >= RECORD_HEADER_BYTES; at = reader.offset) {
+    if (prefetch !== undefined && at >= prefetchedTo) prefetchedTo = prefetchPaths(window, prefetch);
     const size = view.getInt32(at + 8);
     const checksum = view.getUint32(at + 4);
     if (size === 0 && checksum === 0) return { kind: "zeros" };
@@ -123,6 +142,21 @@ function visitBuffered(window: FileWindow, entry: Reader, visit: VisitRecord): P
     reader.offset = end + 1;
   }
   return { kind: "header" };
+}
+
+/** Announces the paths of the next buffered records, and returns the offset after those records. */
+function prefetchPaths({ reader, filled }: FileWindow, prefetch: PrefetchPath): number {
+  const { bytes, view } = reader;
+  let at = reader.offset;
+  for (let count = 0; count < PREFETCH_RECORDS && filled - at >= RECORD_HEADER_BYTES; count++) {
+    const size = view.getInt32(at + 8);
+    if (size < ENTRY_MIN_BYTES || filled - at - RECORD_OVERHEAD_BYTES < size) break;
+    const start = at + RECORD_HEADER_BYTES;
+    const pathLength = entryPathLength(view, start, start + size);
+    if (pathLength !== -1) prefetch(bytes, start + ENTRY_PATH_AT, start + ENTRY_PATH_AT + pathLength);
+    at += size + RECORD_OVERHEAD_BYTES;
+  }
+  return at;
 }
 
 /**

@@ -8,7 +8,16 @@
 import { join } from "node:path";
 import { internalSizes, invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
-import { makeZxid, readTxn, type SnapshotSink, type Txn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
+import {
+  makeZxid,
+  type ReplayFastPath,
+  readTxn,
+  type SnapshotSink,
+  type Txn,
+  type Zxid,
+  zxidEpoch,
+  zxidHex,
+} from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
@@ -39,6 +48,8 @@ export interface StateBuilder<State> {
   createSink(zxid: Zxid): SnapshotSink & { finish(): State };
   /** Applies a logged transaction. It must tolerate transactions that the fuzzy snapshot already includes. */
   apply(state: State, txn: Txn): void;
+  /** Called once, when the replay begins. `apply` receives only the transactions that the result declines. */
+  fastPath?(state: State): ReplayFastPath;
 }
 
 export interface CheckOptions<State> {
@@ -150,15 +161,20 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
   let reportedBytes = 0;
   const after = snapshot?.file.zxid ?? null;
   const { totalBytes, bytesBefore } = await measureLog(disk, directories.logs, after);
+  const fastPath = builder.fastPath?.(state) ?? null;
   const scan = new LogScan(
     {
       disk,
       directory: directories.logs,
       after,
       onUnproven: (boundary) => unprovenBoundaries.push(boundary),
+      prefetch: fastPath?.prefetch,
       visit(entry, zxid, path, offset) {
         replayedBytes += entry.remaining;
-        builder.apply(state, decodeTxn(entry, zxid, directories.logs));
+        if (fastPath === null || !fastPath.tryApply(entry)) {
+          fastPath?.flush();
+          builder.apply(state, decodeTxn(entry, zxid, directories.logs));
+        }
         replayed++;
         if (replayedBytes - reportedBytes >= internalSizes.fileChunkBytes) {
           reportedBytes = replayedBytes;
@@ -171,6 +187,7 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
     continuity,
   );
   const ending = await scan.run();
+  fastPath?.flush();
   invariant(ending !== null, "recovery reads the whole log");
   const damagedSnapshots = snapshot?.damaged ?? [];
   const damage = lostWithSnapshot(damagedSnapshots, scan.last, ending.tails) ?? damageAtEnd(continuity, ending);

@@ -13,7 +13,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError, LogGapError } from "./damaged-data-error.ts";
 import { type LogFile, listLogs } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
-import { scanFile } from "./log-file-scanner.ts";
+import { type PrefetchPath, scanFile, type VisitRecord } from "./log-file-scanner.ts";
 import { damageAtEnd, type LogEnding, type TornTail, tailOf, tailText } from "./log-tail.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import { entryTimeMs } from "./txn-log-format.ts";
@@ -46,6 +46,7 @@ export interface ReadTxnLogOptions {
    * Called before `next` is visited, if it starts an epoch and there is no evidence that it directly follows `last`.
    */
   onUnproven?(boundary: EpochBoundary): void;
+  prefetch?: PrefetchPath | undefined;
   /** Returns false to stop reading. */
   visit(entry: Reader, zxid: Zxid, path: string, offset: number): boolean;
 }
@@ -123,13 +124,14 @@ export class LogScan {
 
   /** @returns null if the visitor or `through` stopped the scan before the end of the log */
   async run(): Promise<LogEnding | null> {
-    const { disk, directory, after, from } = this.#options;
+    const { disk, directory, after, from, prefetch } = this.#options;
     const files = await listLogs(disk, directory);
     for (const file of files.slice(firstNeeded(files, after))) {
       const { path } = file;
       const startAt = basename(path) === from?.file ? from.offset : 0;
       this.#lastRecordAt = 0;
-      const end = await scanFile(disk, path, (entry, zxid, offset) => this.#record(entry, zxid, path, offset), startAt);
+      const visit: VisitRecord = (entry, zxid, offset) => this.#record(entry, zxid, path, offset);
+      const end = await scanFile(disk, path, visit, startAt, prefetch);
       if (end.kind === "stopped") return null;
       if (end.goodBytes > 0) this.files.push({ ...file, goodBytes: end.goodBytes, lastRecordAt: this.#lastRecordAt });
       const tail = await tailOf(disk, path, end);
@@ -156,7 +158,8 @@ export class LogScan {
 
   #checkSuccession(zxid: Zxid, path: string, offset: number): void {
     const step = this.#continuity.between(this.last, zxid);
-    const [tail] = this.#tails;
+    if (step.kind === "continuous" && this.#tails.length === 0) return;
+    const tail = this.#tails[0];
     if (tail !== undefined) {
       const corrupt = this.#tails.find((candidate) => candidate.offset === 0 || !candidate.looksInterrupted);
       if (corrupt !== undefined && step.kind !== "continuous") throw corruptionOf(corrupt);

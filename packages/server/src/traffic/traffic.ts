@@ -1,5 +1,5 @@
 import type { Reader } from "@vivarium/core/jute";
-import type { Zxid } from "@vivarium/core/protocol";
+import type { TxnBody, Zxid } from "@vivarium/core/protocol";
 import type { Clock, Logger, Random, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import type {
@@ -47,11 +47,7 @@ export class Traffic implements TrafficMonitor {
 
   /** Returns a server environment with this monitor installed. */
   installIn(environment: ServerEnvironment): ServerEnvironment {
-    const onApplied: ServerEnvironment["onApplied"] = (txn, tree) => {
-      this.#namespaces?.applied(txn.body);
-      environment.onApplied?.(txn, tree);
-    };
-    return { ...environment, traffic: this, onApplied };
+    return { ...environment, traffic: this };
   }
 
   /** Enables tracing. Call it before the server starts serving. */
@@ -119,6 +115,10 @@ export class Traffic implements TrafficMonitor {
   onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void {
     this.#rates?.onRequest(connection, request, reader, nowMs);
     if (this.#hooks.length > 0) this.#runHooks(connection, request, reader);
+  }
+
+  applied(body: TxnBody): void {
+    this.#namespaces?.applied(body);
   }
 
   onResponse(request: PendingRequest, err: number, zxid: Zxid): void {

@@ -7,9 +7,12 @@ import {
   OpCode,
   type OwnerRules,
   type PathList,
+  PlainCreate,
   PROC_PATH,
   QUOTA_PATH,
   READ_ACL_UNSAFE,
+  type ReplayFastPath,
+  readTxn,
   type SetDataTxn,
   SnapshotNode,
   type SnapshotSource,
@@ -103,6 +106,8 @@ export class DataTree {
   lastProcessedZxid: Zxid = 0;
   /** Receives the result of each transaction before the next one is applied. */
   resultRecorder: { record(txn: Txn, result: TxnResult): void } | null = null;
+  /** Receives each transaction after it is applied, for metrics. */
+  writeMonitor: { applied(body: TxnBody): void } | null = null;
   /** Set if `markExact` was called before the tree reached the zxid of its snapshot's digest. */
   #isExactPending = false;
   /** The zxid of the transaction that is half applied, and the tree's digest and node count before it. */
@@ -259,6 +264,7 @@ export class DataTree {
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
     if (this.resultRecorder !== null) this.resultRecorder.record(txn, result);
     if (this.#isExactPending) this.markExact();
+    if (this.writeMonitor !== null) this.writeMonitor.applied(txn.body);
     if (this.#onApplied !== undefined) this.#onApplied(txn, this);
     return result;
   }
@@ -340,6 +346,30 @@ export class DataTree {
       // The paths are usually in the same order as `owned`, so its first node is a good guess.
       this.#znodes.delete(path.value, zxid, owned.first);
     }
+  }
+
+  /** Returns a faster way to replay the log into a tree that is not in use yet. Its result is the same as that of `apply`. */
+  replayFastPath(): ReplayFastPath {
+    invariant(
+      this.resultRecorder === null && this.writeMonitor === null && !this.#isExactPending,
+      "the log is replayed before histories and metrics are kept",
+    );
+    const replayer = this.#znodes.createReplayer();
+    const create = new PlainCreate();
+    return {
+      prefetch: (bytes, start, end) => replayer.prefetch(bytes, start, end),
+      tryApply: (entry) => {
+        if (!create.read(entry) || !replayer.tryApply(create)) return false;
+        if (create.zxid > this.lastProcessedZxid) this.lastProcessedZxid = create.zxid;
+        if (this.digestEnabled) this.digests.applied(create.zxid, create.digest);
+        if (this.#onApplied !== undefined) {
+          replayer.flush();
+          this.#onApplied(readTxn(entry), this);
+        }
+        return true;
+      },
+      flush: () => replayer.flush(),
+    };
   }
 
   // Changes outside transactions

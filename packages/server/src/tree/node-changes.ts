@@ -125,6 +125,16 @@ export class NodeChanges {
     this.#parts.digests.update(id);
   }
 
+  /**
+   * Updates a parent after a child is created. Its cversion never decreases, because during replay it may already
+   * include later creates.
+   */
+  childCreated(parent: NodeId, parentCVersion: number, zxid: number, digest?: number): void {
+    const before = this.#memory.extraInt(parent, at.CVERSION);
+    const cversion = parentCVersion === -1 ? (before + 1) | 0 : parentCVersion;
+    if (cversion > before) this.setChildrenChanged(parent, cversion, zxid, digest);
+  }
+
   /** Updates a parent's cversion and pzxid after a child is created or deleted. */
   setChildrenChanged(id: NodeId, cversion: number, pzxid: number, digest?: number): void {
     this.scan?.changing(id);

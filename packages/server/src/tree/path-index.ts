@@ -19,6 +19,9 @@ export interface PathMatcher {
 const MAX_DEFERRED = 64 * 1024;
 const FIRST_WAITING = 256;
 const MAX_DEFERRED_REMOVALS = 128;
+/** The number of slots that are prefetched together. A CPU core can wait for about this many cache misses at once. */
+const PREFETCH_BATCH = 32;
+const CACHE_LINE_INTS = 16;
 
 /**
  * A hash index from path to node ID. The top byte of the hash selects one of 256 open-addressing tables. Each table
@@ -42,6 +45,9 @@ export class PathIndex {
   /** The hash and ID of each deferred removal. Inserts and removals are never deferred at the same time. */
   readonly #removals = new Int32Array(2 * MAX_DEFERRED_REMOVALS);
   #removalCount = 0;
+  /** The hashes whose slots are prefetched next. */
+  readonly #upcoming = new Int32Array(PREFETCH_BATCH);
+  #upcomingCount = 0;
 
   /** @param seed any integer; a secret seed prevents hash flooding with chosen paths */
   constructor(matcher: PathMatcher, seed = 0) {
@@ -65,6 +71,25 @@ export class PathIndex {
       const id = (slots[i + 1] as number) - 1;
       if (id === NOT_FOUND) return NOT_FOUND;
       if (slots[i] === hash && this.#matcher.isAt(id, bytes, start, end)) return id;
+    }
+  }
+
+  /**
+   * Announces a lookup of the path with this hash state, so that its slot is in the CPU cache by then. In a large index
+   * every lookup is a cache miss, and a tight loop over a batch of them lets the misses overlap.
+   */
+  prefetch(state: number): void {
+    const upcoming = this.#upcoming;
+    upcoming[this.#upcomingCount] = hashOf(state);
+    if (++this.#upcomingCount < PREFETCH_BATCH) return;
+    this.#upcomingCount = 0;
+    for (let i = 0; i < PREFETCH_BATCH; i++) {
+      const hash = upcoming[i] as number;
+      const slots = this.#segments[hash >>> 24] as Int32Array;
+      const mask = slots.length - 1;
+      const first = (hash << 1) & mask;
+      // Probing often continues into the next cache line. The result is stored only so that the compiler keeps the loads.
+      upcoming[i] = (slots[first] as number) ^ (slots[(first + CACHE_LINE_INTS) & mask] as number);
     }
   }
 

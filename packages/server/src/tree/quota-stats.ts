@@ -37,6 +37,10 @@ export class QuotaStats {
     return this.#heapBytes;
   }
 
+  get isEmpty(): boolean {
+    return this.#prefixes.isEmpty;
+  }
+
   /** The deepest path at or above this one that has a quota. */
   prefixOf(path: string): string | undefined {
     if (this.#prefixes.isEmpty) return undefined;

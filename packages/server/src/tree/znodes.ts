@@ -20,6 +20,7 @@ import { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
 import type { ChangeRecorder } from "./change-recorder.ts";
 import { crc32OfView } from "./crc32.ts";
+import { CreateReplayer } from "./create-replayer.ts";
 import { DigestScan } from "./digest-scan.ts";
 import type { HighCounters } from "./high-counters.ts";
 import type { Hints } from "./hints.ts";
@@ -149,7 +150,7 @@ export class Znodes {
       // twice.
       if (this.walks.size === 0) this.#changes.moveToEnd(existing);
       this.#replaceAcl(existing, aclId, nodes.aversion(existing));
-      this.#childCreated(parent, body.parentCVersion, zxid);
+      this.#changes.childCreated(parent, body.parentCVersion, zxid);
       return { type, err: ErrorCode.NODEEXISTS, path, node: existing };
     }
     const node = this.#changes.insert(parent, this.#path, nameStart, pathEnd, data, hashState);
@@ -158,7 +159,7 @@ export class Znodes {
         ? this.#parts.digests.withData(node, crc32OfView(this.#pathView, parentEnd, pathEnd, this.#lastParent.crc))
         : hints.prefixCrc;
     this.#changes.initStat(node, aclId, owner, header, prefixCrc, hints?.digest);
-    this.#childCreated(parent, body.parentCVersion, zxid, hints?.parentDigest);
+    this.#changes.childCreated(parent, body.parentCVersion, zxid, hints?.parentDigest);
     if (owner !== 0n) this.owned.added(node);
     const result: TxnResult = { type, err: ErrorCode.OK, path, node };
     if (path.startsWith(QUOTA_PATH)) result.stat = this.statOf(node);
@@ -187,16 +188,6 @@ export class Znodes {
     this.#statsEnd += STAT_BYTES;
     this.nodes.copyStat(id, this.#stats, start);
     return new Uint8Array(this.#stats.buffer, start, STAT_BYTES);
-  }
-
-  /**
-   * Updates a parent after a child is created. Its cversion never decreases, because during replay it may already
-   * include later creates.
-   */
-  #childCreated(parent: NodeId, parentCVersion: number, zxid: Zxid, digest?: number): void {
-    const before = this.nodes.cversion(parent);
-    const cversion = parentCVersion === -1 ? (before + 1) | 0 : parentCVersion;
-    if (cversion > before) this.#changes.setChildrenChanged(parent, cversion, zxid, digest);
   }
 
   /**
@@ -330,6 +321,15 @@ export class Znodes {
       this.roles = Roles.none;
     }
     this.#onRoles?.(this.roles, problem);
+  }
+
+  /** Returns the fast path for replaying creates, which notifies no watch, recorder or walk. */
+  createReplayer(): CreateReplayer {
+    invariant(
+      this.watches.isEmpty && this.recorder === null && this.walks.size === 0,
+      "the log is replayed into a tree that is not in use",
+    );
+    return new CreateReplayer(this.#parts, this.#changes, this.quotas);
   }
 
   // Loading a snapshot

@@ -1,3 +1,4 @@
+import { invariant } from "@vivarium/core/base";
 import { Writer } from "@vivarium/core/jute";
 import {
   type ACL,
@@ -94,6 +95,13 @@ export const testStateBuilder: StateBuilder<TestState> = {
     return sink;
   },
   apply: (state, txn) => state.apply(txn),
+  // Declines every transaction, but makes recovery look ahead in logs that may be torn or corrupt.
+  fastPath: () => ({
+    prefetch: (bytes, start, end) =>
+      invariant(start <= end && end <= bytes.length, "a prefetched path lies within the buffer"),
+    tryApply: () => false,
+    flush() {},
+  }),
 };
 
 function statOf(zxid: Zxid): StatPersisted {
