@@ -102,7 +102,10 @@ export class ChildIndex {
     if (index === undefined) return;
     this.bytes -= index.bytes;
     const count = this.#memory.extraInt(parent, at.NUM_CHILDREN) - 1;
-    if (isSmall(count, this.#nameBytesOf(parent) - records.int(child, at.NAME_LENGTH))) {
+    if (
+      count <= MAX_UNINDEXED_CHILDREN / 2 &&
+      this.#nameBytesOf(parent) - records.int(child, at.NAME_LENGTH) <= MAX_UNINDEXED_NAME_BYTES / 2
+    ) {
       this.#byParent.delete(parent);
       return;
     }
@@ -121,9 +124,4 @@ export class ChildIndex {
     for (; child !== NONE; child = records.int(child, at.NEXT_SIBLING)) children.push(child);
     return children;
   }
-}
-
-/** Whether a parent is so small that it never has an index. */
-function isSmall(count: number, nameBytes: number): boolean {
-  return count <= MAX_UNINDEXED_CHILDREN / 2 && nameBytes <= MAX_UNINDEXED_NAME_BYTES / 2;
 }

@@ -62,18 +62,22 @@ export class NodeLinks {
   /** Removes a node from its parent's children. */
   detach(id: NodeId, pathLength: number): void {
     const { records, extras, branches } = this.#memory;
-    const parent = records.int(id, at.PARENT);
+    const record = records.chunk(id);
+    const r = records.start(id);
+    const parent = record[r + at.PARENT] as number;
     const extra = records.int(parent, at.EXTRA);
-    const branch = extras.int(extra, at.BRANCH);
+    const fields = extras.chunk(extra);
+    const f = extras.start(extra);
+    const branch = fields[f + at.BRANCH] as number;
     invariant(branch !== at.NO_BRANCH, "a node's parent has children");
     // Negating 0 would give -0, after which V8 uses floating point for all totals.
-    this.addToTotals(parent, -1, 0 - Math.max(0, records.int(id, at.DATA_LENGTH)));
+    this.addToTotals(parent, -1, 0 - Math.max(0, record[r + at.DATA_LENGTH] as number));
     this.#unlink(branch, id);
-    this.#countName(branch, -records.int(id, at.NAME_LENGTH));
-    const numChildren = extras.int(extra, at.NUM_CHILDREN) - 1;
-    extras.setInt(extra, at.NUM_CHILDREN, numChildren);
+    this.#countName(branch, -(record[r + at.NAME_LENGTH] as number));
+    const numChildren = (fields[f + at.NUM_CHILDREN] as number) - 1;
+    fields[f + at.NUM_CHILDREN] = numChildren;
     if (numChildren === 0) {
-      extras.setInt(extra, at.BRANCH, at.NO_BRANCH);
+      fields[f + at.BRANCH] = at.NO_BRANCH;
       branches.free(branch);
     }
     this.#memory.pathBytes -= pathLength;

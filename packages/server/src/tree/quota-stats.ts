@@ -68,6 +68,7 @@ export class QuotaStats {
 
   /** Call after a node is deleted. */
   deleted(path: string, dataLength: number): void {
+    if (this.#prefixes.isEmpty) return;
     if (path.startsWith(QUOTA_PATH) && baseName(path) === LIMITS_NODE) this.#unregister(limitedPath(path));
     this.#add(path, -1, -dataLength);
   }

@@ -63,7 +63,10 @@ function writeMulti(writer: Writer, nodes: NodeStore, results: readonly AppliedT
 
 function writePart(writer: Writer, nodes: NodeStore, part: AppliedTxn): void {
   const type = resultType(part.type);
-  MultiHeader.write(writer, { type, done: false, err: part.err });
+  // A MultiHeader. Its generic codec is several times slower, and a multi can have very many parts.
+  writer.int(type);
+  writer.bool(false);
+  writer.int(part.err);
   if (type === OpCode.error) writer.int(part.err);
   const hasPath = type === OpCode.create || type === OpCode.create2 || type === ExtendedOp.createIfNotExists;
   if (hasPath) writer.ustring(part.path ?? "");

@@ -262,7 +262,7 @@ export class Znodes {
 
   /** Removes the node whose path is in the scratch buffer. */
   #removeNode(node: NodeId, pathEnd: number): void {
-    for (const walk of this.walks) walk.removing(node);
+    if (this.walks.size > 0) for (const walk of this.walks) walk.removing(node);
     this.owned.removing(node, pathEnd);
     this.#changes.remove(node, this.#path, pathEnd);
     if (node === this.#lastParent.id) this.#lastParent.id = NONE;
