@@ -31,6 +31,24 @@ test("a buffer is not pooled if it is too small, does not match a size class or 
   assert.equal(pool.bytes, 3 * 16_384);
 });
 
+test("a pool with a lower minimum size reuses small buffers", () => {
+  const pool = new BufferPool(1 << 20, undefined, 16);
+  for (let bytes = 16; bytes <= MIN_POOLED_BYTES; bytes++) {
+    const memory = pool.acquire(bytes);
+    assert.ok(memory.length >= bytes && memory.length <= bytes * 1.125, `${memory.length} for ${bytes}`);
+    pool.release(memory);
+    assert.equal(pool.acquire(bytes), memory);
+  }
+});
+
+test("the limit bounds the number of small buffers, and leaves the others to the garbage collector", () => {
+  const pool = new BufferPool(3 * MIN_POOLED_BYTES, () => assert.fail("a small buffer was freed"), 16);
+  const buffers = Array.from({ length: 10 }, () => pool.acquire(16));
+  for (const memory of buffers) pool.release(memory);
+  assert.equal(buffers.filter(() => buffers.includes(pool.acquire(16))).length, 3);
+  assert.equal(pool.bytes, 0);
+});
+
 test("a buffer that exceeds the limit is freed, including that of an incomplete frame", () => {
   const freed: number[] = [];
   const pool = new BufferPool(50_000, (memory) => freed.push(memory.length));

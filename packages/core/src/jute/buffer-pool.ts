@@ -1,6 +1,6 @@
 import { markFreed } from "../base/index.ts";
 
-/** The smallest buffer size that is pooled. Smaller buffers are cheap to allocate. */
+/** The smallest buffer size that is pooled by default. Smaller buffers are comparatively cheap to allocate. */
 export const MIN_POOLED_BYTES = 4096;
 
 /**
@@ -12,30 +12,33 @@ export const MIN_POOLED_BYTES = 4096;
 export class BufferPool {
   readonly #limitBytes: number;
   readonly #free: (memory: Uint8Array) => void;
+  readonly #minBytes: number;
   readonly #bySize = new Map<number, Uint8Array[]>();
   #bytes = 0;
 
   /**
    * @param limitBytes the maximum total size of idle buffers
-   * @param free called with a released buffer that would exceed the limit; by default it is left to the garbage
+   * @param free called with a released buffer of at least 4 KiB that would exceed the limit; by default it is left to the garbage
    *   collector
+   * @param minBytes the smallest size that is pooled; at least 16
    */
-  constructor(limitBytes: number, free: (memory: Uint8Array) => void = () => {}) {
+  constructor(limitBytes: number, free: (memory: Uint8Array) => void = () => {}, minBytes = MIN_POOLED_BYTES) {
+    this.#minBytes = minBytes;
     this.#limitBytes = limitBytes;
     this.#free = free;
   }
 
-  /** The total size of the idle buffers. */
+  /** The total size of the idle buffers. Each counts as at least 4 KiB. */
   get bytes(): number {
     return this.#bytes;
   }
 
   /** Returns a buffer of at least `bytes` bytes. It may contain data from its previous use. */
   acquire(bytes: number): Uint8Array {
-    const size = pooledSize(bytes);
+    const size = pooledSize(bytes, this.#minBytes);
     const pooled = this.#bySize.get(size)?.pop();
     if (pooled === undefined) return new Uint8Array(size);
-    this.#bytes -= size;
+    this.#bytes -= chargeOf(size);
     return pooled;
   }
 
@@ -43,18 +46,26 @@ export class BufferPool {
   release(memory: Uint8Array): void {
     markFreed(memory);
     const size = memory.length;
-    if (size < MIN_POOLED_BYTES || size !== pooledSize(size)) return;
-    if (this.#bytes + size > this.#limitBytes) return this.#free(memory);
-    this.#bytes += size;
+    if (size < this.#minBytes || size !== pooledSize(size, this.#minBytes)) return;
+    if (this.#bytes + chargeOf(size) > this.#limitBytes) {
+      if (size >= MIN_POOLED_BYTES) this.#free(memory);
+      return;
+    }
+    this.#bytes += chargeOf(size);
     const sameSize = this.#bySize.get(size);
     if (sameSize === undefined) this.#bySize.set(size, [memory]);
     else sameSize.push(memory);
   }
 }
 
+/** A small buffer takes several times its size, so the limit must also bound the number of buffers. */
+function chargeOf(size: number): number {
+  return Math.max(size, MIN_POOLED_BYTES);
+}
+
 /** Returns the length of the buffer that the pool allocates for a request of `bytes` bytes. */
-export function pooledSize(bytes: number): number {
-  if (bytes < MIN_POOLED_BYTES) return bytes;
+export function pooledSize(bytes: number, minBytes = MIN_POOLED_BYTES): number {
+  if (bytes < minBytes) return bytes;
   const step = 2 ** (28 - Math.clz32(bytes - 1));
   return Math.ceil(bytes / step) * step;
 }

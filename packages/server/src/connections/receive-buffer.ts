@@ -58,8 +58,10 @@ export interface RequestFrame {
   readonly end: number;
 }
 
-/** Buffers for reassembling fragmented requests, shared by all connections. */
-const frameMemory = new BufferPool(16 << 20, freeMemory);
+/** Even small buffers are pooled, because a saturated server defers most requests, and each needs a copy. */
+const MIN_POOLED_FRAME_BYTES = 16;
+/** Buffers for fragmented and deferred requests, shared by all connections. */
+const frameMemory = new BufferPool(16 << 20, freeMemory, MIN_POOLED_FRAME_BYTES);
 
 /**
  * The input of one connection: bytes not yet parsed into requests, and the unanswered requests in order. Consumers

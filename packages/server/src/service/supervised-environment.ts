@@ -119,7 +119,14 @@ class SupervisedConnection implements Connection {
       if (connection.security !== undefined) this.security = connection.security;
       this.onConnect();
     }, onFault) as () => void;
-    connection.onData = supervised((chunk) => this.onData(chunk), onFault);
+    // Without `supervised`, because each closure is a CPU cache miss per request when there are many connections.
+    connection.onData = (chunk) => {
+      try {
+        this.onData(chunk);
+      } catch (error) {
+        onFault(error as Error);
+      }
+    };
     connection.onDrain = supervised(() => this.onDrain(), onFault) as () => void;
     connection.onEnd = supervised(() => this.onEnd(), onFault) as () => void;
     connection.onClose = supervised((error) => this.onClose(error), onFault);
