@@ -33,3 +33,12 @@ test("writes that the leader skips close their connection and release their shar
   assert.deepEqual([first.isClosed, first.replies.length, forwarded.length], [true, 0, 4]);
   await ensemble.end();
 });
+
+test("writes that are in flight when the map of pending requests is replaced are answered", async () => {
+  const ensemble = await Ensemble.start();
+  const client = await ensemble.client(ensemble.followers[0] as Member);
+  client.sendBatch(...Array.from({ length: 5000 }, () => setData("/", "x")));
+  await ensemble.settle();
+  assert.deepEqual([client.isClosed, client.replies.length], [false, 5000]);
+  await ensemble.end();
+});

@@ -42,6 +42,8 @@ interface PendingForward {
 
 /** The size of a forwarded request's header: session ID, cxid and request type. */
 const FORWARDED_HEADER_BYTES = 16;
+/** The fewest writes after which the map of pending requests is replaced. */
+const MIN_WRITES_PER_MAP = 4096;
 
 /**
  * The write path of a follower or observer. The learner forwards each write to the leader under a unique cxid (see
@@ -55,7 +57,8 @@ export class LearnerPath implements WritePath {
   readonly #server: WriteHost;
   readonly #forwarding: Forwarding;
   readonly #cxids: ForwardedCxids;
-  readonly #waiting = new Map<number, PendingForward>();
+  #waiting = new Map<number, PendingForward>();
+  #writesInMap = 0;
   readonly #streams = new ForwardedStreams();
   #requests = new Writer(internalSizes.forwardChunkBytes);
 
@@ -68,9 +71,20 @@ export class LearnerPath implements WritePath {
   submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
     const { sessionId, type, stream } = write;
     const cxid = this.#cxids.next();
+    this.#renewMapIfDue();
     this.#waiting.set(cxid, { sessionId, type: txnTypeOf(type), connection, request });
     if (stream !== null) this.#streams.forwarded(write, stream, cxid);
     this.#forwarding.request(this.#forwardedRequest(write, cxid), write.authInfo);
+  }
+
+  /**
+   * V8 replaces a Map's table after a number of deletions, and each old table points to its successor. A long-lived Map
+   * would thus keep its answered requests alive until a full garbage collection. A copy ends that chain.
+   */
+  #renewMapIfDue(): void {
+    if (++this.#writesInMap < Math.max(MIN_WRITES_PER_MAP, 8 * this.#waiting.size)) return;
+    this.#writesInMap = 0;
+    this.#waiting = new Map(this.#waiting);
   }
 
   /**

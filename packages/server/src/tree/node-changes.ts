@@ -1,4 +1,5 @@
 import { copyBytes } from "@vivarium/core/jute";
+import type { SetDataTxn } from "@vivarium/core/protocol";
 import { OPEN_ACL_ID } from "./acl-table.ts";
 import type { DigestScan } from "./digest-scan.ts";
 import type { Hints } from "./hints.ts";
@@ -90,11 +91,17 @@ export class NodeChanges {
     memory.records.free(id);
   }
 
-  setData(id: NodeId, data: Uint8Array | null, version: number, { zxid, time }: ChangeStamp, hints?: Hints): void {
+  /** @param known the hints of the transaction, or else the signed checksum of the node's path */
+  setData(
+    id: NodeId,
+    { data, version }: Pick<SetDataTxn, "data" | "version">,
+    { zxid, time }: ChangeStamp,
+    known: Hints | number,
+  ): void {
     const { digests, cells } = this.#parts;
     this.scan?.changing(id);
     cells.replaceData(id, data);
-    const crc = hints === undefined ? digests.computePrefixCrc(id) : hints.prefixCrc;
+    const crc = typeof known === "number" ? digests.withData(id, known) : known.prefixCrc;
     const extra = this.#parts.extras.ensure(id, crc);
     const { extras } = this.#memory;
     extras.setInt(extra, at.PREFIX_CRC, crc);
@@ -102,7 +109,7 @@ export class NodeChanges {
     this.#parts.highCounters.changed(id, version);
     extras.setNumber(extra, at.MZXID, zxid);
     extras.setNumber(extra, at.MTIME, time);
-    digests.update(id, crc, hints?.digest);
+    digests.update(id, crc, typeof known === "number" ? undefined : known.digest);
   }
 
   /** Changes the data without changing versions or timestamps. Used for quota statistics. */

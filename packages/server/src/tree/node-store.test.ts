@@ -130,7 +130,7 @@ test("random creates, deletes and updates of all sizes match a Map", () => {
       fixture.remove(id);
       expected.delete(path);
     } else {
-      changes.setData(id, encoder.encode(data), 0, { zxid: 5, time: 1000 });
+      changes.setData(id, { data: encoder.encode(data), version: 0 }, { zxid: 5, time: 1000 }, zlibCrc32(path) | 0);
       expected.set(path, data);
     }
   }

@@ -271,12 +271,15 @@ export class Znodes {
 
   setData(body: SetDataTxn, stamp: ChangeStamp, hints?: Hints): TxnResult {
     const { nodes } = this;
-    const { type, path, data, version } = body;
+    const { type, path, data } = body;
     const hintedId = this.#hintedNode(hints);
-    const node = hintedId === NONE ? nodes.find(this.#path, 0, this.#writePath(path)) : hintedId;
+    const pathEnd = hintedId === NONE ? this.#writePath(path) : 0;
+    const node = hintedId === NONE ? nodes.find(this.#path, 0, pathEnd) : hintedId;
     if (node === NONE) return { type, err: ErrorCode.NONODE, path, node };
     const before = Math.max(0, nodes.dataLength(node));
-    this.#changes.setData(node, data, version, stamp, hints);
+    // The digest uses "" as the root's path.
+    const known = hints ?? (node === ROOT ? 0 : crc32OfView(this.#pathView, 0, pathEnd, 0));
+    this.#changes.setData(node, body, stamp, known);
     this.quotas.resized(path, (data === null ? 0 : data.length) - before);
     if (path === ROLES_PATH) this.#rolesChanged(stamp.zxid);
     const aclId = nodes.aclId(node);
