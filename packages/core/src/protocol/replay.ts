@@ -7,8 +7,11 @@ import type { Zxid } from "./zxid.ts";
 
 /** Applies common transactions to a state directly from their log entries. */
 export interface ReplayFastPath {
-  /** A hint that a later transaction uses the path `bytes[start, end)`. The bytes are not verified yet. */
-  prefetch(bytes: Uint8Array, start: number, end: number): void;
+  /**
+   * A hint that a later transaction uses the path `bytes[start, end)`. The bytes are not verified yet.
+   * @returns false if the state is still too small to benefit from hints
+   */
+  prefetch(bytes: Uint8Array, start: number, end: number): boolean;
   /** Applies the entry and returns true, or leaves it unread and returns false. The caller must then decode and apply it. */
   tryApply(entry: Reader): boolean;
   /** Completes the transactions that `tryApply` has applied. Call it before the state is used in any other way. */

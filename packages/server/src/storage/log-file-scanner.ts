@@ -23,8 +23,11 @@ import {
  */
 export type VisitRecord = (entry: Reader, zxid: Zxid, fileOffset: number) => boolean;
 
-/** Receives the path `bytes[start, end)` of a record that is visited soon. The record is not verified yet. */
-export type PrefetchPath = (bytes: Uint8Array, start: number, end: number) => void;
+/**
+ * Receives the path `bytes[start, end)` of a record that is visited soon. The record is not verified yet. Return false
+ * to receive no more paths until the next chunk of the file.
+ */
+export type PrefetchPath = (bytes: Uint8Array, start: number, end: number) => boolean;
 
 /** The number of records whose paths are prefetched together, before the first of them is visited. */
 const PREFETCH_RECORDS = 256;
@@ -144,7 +147,7 @@ function visitBuffered(window: FileWindow, entry: Reader, visit: VisitRecord, pr
   return { kind: "header" };
 }
 
-/** Announces the paths of the next buffered records, and returns the offset after those records. */
+/** Announces the paths of the next buffered records, and returns the offset at which to do so again. */
 function prefetchPaths({ reader, filled }: FileWindow, prefetch: PrefetchPath): number {
   const { bytes, view } = reader;
   let at = reader.offset;
@@ -153,7 +156,8 @@ function prefetchPaths({ reader, filled }: FileWindow, prefetch: PrefetchPath): 
     if (size < ENTRY_MIN_BYTES || filled - at - RECORD_OVERHEAD_BYTES < size) break;
     const start = at + RECORD_HEADER_BYTES;
     const pathLength = entryPathLength(view, start, start + size);
-    if (pathLength !== -1) prefetch(bytes, start + ENTRY_PATH_AT, start + ENTRY_PATH_AT + pathLength);
+    const pathAt = start + ENTRY_PATH_AT;
+    if (pathLength !== -1 && !prefetch(bytes, pathAt, pathAt + pathLength)) return filled;
     at += size + RECORD_OVERHEAD_BYTES;
   }
   return at;

@@ -33,10 +33,12 @@ export class CreateReplayer {
     this.#batch = new SiblingBatch(parts, (first) => parts.childIndex.added(first));
   }
 
-  /** Announces that a later transaction looks up the path `bytes[start, end)`. */
-  prefetch(bytes: Uint8Array, start: number, end: number): void {
+  /** Announces that a later transaction looks up the path `bytes[start, end)`. Returns false if that does not help. */
+  prefetch(bytes: Uint8Array, start: number, end: number): boolean {
     const { index } = this.#parts;
+    if (index.fitsInCache) return false;
     index.prefetch(index.stateOf(bytes, start, end));
+    return true;
   }
 
   /** Applies a create and returns true, or changes no znode and returns false. */

@@ -22,6 +22,8 @@ const MAX_DEFERRED_REMOVALS = 128;
 /** The number of slots that are prefetched together. A CPU core can wait for about this many cache misses at once. */
 const PREFETCH_BATCH = 32;
 const CACHE_LINE_INTS = 16;
+/** An index of up to this size stays in the CPU cache. */
+const CACHED_BYTES = 1 << 20;
 
 /**
  * A hash index from path to node ID. The top byte of the hash selects one of 256 open-addressing tables. Each table
@@ -72,6 +74,11 @@ export class PathIndex {
       if (id === NOT_FOUND) return NOT_FOUND;
       if (slots[i] === hash && this.#matcher.isAt(id, bytes, start, end)) return id;
     }
+  }
+
+  /** Whether lookups are fast without {@link prefetch}. One table stands for all, because their sizes are similar. */
+  get fitsInCache(): boolean {
+    return (this.#segments[0] as Int32Array).length <= CACHED_BYTES / SEGMENTS / Int32Array.BYTES_PER_ELEMENT;
   }
 
   /**

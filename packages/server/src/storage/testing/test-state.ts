@@ -97,8 +97,10 @@ export const testStateBuilder: StateBuilder<TestState> = {
   apply: (state, txn) => state.apply(txn),
   // Declines every transaction, but makes recovery look ahead in logs that may be torn or corrupt.
   fastPath: () => ({
-    prefetch: (bytes, start, end) =>
-      invariant(start <= end && end <= bytes.length, "a prefetched path lies within the buffer"),
+    prefetch(bytes, start, end) {
+      invariant(start <= end && end <= bytes.length, "a prefetched path lies within the buffer");
+      return true;
+    },
     tryApply: () => false,
     flush() {},
   }),
