@@ -38,15 +38,15 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "replaying the create of an existing node does not update its parent",
         file: ZNODES,
-        from: "this.#childCreated(parent, body.parentCVersion, zxid); return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
+        from: "this.#changes.childCreated(parent, body.parentCVersion, zxid); return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
         to: "return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
         fails: SAME_TREE,
       },
       {
         bug: "only plain creates update the parent",
         file: ZNODES,
-        from: "this.#childCreated(parent, body.parentCVersion, zxid); return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
-        to: `if (type === 1) this.#childCreated(parent, body.parentCVersion, zxid);
+        from: "this.#changes.childCreated(parent, body.parentCVersion, zxid); return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
+        to: `if (type === 1) this.#changes.childCreated(parent, body.parentCVersion, zxid);
           return { type, err: ErrorCode.NODEEXISTS, path, node: existing };`,
         fails: SAME_TREE,
       },
@@ -89,9 +89,9 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "its pzxid decreases, and deleting a missing child does not advance it",
-        file: ZNODES,
-        from: "if (cversion > before) this.#changes.setChildrenChanged(parent, cversion, zxid, digest);",
-        to: "this.#changes.setChildrenChanged(parent, cversion, zxid, digest);",
+        file: "tree/node-changes.ts",
+        from: "if (cversion > before) this.setChildrenChanged(parent, cversion, zxid, digest);",
+        to: "this.setChildrenChanged(parent, cversion, zxid, digest);",
         also: [
           {
             file: ZNODES,
@@ -141,7 +141,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "only the ephemerals found in the tree are deleted",
         file: "tree/data-tree.ts",
-        from: "this.#znodes.delete(path, zxid, owned.first);",
+        from: "this.#znodes.delete(path.value, zxid, owned.first);",
         to: "",
         fails: SAME_TREE,
       },
