@@ -42,11 +42,20 @@ test("a pool with a lower minimum size reuses small buffers", () => {
 });
 
 test("the limit bounds the number of small buffers, and leaves the others to the garbage collector", () => {
-  const pool = new BufferPool(3 * MIN_POOLED_BYTES, () => assert.fail("a small buffer was freed"), 16);
+  const pool = new BufferPool(6 * MIN_POOLED_BYTES, () => assert.fail("a small buffer was freed"), 16);
   const buffers = Array.from({ length: 10 }, () => pool.acquire(16));
   for (const memory of buffers) pool.release(memory);
   assert.equal(buffers.filter(() => buffers.includes(pool.acquire(16))).length, 3);
   assert.equal(pool.bytes, 0);
+});
+
+test("idle small buffers leave half of the limit to large ones", () => {
+  const pool = new BufferPool(1 << 20, () => assert.fail("a large buffer was freed"), 16);
+  const small = Array.from({ length: 1000 }, () => pool.acquire(64));
+  for (const memory of small) pool.release(memory);
+  const large = pool.acquire(1 << 19);
+  pool.release(large);
+  assert.equal(pool.acquire(1 << 19), large);
 });
 
 test("a buffer that exceeds the limit is freed, including that of an incomplete frame", () => {

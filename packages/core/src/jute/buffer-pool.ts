@@ -15,12 +15,15 @@ export class BufferPool {
   readonly #minBytes: number;
   readonly #bySize = new Map<number, Uint8Array[]>();
   #bytes = 0;
+  /** The part of `#bytes` that is charged for buffers below 4 KiB. */
+  #smallBytes = 0;
 
   /**
    * @param limitBytes the maximum total size of idle buffers
-   * @param free called with a released buffer of at least 4 KiB that would exceed the limit; by default it is left to the garbage
-   *   collector
-   * @param minBytes the smallest size that is pooled; at least 16
+   * @param free called with a released buffer of at least 4 KiB that would exceed the limit; by default it is left to
+   *   the garbage collector
+   * @param minBytes the smallest size that is pooled; at least 16. Buffers below 4 KiB take at most half of the limit.
+   *   The pool never evicts a buffer, so one burst of them would otherwise leave no space for large ones.
    */
   constructor(limitBytes: number, free: (memory: Uint8Array) => void = () => {}, minBytes = MIN_POOLED_BYTES) {
     this.#minBytes = minBytes;
@@ -38,7 +41,7 @@ export class BufferPool {
     const size = pooledSize(bytes, this.#minBytes);
     const pooled = this.#bySize.get(size)?.pop();
     if (pooled === undefined) return new Uint8Array(size);
-    this.#bytes -= chargeOf(size);
+    this.#charge(size, -1);
     return pooled;
   }
 
@@ -47,18 +50,29 @@ export class BufferPool {
     markFreed(memory);
     const size = memory.length;
     if (size < this.#minBytes || size !== pooledSize(size, this.#minBytes)) return;
-    if (this.#bytes + chargeOf(size) > this.#limitBytes) {
+    if (!this.#hasSpaceFor(size)) {
       if (size >= MIN_POOLED_BYTES) this.#free(memory);
       return;
     }
-    this.#bytes += chargeOf(size);
+    this.#charge(size, 1);
     const sameSize = this.#bySize.get(size);
     if (sameSize === undefined) this.#bySize.set(size, [memory]);
     else sameSize.push(memory);
   }
+
+  #hasSpaceFor(size: number): boolean {
+    if (this.#bytes + chargeOf(size) > this.#limitBytes) return false;
+    return size >= MIN_POOLED_BYTES || this.#smallBytes + chargeOf(size) <= this.#limitBytes / 2;
+  }
+
+  /** @param count 1 for a buffer that enters the pool, and -1 for one that leaves it */
+  #charge(size: number, count: number): void {
+    this.#bytes += count * chargeOf(size);
+    if (size < MIN_POOLED_BYTES) this.#smallBytes += count * chargeOf(size);
+  }
 }
 
-/** A small buffer takes several times its size, so the limit must also bound the number of buffers. */
+/** A small buffer needs several times its size in memory, so the limit must also bound the number of buffers. */
 function chargeOf(size: number): number {
   return Math.max(size, MIN_POOLED_BYTES);
 }
