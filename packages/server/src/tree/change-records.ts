@@ -94,9 +94,9 @@ export interface ChangeCounts {
 /** The state to restore if a multi fails. */
 interface Savepoint {
   readonly digest: TreeDigest;
-  /** The `queueLength` before the multi. The records behind it are those that the multi has changed. */
+  /** The `queueLength` before the multi. All later changes in the queue belong to the multi. */
   readonly queueLength: number;
-  /** The previous state of each of these records that an earlier transaction had changed. */
+  /** The state before the multi of each record that both it and an earlier transaction have changed. */
   readonly before: Map<ChangeRecord, ChangeRecord>;
 }
 

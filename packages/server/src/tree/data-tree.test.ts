@@ -6,6 +6,8 @@ import {
   digestFromBigInt,
   ErrorCode,
   OpCode,
+  opName,
+  READ_ACL_UNSAFE,
   SnapshotNode,
   type SnapshotSink,
   Stat,
@@ -303,6 +305,22 @@ test("a failed multi changes nothing and reports which operation failed", () => 
   assert.equal(tree.digest(), 1371985504n);
   assert.equal(tree.lastProcessedZxid, 1);
 });
+
+const LONG_PATH = `/${"n".repeat(2000)}`;
+for (const body of [
+  { type: OpCode.setData, path: LONG_PATH, data: null, version: 1 },
+  { type: OpCode.setACL, path: LONG_PATH, acl: READ_ACL_UNSAFE, version: 1 },
+  { type: OpCode.delete, path: LONG_PATH },
+] satisfies TxnBody[]) {
+  test(`${opName(body.type)} finds a node with a long path as the first transaction after a snapshot is loaded`, () => {
+    const live = new DataTree(options);
+    applier(live)(create(LONG_PATH));
+    const copy = reloaded(live);
+    const txn = { header: { clientId: 1n, cxid: 0, zxid: 2, time: 0, type: body.type }, body, digest: null };
+    assert.deepEqual([live.apply(txn).err, copy.apply(txn).err], [ErrorCode.OK, ErrorCode.OK]);
+    assert.equal(copy.digest(), live.digest());
+  });
+}
 
 test("each operation of a multi reports the Stat right after that operation", () => {
   const tree = new DataTree(options);

@@ -93,7 +93,7 @@ export class Znodes {
   readonly #onRoles: OnRoles | undefined;
   #loader: NodeLoader | undefined;
   readonly #lastParent = new PathCache();
-  /** The buffer for the next results of `statOf`, which is used up to `#statsEnd`. */
+  /** The buffer for the results of `statOf`. The bytes before `#statsEnd` are in use. */
   #stats = new DataView(new ArrayBuffer(0));
   #statsEnd = 0;
   #path = new Uint8Array(1024);
@@ -290,7 +290,8 @@ export class Znodes {
 
   setAcl(body: SetACLTxn): TxnResult {
     const { type, path, acl, version } = body;
-    const node = this.nodes.find(this.#path, 0, this.#writePath(path));
+    const pathEnd = this.#writePath(path);
+    const node = this.nodes.find(this.#path, 0, pathEnd);
     if (node === NONE) return { type, err: ErrorCode.NONODE, path, node };
     this.#replaceAcl(node, this.acls.acquire(acl), version);
     return { type, err: ErrorCode.OK, path, node };
@@ -379,7 +380,7 @@ export class Znodes {
     this.acls.dropUnused();
   }
 
-  /** Encodes a path into the scratch buffer and returns its length in bytes. */
+  /** Encodes a path into the scratch buffer and returns its length in bytes. It may replace `#path` and `#pathView`. */
   #writePath(path: string): number {
     if (asciiWrite(path, this.#path, 0)) return path.length;
     const length = utf8Length(path);
