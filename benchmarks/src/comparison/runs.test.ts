@@ -58,6 +58,22 @@ test("a suite of a later run replaces the earlier results, and each row names it
   assert.deepEqual(combineRuns([newer, older]), [older]);
 });
 
+for (const [rounds, expected] of [
+  [{ speed: 1 }, "1 round"],
+  [{ speed: 2, memory: 2 }, "2 rounds"],
+  [{ speed: 3, memory: 1 }, "1 to 3 rounds"],
+] as const) {
+  test(`a run is described by the rounds that were measured: ${expected}`, () => {
+    const about = { date: "2026-01-02", machine: "m", commit: "c", scale: { ...scales.quick, rounds: 5 } };
+    const collector = new ResultsCollector(about, [{ role: "candidate", name: "candidate" }]);
+    for (const [suite, count] of Object.entries(rounds)) {
+      for (let round = 1; round <= count; round++)
+        collector.record({ suite, role: "candidate", round }, microseconds(suite, suite, 1));
+    }
+    assert.ok(describeRuns([collector.results]).includes(`; ${expected}, `));
+  });
+}
+
 test("a ratio never compares values from different runs", () => {
   const runs = combineRuns([older, runOf("new", ["speed", "candidate", "reads", 900])]);
   const rows = rowsOfRuns(runs, (results) => [...goalRows(results), ...otherRows(results)]);

@@ -35,10 +35,23 @@ export function rowsOfRuns(runs: readonly Results[], rowsOf: (results: Results) 
   );
 }
 
-function describeRun({ date, machine, commit, scale, names }: Results): string {
+/** The number of rounds that were measured, as a range if the suites differ. Slow suites run fewer than the scale asks for. */
+function describeRounds(results: Results): string {
+  const { metrics, measurements } = results;
+  const counts = suitesOf(results).map(
+    (suite) => new Set(measurements.filter(({ key }) => metrics[key]?.suite === suite).map(({ round }) => round)).size,
+  );
+  const most = Math.max(1, ...counts);
+  const fewest = Math.min(most, ...counts);
+  if (most === 1) return "1 round";
+  return fewest === most ? `${most} rounds` : `${fewest} to ${most} rounds`;
+}
+
+function describeRun(results: Results): string {
+  const { date, machine, commit, scale, names } = results;
   const { candidate: _, ...peers } = names;
   const against = Object.keys(peers).length === 0 ? "" : `, against ${Object.values(peers).join(", ")}`;
-  const size = `${scale.rounds} rounds, ${scale.seconds} s per load`;
+  const size = `${describeRounds(results)}, ${scale.seconds} s per load`;
   return `${date.slice(0, 10)}, commit ${commit}${against}; ${size}; ${machine}.`;
 }
 
