@@ -19,7 +19,7 @@ interface Case {
 }
 
 const cases: readonly Case[] = [
-  { disabledRules: ["ackAfterFlush"], from: 29 },
+  { disabledRules: ["ackAfterFlush"], from: 30 },
   {
     disabledRules: ["newLeaderAckAfterFlush"],
     from: 652,
