@@ -1,9 +1,10 @@
-/** Tests the snapshot schedule and the progress of loading on a complete server. */
+/** Tests the snapshot schedule and loading on a complete server. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setInternalSizes } from "@vivarium/core/base";
-import { create, setData } from "@vivarium/test-support";
+import { create, remove, setData } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
+import { NONE } from "../tree/index.ts";
 import { storageConfig } from "./server-limits.ts";
 import { type Settings, TestBed } from "./testing/test-bed.ts";
 
@@ -81,5 +82,24 @@ test("a slow start logs the progress of the snapshot and of the log, and a fast 
     // There are 100 equal records, so their number is close to the percentage.
     for (const [percent, count] of lines) assert.ok(Math.abs(percent - count) <= 5, `${percent}% at ${count} ${unit}`);
   }
+  await bed.stop();
+});
+
+test("replay attaches a batch of creates before another transaction, and at the end of the log", async () => {
+  const bed = await TestBed.start();
+  const client = await bed.client();
+  for (const request of [create("/p"), create("/p/a"), create("/p/b"), remove("/p/a"), create("/p/c"), create("/p/d")])
+    assert.equal(await client.outcome(request), "OK");
+  const describe = () => {
+    const { nodes } = bed.server.tree;
+    const parent = nodes.findPath("/p");
+    const children: string[] = [];
+    for (let id = nodes.firstChild(parent); id !== NONE; id = nodes.nextSibling(id)) children.push(nodes.name(id));
+    return { children, stat: nodes.stat(parent), size: nodes.size, dataSize: nodes.approximateDataSize };
+  };
+  const before = describe();
+  bed.kill();
+  await bed.start();
+  assert.deepEqual([describe(), before.children], [before, ["b", "c", "d"]]);
   await bed.stop();
 });
