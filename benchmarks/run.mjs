@@ -20,6 +20,7 @@ const options = {
   from: { type: "string" },
   clients: { type: "boolean" },
   paging: { type: "boolean" },
+  paired: { type: "boolean" },
   ops: { type: "string" },
   server: { type: "string" },
   help: { type: "boolean" },
@@ -45,6 +46,10 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about an ho
 
 Suites:
 ${suites.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}
+
+usage: npm run bench -- --paired [--earlier COMMIT] [--rounds 5]
+
+Compares this checkout with an earlier commit in short alternating loads, which shows small differences on a noisy machine.
 
 usage: npm run bench -- --clients [--rounds 3] [--ops 20000] [--server vivarium|apache] [--write-docs]
 
@@ -72,8 +77,9 @@ if (values.clients) {
 } else {
   const { setup } = await import("../scripts/setup.mjs");
   setup();
-  const { benchServers, suites } = await import("./drivers/servers.mjs");
+  const { benchPaired, benchServers, suites } = await import("./drivers/servers.mjs");
   if (values.help) console.log(help(suites));
+  else if (values.paired) await benchPaired(values);
   else await benchServers(values);
 }
 process.exit();

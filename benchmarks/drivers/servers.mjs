@@ -9,6 +9,7 @@ import {
   suites as builtInSuites,
   columnNames,
   combineRuns,
+  comparePaired,
   describeRuns,
   drawPlot,
   EARLIER_COMMIT,
@@ -61,6 +62,14 @@ export async function benchServers(values) {
   if (isComparison)
     exitWithUsageError("--write-docs only applies to a comparison with Apache ZooKeeper; nothing was written.");
   writeDocs(runs);
+}
+
+/** @param {{ earlier?: string, rounds?: string }} values The options of benchmarks/run.mjs. */
+export async function benchPaired({ earlier, rounds = "5" }) {
+  if (!/^[1-9]\d*$/.test(rounds)) exitWithUsageError(`--rounds must be a positive integer, not ${rounds}.`);
+  const targets = await selectTargets([{ roles: ["candidate", "earlier"] }], { earlier });
+  const zkload = await buildZkload(cache);
+  console.log(`\n${await comparePaired({ targets, rounds: Number(rounds), zkload, onProgress: console.log })}`);
 }
 
 function readRuns(file) {

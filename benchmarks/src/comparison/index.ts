@@ -3,6 +3,7 @@
 export { EARLIER_COMMIT } from "./goals.ts";
 export { headlineTable, projectionTable } from "./headline.ts";
 export { replaceBetweenMarks } from "./page.ts";
+export { comparePaired } from "./paired.ts";
 export { drawCurves, drawPlot, plots } from "./plots.ts";
 export { type Results, ResultsCollector, resultsText } from "./results.ts";
 export { type Plan, runSuites } from "./run-suites.ts";

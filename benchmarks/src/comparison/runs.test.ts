@@ -74,6 +74,17 @@ for (const [rounds, expected] of [
   });
 }
 
+test("a run is dropped when a later one replaces its suites and its plots", () => {
+  const lines = [{ role: "candidate", plot: "window", name: "reads", points: [[1, 2]] }] as const;
+  const runs = combineRuns(
+    [runOf("old", ["speed", "candidate", "reads", 1]), newer].map((run) => ({ ...run, lines: [...lines] })),
+  );
+  assert.deepEqual(
+    runs.map(({ commit }) => commit),
+    ["new"],
+  );
+});
+
 test("a ratio never compares values from different runs", () => {
   const runs = combineRuns([older, runOf("new", ["speed", "candidate", "reads", 900])]);
   const rows = rowsOfRuns(runs, (results) => [...goalRows(results), ...otherRows(results)]);

@@ -19,10 +19,16 @@ function withoutSuites(results: Results, suites: readonly string[]): Results {
   };
 }
 
-/** Keeps each suite only in the last run that has it, and drops the runs of which nothing remains. */
+function withoutPlots(results: Results, later: readonly Results[]): Results {
+  const redrawn = new Set(later.flatMap(({ lines }) => lines.map(({ plot }) => plot)));
+  return { ...results, lines: results.lines.filter(({ plot }) => !redrawn.has(plot)) };
+}
+
+/** Keeps each suite and each plot only in the last run that has it, and drops the runs of which nothing remains. */
 export function combineRuns(runs: readonly Results[]): Results[] {
   return runs
     .map((results, index) => withoutSuites(results, runs.slice(index + 1).flatMap(suitesOf)))
+    .map((results, index) => withoutPlots(results, runs.slice(index + 1)))
     .filter(({ measurements, lines }) => measurements.length > 0 || lines.length > 0);
 }
 

@@ -1,0 +1,105 @@
+/**
+ * Compares two versions of Vivarium closely enough to show a difference of a few percent on a noisy machine.
+ *
+ * Two kinds of noise hide such a difference. The machine's speed drifts within seconds, so both versions run at the same
+ * time and receive short loads in turn. Two processes of the same version can differ by 10%, so each round starts new ones.
+ */
+import { untilServing } from "./server-probes.ts";
+import { summarize } from "./spread.ts";
+import { inOrderOfRound } from "./suite.ts";
+import { markdownTable } from "./table.ts";
+import type { Target } from "./target.ts";
+import { type Load, type LoadedServer, type LoadResult, runLoad } from "./zkload.ts";
+
+const PAIRS_PER_ROUND = 8;
+const SHORT_LOAD = { sizeBytes: 1024, seconds: 0.3, leadInSeconds: 0.1 };
+/** Each version first runs each load for this long per server. */
+const WARM_UP_SECONDS = 1.5;
+
+type Workload = { readonly title: string } & Pick<Load, "connections" | "window" | "readPercent">;
+type Measured = Pick<LoadResult, "ops_s" | "cpu_us">;
+
+interface Deployment {
+  readonly servers: readonly LoadedServer[];
+  end(): Promise<unknown>;
+}
+
+const SETUPS: readonly { start(target: Target): Promise<Deployment>; readonly workloads: readonly Workload[] }[] = [
+  {
+    start: startOneServer,
+    workloads: [
+      { title: "Pipelined reads: 50 × 20", connections: 50, window: 20, readPercent: 100 },
+      { title: "Pipelined writes: 50 × 20", connections: 50, window: 20, readPercent: 0 },
+      { title: "Reads: 500 × 1", connections: 500, window: 1, readPercent: 100 },
+    ],
+  },
+  {
+    start: (target) => target.startEnsemble(),
+    workloads: [{ title: "Three servers, pipelined writes: 30 × 20", connections: 30, window: 20, readPercent: 0 }],
+  },
+];
+
+export interface PairedOptions {
+  /** This checkout, and the version to compare it with. */
+  readonly targets: readonly [Target, Target];
+  readonly rounds: number;
+  /** Path of the zkload executable. */
+  readonly zkload: string;
+  onProgress(line: string): void;
+}
+
+/** Returns a table of the first target's results divided by the second's: the median of the rounds, and their range. */
+export async function comparePaired({ targets, rounds, zkload, onProgress }: PairedOptions): Promise<string> {
+  const ratios = new Map<string, Measured[]>();
+  for (let round = 1; round <= rounds; round++) {
+    for (const { start, workloads } of SETUPS) {
+      const deployments = new Map<Target, Deployment>();
+      try {
+        for (const target of inOrderOfRound(round, targets)) deployments.set(target, await start(target));
+        for (const { title, ...workload } of workloads) {
+          const load = (target: Target, isWarmUp = false) => {
+            const { servers } = deployments.get(target) as Deployment;
+            const seconds = isWarmUp ? WARM_UP_SECONDS * servers.length : SHORT_LOAD.seconds;
+            return runLoad(zkload, servers, { ...workload, ...SHORT_LOAD, seconds });
+          };
+          for (const target of deployments.keys()) await load(target, true);
+          const ratio = await pairedRatio(targets, load);
+          ratios.set(title, [...(ratios.get(title) ?? []), ratio]);
+          onProgress(`round ${round} of ${rounds}, ${title}: ${ratio.ops_s.toFixed(2)}× the throughput`);
+        }
+      } finally {
+        for (const deployment of deployments.values()) await deployment.end();
+      }
+    }
+  }
+  const rows = [...ratios].map(([title, all]) => [title, rangeOf(all, "ops_s"), rangeOf(all, "cpu_us")]);
+  return markdownTable([`Relative to ${targets[1].name}`, "Throughput", "CPU time per request"], rows);
+}
+
+/** Measures two subjects in turn (A B B A), and returns the median ratio of adjacent measurements, first over second. */
+export async function pairedRatio<T>(
+  subjects: readonly [T, T],
+  measure: (subject: T) => Promise<Measured>,
+): Promise<Measured> {
+  const ratios: Measured[] = [];
+  for (let pair = 1; pair <= PAIRS_PER_ROUND; pair++) {
+    const results = new Map<T, Measured>();
+    for (const subject of inOrderOfRound(pair, subjects)) results.set(subject, await measure(subject));
+    const [first, second] = subjects.map((subject) => results.get(subject)) as [Measured, Measured];
+    ratios.push({ ops_s: first.ops_s / second.ops_s, cpu_us: first.cpu_us / second.cpu_us });
+  }
+  return { ops_s: statsOf(ratios, "ops_s").median, cpu_us: statsOf(ratios, "cpu_us").median };
+}
+
+const statsOf = (ratios: readonly Measured[], key: keyof Measured) => summarize(ratios.map((ratio) => ratio[key]));
+
+function rangeOf(ratios: readonly Measured[], key: keyof Measured): string {
+  const { median, min, max } = statsOf(ratios, key);
+  return `${median.toFixed(2)}× (${min.toFixed(2)}–${max.toFixed(2)})`;
+}
+
+async function startOneServer(target: Target): Promise<Deployment> {
+  const server = await target.start();
+  await untilServing(server.port);
+  return { servers: [server], end: () => server.stop().then(() => target.remove(server.dataDir)) };
+}
