@@ -1,6 +1,7 @@
 import { errorMessage, setInternalSizes } from "@vivarium/core/base";
 import { OpCode } from "@vivarium/core/protocol";
 import type { Rules } from "@vivarium/server/internal/ensemble";
+import { checkAlarms } from "./checkers/check-alarms.ts";
 import { checkBackups } from "./checkers/check-backups.ts";
 import { checkDuplicateSessions } from "./checkers/check-duplicate-sessions.ts";
 import { checkDamagedFiles, checkFiles } from "./checkers/check-files.ts";
@@ -11,8 +12,9 @@ import type { CommittedTxn } from "./checkers/committed-txn.ts";
 import { LeaderChecker } from "./checkers/leaders.ts";
 import { MembershipChecker } from "./checkers/memberships.ts";
 import { violation } from "./checkers/violation.ts";
-import { type DataFiles, ServerNode } from "./ensemble/server-node.ts";
+import { ServerNode } from "./ensemble/server-node.ts";
 import {
+  BOTH_VOLUMES,
   CLIENT_PORT,
   clientAddress,
   longestSessionMs,
@@ -21,13 +23,18 @@ import {
   zooCfg,
 } from "./ensemble/zoo-cfg.ts";
 import { WALL_START_MS } from "./environment/machine-clock.ts";
+import type { Files } from "./environment/offline-disk.ts";
 import { Simulation } from "./environment/simulation.ts";
 import { Timeline, ViolationError } from "./environment/timeline.ts";
 import { Detectors } from "./faults/detectors.ts";
+import { checkLiveness } from "./faults/liveness.ts";
 import { Nemesis } from "./faults/nemesis.ts";
-import { describeSwarm, drawSwarm, forRecipes, type SwarmOptions, withSingleFault } from "./faults/swarm.ts";
+import { describeSwarm, drawSwarm, type SwarmOptions, withSingleFault } from "./faults/swarm.ts";
 import { type BackupSet, Backups } from "./operations/backups.ts";
+import { beginEnsemble } from "./operations/beginnings.ts";
 import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/disaster-recovery.ts";
+import { restartWithFullDisks } from "./operations/full-disks.ts";
+import type { PhaseOptions } from "./operations/phase-options.ts";
 import { RecipeWorkload, recipeServerConfig } from "./recipes/recipe-workload.ts";
 import { runReconnects } from "./reconnects/run-reconnects.ts";
 import type { SeedOptions, SeedReport } from "./seed-report.ts";
@@ -86,6 +93,7 @@ class SeedRun {
   /** The committed history of the current ensemble. */
   #committedHistory = this.#newCommittedHistory();
   readonly #memberships = new MembershipChecker((newViolation) => this.#timeline.report(newViolation));
+  readonly #leaders = new LeaderChecker((newViolation) => this.#timeline.report(newViolation));
   #workload: Workload;
   readonly #swarm: SwarmOptions;
   readonly #detectors: Detectors;
@@ -117,16 +125,15 @@ class SeedRun {
     this.#sim = new Simulation(seed, print);
     this.#config = workload === "calls" ? config : [...recipeServerConfig(this.#sim), ...config];
     this.#timeline = new Timeline(this.#sim, MAX_EVENTS);
-    const drawn = drawSwarm(this.#sim, { servers, runSize, forcedFaults, members });
-    const swarm = workload === "calls" ? drawn : forRecipes(this.#sim, drawn);
+    const swarm = drawSwarm(this.#sim, { servers, runSize, forcedFaults, members, workload });
     this.#swarm = fault === undefined ? swarm : withSingleFault(fault, swarm);
     this.#detectors = new Detectors(this.#sim, detectors, this.#swarm);
     this.#sim.loop.onError = (error, owner) => {
       if (error instanceof ViolationError) throw error;
       this.#onUncaughtError(error, owner?.name ?? "the simulator");
     };
-    const leaders = new LeaderChecker((newViolation) => this.#timeline.report(newViolation));
-    for (let id = 1; id <= servers + this.#swarm.observers; id++) this.#servers.push(this.#makeServer(id, leaders));
+    for (let id = 1; id <= servers + this.#swarm.observers; id++) this.#servers.push(this.#makeServer(id));
+    checkAlarms(this.#sim, this.#servers, (newViolation) => this.#timeline.report(newViolation));
     this.#workload = this.#makeWorkload(workload);
     for (let number = 1; number <= this.#swarm.clients; number++) {
       this.#clients.push(this.#makeClient(number));
@@ -146,6 +153,7 @@ class SeedRun {
       swarm: this.#swarm,
       servers: this.#servers,
       clients: this.#clients,
+      committedHistory: this.#committedHistory,
     });
   }
 
@@ -172,19 +180,18 @@ class SeedRun {
     return new ReaderClient({ ...identity, ...this.#clientOptions });
   }
 
-  #makeServer(id: number, leaders: LeaderChecker): ServerNode {
+  #makeServer(id: number): ServerNode {
     const crash = this.#sim.rng("crash");
     return new ServerNode({
       sim: this.#sim,
       committedHistory: this.#committedHistory,
-      leaders,
+      leaders: this.#leaders,
       id,
       address: serverAddress(id),
       clockRate: this.#clockRate(),
       configText: [zooCfg(id, this.#swarm), ...this.#detectors.ofServer(`s${id}`), ...this.#config].join("\n"),
       commitLogCount: this.#swarm.knobs.commitLogCount,
       ...(this.#rules === undefined ? {} : { rules: this.#rules }),
-      isStandalone: this.#options.servers === 1,
       onLocalExpiry: (sessionId) => this.#workload.onSessionExpired(sessionId, { isLocal: true }),
       onMembership: (text) => this.#memberships.recordActivation(`s${id}`, text),
       restartMs: () => crash.ms(100 * this.#swarm.pace, 3000 * this.#swarm.pace),
@@ -262,21 +269,15 @@ class SeedRun {
   async #runPhases(): Promise<void> {
     const { trace } = this.#sim;
     this.#nemesis.resetEnvironment();
-    for (const server of this.#servers) server.start();
-    this.#clients[0]?.prepare();
-    this.#clients[0]?.start();
-    await this.#timeline.until(
-      "the first client prepares the tree",
-      PREPARE_MS,
-      () => this.#clients[0]?.prepared === true,
-    );
-    const oldDataCopy = this.#swarm.ending === "oldData" ? await this.#copyOneDataDirectory() : null;
+    await beginEnsemble({ ...this.#phaseOptions, leaders: this.#leaders }, () => this.#prepareTree());
+    const oldDataCopy = this.#swarm.ending === "oldData" ? this.#copyOneDataDirectory() : null;
     for (const client of this.#clients.slice(1)) client.start();
     trace.add("-", "phase", `chaos for ${this.#swarm.chaosMs} ms`);
     this.#nemesis.begin();
     await this.#timeline.advance(this.#swarm.chaosMs);
     trace.add("-", "phase", "healing");
     this.#nemesis.end();
+    if (this.#swarm.hasLastingFaults) await checkLiveness({ ...this.#phaseOptions, slowestMs: this.#slowestMs });
     if (this.#swarm.readers > 0) await this.#loseQuorum();
     for (const client of this.#clients) client.finish();
     const healMs = this.#options.servers === 1 ? HEAL_MS : ELECTION_MS + HEAL_MS;
@@ -296,14 +297,27 @@ class SeedRun {
     await this.#checkFiles(survivors);
   }
 
-  async #runDisasterRecovery(): Promise<Survivors> {
-    const options = {
+  async #prepareTree(): Promise<void> {
+    const client = this.#clients[0] as WorkloadClient;
+    client.prepare();
+    client.start();
+    await this.#timeline.until("the first client prepares the tree", PREPARE_MS, () => client.prepared);
+  }
+
+  get #phaseOptions(): PhaseOptions {
+    return {
       sim: this.#sim,
       time: this.#timeline,
+      swarm: this.#swarm,
       servers: this.#servers,
       committedHistory: this.#committedHistory,
       quietMs: this.#quietMs,
     };
+  }
+
+  async #runDisasterRecovery(): Promise<Survivors> {
+    const options = this.#phaseOptions;
+    if (this.#swarm.ending === "fullDisks") await restartWithFullDisks(options);
     if (this.#swarm.ending === "restore") return restoreFromBackup(options, this.#backupSets);
     return this.#swarm.ending === "recover" ? recoverFromOne(options) : options;
   }
@@ -335,22 +349,19 @@ class SeedRun {
     this.#timeline.throwIfViolated();
   }
 
-  async #copyOneDataDirectory(): Promise<{ server: ServerNode; files: DataFiles }> {
-    const server = this.#sim.rng("restore").pick(this.#servers);
-    return {
-      server,
-      files: await this.#timeline.waitFor(`the operator copies the files of ${server.name}`, server.files()),
-    };
+  #copyOneDataDirectory(): { server: ServerNode; files: Files } {
+    const server = this.#sim.rng("restore").pick(this.#servers.filter(({ isUp }) => isUp));
+    return { server, files: server.machine.disk.contents() };
   }
 
   /**
    * Simulates an operator who restores an early copy of one server's data directory. The other servers must bring that
    * server up to date.
    */
-  async #restoreOldDataDirectory({ server, files }: { server: ServerNode; files: DataFiles }): Promise<void> {
+  async #restoreOldDataDirectory({ server, files }: { server: ServerNode; files: Files }): Promise<void> {
     this.#sim.trace.add("-", "phase", `${server.name} is reset to an early copy of its data directory`);
     server.kill();
-    await this.#timeline.waitFor(`the operator replaces the files of ${server.name}`, server.putFiles(files));
+    server.machine.disk.replaceFiles(BOTH_VOLUMES, files);
     server.start();
     await this.#timeline.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
     await this.#timeline.advance(this.#slowestMs);
@@ -387,7 +398,7 @@ class SeedRun {
     client.start();
     await this.#timeline.until("a client prepares the new tree", PREPARE_MS, () => client.prepared);
     lateServer.start();
-    for (const server of this.#servers) server.allowErrors();
+    for (const server of this.#servers) server.alarmCauses.add("other history");
     await this.#timeline.advance(rng.between(1000, 5000));
     if (lateServer.isServing)
       this.#timeline.report(
@@ -425,7 +436,7 @@ class SeedRun {
     for (const { name, running } of this.#servers)
       checkNoLocalSessionsRemain(name, running.server.sessions.local, this.#committedHistory);
     this.#timeline.throwIfViolated();
-    this.#checkServers();
+    await this.#checkServers();
   }
 
   /**
@@ -443,7 +454,7 @@ class SeedRun {
     await this.#timeline.until("every server serves again", HEAL_MS, () =>
       this.#servers.every((server) => server.isServing),
     );
-    this.#checkServers();
+    await this.#checkServers();
   }
 
   async #shutDown(servers: readonly ServerNode[]): Promise<void> {
@@ -457,9 +468,12 @@ class SeedRun {
    * Checks each server's files. The servers must be down, and must have had time to log every committed transaction.
    */
   async #checkFiles({ servers, committedHistory }: Survivors): Promise<void> {
-    for (const { name, config, machine, isDamaged } of servers) {
-      const member = { name, config, isDamaged, files: machine.disk.contents() };
+    for (const { name, config, machine, isDamaged, alarmCauses } of servers) {
+      const hasWrongDigests = alarmCauses.has("wrong digest");
+      const member = { name, config, isDamaged, hasWrongDigests, files: machine.disk.contents() };
       await checkFiles(member, committedHistory);
+      // Apache's files do not record where a history is complete, so some damage to them cannot be detected.
+      if (this.#swarm.faults.apacheFiles !== undefined) continue;
       await checkDamagedFiles(member, committedHistory, this.#sim.rng("damage"));
     }
     this.#timeline.throwIfViolated();
@@ -493,7 +507,12 @@ class SeedRun {
     backups.stop();
   }
 
-  #checkServers(): void {
+  async #checkServers(): Promise<void> {
+    // The members compare their trees after a restart that has replayed a wrong digest.
+    const suspects = this.#servers.filter(({ alarmCauses }) => alarmCauses.has("wrong digest"));
+    await this.#timeline.until("the digest alarms close", suspects.length === 0 ? 0 : HEAL_MS, () =>
+      suspects.every(({ isServing, running }) => isServing && running.status().digestAlarm === "closed"),
+    );
     for (const { name, running, membership } of this.#servers) {
       checkTree(name, running.server.tree, this.#committedHistory);
       this.#memberships.checkFinalMembership(name, membership);

@@ -31,6 +31,8 @@ export interface MemberFiles {
   readonly files: Files;
   /** True if a storage fault was injected during the run. The member may not have noticed the damage yet. */
   readonly isDamaged: boolean;
+  /** True if a log may have a wrong digest for a correct transaction. Recovery then logs an error about it. */
+  readonly hasWrongDigests: boolean;
 }
 
 const RULE = "a member recovers from its files alone";
@@ -87,7 +89,7 @@ export async function checkDamagedFiles(
  *
  * @throws Error if recovery fails or logs an error.
  */
-async function recoverFromFiles({ config, files }: MemberFiles): Promise<DataTree> {
+async function recoverFromFiles({ config, files, hasWrongDigests }: MemberFiles): Promise<DataTree> {
   const errors: string[] = [];
   const database = await Database.open({
     config,
@@ -99,7 +101,9 @@ async function recoverFromFiles({ config, files }: MemberFiles): Promise<DataTre
     }),
     logger: createLogger({
       now: () => 0,
-      write: ({ level, message }) => void (level === "error" && errors.push(message)),
+      write: ({ level, message }) => {
+        if (level === "error" && !(hasWrongDigests && message.includes("digest"))) errors.push(message);
+      },
     }),
     stats: UNREAD_STATS,
     onFlushed: () => {},

@@ -1,4 +1,5 @@
 import { errorName, OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { PROBE_PREFIX } from "../operations/probe-client.ts";
 import { DUPLICATE_PREFIX } from "../workload/duplicate-session.ts";
 import type { History, Operation } from "../workload/history.ts";
 import { isIdempotentWriteTxn } from "./check-idempotent-writes.ts";
@@ -196,7 +197,7 @@ function checkPhantoms(history: History, txnByOperation: TxnByOperation, committ
   }
   for (const txn of committedHistory.transactions) {
     if (txn.type === OpCode.deleteContainer || matchedTxns.has(txn) || isIdempotentWriteTxn(txn)) continue;
-    if (txn.effects.every(({ path }) => path.startsWith(DUPLICATE_PREFIX))) continue;
+    if (txn.effects.every(({ path }) => path.startsWith(DUPLICATE_PREFIX) || path.startsWith(PROBE_PREFIX))) continue;
     const reason = ids.has(txn.sessionId)
       ? "but its session never requested it, or it was applied twice"
       : "but belongs to no known session";

@@ -21,6 +21,8 @@ export class CommittedHistory {
   readonly transactions: CommittedTxn[] = [];
   readonly model: Model;
   readonly report: Report;
+  /** The transactions whose logged digest the simulator has made wrong. */
+  readonly wrongDigests = new Set<Zxid>();
   readonly #indexByZxid = new Map<Zxid, number>();
   /**
    * Transactions that any server has applied, committed or not. Another server may have received them in a snapshot.
@@ -54,6 +56,7 @@ export class CommittedHistory {
   /** A copy of the history and the model as they were at `zxid`. */
   copyUpTo(zxid: Zxid): CommittedHistory {
     const past = new CommittedHistory(this.report);
+    for (const wrong of this.wrongDigests) past.wrongDigests.add(wrong);
     for (const txn of this.transactions) if (txn.zxid <= zxid) past.#append("-", { ...txn });
     return past;
   }

@@ -58,7 +58,8 @@ export class ServerView {
     }
     // The tree's digest is meaningless during replay over a fuzzy snapshot, so use the digest that most transactions
     // carry.
-    const committed = committedFrom(txn, txn.digest === null ? null : digestToBigInt(txn.digest), this.#nowMs());
+    const digest = this.#committedHistory.wrongDigests.has(txn.header.zxid) ? null : txn.digest;
+    const committed = committedFrom(txn, digest === null ? null : digestToBigInt(digest), this.#nowMs());
     this.#committedHistory.recordPending(committed, this.#pending.at(-1)?.zxid ?? (isNew ? null : this.#position));
     this.#pending.push(committed);
   }

@@ -20,6 +20,7 @@ import { violation } from "../checkers/violation.ts";
 import type { Process } from "../environment/event-loop.ts";
 import { Machine } from "../environment/machine.ts";
 import type { Simulation } from "../environment/simulation.ts";
+import { LOG_VOLUME } from "./zoo-cfg.ts";
 
 const FOLDER = "/data/version-2";
 const ZOO_CFG = "/conf/zoo.cfg";
@@ -40,8 +41,6 @@ export interface ServerNodeOptions {
   commitLogCount?: number | undefined;
   /** Protocol rules to switch off. */
   rules?: Partial<Rules>;
-  /** True for a standalone server. */
-  isStandalone: boolean;
   /** Called when the server expires a local session. */
   onLocalExpiry?: (sessionId: bigint) => void;
   /** Called when the server activates a membership. */
@@ -49,6 +48,14 @@ export interface ServerNodeOptions {
   /** How long the supervisor waits before it restarts a server that has exited. */
   restartMs: () => number;
 }
+
+/**
+ * - `damage`: a file is corrupt or missing.
+ * - `wrong digest`: a log has a wrong digest for a correct transaction.
+ * - `other history`: a member with a different history is running.
+ * - `standalone files`: the files are those of a standalone server that never had a znode.
+ */
+export type AlarmCause = "damage" | "wrong digest" | "other history" | "standalone files";
 
 /** The contents of a data directory, by file name. */
 export type DataFiles = ReadonlyMap<string, Uint8Array>;
@@ -74,12 +81,19 @@ export class ServerNode {
   #errorsAllowed = false;
   /** True if the supervisor must not restart the server. */
   #staysDown = false;
+  /** True while the server cannot be started at all. */
+  #isKeptDown = false;
   #serving = false;
   #role: string | null = null;
   #highestZxid: Zxid = 0;
+  #ledUntilMs = Number.NEGATIVE_INFINITY;
   starts = 0;
-  /** True once a storage fault was injected into the server's files. The server may log errors from then on. */
-  isDamaged = false;
+  /** The simulated time of the latest start. */
+  startedMs = 0;
+  /** What the simulator has done to this server or its files, and what may therefore raise an alarm. */
+  readonly alarmCauses = new Set<AlarmCause>();
+  /** Called when the server has logged a warning or an error, or has failed to start with `error`. */
+  onProblem: (error?: unknown) => void = () => {};
   /** Called when a start has succeeded. */
   onUp: () => void = () => {};
   /** Called when the server fails to start because of its files. Returns whether the failure is expected. */
@@ -111,6 +125,15 @@ export class ServerNode {
     return this.#state === "up";
   }
 
+  /** True while the server's files may be damaged. It may log errors then. */
+  get isDamaged(): boolean {
+    return this.alarmCauses.has("damage");
+  }
+
+  get #isStandalone(): boolean {
+    return !this.config.isDistributed;
+  }
+
   /** Whether the server accepts clients. */
   get isServing(): boolean {
     return this.#serving;
@@ -119,6 +142,11 @@ export class ServerNode {
   /** "leader", "follower" or "observer". Null while the server is not serving. */
   get role(): string | null {
     return this.#serving ? this.#role : null;
+  }
+
+  /** The last simulated time at which the server was an established leader; -Infinity if it never was. */
+  get ledUntilMs(): number {
+    return this.role === "leader" ? this.#options.sim.loop.nowMs : this.#ledUntilMs;
   }
 
   get isDown(): boolean {
@@ -156,7 +184,7 @@ export class ServerNode {
 
   /** The highest zxid that this member has had on disk or in its tree, across restarts. */
   get highestZxid(): Zxid {
-    if (this.#running === null || this.#options.isStandalone) return this.#highestZxid;
+    if (this.#running === null || this.#isStandalone) return this.#highestZxid;
     const { storage, tree } = (this.#running as QuorumPeer).database;
     return Math.max(this.#highestZxid, storage.lastFlushed, tree.lastProcessedZxid);
   }
@@ -200,8 +228,9 @@ export class ServerNode {
     this.#options = { ...this.#options, ...checkers };
   }
 
-  /** Empties the data directory. The server must be down. */
+  /** Empties the data directory, and the log directory if there is one. The server must be down. */
   async wipe(): Promise<void> {
+    this.machine.disk.replaceFiles(LOG_VOLUME, new Map());
     await this.putFiles(new Map());
   }
 
@@ -248,7 +277,7 @@ export class ServerNode {
   }
 
   start(): void {
-    if (this.#state !== "down") return;
+    if (this.#state !== "down" || this.#isKeptDown) return;
     const { sim, rules = {} } = this.#options;
     const serverProcess = this.machine.boot();
     this.#view = this.#newView();
@@ -256,6 +285,7 @@ export class ServerNode {
     this.#staysDown = false;
     this.#errorsAllowed = this.machine.disk.capacityBytes !== Number.POSITIVE_INFINITY;
     this.starts++;
+    this.startedMs = sim.loop.nowMs;
     sim.trace.add(this.name, "server", `starts (start number ${this.starts})`);
     const view = this.#view;
     const options = {
@@ -321,6 +351,7 @@ export class ServerNode {
 
   #onStartFailed(error: unknown, serverProcess: Process): void {
     const message = errorMessage(error);
+    this.onProblem(error);
     const isExpected = error instanceof StorageError && this.onStartRefused(error);
     if (!this.#errorsAllowed && !isExpected) {
       this.#options.committedHistory.report(
@@ -342,6 +373,7 @@ export class ServerNode {
 
   #markDown(): void {
     this.#highestZxid = this.highestZxid;
+    this.#ledUntilMs = this.ledUntilMs;
     this.#state = "down";
     this.#serving = false;
     this.#running = null;
@@ -351,27 +383,34 @@ export class ServerNode {
     const { sim, committedHistory } = this.#options;
     const text = `${level} ${message}${fieldsText(fields)}`;
     sim.trace.add(this.name, "log", text);
-    if (level === "error" && !this.#errorsAllowed && !this.isDamaged) {
+    if (level === "error" || level === "warn") this.onProblem();
+    if (level === "error" && !this.#explains(message)) {
       committedHistory.report(violation("a healthy server logs no error", `${this.name}: ${text}`, this.name));
     }
     if (message === "local session expired") this.#options.onLocalExpiry?.(BigInt(String(fields["session"])));
     if (message === "a new membership is active") this.#options.onMembership?.(this.membership);
     if (message === "serving clients") sim.loop.after(0, null, () => this.#onServing(fields, serverProcess));
     if (message === "looking for a leader again") {
+      this.#ledUntilMs = this.ledUntilMs;
       this.#serving = false;
       this.#view.recordServingStop();
     }
   }
 
+  #explains(errorMessage: string): boolean {
+    if (this.#errorsAllowed || this.isDamaged || this.alarmCauses.has("other history")) return true;
+    return this.alarmCauses.has("wrong digest") && errorMessage.includes("digest");
+  }
+
   #onServing(fields: LogRecord["fields"], serverProcess: Process): void {
     // The server may have stopped serving since it logged the message.
     if (this.machine.process !== serverProcess || !serverProcess.alive || !this.#isInService) return;
-    const { leaders, isStandalone } = this.#options;
+    const { leaders } = this.#options;
     const { role, epoch = 0 } = fields as { role?: string; epoch?: number };
     if (role === "leader") leaders.recordLeader(this.name, epoch);
     // A leader may lack transactions of later epochs: it can start serving on delayed acknowledgements from followers
     // that have already moved to a newer leader.
-    const requiredUpTo = isStandalone ? Number.POSITIVE_INFINITY : role === "leader" ? makeZxid(epoch + 1, 0) : 0;
+    const requiredUpTo = this.#isStandalone ? Number.POSITIVE_INFINITY : role === "leader" ? makeZxid(epoch + 1, 0) : 0;
     this.#serving = true;
     this.#role = role ?? null;
     this.#view.recordServingStart(this.running.server.tree, { requiredUpTo });
@@ -390,7 +429,7 @@ export class ServerNode {
    * member.
    */
   purge(): boolean {
-    if (!this.isUp || this.#options.isStandalone) return false;
+    if (!this.isUp || this.#isStandalone) return false;
     const { trace } = this.#options.sim;
     const { storage } = (this.running as QuorumPeer).database;
     storage.purge().then(
@@ -411,6 +450,15 @@ export class ServerNode {
   shutDown(): void {
     this.#staysDown = true;
     this.stop();
+  }
+
+  /** Makes every `start` do nothing, including those that are already scheduled. The returned function starts the server. */
+  keepDown(): () => void {
+    this.#isKeptDown = true;
+    return () => {
+      this.#isKeptDown = false;
+      this.start();
+    };
   }
 
   kill(): void {

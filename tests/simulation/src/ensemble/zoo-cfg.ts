@@ -2,6 +2,11 @@ import type { SwarmOptions } from "../faults/swarm.ts";
 
 export const CLIENT_PORT = 2181;
 
+/** The paths on the volume of dataDir, on that of dataLogDir, and on either. */
+export const DATA_VOLUME = /^\/data\//;
+export const LOG_VOLUME = /^\/logs\//;
+export const BOTH_VOLUMES = /^\/(data|logs)\//;
+
 /** The superuser credentials used for reconfiguration, and the digest that servers verify them with. */
 export const OPERATOR = { password: "super:admin", digest: "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=" };
 export const operatorAddress = "10.0.3.1";
@@ -27,6 +32,7 @@ export function zooCfg(id: number, swarm: SwarmOptions): string {
   const { servers, observers, tickTimeMs, snapCount, preAllocKb, compression, flushDelayMs, outstandingLimit } = swarm;
   const lines = [
     `dataDir=/data`,
+    ...(swarm.hasLogVolume ? ["dataLogDir=/logs"] : []),
     `clientPort=${CLIENT_PORT}`,
     `clientPortAddress=${serverAddress(id)}`,
     `tickTime=${tickTimeMs}`,
@@ -42,9 +48,10 @@ export function zooCfg(id: number, swarm: SwarmOptions): string {
     ...(compression === "" ? [] : [`snapshot.compression.method=${compression}`]),
     ...(swarm.localSessions ? ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"] : []),
     ...(swarm.readers > 0 ? ["readonlymode.enabled=true"] : []),
-    ...(servers === 1 ? [] : ["initLimit=10", `syncLimit=${swarm.syncLimit}`]),
+    ...(servers === 1 ? [] : [`initLimit=${swarm.initLimit}`, `syncLimit=${swarm.syncLimit}`]),
     ...(swarm.faults.damagedFile === undefined ? [] : ["repair.maxAttempts=1000"]),
-    ...(id > servers ? ["peerType=observer"] : []),
+    ...(swarm.faults.apacheFiles === undefined ? [] : [`digest.compareIntervalMs=${tickTimeMs}`]),
+    ...(servers > 1 && id > servers ? ["peerType=observer"] : []),
     ...(swarm.faults.memberChange === undefined
       ? []
       : ["reconfigEnabled=true", `DigestAuthenticationProvider.superDigest=${OPERATOR.digest}`]),

@@ -27,6 +27,11 @@ export class MachineClock implements Clock {
     this.#fault = { clockReads, onThrow, process: this.#machine.process };
   }
 
+  /** Whether a later read of the clock will throw. The simulator must then not call code that reads it. */
+  get hasPendingError(): boolean {
+    return this.#fault !== null;
+  }
+
   /** Cancels an injected error that has not been thrown yet. */
   clearFault(): void {
     this.#fault = null;

@@ -1,6 +1,7 @@
 import { type DiskOperation, MemoryDisk } from "@vivarium/core/runtime";
 import type { Process } from "./event-loop.ts";
 import type { MachineHandle } from "./machine-handle.ts";
+import type { Files } from "./offline-disk.ts";
 import type { Simulation } from "./simulation.ts";
 
 /**
@@ -30,6 +31,10 @@ export class SimDisk extends MemoryDisk {
   /** The number of operations performed. */
   operations = 0;
   syncs = 0;
+  /** Called after each operation that succeeded. */
+  onPerformed: (operation: DiskOperation, path: string) => void = () => {};
+  /** The operations that wait for a hung disk; null while the disk responds. */
+  #blocked: { readonly process: Process; readonly complete: () => void }[] | null = null;
 
   constructor(machine: MachineHandle, sim: Simulation) {
     super({ clock: machine.clock, random: sim.stream("disk") });
@@ -41,8 +46,8 @@ export class SimDisk extends MemoryDisk {
     const { process } = this.#machine;
     const { loop } = this.#sim;
     return new Promise((resolve, reject) => {
-      // Even with zero latency, the result arrives asynchronously.
-      loop.after(this.latencyMs(operation, path) + this.stallMs(operation, path), process, () => {
+      const complete = (): void => {
+        if (this.#blocked !== null) return void this.#blocked.push({ process, complete });
         this.operations++;
         if (operation === "datasync") this.syncs++;
         if (this.#crashesHere(process, { operation, path, act })) return;
@@ -51,10 +56,30 @@ export class SimDisk extends MemoryDisk {
         try {
           resolve(act());
         } catch (error) {
-          reject(error);
+          return reject(error);
         }
-      });
+        this.onPerformed(operation, path);
+      };
+      // Even with zero latency, the result arrives asynchronously.
+      loop.after(this.latencyMs(operation, path) + this.stallMs(operation, path), process, complete);
     });
+  }
+
+  /** Stops completing operations until `resume`, as a detached network volume does. Restarts do not end that. */
+  hang(): void {
+    this.#blocked ??= [];
+  }
+
+  resume(): void {
+    const blocked = this.#blocked ?? [];
+    this.#blocked = null;
+    for (const { process, complete } of blocked) this.#sim.loop.after(0, process, complete);
+  }
+
+  /** Replaces all files whose paths match `scope` with those of `files` that match it, at once and durably. */
+  replaceFiles(scope: RegExp, files: Files): void {
+    for (const path of this.contents().keys()) if (scope.test(path)) this.setContent(path, null);
+    for (const [path, content] of files) if (scope.test(path)) this.setContent(path, content);
   }
 
   /** Triggers the crash point if it is due. Returns true if the calling process is now dead. */

@@ -29,7 +29,9 @@ export type StreamName =
   | "damage"
   | "backup"
   | "disaster"
-  | "shutdown";
+  | "shutdown"
+  | "incidents"
+  | "liveness";
 
 /** The environment of a simulation: time, network, randomness and the trace. */
 export class Simulation {

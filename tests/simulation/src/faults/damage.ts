@@ -3,6 +3,7 @@
  * correctly.
  */
 import { basename, dirname } from "node:path";
+import type { Zxid } from "@vivarium/core/protocol";
 import { readWatermark, scanLogFile } from "@vivarium/server/internal/storage";
 import { type Files, offlineDisk } from "../environment/offline-disk.ts";
 import type { Rng } from "../environment/rng.ts";
@@ -45,15 +46,15 @@ const loseFile: Corruption = () => ({ content: null, description: "no" });
 
 const CORRUPTIONS = [flipBit, zeroSector, loseTail, loseFile];
 
-const DATA_FILE = /^\/data\/version-2\/[^/]+(?<!\.tmp)$/;
-const LOG = /\/log\.[0-9a-f]+$/;
-const SNAPSHOT = /\/snapshot\.[0-9a-f]+(\.\w+)?$/;
+export const DATA_FILE = /^\/(data|logs)\/version-2\/[^/]+(?<!\.tmp)$/;
+export const LOG = /\/log\.[0-9a-f]+$/;
+export const SNAPSHOT = /\/snapshot\.[0-9a-f]+(\.\w+)?$/;
 
 /** Chooses a file of a data directory and a way to damage it. Returns null if there is no file of the chosen kind. */
 export function drawDamage(rng: Rng, files: Files): FileDamage | null {
   const paths = [...files.keys()].filter((path) => DATA_FILE.test(path));
   const logs = logsOf(files);
-  const snapshots = newestFirst(paths.filter((path) => SNAPSHOT.test(path)));
+  const snapshots = snapshotsOf(files);
   const metadata = paths.filter((path) => !LOG.test(path) && !SNAPSHOT.test(path));
   // Favor the newest files, because recovery depends on them. After a SNAP sync, the newest snapshot is the only copy
   // of part of the history.
@@ -104,12 +105,21 @@ export function logsOf(files: Files): string[] {
   return newestFirst([...files.keys()].filter((path) => DATA_FILE.test(path) && LOG.test(path)));
 }
 
+/** The paths of the snapshot files, newest first. */
+export function snapshotsOf(files: Files): string[] {
+  return newestFirst([...files.keys()].filter((path) => DATA_FILE.test(path) && SNAPSHOT.test(path)));
+}
+
+/** The zxid in the name of a log or snapshot file. */
+export function zxidInName(path: string): Zxid {
+  return Number.parseInt(basename(path).split(".")[1] as string, 16);
+}
+
 /** The content without the preallocated zeros at its end. */
 export function usedPart(content: Uint8Array): Uint8Array {
   return content.subarray(0, content.findLastIndex((byte) => byte !== 0) + 1);
 }
 
 function newestFirst(paths: readonly string[]): string[] {
-  const zxidOf = (path: string): number => Number.parseInt(basename(path).split(".")[1] as string, 16);
-  return paths.toSorted((a, b) => zxidOf(b) - zxidOf(a));
+  return paths.toSorted((a, b) => zxidInName(b) - zxidInName(a));
 }

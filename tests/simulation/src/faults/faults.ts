@@ -52,8 +52,26 @@ export const FILE_FAULTS = [
   "backup",
 ] as const;
 
+/** Faults that are aimed at one phase or hit all members at once, and what operators do while other faults are active. */
+export const INCIDENTS = [
+  /** A server fails right after LEADERINFO, NEWLEADER or TRUNC has been delivered. */
+  "aimedFault",
+  /** A disk temporarily completes no operation. */
+  "hungDisk",
+  /** The disks of all servers are temporarily full. */
+  "allDisksFull",
+  /** All servers restart before their log volume is mounted, or with damage that the operator undoes later. */
+  "commonDamage",
+  /** A member of a minority restarts with an empty disk and `joinExistingCluster`. */
+  "diskReplacement",
+  /** A cron job deletes old snapshots and logs, by count or by age. */
+  "cronPurge",
+  /** Servers restart from files that look as if Apache ZooKeeper had written them. */
+  "apacheFiles",
+] as const;
+
 /** Not a fault: an operator changes the membership. */
 const MEMBER_CHANGE = "memberChange";
 
-export const FAULTS = [...ENVIRONMENT_FAULTS, ...PROGRAM_FAULTS, ...FILE_FAULTS, MEMBER_CHANGE] as const;
+export const FAULTS = [...ENVIRONMENT_FAULTS, ...PROGRAM_FAULTS, ...FILE_FAULTS, MEMBER_CHANGE, ...INCIDENTS] as const;
 export type FaultKind = (typeof FAULTS)[number];

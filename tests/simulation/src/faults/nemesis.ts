@@ -1,4 +1,5 @@
 import type { DiskOperation } from "@vivarium/core/runtime";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Machine } from "../environment/machine.ts";
 import type { Rng } from "../environment/rng.ts";
@@ -6,21 +7,29 @@ import type { Simulation } from "../environment/simulation.ts";
 import type { Backups } from "../operations/backups.ts";
 import { DuplicateSession } from "../workload/duplicate-session.ts";
 import type { WorkloadClient } from "../workload/workload.ts";
+import { ApacheFiles } from "./apache-files.ts";
+import { CommonDamage } from "./common-damage.ts";
+import { cronPurge } from "./cron-purge.ts";
 import { ENVIRONMENT_FAULTS, FAULTS, type FaultKind } from "./faults.ts";
 import { Operator } from "./operator.ts";
 import { StorageFaults } from "./storage-faults.ts";
 import type { SwarmOptions } from "./swarm.ts";
+import { atSyncPhase } from "./sync-phases.ts";
 
 export interface NemesisOptions {
   sim: Simulation;
   swarm: SwarmOptions;
   servers: readonly ServerNode[];
   clients: readonly WorkloadClient[];
+  committedHistory: CommittedHistory;
   /** The backup operations of the run, or null in a run without backups. */
   backups: Backups | null;
 }
 
 const MAX_OPERATIONS_BEFORE_CRASH = 60;
+/** About the number of disk operations in a truncation, or of those that a repair performs on `REPAIR_FILES`. */
+const AIMED_OPERATIONS = 30;
+const REPAIR_FILES = /\/repair|\/quarantine/;
 /**
  * Upper bounds for the first xid of a client that duplicates a session. They are chosen so that its xids collide with
  * those of the original client, whether that client is new or long-running.
@@ -61,13 +70,17 @@ export class Nemesis {
   readonly #undo = new Set<() => void>();
   readonly #operator: Operator;
   readonly #storageFaults: StorageFaults;
+  /** The random stream for the incidents. */
+  readonly #incidentRng: Rng;
+  readonly #commonDamage: CommonDamage;
+  readonly #apacheFiles: ApacheFiles;
   readonly #backups: Backups | null;
   #active = false;
   /** The clients that have duplicated a session. */
   readonly duplicates: DuplicateSession[] = [];
   readonly counts: Partial<Record<FaultKind, number>> = {};
 
-  constructor({ sim, swarm, servers, clients, backups }: NemesisOptions) {
+  constructor({ sim, swarm, servers, clients, committedHistory, backups }: NemesisOptions) {
     this.#sim = sim;
     this.#swarm = swarm;
     this.#servers = servers;
@@ -76,6 +89,9 @@ export class Nemesis {
     this.#applicationFaultRng = sim.rng("inner");
     this.#operator = new Operator(sim, servers);
     this.#storageFaults = new StorageFaults(sim, servers, swarm.servers);
+    this.#incidentRng = sim.rng("incidents");
+    this.#commonDamage = new CommonDamage({ sim, servers, voters: swarm.servers, report: committedHistory.report });
+    this.#apacheFiles = new ApacheFiles({ sim, servers, committedHistory });
     this.#backups = backups;
   }
 
@@ -109,6 +125,7 @@ export class Nemesis {
   /** Stops injecting faults, reverts the active ones, and starts every process that is down. */
   end(): void {
     this.#active = false;
+    this.#sim.network.deliveryFilter = null;
     for (const undo of [...this.#undo]) undo();
     this.#operator.exit();
     this.resetEnvironment();
@@ -183,7 +200,7 @@ export class Nemesis {
           this.#applicationFaultRng.pick(SLOW_FILES),
         );
       case "purge":
-        return this.#applicationFaultRng.pick(this.#servers).purge();
+        return !this.#commonDamage.isActive && this.#applicationFaultRng.pick(this.#servers).purge();
       case "damagedFile":
         void this.#damageFile();
         return false;
@@ -196,7 +213,91 @@ export class Nemesis {
           this.#applicationFaultRng.pick(this.#clients),
           this.#applicationFaultRng.pick(this.#servers),
         );
+      case "aimedFault":
+        return this.#aimAtPhase();
+      case "hungDisk":
+        return this.#hangDisk(this.#incidentRng.pick(this.#servers));
+      case "allDisksFull":
+        for (const server of this.#servers) this.#fullDisk(server);
+        return true;
+      case "commonDamage":
+        void this.#damageAll();
+        return false;
+      case "diskReplacement":
+        this.#startLater(this.#storageFaults.replaceDisk());
+        return true;
+      case "cronPurge":
+        return this.#runCronPurge(this.#incidentRng.pick(this.#servers));
+      case "apacheFiles":
+        return this.#restartFromApacheFiles();
     }
+  }
+
+  /** Makes the sender or the receiver of the next LEADERINFO, NEWLEADER or TRUNC fail, and often causes an election. */
+  #aimAtPhase(): boolean {
+    const rng = this.#incidentRng;
+    const { latencyMs, syncMs } = this.#swarm;
+    atSyncPhase({ sim: this.#sim, rng, servers: this.#servers }, (server) => {
+      // The operations of a truncation or of storing an epoch follow at once, so a crash point lands among them.
+      if (rng.chance(1 / 3)) return this.#setCrashPoint(server, AIMED_OPERATIONS);
+      this.#sim.loop.after(rng.pick([0, rng.ms(0, latencyMs.toMs + 3 * syncMs.toMs)]), null, () => {
+        if (!this.#active || server.isDown) return;
+        rng.pick([
+          () => this.#kill(server),
+          () => this.#powerOff(server, "the power fails"),
+          () => this.#isolate(server.machine),
+          () => this.#freeze(server.machine),
+          () => this.#hangDisk(server),
+        ])();
+      });
+    });
+    const leader = this.#servers.find(({ role }) => role === "leader");
+    if (leader !== undefined && rng.chance(0.5)) this.#restart(leader);
+    return true;
+  }
+
+  #hangDisk(server: ServerNode): boolean {
+    const ms = this.#durationMs(500, 8000);
+    this.#traceFault(server.name, `its disk hangs for ${ms} ms`);
+    server.machine.disk.hang();
+    this.#revertAfter(ms, () => server.machine.disk.resume());
+    return true;
+  }
+
+  /** Like `#damageFile`, this method updates the fault count itself. */
+  async #damageAll(): Promise<void> {
+    if (this.#commonDamage.isActive) return;
+    const isInjected = await this.#commonDamage.inject();
+    for (const server of this.#servers) this.#startLater(server);
+    if (!isInjected) return;
+    this.counts.commonDamage = (this.counts.commonDamage ?? 0) + 1;
+    this.#revertAfter(this.#durationMs(2000, 8000), () => {
+      for (const server of this.#commonDamage.undo()) this.#startLater(server);
+    });
+  }
+
+  #runCronPurge(server: ServerNode): boolean {
+    if (!server.isUp) return false;
+    // File times mean nothing on a machine whose clock jumps.
+    const by = this.#swarm.faults.wallJump === undefined && this.#incidentRng.chance(0.5) ? "age" : "count";
+    cronPurge(server, by).then(
+      (deleted) => {
+        this.#traceFault(server.name, `a cron job has purged by ${by}: ${deleted.join(" ") || "nothing"}`);
+        // Only a start shows whether the remaining files are enough.
+        if (this.#active && deleted.length > 0 && this.#incidentRng.chance(0.5)) this.#kill(server);
+      },
+      (error: Error) => this.#traceFault(server.name, `a cron job could not purge: ${error.message}`),
+    );
+    return true;
+  }
+
+  /** Restarts one server, or all that are up, as at the end of a migration from Apache ZooKeeper. */
+  #restartFromApacheFiles(): boolean {
+    const rng = this.#incidentRng;
+    const servers = (rng.chance(0.5) ? this.#servers : [rng.pick(this.#servers)]).filter(({ isUp }) => isUp);
+    for (const server of servers) this.#kill(server);
+    void this.#apacheFiles.rewrite(servers);
+    return servers.length > 0;
   }
 
   #onServer(act: (server: ServerNode) => void): boolean {
@@ -217,9 +318,10 @@ export class Nemesis {
     this.#startLater(server);
   }
 
-  #setCrashPoint(server: ServerNode): void {
+  /** @param files Only operations on these files count. Default: all. */
+  #setCrashPoint(server: ServerNode, maxOperations = MAX_OPERATIONS_BEFORE_CRASH, files = /./): void {
     const { disk } = server.machine;
-    const operationsLeft = this.#rng.int(MAX_OPERATIONS_BEFORE_CRASH);
+    const operationsLeft = this.#rng.int(maxOperations);
     const after = this.#rng.chance(0.5);
     this.#traceFault(
       server.name,
@@ -228,6 +330,7 @@ export class Nemesis {
     disk.crashPoint = {
       operationsLeft,
       after,
+      matches: (_operation, path) => files.test(path),
       crash: () => this.#powerOff(server, "power failure at the scheduled crash point"),
     };
   }
@@ -297,6 +400,7 @@ export class Nemesis {
     if (injected === null) return;
     const { server, isNewestLog } = injected;
     this.counts.damagedFile = (this.counts.damagedFile ?? 0) + 1;
+    if (this.#swarm.faults.aimedFault !== undefined) this.#setCrashPoint(server, AIMED_OPERATIONS, REPAIR_FILES);
     // Most damage is detected only at the next start, so the server is often killed now. It is always killed if its
     // newest log was damaged: once that log has grown, the operator can no longer restore the original file.
     if (!server.isDown && (isNewestLog || this.#applicationFaultRng.chance(0.5))) this.#kill(server);

@@ -3,10 +3,13 @@ import { isDeepStrictEqual } from "node:util";
 import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/server/internal/storage";
 import { text } from "../checkers/committed-txn.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
+import { BOTH_VOLUMES } from "../ensemble/zoo-cfg.ts";
 import type { Files } from "../environment/offline-disk.ts";
 import type { Rng } from "../environment/rng.ts";
 import type { Simulation } from "../environment/simulation.ts";
 import { drawDamage, type FileDamage, isBeyondWatermark, logsOf, usedPart } from "./damage.ts";
+
+const JOIN_SETTING = "joinExistingCluster=true";
 
 interface InjectedDamage extends FileDamage {
   readonly original: Uint8Array;
@@ -69,9 +72,24 @@ export class StorageFaults {
     for (const [path, content] of files) if (basename(path) === WATERMARK_FILE) disk.setContent(path, content);
     this.#sim.trace.add(server.name, "fault", `now has ${damage.description}`);
     injected.push({ ...damage, original: files.get(damage.path) as Uint8Array });
-    server.isDamaged = true;
+    server.alarmCauses.add("damage");
     disk.setContent(damage.path, damage.content);
     return { server, isNewestLog: damage.path === logsOf(files)[0] };
+  }
+
+  /**
+   * Gives one of the servers an empty disk. As the documentation requires, the operator sets `joinExistingCluster`, so
+   * that the server does not vote before it has the data again.
+   *
+   * @returns the server, which is now down
+   */
+  replaceDisk(): ServerNode {
+    const server = this.#rng.pick([...this.#injected.keys()]);
+    this.#sim.trace.add(server.name, "fault", "gets an empty disk");
+    server.powerOff();
+    server.machine.disk.replaceFiles(BOTH_VOLUMES, new Map());
+    if (!server.configText.includes(JOIN_SETTING)) server.configText += `\n${JOIN_SETTING}`;
+    return server;
   }
 
   /**

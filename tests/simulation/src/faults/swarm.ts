@@ -25,8 +25,27 @@ export type MembersChoice = (typeof MEMBERS)[number];
  * - `mistake`: empties all data directories but one. That server restarts late with the old data.
  * - `restore`: restores all members from a backup.
  * - `recover`: forces one member to form a new single-server cluster.
+ * - `fullDisks`: restarts all servers with full disks and automatic purging.
+ * - `volumeSnapshots`: rolls all servers back to snapshots of their volumes, which were taken at different times.
  */
-export type Ending = "plain" | "early" | "oldData" | "mistake" | "restore" | "recover";
+export type Ending =
+  | "plain"
+  | "early"
+  | "oldData"
+  | "mistake"
+  | "restore"
+  | "recover"
+  | "fullDisks"
+  | "volumeSnapshots";
+
+/**
+ * How an ensemble comes into being.
+ *
+ * - `empty`: all members start with empty data directories.
+ * - `standaloneFirst`: they first run standalone, as after the installation of a package, and answer health checks.
+ * - `growth`: a standalone server with data becomes a member, and the others join it. A minority joins during the faults.
+ */
+export type Beginning = "empty" | "standaloneFirst" | "growth";
 
 export interface SwarmOptions {
   readonly size: RunSize;
@@ -43,6 +62,7 @@ export interface SwarmOptions {
   readonly tickTimeMs: number;
   /** How long a follower may be out of contact with its leader, in ticks. This bounds how stale either may be. */
   readonly syncLimit: number;
+  readonly initLimit: number;
   /** The longest session timeout that servers grant, in ticks. */
   readonly longestSession: number;
   readonly sessionTimeoutMs: number;
@@ -64,7 +84,12 @@ export interface SwarmOptions {
   /** Mean milliseconds between two faults of a kind. */
   readonly faults: Readonly<Partial<Record<FaultKind, number>>>;
   readonly actions: readonly string[];
+  readonly beginning: Beginning;
   readonly ending: Ending;
+  /** Whether the logs are on their own volume (`dataLogDir`). */
+  readonly hasLogVolume: boolean;
+  /** Whether the faults of a minority stay in place until the others have recovered without it. */
+  readonly hasLastingFaults: boolean;
   readonly knobs: Knobs;
 }
 
@@ -86,7 +111,12 @@ const COMPLETE_RECIPE_RUN_SHARE = 1 / 32;
 const FILE_FAULT_SHARES = { slowFile: 1 / 2, purge: 1 / 4, damagedFile: 1 / 3, backup: 1 / 3 } as const;
 
 /** The options drawn from the random stream named "swarm". The other options have separate streams. */
-type BaseSwarmOptions = Omit<SwarmOptions, "ending" | "localSessions" | "readers" | "knobs">;
+type BaseSwarmOptions = Omit<
+  SwarmOptions,
+  "ending" | "localSessions" | "readers" | "knobs" | keyof typeof NO_INCIDENTS
+>;
+
+const NO_INCIDENTS = { beginning: "empty", initLimit: 10, hasLogVolume: false, hasLastingFaults: false } as const;
 
 export interface SwarmRequest {
   readonly servers: number;
@@ -94,6 +124,8 @@ export interface SwarmRequest {
   /** Program faults to enable regardless of the seed. */
   readonly forcedFaults?: readonly ProgramFault[];
   readonly members?: MembersChoice;
+  /** Recipe workloads test the clients, and run without the incidents that test the servers. Default: "calls". */
+  readonly workload?: string;
 }
 
 /**
@@ -102,7 +134,7 @@ export interface SwarmRequest {
  */
 export function drawSwarm(
   sim: Simulation,
-  { servers, runSize, forcedFaults = [], members = "mixed" }: SwarmRequest,
+  { servers, runSize, forcedFaults = [], members = "mixed", workload = "calls" }: SwarmRequest,
 ): SwarmOptions {
   const isLong = sim.rng("size").chance(LONG_SHARE) ? runSize !== "short" : runSize === "long";
   const rng = sim.rng("swarm");
@@ -122,7 +154,55 @@ export function drawSwarm(
   // An error injected into the archiving code is fatal, and would terminate the simulator's own process.
   if (faults.internalError !== undefined) delete faults.backup;
   const ending = drawEnding(sim.rng("mistake"), servers, faults);
-  return { ...swarm, faults, ending, localSessions, readers, knobs: drawKnobs(sim.rng("knobs")) };
+  const knobs = drawKnobs(sim.rng("knobs"));
+  const drawn = { ...swarm, ...NO_INCIDENTS, faults, ending, localSessions, readers, knobs };
+  return workload === "calls" ? withIncidents(sim.rng("incidents"), drawn) : forRecipes(sim, drawn);
+}
+
+/** Apache's sample configuration has 10. ClickHouse recommends 300, and used to recommend 30,000. */
+const INIT_LIMITS = [10, 10, 300, 30_000];
+
+/** Adds the {@link INCIDENTS}, and the choices of an operator that go with them. */
+function withIncidents(rng: Rng, swarm: SwarmOptions): SwarmOptions {
+  const { servers, chaosMs } = swarm;
+  const faults = { ...swarm.faults };
+  const enable = (kind: FaultKind, share: number): void => {
+    if (rng.chance(share)) faults[kind] = chaosMs / rng.between(2, 6);
+  };
+  const isFixed = faults.memberChange === undefined;
+  const isFixedEnsemble = isFixed && servers > 1;
+  if (servers > 1) enable("aimedFault", 1 / 3);
+  enable("hungDisk", 1 / 6);
+  enable("allDisksFull", 1 / 12);
+  // Each of these could hide the damage of another, or extend it beyond a minority, so a run has at most one.
+  if (isFixed && faults.damagedFile === undefined) {
+    const kind = rng.pick([
+      "commonDamage",
+      "apacheFiles",
+      "apacheFiles",
+      "diskReplacement",
+      "cronPurge",
+      "cronPurge",
+    ] as const);
+    if (kind !== "diskReplacement" || servers > 1) enable(kind, 3 / 4);
+  }
+  const losesData = faults.damagedFile !== undefined || faults.diskReplacement !== undefined;
+  // Two members that have both lost their epoch files must wait for initLimit, which keeps them from breaking a promise.
+  const initLimit = losesData && servers > 3 ? NO_INCIDENTS.initLimit : rng.pick(INIT_LIMITS);
+  const endings: Ending[] = losesData ? ["plain"] : [swarm.ending];
+  if (!losesData && isFixed && swarm.ending === "plain") endings.push("plain", "fullDisks", "volumeSnapshots");
+  // With this setting, Apache too starts logs without a snapshot, so an operator cannot purge by count.
+  const { txnLogSizeLimitInKb: _limit, ...settings } = swarm.knobs.settings;
+  return {
+    ...swarm,
+    faults,
+    initLimit,
+    knobs: faults.cronPurge === undefined ? swarm.knobs : { ...swarm.knobs, settings },
+    beginning: isFixedEnsemble && rng.chance(1 / 4) ? rng.pick(["standaloneFirst", "growth"] as const) : "empty",
+    ending: rng.pick(endings),
+    hasLogVolume: rng.chance(faults.commonDamage === undefined ? 1 / 3 : 2 / 3),
+    hasLastingFaults: isFixedEnsemble && !losesData && rng.chance(1 / 2),
+  };
 }
 
 function drawEnding(rng: Rng, servers: number, faults: SwarmOptions["faults"]): Ending {
@@ -141,7 +221,7 @@ function drawEnding(rng: Rng, servers: number, faults: SwarmOptions["faults"]): 
 /** Restricts a configuration to one kind of fault, made rare and long so that its effects are easy to follow. */
 export function withSingleFault(fault: FaultKind, swarm: SwarmOptions): SwarmOptions {
   const faults = { [fault]: swarm.chaosMs };
-  return { ...swarm, faults, pace: 1, observers: 0, ending: "plain", knobs: NO_KNOBS };
+  return { ...swarm, ...NO_INCIDENTS, faults, pace: 1, observers: 0, ending: "plain", knobs: NO_KNOBS };
 }
 
 /**
@@ -149,7 +229,7 @@ export function withSingleFault(fault: FaultKind, swarm: SwarmOptions): SwarmOpt
  * because the later phases would take most of the time and involve no recipe. The others show that container and TTL
  * nodes survive those phases.
  */
-export function forRecipes(sim: Simulation, swarm: SwarmOptions): SwarmOptions {
+function forRecipes(sim: Simulation, swarm: SwarmOptions): SwarmOptions {
   const clients = Math.max(2, swarm.clients);
   if (sim.rng("modes").chance(COMPLETE_RECIPE_RUN_SHARE)) return { ...swarm, clients };
   const { backup: _backup, ...faults } = swarm.faults;

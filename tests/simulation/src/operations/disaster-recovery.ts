@@ -17,21 +17,9 @@ import { LeaderChecker } from "../checkers/leaders.ts";
 import { hex } from "../checkers/model.ts";
 import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Simulation } from "../environment/simulation.ts";
-import type { Timeline } from "../environment/timeline.ts";
 import type { BackupSet } from "./backups.ts";
+import type { PhaseOptions } from "./phase-options.ts";
 import { ProbeClient } from "./probe-client.ts";
-
-export interface DisasterOptions {
-  readonly sim: Simulation;
-  readonly time: Timeline;
-  /** The servers, which must all be serving. */
-  readonly servers: readonly ServerNode[];
-  /** The old history. */
-  readonly committedHistory: CommittedHistory;
-  /** After this time, every session without a client has expired and every server has logged that. */
-  readonly quietMs: number;
-}
 
 /** The servers that have the new history. They are serving, and have logged all its transactions. */
 export interface Survivors {
@@ -47,7 +35,7 @@ const KEEP_SESSIONS_SHARE = 1 / 4;
  * Restores the data directories from a backup, to a random transaction. Sometimes the operator misses one member, which
  * restarts with its old data.
  */
-export async function restoreFromBackup(options: DisasterOptions, sets: readonly BackupSet[]): Promise<Survivors> {
+export async function restoreFromBackup(options: PhaseOptions, sets: readonly BackupSet[]): Promise<Survivors> {
   const { sim, time, servers, committedHistory } = options;
   const rng = sim.rng("disaster");
   const { backups } = rng.pick(sets);
@@ -84,7 +72,7 @@ export async function restoreFromBackup(options: DisasterOptions, sets: readonly
  * Kills all servers during writes, and recovers one of them as a single-server cluster. Some of the others then restart
  * with their old data.
  */
-export async function recoverFromOne(options: DisasterOptions): Promise<Survivors> {
+export async function recoverFromOne(options: PhaseOptions): Promise<Survivors> {
   const { sim, time, servers, committedHistory } = options;
   const rng = sim.rng("disaster");
   const members = servers.filter(({ id, membership }) => membership.includes(`server.${id}=`));
@@ -148,7 +136,7 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
  *   violation if they serve any of the new one. A quorum of them may continue the old history.
  */
 async function serveNewHistory(
-  { sim, time, quietMs }: DisasterOptions,
+  { sim, time, quietMs }: PhaseOptions,
   { servers, committedHistory }: Survivors,
   staleServers: readonly ServerNode[],
 ): Promise<void> {
@@ -169,7 +157,8 @@ async function serveNewHistory(
   }
   for (const server of staleServers) server.start();
   // Servers of the old and the new history log errors about each other.
-  if (staleServers.length > 0) for (const server of [...servers, ...staleServers]) server.allowErrors();
+  if (staleServers.length > 0)
+    for (const server of [...servers, ...staleServers]) server.alarmCauses.add("other history");
   const probe = new ProbeClient(sim, 2, servers);
   probe.write(WRITES);
   await time.until("the new history accepts writes", LIMIT_MS, () => probe.createdPaths.length === WRITES);

@@ -5,8 +5,11 @@ import { Machine } from "../environment/machine.ts";
 import type { Simulation } from "../environment/simulation.ts";
 
 const SESSION_TIMEOUT_MS = 4000;
+const RETRY_MS = 10;
+/** The paths of all nodes that probes create start with this. */
+export const PROBE_PREFIX = "/probe-";
 
-/** A client that creates nodes one after another, for the phases after the workload's clients have left. */
+/** A client that creates nodes one after another, to check that servers accept writes. */
 export class ProbeClient {
   /** The persistent nodes whose creation was acknowledged. */
   readonly createdPaths: string[] = [];
@@ -19,7 +22,6 @@ export class ProbeClient {
     this.#machine.boot();
     this.#zk = new ZooKeeper(servers.map(({ machine }) => `${machine.address}:${CLIENT_PORT}`).join(), {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
-      renewSession: false,
       onSessionEvent: () => undefined,
       backoff: { maxMs: 100 },
       clock: this.#machine.clock,
@@ -29,17 +31,25 @@ export class ProbeClient {
   }
 
   /**
-   * Creates an ephemeral node and `count` sequential ones. Stops at the first error, so the caller must check
-   * `createdPaths`.
+   * Creates an ephemeral node and `count` sequential ones, and starts over after a connection loss or an expiry. The
+   * caller must check `createdPaths`.
    */
   write(count: number): void {
     const write = async (): Promise<void> => {
-      await this.#zk.create("/probe-session-", "", { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
+      await this.#zk.create(`${PROBE_PREFIX}session-`, "", { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
       while (this.createdPaths.length < count) {
-        this.createdPaths.push((await this.#zk.create("/probe-", "", { mode: CreateMode.PERSISTENT_SEQUENTIAL })).path);
+        this.createdPaths.push(
+          (await this.#zk.create(PROBE_PREFIX, "", { mode: CreateMode.PERSISTENT_SEQUENTIAL })).path,
+        );
       }
     };
-    write().catch(() => {});
+    write().catch(() => this.#machine.clock.setTimer(RETRY_MS, () => this.write(count)));
+  }
+
+  /** Opens a session and closes it again, as a health check does. */
+  async checkHealth(): Promise<void> {
+    await this.#zk.exists("/");
+    await this.#zk.close();
   }
 
   /** Kills the process without closing its session. */

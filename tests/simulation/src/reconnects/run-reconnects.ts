@@ -76,7 +76,6 @@ class ReconnectsRun {
         configText: [configOf(id, plan), ...config].join("\n"),
         commitLogCount: plan.commitLogCount,
         rules: { finalizeWait: plan.hasSlowElections, ...rules },
-        isStandalone: voters === 1,
         restartMs: () => TICK_MS,
       });
       // Snapshots take time, so that writes overlap with them and make them fuzzy.

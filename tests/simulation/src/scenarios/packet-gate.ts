@@ -4,7 +4,7 @@ import type { Machine } from "../environment/machine.ts";
 import type { SimConnection } from "../environment/sim-connection.ts";
 import type { SimNetwork } from "../environment/sim-network.ts";
 
-const QUORUM_PORT = 2888;
+export const QUORUM_PORT = 2888;
 
 interface Gate {
   readonly from: string;
@@ -50,7 +50,7 @@ export class PacketGate {
 }
 
 /** Parses quorum packets, and stops at the first bytes that are not a packet, such as snapshot data. */
-function* packetsIn(bytes: Uint8Array): Generator<{ packet: QuorumPacket; start: number }> {
+export function* packetsIn(bytes: Uint8Array): Generator<{ packet: QuorumPacket; start: number }> {
   const reader = new Reader(bytes);
   while (reader.remaining > 0) {
     const start = reader.offset;

@@ -47,7 +47,6 @@ export function createServers(
           ...config(id),
         ].join("\n"),
         rules,
-        isStandalone: servers === 1,
         restartMs: () => RESTART_MS,
       }),
   );

@@ -69,7 +69,6 @@ export class SimulatedPods {
         address: serverAddress(id),
         clockRate: 1,
         configText: "",
-        isStandalone: false,
         onMembership: (text) => onMembership(`s${id}`, text),
         restartMs: () => TICK_MS,
       });

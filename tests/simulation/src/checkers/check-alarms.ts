@@ -1,0 +1,64 @@
+import { basename } from "node:path";
+import type { ServerStatus } from "@vivarium/server/internal/service";
+import { DamagedDataError } from "@vivarium/server/internal/storage";
+import type { AlarmCause, ServerNode } from "../ensemble/server-node.ts";
+import type { Simulation } from "../environment/simulation.ts";
+import { DATA_FILE, LOG, SNAPSHOT } from "../faults/damage.ts";
+import { type Report, violation } from "./violation.ts";
+
+interface Alarm {
+  readonly isRaised: (status: ServerStatus) => boolean;
+  /** The alarm is false unless the simulator has injected one of these. */
+  readonly causes: readonly AlarmCause[];
+}
+
+const ALARMS: Readonly<Record<string, Alarm>> = {
+  "a repair": {
+    isRaised: ({ ensemble }) => !["none", "joining"].includes(ensemble?.repair.state ?? "none"),
+    causes: ["damage"],
+  },
+  "a digest alarm": { isRaised: ({ digestAlarm }) => digestAlarm !== "closed", causes: ["damage", "wrong digest"] },
+  "a quarantine": { isRaised: ({ digestAlarm }) => digestAlarm === "quarantined", causes: ["damage"] },
+  "a refusal": {
+    isRaised: ({ outOfService = "" }) => /refused this server|cluster ID|acceptedEpoch/.test(outOfService),
+    causes: ["damage", "other history"],
+  },
+};
+
+/**
+ * Checks for the rest of a run that the servers raise no false alarm. Crashes, partitions, I/O errors and full disks
+ * explain errors in a server's log, but never a refusal, a repair, a quarantine or a digest alarm.
+ *
+ * It also checks that a member moves no log or snapshot away unless there has been a leader to copy from since that
+ * member started, or since the start that began its repair.
+ */
+export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], report: Report): void {
+  for (const server of servers) {
+    const { name, machine, alarmCauses } = server;
+    const fail = (rule: string, description: string): void => report(violation(rule, `${name} ${description}`, name));
+    const checkStatus = (): void => {
+      if (!server.isUp || machine.clock.hasPendingError) return;
+      const status = server.running.status();
+      for (const [alarm, { isRaised, causes }] of Object.entries(ALARMS)) {
+        if (!isRaised(status) || causes.some((cause) => alarmCauses.has(cause))) continue;
+        fail("no false alarms", `reports ${alarm}: ${status.outOfService ?? status.digestAlarm}`);
+      }
+    };
+    server.onProblem = (error) => {
+      if (error instanceof DamagedDataError && !server.isDamaged) fail("no false alarms", `refuses: ${error.message}`);
+      sim.loop.after(0, null, checkStatus);
+    };
+    let isRepairing = false;
+    machine.disk.onPerformed = (operation, path) => {
+      if (operation === "unlink" && basename(path) === REPAIR_MARKER) isRepairing = false;
+      if (operation !== "rename" || alarmCauses.has("standalone files")) return;
+      const hasHadLeader = servers.some(({ ledUntilMs }) => ledUntilMs >= server.startedMs);
+      if (basename(path) === `${REPAIR_MARKER}.tmp`) isRepairing ||= hasHadLeader;
+      if (!DATA_FILE.test(path) || !(LOG.test(path) || SNAPSHOT.test(path))) return;
+      if (!server.isDamaged) fail("no false alarms", `moves ${path} away`);
+      else if (!isRepairing) fail("no file moves without a leader", `moves ${path} away`);
+    };
+  }
+}
+
+const REPAIR_MARKER = "repair";

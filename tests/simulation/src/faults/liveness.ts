@@ -1,0 +1,106 @@
+import type { ServerNode } from "../ensemble/server-node.ts";
+import type { Machine } from "../environment/machine.ts";
+import type { PhaseOptions } from "../operations/phase-options.ts";
+import { ProbeClient } from "../operations/probe-client.ts";
+import { atSyncPhase } from "./sync-phases.ts";
+
+export interface LivenessOptions extends PhaseOptions {
+  /** The longest time that a slow disk operation of the fault phase can still take. */
+  readonly slowestMs: number;
+}
+
+/** Injects a fault, and returns the function that ends it. */
+type LastingFault = (server: ServerNode, options: PhaseOptions) => () => void;
+
+const partition =
+  (...directions: ("in" | "out")[]): LastingFault =>
+  ({ machine }, { sim, servers }) => {
+    const links = servers
+      .filter((other) => other.machine !== machine)
+      .flatMap((other) =>
+        directions.map((way): [Machine, Machine] =>
+          way === "in" ? [other.machine, machine] : [machine, other.machine],
+        ),
+      );
+    for (const link of links) sim.network.partition(...link);
+    return () => {
+      for (const link of links) sim.network.heal(...link);
+    };
+  };
+
+const LASTING_FAULTS: Readonly<Record<string, LastingFault>> = {
+  "is killed": (server) => {
+    server.kill();
+    return server.keepDown();
+  },
+  "loses power": (server) => {
+    server.powerOff();
+    return server.keepDown();
+  },
+  "is paused": ({ machine }) => {
+    machine.freeze();
+    return () => machine.thaw();
+  },
+  "has a hung disk": ({ machine }) => {
+    machine.disk.hang();
+    return () => machine.disk.resume();
+  },
+  "is partitioned": partition("in", "out"),
+  "receives nothing": partition("in"),
+  "cannot send": partition("out"),
+};
+
+/** The number of times that `syncLimit` may pass: several members can fail in turn as leader or as candidate. */
+const SYNC_LIMITS = 4;
+/**
+ * The waits that do not scale with the tick: the supervisor's delay, a retried connection attempt, the pause before an
+ * election and the interval between its notifications.
+ */
+const FIXED_WAITS_MS = 5000;
+/** How long the phase waits for the packet that a fault is aimed at. */
+const AIM_MS = 1000;
+const WRITES = 3;
+
+/**
+ * Leaves a minority of the voters faulty for as long as the others need to recover, as TigerBeetle's liveness mode
+ * does. A healthy quorum then exists, so all healthy servers must serve and accept writes within a few ticks, however
+ * large `initLimit` is. Call it right after the fault phase.
+ */
+export async function checkLiveness(options: LivenessOptions): Promise<void> {
+  const { sim, time, servers, swarm, slowestMs } = options;
+  const rng = sim.rng("liveness");
+  const minority = new Set([await firstVictim(options)]);
+  for (let count = 1; count < swarm.servers >> 1; count++) minority.add(rng.pick(servers));
+  const endFaults = [...minority].map((server) => {
+    const [description, inject] = rng.pick(Object.entries(LASTING_FAULTS));
+    sim.trace.add(server.name, "fault", `${description} until the others serve`);
+    return inject(server, options);
+  });
+  const healthy = servers.filter((server) => !minority.has(server));
+  const probe = new ProbeClient(sim, 3, healthy);
+  probe.write(WRITES);
+  const limitMs = SYNC_LIMITS * swarm.syncLimit * swarm.tickTimeMs + FIXED_WAITS_MS + slowestMs;
+  await time.until(
+    `${healthy.map(({ name }) => name).join(", ")} serve without the others`,
+    limitMs,
+    () => probe.createdPaths.length === WRITES && healthy.every(({ isServing }) => isServing),
+  );
+  probe.kill();
+  sim.trace.add("-", "phase", "the remaining faults end");
+  for (const end of endFaults) end();
+}
+
+/** Chooses the leader, a random server, or a server that is in the middle of a sync. */
+async function firstVictim({ sim, time, servers }: PhaseOptions): Promise<ServerNode> {
+  const rng = sim.rng("liveness");
+  const leader = servers.find(({ role }) => role === "leader");
+  if (rng.chance(1 / 3)) return leader ?? rng.pick(servers);
+  let victim: ServerNode | undefined;
+  atSyncPhase({ sim, rng, servers }, (server) => {
+    victim = server;
+  });
+  leader?.stop();
+  await time.advance(AIM_MS, () => victim !== undefined);
+  sim.network.deliveryFilter = null;
+  return victim ?? rng.pick(servers);
+}
