@@ -35,6 +35,7 @@ import { beginEnsemble } from "./operations/beginnings.ts";
 import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/disaster-recovery.ts";
 import { restartWithFullDisks } from "./operations/full-disks.ts";
 import type { PhaseOptions } from "./operations/phase-options.ts";
+import { rollBackVolumes } from "./operations/volume-snapshots.ts";
 import { RecipeWorkload, recipeServerConfig } from "./recipes/recipe-workload.ts";
 import { runReconnects } from "./reconnects/run-reconnects.ts";
 import type { SeedOptions, SeedReport } from "./seed-report.ts";
@@ -318,6 +319,7 @@ class SeedRun {
   async #runDisasterRecovery(): Promise<Survivors> {
     const options = this.#phaseOptions;
     if (this.#swarm.ending === "fullDisks") await restartWithFullDisks(options);
+    if (this.#swarm.ending === "volumeSnapshots") return rollBackVolumes(options);
     if (this.#swarm.ending === "restore") return restoreFromBackup(options, this.#backupSets);
     return this.#swarm.ending === "recover" ? recoverFromOne(options) : options;
   }
