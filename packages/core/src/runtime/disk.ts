@@ -38,6 +38,8 @@ export interface FileInfo {
 export interface DiskLock {
   /** A message for the operator, set if the lock is weaker than it should be. */
   readonly warning?: string;
+  /** Writes the description of the holder again. `lock` leaves it out if the disk is full, and so does this. */
+  recordHolder?(): Promise<void>;
   release(): Promise<void>;
 }
 
@@ -98,4 +100,11 @@ export class DirectoryLockedError extends Error {
     this.directory = directory;
     this.holder = holder;
   }
+}
+
+/** Whether an error, or one of its causes, says that a disk is full or that the user's quota is used up. */
+export function isDiskFull(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const { code } = error as { code?: unknown };
+  return code === "ENOSPC" || code === "EDQUOT" || isDiskFull(error.cause);
 }

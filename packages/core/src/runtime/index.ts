@@ -22,6 +22,7 @@ export {
   type DiskFile,
   type DiskLock,
   type FileInfo,
+  isDiskFull,
   OpenMode,
 } from "./disk.ts";
 export { FairPool, IDLE_CONNECTION_MS } from "./fair-pool.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
 import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -96,4 +96,19 @@ test("on Windows, the lock excludes a second server and its holder stays readabl
   await lock.release();
   assert.equal(await holderOf(directory, "win32"), undefined);
   await (await disk.lock(directory, "second")).release();
+});
+
+test("a full disk does not prevent the lock, and the holder is recorded later", {
+  skip: notLinux,
+}, async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "vivarium-lock-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, "vivarium.lock");
+  symlinkSync("/dev/full", file);
+  const lock = await new NodeDisk().lock(directory, "first");
+  rmSync(file);
+  await assert.rejects(new NodeDisk().lock(directory, "second"), { holder: "another process" });
+  await lock.recordHolder?.();
+  await assert.rejects(new NodeDisk().lock(directory, "second"), { holder: `process ${process.pid}: first` });
+  await lock.release();
 });

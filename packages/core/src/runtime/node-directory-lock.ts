@@ -8,14 +8,14 @@
  * it. macOS opens the lock file with an exclusive flag that libuv passes through. Windows uses a named pipe in place of
  * the socket, because no other process could read a file that is opened exclusively there.
  *
- * The file vivarium.lock only describes the holder. Apache ZooKeeper ignores it.
+ * The file vivarium.lock only describes the holder, so the lock also works on a full disk. Apache ZooKeeper ignores it.
  */
 import { once } from "node:events";
 import fs from "node:fs";
 import { open, readFile, stat, unlink, writeFile } from "node:fs/promises";
 import net from "node:net";
 import path from "node:path";
-import { DirectoryLockedError, type DiskLock } from "./disk.ts";
+import { DirectoryLockedError, type DiskLock, isDiskFull } from "./disk.ts";
 import { FileMode } from "./file-modes.ts";
 import { flockDirectory } from "./node-flock.ts";
 
@@ -74,7 +74,7 @@ async function lockByFlockAndSocket(
   }
   try {
     const socket = await lockBySocket(name, file, text);
-    return { release: () => socket.release().finally(flock.release) };
+    return { ...socket, release: () => socket.release().finally(flock.release) };
   } catch (error) {
     await flock.release();
     throw error;
@@ -136,13 +136,15 @@ async function lockBySocket(name: string, file: string, text: string): Promise<D
     server.listen({ path: name, exclusive: true }, resolve);
   });
   server.unref();
+  const recordHolder = () => writeFile(file, `${text}\n`, { mode: FileMode.file }).catch(ignoreFullDisk);
   try {
-    await writeFile(file, `${text}\n`, { mode: FileMode.file });
+    await recordHolder();
   } catch (error) {
     server.close();
     throw error;
   }
   return {
+    recordHolder,
     async release() {
       await unlink(file).catch(() => {});
       await new Promise((resolve) => server.close(resolve));
@@ -153,10 +155,16 @@ async function lockBySocket(name: string, file: string, text: string): Promise<D
 async function lockByFlag(file: string, exclusive: number, text: string): Promise<DiskLock> {
   const handle = await open(file, fs.constants.O_RDWR | fs.constants.O_CREAT | exclusive, FileMode.file);
   await handle.truncate(0);
-  await handle.write(`${text}\n`, 0);
+  const recordHolder = () => handle.write(`${text}\n`, 0).then(() => {}, ignoreFullDisk);
+  await recordHolder();
   return {
+    recordHolder,
     async release() {
       await handle.close();
     },
   };
+}
+
+function ignoreFullDisk(error: unknown): void {
+  if (!isDiskFull(error)) throw error;
 }

@@ -30,3 +30,11 @@ for (const [platform, expected, title] of [
     assert.deepEqual([...fs.readFileSync(file.path)], [1, 2, 3]);
   });
 }
+
+test("a directory that its file system cannot sync is not an error", {
+  skip: process.platform !== "linux",
+}, async () => {
+  // fsync on procfs fails with EINVAL.
+  await new NodeDisk().syncDirectory("/proc");
+  await assert.rejects(new NodeDisk().syncDirectory("/proc/missing"), { code: "ENOENT" });
+});

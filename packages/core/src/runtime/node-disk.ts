@@ -83,6 +83,9 @@ export class NodeDisk implements Disk {
     const directory = await open(path, "r");
     try {
       await directory.sync();
+    } catch (error) {
+      // Some file systems, such as VirtualBox shares and older SMB mounts, cannot sync a directory.
+      if ((error as NodeJS.ErrnoException).code !== "EINVAL") throw error;
     } finally {
       await directory.close();
     }

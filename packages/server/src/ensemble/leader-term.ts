@@ -426,6 +426,7 @@ export class LeaderTerm implements Term {
     });
     sessions.adopt(server.tree.sessions, this.#nowMs);
     server.tree.markExact();
+    this.#peer.database.resumeSnapshots();
     this.#digests.activate(epoch);
     this.#server = server;
     this.#expiry = new SessionExpiry(server, () => this.#reportedSessions.creditStalls(this.#nowMs));

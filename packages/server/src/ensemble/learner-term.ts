@@ -101,6 +101,7 @@ export class LearnerTerm implements Term {
    * and until UPTODATE is received.
    */
   #repairSync: RepairSync | null = null;
+  /** The epoch of the leader; 0 until UPTODATE is received. */
   #epoch = 0;
   #connectedMs = 0;
 
@@ -121,6 +122,7 @@ export class LearnerTerm implements Term {
       maxEpoch: peer.identity.maxEpoch(vote.peerEpoch),
       electedCluster: peer.expectedClusterId(vote.leader),
       verifiesLeader: true,
+      wantsSnapshot: peer.wantsSnapshot,
     });
     this.#driver = new MachineDriver<LearnerInput, LearnerOutput>({
       machine: this.#machine,
@@ -374,7 +376,9 @@ export class LearnerTerm implements Term {
     const logged = this.#uncommittedTxns.peek()?.header.zxid === zxid ? this.#uncommittedTxns.shift() : undefined;
     const txn = logged ?? this.#txnOf(zxid, entry);
     this.#measureAge(txn, stats.commitLatency);
-    if (this.#path === null) this.#peer.database.tree.apply(txn);
+    // Until UPTODATE, the leader may not be established, and then its COMMIT is not final.
+    if (this.#epoch === 0) this.#peer.database.applyUncommitted(txn);
+    else if (this.#path === null) this.#peer.database.tree.apply(txn);
     else if (this.#server?.barrier.isClosed) this.#holdCommit(this.#server, txn, entry.length);
     else this.#path.committed(txn);
     if (this.#observerPort !== null) {
@@ -422,7 +426,12 @@ export class LearnerTerm implements Term {
   #truncate(zxid: Zxid): void {
     const { database } = this.#peer;
     this.#work.track(database.truncate(zxid), {
-      done: () => this.#driver.input({ type: "truncated", zxid: database.tree.lastProcessedZxid }),
+      done: (isTruncated) => {
+        if (isTruncated) return this.#driver.input({ type: "truncated", zxid: database.tree.lastProcessedZxid });
+        const reason = `this server cannot go back to 0x${zxidHex(zxid)} from its own files, so it asks for a snapshot`;
+        // Reconnect without an election, which would find no leader if the leader needs this server for its quorum.
+        this.#peer.endTerm({ reason, reload: false, wantsSnapshot: true, successor: this.leaderId });
+      },
       failed: (error) => {
         if (!(error instanceof DamagedDataError)) return this.#peer.fail("the log cannot be truncated", error);
         this.#peer.endTerm({ reason: "this server's files are damaged", reload: true, damage: error });
@@ -533,6 +542,7 @@ export class LearnerTerm implements Term {
     this.#incomingSync?.finish();
     this.#incomingSync = null;
     const { membership, role, database } = this.#peer;
+    database.resumeSnapshots();
     const { version } = membership;
     const keepsLeader = membership.keepsLeader(this.leaderId);
     membership.established({ epoch, delivered: database.tree.lastProcessedZxid });

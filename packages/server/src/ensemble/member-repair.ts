@@ -209,8 +209,8 @@ export class MemberRepair {
       file,
       problem,
     });
-    database.storage.rollLog();
-    database.snapshot();
+    database.storage.leaveCorruptLog();
+    database.snapshotIfDue();
   }
 
   close(): void {

@@ -28,6 +28,8 @@ export interface PeerContext {
   readonly role: Role;
   /** Set if this term only copies the data for a repair or a join. The role is then observer, and no client is served. */
   readonly repair: Pick<MemberRepair, "minLeaderEpoch" | "isLeaderCurrent" | "verifyCluster"> | null;
+  /** See `LearnerOptions.wantsSnapshot`. */
+  readonly wantsSnapshot: boolean;
   readonly config: ServerConfig;
   readonly initLimit: number;
   readonly syncLimit: number;
@@ -115,6 +117,8 @@ export interface EndOfTerm {
   readonly reload: boolean;
   /** The next leader, if it is known without an election. */
   readonly successor?: number;
+  /** Set if the next term must ask the same leader for a snapshot. */
+  readonly wantsSnapshot?: boolean;
   /** Set if the term found that this server's files are damaged. */
   readonly damage?: DamagedDataError;
   /** Set if the term has copied everything that a repair needs from the leader of this epoch. */

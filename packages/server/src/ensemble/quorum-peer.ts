@@ -19,6 +19,7 @@ import {
   Termination,
   type ZooKeeperServer,
 } from "../service/index.ts";
+import { checkEpochFiles } from "../storage/index.ts";
 import { CommittedLog, type LogEntry, type Membership, type Vote } from "../zab/index.ts";
 import { checkAgainstData } from "./configured-membership.ts";
 import { ElectionBackoff } from "./election-backoff.ts";
@@ -106,6 +107,8 @@ export class QuorumPeer implements RunningServer {
   #readOnly: ReadOnlyService | null = null;
   /** True if the previous leader designated the next one, so that no election takes place. */
   #isHandover = false;
+  /** True if the previous term ended with a TRUNC that this server could not carry out. */
+  #wantsSnapshot = false;
   /** A generation counter, used to ignore callbacks from earlier terms. */
   #termGeneration = 0;
   /** The start of the current election, and the time since which no clients are served (null while serving). */
@@ -240,15 +243,32 @@ export class QuorumPeer implements RunningServer {
     const { config, environment, logger } = this.#options;
     await this.#options.handshakes.open();
     const auth = await buildAuth({ config, environment, logger });
-    this.#membershipApplier.begin();
     const database = await Database.open({
       ...this.#options,
       stats: this.#stats,
       onFlushed: supervised((zxid) => this.#term?.flushed(zxid), this.#termination.fault),
       whileBusy: () => this.#term?.sendHeartbeat(),
       onFatal: (message, error) => this.#termination.fail(message, error),
+      checkBeforePurge: async (tree, directories) => {
+        checkAgainstData(config, tree);
+        await checkEpochFiles(environment.disk, directories, tree.lastProcessedZxid);
+      },
     });
     this.#database = database;
+    this.#memberRepair = new MemberRepair({
+      ...this.#options,
+      database,
+      hasLeader: () => this.#term !== null,
+      isUnanimous: (leader) => this.#election.isUnanimous(leader),
+    });
+    const { lastProcessedZxid, needsSnapshot } = await this.#repair.open();
+    checkAgainstData(config, database.tree);
+    this.#hasNoTrustedData = lastProcessedZxid < 0;
+    if (needsSnapshot && !this.#hasNoTrustedData) await database.takeSnapshot();
+    // Epoch files without a snapshot are left over from data that is gone.
+    this.#hasSynced = !needsSnapshot && !this.#hasNoTrustedData && database.storage.epochs.currentEpoch > 0;
+    // These write files, so they follow the load, which purges.
+    this.#membershipApplier.begin();
     this.#audit = await openAudit({ ...this.#options, auth: auth.registry });
     const { listener } = this.#port;
     const audit = this.#audit.trail;
@@ -262,28 +282,17 @@ export class QuorumPeer implements RunningServer {
       audit,
       database,
     });
-    this.#memberRepair = new MemberRepair({
-      ...this.#options,
-      database,
-      hasLeader: () => this.#term !== null,
-      isUnanimous: (leader) => this.#election.isUnanimous(leader),
-    });
-    const { lastProcessedZxid, needsSnapshot } = await this.#repair.open();
-    checkAgainstData(config, database.tree);
-    this.#hasNoTrustedData = lastProcessedZxid < 0;
-    if (needsSnapshot && !this.#hasNoTrustedData) await database.takeSnapshot();
-    // Epoch files without a snapshot are left over from data that is gone.
-    this.#hasSynced = !needsSnapshot && !this.#hasNoTrustedData && database.storage.epochs.currentEpoch > 0;
     await this.#loadCommittedLog();
     await this.#loadIdentity();
     this.#sessionSecret = await SessionSecret.load({ ...this.#options, database, passwords: auth.sessionPasswords });
+    if (!this.#hasNoTrustedData) await database.limitLogsSinceSnapshot();
     // Open the client port first, so that four-letter words work while the election port is still being bound.
     await this.#listenForClients();
     if (this.#isQuarantined) return this.#leaveElections();
+    await database.storage.startPurging();
     await this.#election.listen();
     // Do not start an election if the server was stopped while it waited for its ports.
     if (this.#stopping !== null) return;
-    database.storage.startPurging();
     const { id } = this.#membership;
     logger.info("looking for a leader", { server: id, ...this.#port.logFields });
     this.#lookForLeader();
@@ -365,6 +374,7 @@ export class QuorumPeer implements RunningServer {
     const { logger, environment } = this.#options;
     this.#readOnly?.end();
     this.#readOnly = null;
+    this.database.pauseSnapshots();
     this.#stats.electionTime.add(environment.clock.monotonicMs() - this.#lookingSinceMs);
     logger.info("elected", { server: this.#membership.id, leader: vote.leader, state: STATE_NAMES[state] });
     const termNumber = ++this.#termGeneration;
@@ -394,6 +404,7 @@ export class QuorumPeer implements RunningServer {
       stats: this.#stats,
       role: this.#repair.isActive ? Role.observer : membership.role,
       repair: this.#repair.isActive ? this.#repair : null,
+      wantsSnapshot: this.#wantsSnapshot,
       log: this.#log,
       alarms: this.#alarms,
       identity: this.#identity,
@@ -451,7 +462,10 @@ export class QuorumPeer implements RunningServer {
       tickTimeMs: config.tickTimeMs,
       listener: this.#port.listener,
       newServer: () => this.#factory.forReadOnlyMode(),
-      onServing: () => logger.warn("no quorum: serving read-only clients", this.#port.logFields),
+      onServing: () => {
+        this.database.resumeSnapshots();
+        logger.warn("no quorum: serving read-only clients", this.#port.logFields);
+      },
     });
   }
 
@@ -487,6 +501,7 @@ export class QuorumPeer implements RunningServer {
     this.#identity.endService();
     this.#termGeneration++;
     this.#term = null;
+    this.#wantsSnapshot = end.wantsSnapshot === true;
     this.#unavailableSinceMs ??= this.#options.environment.clock.monotonicMs();
     this.#port.listener.endService("this server has lost its quorum");
     if (successor !== undefined) this.#port.listener.awaitSuccessor();
@@ -509,7 +524,7 @@ export class QuorumPeer implements RunningServer {
     await database.quiesce();
     if (reload) await this.#identity.saved();
     if (reload) this.#hasNoTrustedData = (await this.#repair.reload(damage)).lastProcessedZxid < 0;
-    else await this.#tail.applyTo(database.tree, this.#committedLog, this.#options.environment.clock);
+    else await this.#tail.applyTo(database, this.#committedLog, this.#options.environment.clock);
     this.#tail.clear();
     if (repairedInEpoch !== undefined) await this.#repair.finish(repairedInEpoch);
     if (this.#repair.isActive) this.#hasNoTrustedData = true;
@@ -564,6 +579,7 @@ export class QuorumPeer implements RunningServer {
     await this.#termCleanup;
     this.#memberIdentity?.endService();
     await this.#memberIdentity?.saved();
+    if (!this.#termination.isSettled) await this.#database?.finishCatchUpSnapshot();
     await this.#database?.digestAlarm.saved();
     this.#database?.tree.exactness.end();
     await this.#database?.storage.close();

@@ -7,6 +7,7 @@ import { Fifo, internalSizes, invariant } from "@vivarium/core/base";
 import { Reader } from "@vivarium/core/jute";
 import { assertEntryZxid, readTxn, type Zxid } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
+import type { Database } from "../service/index.ts";
 import type { DataTree } from "../tree/index.ts";
 import type { CommittedLog, LogEntry } from "../zab/index.ts";
 
@@ -29,11 +30,12 @@ export class UnappliedTail {
   }
 
   /** Applies the remaining entries to the tree and adds them to `log`, so that the next term starts from them. */
-  async applyTo(tree: DataTree, log: CommittedLog, clock: Clock): Promise<void> {
+  async applyTo(database: Database, log: CommittedLog, clock: Clock): Promise<void> {
+    const { tree } = database;
     let applied = 0;
     for (let next = this.#take(tree); next !== undefined; next = this.#take(tree)) {
       assertEntryZxid(next.entry, next.zxid, "that is applied");
-      tree.apply(readTxn(new Reader(next.entry)));
+      database.applyUncommitted(readTxn(new Reader(next.entry)));
       if (next.zxid > log.last) log.add(next.zxid, next.entry);
       if (++applied % internalSizes.tailSliceCount === 0) await new Promise<void>((resolve) => clock.defer(resolve));
     }

@@ -1,11 +1,19 @@
 import { crc32 as zlibCrc32 } from "node:zlib";
+import { invariant, isProgrammingError } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import { type Txn, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { type Logger, LogThrottle } from "@vivarium/core/runtime";
+import { isDiskFull, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { EventHistory, OutcomeHistory } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { type RecoveryProgress, type SnapshotFile, SnapshotParser, Storage } from "../storage/index.ts";
+import {
+  type DataDirectories,
+  type Recovered,
+  type RecoveryProgress,
+  type SnapshotFile,
+  SnapshotParser,
+  Storage,
+} from "../storage/index.ts";
 import {
   type Crc32,
   DataTree,
@@ -29,6 +37,11 @@ export interface DatabaseOptions {
   whileBusy?: () => void;
   /** Called on a fatal write error. Must shut the server down. */
   onFatal(message: string, error: Error): void;
+  /**
+   * Checks the loaded data before the first `load` changes a file. Unless it throws, autopurge runs at that point.
+   * Default: `load` does not purge.
+   */
+  checkBeforePurge?(tree: DataTree, directories: DataDirectories): Promise<void>;
 }
 
 /**
@@ -50,6 +63,9 @@ const PROGRESS_LOG_INTERVAL_MS = 3000;
  * 64 MiB is allocated.
  */
 const COLLECTED_TREE_BYTES = 8 << 20;
+
+/** The fewest logs that a cleanup job may keep. They must reach back to the newest snapshot. */
+const MIN_KEPT_LOGS = 3;
 
 /**
  * A server's data: the in-memory tree, and the log and snapshots from which it is recovered.
@@ -73,6 +89,9 @@ export class Database {
   #mismatches = new ReplayMismatches();
   /** The empty tree that `discardTree` has left. */
   #placeholder: DataTree | null = null;
+  /** The number of log files that the latest `load` replayed; null before the first. */
+  #replayedLogs: number | null = null;
+  #areSnapshotsPaused = false;
 
   /** Creates, locks and validates the data directories. @throws StorageError, DirectoryLockedError */
   static async open(options: DatabaseOptions): Promise<Database> {
@@ -94,7 +113,7 @@ export class Database {
         stats.logWait.add(waitedMs);
         stats.logWaitAndSync.add(waitedMs + tookMs);
       },
-      onSnapshotDue: () => database?.snapshot(),
+      onSnapshotDue: () => database?.snapshotIfDue(),
       snapshotBytes: () => database?.tree.snapshotBytes ?? 0,
       onWarning: (message) => logger.warn(message),
     });
@@ -237,7 +256,9 @@ export class Database {
         },
       },
       this.#progressReporter(startMs),
+      (inspected) => this.#mayPurge(inspected),
     );
+    this.#replayedLogs = recovered.replayedLogs;
     const tookMs = environment.clock.monotonicMs() - startMs;
     const txnsTookMs = recovered.replayed === 0 ? 0 : startMs + tookMs - txnsMs;
     stats.dbInit.add(tookMs);
@@ -261,6 +282,20 @@ export class Database {
     return { needsSnapshot: recovered.needsSnapshot, lastProcessedZxid: recovered.lastProcessedZxid };
   }
 
+  /** Whether this is the start of a server that has no reason to refuse its data, or to need the older files. */
+  async #mayPurge({ state }: Recovered<DataTree>): Promise<boolean> {
+    const { checkBeforePurge } = this.#options;
+    if (this.#replayedLogs !== null || this.#mismatches.count > 0 || checkBeforePurge === undefined) return false;
+    try {
+      await checkBeforePurge(state, this.storage.directories);
+      return true;
+    } catch (error) {
+      if (isProgrammingError(error)) throw error;
+      // The start reports the problem when it repeats the check.
+      return false;
+    }
+  }
+
   /** Returns a callback that logs the progress of one `load` every few seconds. */
   #progressReporter(startMs: number): (progress: RecoveryProgress) => void {
     const { environment, logger } = this.#options;
@@ -281,33 +316,107 @@ export class Database {
     return Math.min(this.tree.lastProcessedZxid, this.storage.lastDurable);
   }
 
-  /** Discards everything after `zxid`, on disk and then in memory. @throws StorageError */
-  async truncate(zxid: Zxid): Promise<void> {
-    await this.storage.truncate(zxid);
+  /**
+   * Applies a transaction that a later leader may truncate. TRUNC deletes snapshots by their names, so it could not
+   * remove the transaction from a snapshot that began earlier.
+   */
+  applyUncommitted(txn: Txn): void {
+    invariant(
+      !this.storage.isSnapshotReading,
+      "a snapshot sees only transactions that are committed or not later than its name",
+    );
+    this.tree.apply(txn);
+  }
+
+  /**
+   * Discards everything after `zxid`, on disk and then in memory.
+   * @returns false if the files cannot give the state at `zxid`. Nothing is changed then.
+   * @throws StorageError
+   */
+  async truncate(zxid: Zxid): Promise<boolean> {
+    if (!(await this.storage.truncate(zxid))) return false;
     await this.load();
+    await this.limitLogsSinceSnapshot();
+    return true;
   }
 
   /**
    * Replaces the data files with a snapshot of the current tree, which came from the leader or a restore. @throws
    * StorageError
    */
-  async replaceFiles(): Promise<void> {
-    await this.#timed(() => this.storage.replace(this.tree.snapshotSource()));
+  async replaceFiles(options: { isRestore?: boolean } = {}): Promise<void> {
+    await this.#timed(() => this.storage.replace(this.tree.snapshotSource(), options));
   }
 
-  /** Abandons any snapshot in progress and waits until everything appended is on disk. */
+  /** Pauses snapshots and waits until everything appended is on disk. */
   async quiesce(): Promise<void> {
-    this.storage.abandonSnapshot();
+    this.pauseSnapshots();
     await this.storage.drained();
   }
 
-  /** Writes a snapshot in the background. */
-  snapshot(): void {
-    this.takeSnapshot().catch((error: Error) => this.#options.onFatal("a snapshot cannot be written", error));
+  /** Abandons any snapshot in progress and starts no other, because the tree may receive uncommitted transactions. */
+  pauseSnapshots(): void {
+    this.#areSnapshotsPaused = true;
+    this.storage.abandonSnapshot();
   }
 
-  /** Writes a snapshot and resolves when it is durable, or to null if it was abandoned. @throws StorageError */
-  takeSnapshot(): Promise<SnapshotFile | null> {
+  /** Call this once the tree receives only committed transactions. Starts a snapshot that is due. */
+  resumeSnapshots(): void {
+    this.#areSnapshotsPaused = false;
+    this.snapshotIfDue();
+  }
+
+  /** Writes a snapshot in the background if one is due and snapshots are not paused. */
+  snapshotIfDue(): void {
+    if (this.#areSnapshotsPaused || !this.storage.isSnapshotDue) return;
+    this.#writeDueSnapshot().catch((error: Error) => this.#options.onFatal("a snapshot cannot be written", error));
+  }
+
+  /**
+   * Call this after a `load` that a new log follows. It writes the catch-up snapshot at once if that log would be one
+   * too many, as after repeated crashes. The tree must not change meanwhile.
+   * @throws StorageError
+   */
+  async limitLogsSinceSnapshot(): Promise<void> {
+    if ((this.#replayedLogs ?? 0) >= MIN_KEPT_LOGS && this.digestAlarm.state === "closed")
+      await this.#writeDueSnapshot();
+  }
+
+  /**
+   * Completes the catch-up snapshot of a server that has served and is stopping cleanly. The tree must not change
+   * meanwhile.
+   * @throws StorageError
+   */
+  async finishCatchUpSnapshot(): Promise<void> {
+    const { storage, tree } = this;
+    if (!storage.needsCatchUpSnapshot) return;
+    // The caller that started the running snapshot reports its failure.
+    if (storage.snapshotRunning) await storage.takeSnapshot(tree.snapshotSource()).catch(() => {});
+    else if (tree.exactness.isExact) await this.#writeDueSnapshot();
+  }
+
+  /** A full disk is not an error for a catch-up snapshot, because the log may still have room. @throws StorageError */
+  async #writeDueSnapshot(): Promise<void> {
+    const isCatchUp = this.storage.needsCatchUpSnapshot;
+    try {
+      await this.#timed(() => this.storage.takeSnapshot(this.tree.snapshotSource()));
+    } catch (error) {
+      if (!isCatchUp || !isDiskFull(error)) throw error;
+      this.#options.logger.warn(
+        "the disk has no room for a snapshot; free some space, and do not delete logs by hand",
+        {
+          problem: (error as Error).message,
+        },
+      );
+    }
+  }
+
+  /**
+   * Writes a snapshot and resolves when it is durable, or to null if it was abandoned or snapshots are paused.
+   * @throws StorageError
+   */
+  async takeSnapshot(): Promise<SnapshotFile | null> {
+    if (this.#areSnapshotsPaused) return null;
     return this.#timed(() => this.storage.takeSnapshot(this.tree.snapshotSource()));
   }
 

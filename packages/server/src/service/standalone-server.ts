@@ -10,7 +10,7 @@ import { SessionIds } from "../sessions/session-ids.ts";
 import { SessionSecret } from "../sessions/session-secret.ts";
 import { SessionTracker } from "../sessions/session-tracker.ts";
 import { Sessions } from "../sessions/sessions.ts";
-import { refuseUnfinishedRepair } from "../storage/index.ts";
+import { readClusterId, refuseUnfinishedRepair } from "../storage/index.ts";
 import { ContainerReaper } from "./container-reaper.ts";
 import { crc32, Database } from "./database.ts";
 import type { RunningServer } from "./running-server.ts";
@@ -52,6 +52,7 @@ export class StandaloneServer implements RunningServer {
   #path: LeaderPath | null = null;
   #expiry: SessionExpiry | null = null;
   #reaper: ContainerReaper | null = null;
+  #hasServed = false;
   #stopping: Promise<void> | null = null;
 
   constructor(options: StandaloneServerOptions) {
@@ -112,6 +113,7 @@ export class StandaloneServer implements RunningServer {
       stats: this.#stats,
       onFlushed: supervised((zxid) => this.#path?.committed(zxid), this.#termination.fault),
       onFatal: (message, error) => this.#termination.fail(message, error),
+      checkBeforePurge: async (_, { snapshots }) => void (await readClusterId(environment.disk, snapshots)),
     });
     this.#database = database;
     await refuseUnfinishedRepair(environment.disk, database.storage.directories);
@@ -124,9 +126,12 @@ export class StandaloneServer implements RunningServer {
     this.#auth = auth;
     this.#sessionSecret = await SessionSecret.load({ ...this.#options, database, passwords: auth.sessionPasswords });
     this.#audit = await openAudit({ ...this.#options, auth: auth.registry });
+    await database.limitLogsSinceSnapshot();
     await this.#serve(database, auth);
     await this.#port.listen();
-    database.storage.startPurging();
+    await database.storage.startPurging();
+    database.resumeSnapshots();
+    this.#hasServed = true;
     logger.info("serving clients", this.#port.logFields);
   }
 
@@ -159,10 +164,11 @@ export class StandaloneServer implements RunningServer {
       await database.quiesce();
       database.tree = tree;
       this.#clusterId = await renewStandaloneId(database, this.#options.environment);
-      await database.replaceFiles();
+      await database.replaceFiles({ isRestore: true });
       tree.markExact();
       if (this.#stats.digestMismatches === mismatchesBefore) database.digestAlarm.close("a snapshot was restored");
       await this.#serve(database, auth);
+      database.resumeSnapshots();
     } catch (error) {
       // A partial restore leaves a mix of old and new data, so the server must stop.
       this.#termination.fail("a snapshot could not be restored", error as Error);
@@ -220,6 +226,7 @@ export class StandaloneServer implements RunningServer {
     });
     this.#options.environment.handshakes.close();
     this.#server?.log.flush();
+    if (!this.#termination.isSettled && this.#hasServed) await this.#database?.finishCatchUpSnapshot();
     await this.#database?.digestAlarm.saved();
     this.#database?.tree.exactness.end();
     await this.#database?.storage.close();

@@ -33,6 +33,11 @@ export class Termination {
     this.promise.catch(() => {});
   }
 
+  /** Whether the server has failed or has finished stopping. */
+  get isSettled(): boolean {
+    return this.#isSettled;
+  }
+
   done(): void {
     this.#isSettled = true;
     this.#resolve();

@@ -57,6 +57,11 @@ export class DataDirectories {
     return this.#locks.flatMap(({ warning }) => warning ?? []);
   }
 
+  /** Describes this process in the lock files, which may not have fitted on the disk before a purge. */
+  async recordHolder(): Promise<void> {
+    for (const directoryLock of this.#locks) await directoryLock.recordHolder?.();
+  }
+
   async release(): Promise<void> {
     for (const directoryLock of this.#locks.splice(0)) await directoryLock.release();
   }

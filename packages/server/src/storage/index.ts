@@ -75,7 +75,13 @@ export {
 export { SnapshotContentParser } from "./snapshot-content-parser.ts";
 export { EMPTY_SLICE_PAUSE_MS, writeContent } from "./snapshot-content-writer.ts";
 export { SnapshotParser } from "./snapshot-parser.ts";
-export { isBadContent, loadNewestSnapshot, readSnapshot, readSnapshotFile } from "./snapshot-reader.ts";
+export {
+  isBadContent,
+  isSnapshotIntact,
+  loadNewestSnapshot,
+  readSnapshot,
+  readSnapshotFile,
+} from "./snapshot-reader.ts";
 export { writeSnapshot } from "./snapshot-writer.ts";
 export { Storage, type StorageOptions } from "./storage.ts";
 export { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";

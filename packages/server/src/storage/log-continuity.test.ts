@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { changeFile, flipBit, range, receiveSnapshot, writeAll } from "./testing/data-files.ts";
+import { changeFile, flipBit, logContent, range, receiveSnapshot, writeAll } from "./testing/data-files.ts";
 import {
   createTestEnvironment,
   type ServerRun,
@@ -149,3 +149,13 @@ for (const zxid of [makeZxid(1, 5), makeZxid(1, 7), makeZxid(2, 2)]) {
     assert.throws(() => server.write(zxid), /a transaction follows the one before it or starts an epoch/);
   });
 }
+
+test("the loss of the end of an epoch is a gap, even if the watermark file predates the next epoch", async () => {
+  const { env, server } = await afterFirstEpoch();
+  server.storage.rollLog();
+  await writeAll(env, server, [makeZxid(1, 6)]);
+  await env.settle(server.storage.close());
+  changeFile(env, "log.200000001", () => logContent([makeZxid(2, 1)]));
+  changeFile(env, "log.100000006", () => null);
+  await assert.rejects(startServer(env), { damage: "gap", message: /after 0x100000005 up to 0x100000006 are missing/ });
+});

@@ -15,13 +15,14 @@ export interface MakeDurableOptions {
  *
  * Syncing alone is not enough. After a failed fsync, the operating system drops the pending write but still serves the
  * data from its cache, and later syncs succeed without writing it. The previous process may have exited because of such
- * an error, so its last group is rewritten with the same bytes.
+ * an error, so its last group is rewritten with the same bytes. A read-only file is only synced.
  */
 export async function makeDurable(disk: Disk, path: string, rewrite?: MakeDurableOptions): Promise<void> {
   try {
-    const file = await disk.open(path, "update");
+    const writable = await openUnlessReadOnly(disk, path);
+    const file = writable ?? (await disk.open(path, "read"));
     try {
-      if (rewrite !== undefined) await writeAgain(file, rewrite);
+      if (rewrite !== undefined && writable !== null) await writeAgain(file, rewrite);
       await file.datasync();
     } finally {
       await file.close();
@@ -29,6 +30,17 @@ export async function makeDurable(disk: Disk, path: string, rewrite?: MakeDurabl
     await disk.syncDirectory(dirname(path));
   } catch (error) {
     throw storageErrorFrom(error, path, "syncing");
+  }
+}
+
+/** Opens an existing file for writing. Returns null if its permissions do not allow that. */
+export async function openUnlessReadOnly(disk: Disk, path: string): Promise<DiskFile | null> {
+  try {
+    return await disk.open(path, "update");
+  } catch (error) {
+    const { code } = error as { code?: string };
+    if (code === "EACCES" || code === "EPERM") return null;
+    throw error;
   }
 }
 

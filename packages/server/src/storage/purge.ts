@@ -14,9 +14,19 @@ import { StorageError, storageErrorFrom } from "./storage-error.ts";
 /** The minimum number of snapshots that a purge keeps, as in Apache. */
 export const MIN_SNAP_RETAIN_COUNT = 3;
 
-/** @returns the files that were deleted, oldest first. */
-export async function purge(disk: Disk, directories: DataDirectories, snapRetainCount: number): Promise<string[]> {
-  const files = await findPurgeable(disk, directories, snapRetainCount);
+/**
+ * @param damaged snapshots that are known to be unreadable, and do not count among those to keep
+ * @returns the files that were deleted, oldest first
+ */
+export async function purge(
+  disk: Disk,
+  directories: DataDirectories,
+  snapRetainCount: number,
+  damaged: readonly SnapshotFile[],
+): Promise<string[]> {
+  const isUsable = async (_: Disk, snapshot: SnapshotFile): Promise<boolean> =>
+    !damaged.some(({ path }) => path === snapshot.path) && isComplete(disk, snapshot);
+  const files = await findPurgeable(disk, directories, snapRetainCount, isUsable);
   await deleteFiles(disk, files);
   return files;
 }

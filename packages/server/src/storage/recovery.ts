@@ -64,7 +64,12 @@ export interface CheckOptions<State> {
   onProgress?: OnRecoveryProgress | undefined;
 }
 
-export type RecoveryOptions<State> = CheckOptions<State> & Pick<StorageConfig, "forceSync" | "truncatedLogRetainCount">;
+export interface RecoveryOptions<State>
+  extends CheckOptions<State>,
+    Pick<StorageConfig, "forceSync" | "truncatedLogRetainCount"> {
+  /** Awaited once the files have been accepted, before any of them is changed. */
+  beforeChange?(recovered: Recovered<State>): Promise<void>;
+}
 
 export interface Recovered<State> {
   state: State;
@@ -76,6 +81,8 @@ export interface Recovered<State> {
   replayed: number;
   /** The total size of their entries. */
   replayedBytes: number;
+  /** The number of log files that they came from. */
+  replayedLogs: number;
   /** True if the state is trusted but no snapshot exists on disk. The caller must take one first. */
   needsSnapshot: boolean;
   /**
@@ -124,6 +131,7 @@ export async function recover<State>(
   const mayBeEmpty = await hasInitializeFile(options);
   const inspection = await inspect(options, mayBeEmpty);
   const { recovered, snapshotPath, scan, tails } = inspection;
+  await options.beforeChange?.(recovered);
   if (mayBeEmpty) await removeInitializeFile(options);
   if (snapshotPath !== null) await makeDurable(disk, snapshotPath);
   for (const tail of tails.toReversed()) {
@@ -158,6 +166,8 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
   const unprovenBoundaries: EpochBoundary[] = [];
   let replayed = 0;
   let replayedBytes = 0;
+  let replayedLogs = 0;
+  let lastPath = "";
   let reportedBytes = 0;
   const after = snapshot?.file.zxid ?? null;
   const { totalBytes, bytesBefore } = await measureLog(disk, directories.logs, after);
@@ -176,6 +186,8 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
           builder.apply(state, decodeTxn(entry, zxid, directories.logs));
         }
         replayed++;
+        if (path !== lastPath) replayedLogs++;
+        lastPath = path;
         if (replayedBytes - reportedBytes >= internalSizes.fileChunkBytes) {
           reportedBytes = replayedBytes;
           const bytes = (bytesBefore.get(path) ?? 0) + offset;
@@ -205,6 +217,7 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
     snapshot: snapshot === null ? null : { zxid: snapshot.file.zxid, wallMs: snapshot.writtenMs },
     replayed,
     replayedBytes,
+    replayedLogs,
     needsSnapshot: snapshot === null && lastProcessedZxid >= 0,
     unprovenBoundaries,
     damagedSnapshots,

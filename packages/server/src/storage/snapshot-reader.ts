@@ -106,6 +106,18 @@ export async function readSnapshot(
   }
 }
 
+/** Whether a snapshot is intact. Reads the whole file. @throws StorageError on an I/O error */
+export async function isSnapshotIntact(disk: Disk, snapshot: SnapshotFile): Promise<boolean> {
+  const ignore = () => {};
+  try {
+    await readSnapshot(disk, snapshot, { session: ignore, acl: ignore, node: ignore, digest: ignore });
+    return true;
+  } catch (error) {
+    if (isBadContent(error)) return false;
+    throw storageErrorFrom(error, snapshot.path, "reading the snapshot");
+  }
+}
+
 /** Like {@link readSnapshot}, for an open file. */
 export async function readSnapshotFile(
   file: ReadableFile,

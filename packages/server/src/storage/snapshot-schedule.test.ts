@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SeededRandom } from "@vivarium/core/runtime";
+import { SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { type ScheduleConfig, SnapshotSchedule } from "./snapshot-schedule.ts";
 
 const TXN_BYTES = 200;
@@ -16,19 +16,17 @@ const CONFIG: ScheduleConfig = {
 /** Logs TXNS transactions. `sizeAt` gives the size of a snapshot after a number of transactions. */
 function run(sizeAt: (txns: number) => number, config: Partial<ScheduleConfig> = {}) {
   let txns = 0;
-  const schedule = new SnapshotSchedule({ ...CONFIG, ...config }, new SeededRandom(1), () => sizeAt(txns));
+  const environment = { clock: new VirtualClock(), random: new SeededRandom(1) };
+  const schedule = new SnapshotSchedule({ ...CONFIG, ...config }, environment, () => sizeAt(txns));
   const snapshots: { logBytes: number; sizeBytes: number }[] = [];
-  let [snapshotAt, rolledAt, longestFile] = [0, 0, 0];
+  let snapshotAt = 0;
   while (++txns <= TXNS) {
-    const due = schedule.count(TXN_BYTES);
-    longestFile = Math.max(longestFile, txns - rolledAt);
-    if (due !== "nothing") rolledAt = txns;
-    if (due !== "snapshot") continue;
+    if (!schedule.count(TXN_BYTES)) continue;
     snapshots.push({ logBytes: (txns - snapshotAt) * TXN_BYTES, sizeBytes: sizeAt(txns) });
     snapshotAt = txns;
     schedule.restart();
   }
-  return { snapshots, longestFile };
+  return { snapshots };
 }
 
 const TREES: Record<string, (txns: number) => number> = {
@@ -39,15 +37,14 @@ const TREES: Record<string, (txns: number) => number> = {
 };
 
 for (const [tree, sizeAt] of Object.entries(TREES)) {
-  test(`${tree}: snapshot bytes, the log to replay and the log files are bounded (seed 1)`, () => {
-    const { snapshots, longestFile } = run(sizeAt);
+  test(`${tree}: snapshot bytes and the log to replay are bounded (seed 1)`, () => {
+    const { snapshots } = run(sizeAt);
     assert.ok(snapshots.length >= 5);
     for (const { logBytes, sizeBytes } of snapshots) {
       assert.ok(logBytes >= Math.max(RATIO * sizeBytes, 50 * TXN_BYTES), `${logBytes} for ${sizeBytes}`);
       const limitBytes = Math.max(1.2 * RATIO * sizeBytes, 100 * TXN_BYTES) + 2 * TXN_BYTES;
       assert.ok(logBytes <= limitBytes, `${logBytes} for ${sizeBytes}`);
     }
-    assert.ok(longestFile <= 100, `${longestFile} transactions in one file`);
   });
 }
 
@@ -63,11 +60,3 @@ for (const [limit, config, maxLogBytes] of APACHE_LIMITS) {
     for (const { logBytes } of snapshots) assert.ok(logBytes <= maxLogBytes && logBytes >= maxLogBytes / 2);
   });
 }
-
-test("an abandoned snapshot is due again at once, however large the tree is", () => {
-  const schedule = new SnapshotSchedule(CONFIG, new SeededRandom(1), () => 1e12);
-  schedule.makeDue();
-  assert.equal(schedule.count(TXN_BYTES), "snapshot");
-  schedule.restart();
-  assert.equal(schedule.count(TXN_BYTES), "nothing");
-});

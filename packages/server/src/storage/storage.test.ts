@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EpochFiles } from "./index.ts";
+import { changeFile } from "./testing/data-files.ts";
 import {
   contentOf,
   createTestEnvironment,
@@ -70,7 +71,7 @@ test("purging runs immediately and then every purgeIntervalHours", async () => {
   const env = createTestEnvironment();
   const server = await startServer(env, { snapCount: 20, purgeIntervalHours: 2 });
   await write(env, server, 1, 100);
-  server.storage.startPurging();
+  void server.storage.startPurging();
   await env.clock.run(10);
   const snapshots = async () => (await filesOf(env)).filter((name) => name.startsWith("snapshot.")).length;
   assert.equal(await snapshots(), 3);
@@ -105,10 +106,7 @@ test("truncate to before the oldest snapshot is refused and changes nothing", as
   await write(env, server, 1, 10);
   await env.settle(server.storage.takeSnapshot(server.state.source()));
   const before = await filesOf(env);
-  await assert.rejects(
-    env.settle(server.storage.truncate(5)),
-    /rollback to transaction 5, but no snapshot is that old/,
-  );
+  assert.equal(await env.settle(server.storage.truncate(5)), false);
   assert.deepEqual(await filesOf(env), before);
 });
 
@@ -144,6 +142,76 @@ test("replace with an older state removes all files, even if no snapshot is that
   const next = await startServer(env, { trustEmptySnapshot: false });
   assert.deepEqual([next.recovered.lastProcessedZxid, next.recovered.snapshot?.zxid], [5, 5]);
   assert.deepEqual(await filesOf(env), ["snapshot.5", "vivarium.watermark"]);
+});
+
+for (const operation of ["datasync", "rename", "unlink"] as const) {
+  test(`replace keeps a later received snapshot until its own is durable: ${operation} fails`, async () => {
+    const env = createTestEnvironment();
+    const server = await startServer(env);
+    await env.settle(server.storage.takeSnapshot(server.state.source()));
+    await write(env, server, 1, 10);
+    await replaceAt(env, server, 20);
+    env.disk.fault = (attempted, path) => (attempted === operation && path.includes("snapshot") ? "EIO" : null);
+    await assert.rejects(replaceAt(env, server, 15));
+    env.disk.fault = () => null;
+    env.disk.crash();
+    assert.equal((await startServer(env)).recovered.lastProcessedZxid, 20);
+  });
+}
+
+test("truncate into the gap before a received snapshot changes nothing, and writing continues", async () => {
+  const env = createTestEnvironment();
+  const server = await startServer(env);
+  await env.settle(server.storage.takeSnapshot(server.state.source()));
+  await write(env, server, 1, 10);
+  await replaceAt(env, server, 20);
+  const before = env.disk.contents();
+  const isTruncated = await env.settle(server.storage.truncate(15));
+  assert.deepEqual(env.disk.contents(), before);
+  assert.equal(isTruncated, false);
+  await write(env, server, 21, 25);
+  env.disk.crash();
+  assert.equal((await startServer(env)).recovered.lastProcessedZxid, 25);
+});
+
+/** A data directory whose snapshot and log, with the transactions 1 to 10, are read-only. */
+async function withReadOnlyFiles(tail: readonly number[] = []): Promise<StorageTestEnvironment> {
+  const env = createTestEnvironment();
+  const server = await startServer(env);
+  await env.settle(server.storage.takeSnapshot(server.state.source()));
+  await write(env, server, 1, 10);
+  await env.settle(server.storage.close());
+  changeFile(env, "log.1", (content) => Uint8Array.of(...content, ...tail));
+  const readOnly = new Set([`${VERSION_DIR}/snapshot.0`, `${VERSION_DIR}/log.1`]);
+  const { disk } = env;
+  const [open, rename] = [disk.open.bind(disk), disk.rename.bind(disk)];
+  const denied = Object.assign(new Error("permission denied"), { code: "EACCES" });
+  disk.open = (path, mode) => (mode !== "read" && readOnly.has(path) ? Promise.reject(denied) : open(path, mode));
+  disk.rename = (from, to) => rename(from, to).then(() => void readOnly.delete(to));
+  return env;
+}
+
+const READ_ONLY_CASES: [string, tail: number[], last: number, (server: ServerRun) => Promise<unknown>][] = [
+  ["a start", [], 10, async () => {}],
+  ["the removal of a torn tail", [0, 0, 0, 0, 7], 10, async () => {}],
+  ["TRUNC", [], 7, ({ storage }) => storage.truncate(7)],
+  ["SNAP", [], 20, ({ storage, state }) => storage.replace({ ...state.source(), zxid: 20 })],
+];
+
+for (const [operation, tail, last, perform] of READ_ONLY_CASES) {
+  test(`read-only snapshots and logs do not prevent ${operation}`, async () => {
+    const env = await withReadOnlyFiles(tail);
+    await env.settle(perform(await startServer(env)));
+    env.disk.crash();
+    const { recovered } = await startServer(env);
+    assert.deepEqual([recovered.lastProcessedZxid, recovered.tornTail], [last, null]);
+  });
+}
+
+test("a failed sync of a read-only log prevents a start", async () => {
+  const env = await withReadOnlyFiles();
+  env.disk.fault = (operation, path) => (operation === "datasync" && path.endsWith("log.1") ? "EINVAL" : null);
+  await assert.rejects(startServer(env), /log\.1: syncing failed: .*EINVAL/);
 });
 
 test("readLog never crosses a gap that only a snapshot covers, even into a new epoch", async () => {

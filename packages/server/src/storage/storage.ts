@@ -14,7 +14,7 @@ import type { OnRecoveryProgress } from "./recovery-progress.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
-import { truncateAfter } from "./truncation.ts";
+import { canTruncateTo, removeSnapshotsAfter, type TruncateOptions, truncateAfter } from "./truncation.ts";
 import { readTxnLog } from "./txn-log-reader.ts";
 import { type SyncedGroup, TxnLogWriter } from "./txn-log-writer.ts";
 import { WatermarkKeeper } from "./watermark-keeper.ts";
@@ -38,7 +38,10 @@ export interface StorageOptions {
   onSynced?(group: SyncedGroup): void;
   /** Called at most once, when the log cannot be written. */
   onFatal(error: Error): void;
-  /** Called from `append` after the log is rolled. The server should call `takeSnapshot` when convenient. */
+  /**
+   * Called from each `append` while the schedule asks for a snapshot. The server should call `takeSnapshot` as soon as
+   * it applies only committed transactions.
+   */
   onSnapshotDue(): void;
   /** Returns the approximate uncompressed size of a snapshot of the current state, for `snapLogRatio`. Default: 0. */
   snapshotBytes?(): number;
@@ -48,6 +51,7 @@ export interface StorageOptions {
 interface RunningSnapshot {
   readonly file: Promise<SnapshotFile | null>;
   readonly controller: AbortController;
+  readonly isCatchUp: boolean;
   isComplete: boolean;
 }
 
@@ -63,6 +67,10 @@ const KB = 1024;
  * Snapshots are written in the background. Operations that would invalidate a running snapshot first abandon or await
  * it. Storage does not interpret the data: entries are bytes with a zxid, and the state is accessed through the
  * protocol's snapshot interfaces. After `onFatal`, nothing more is reported as flushed and the server must stop.
+ *
+ * Cleanup jobs written for Apache keep the newest few logs and snapshots, so each log must have its snapshot. A running
+ * server therefore starts a log when a snapshot is complete. Where a log has to start first (after a recovery, or to
+ * leave a corrupt file), a catch-up snapshot follows it.
  */
 export class Storage {
   readonly directories: DataDirectories;
@@ -77,6 +85,13 @@ export class Storage {
   /** The last durable zxid, ignoring what the current log writer has flushed. */
   #durableBase: Zxid = 0;
   #snapshot: RunningSnapshot | null = null;
+  /** True from the time that the schedule asks for a snapshot until one starts, and again if that is abandoned. */
+  #isScheduledDue = false;
+  #needsCatchUp = false;
+  /** The snapshots that the last recovery could not read. */
+  #damagedSnapshots: readonly SnapshotFile[] = [];
+  /** Purges, truncations and replacements run one at a time, because each relies on files that the others delete. */
+  #deletions: Promise<unknown> = Promise.resolve();
   #snapshotBytesWritten = 0;
   /** True while `replace` writes its snapshot, which may be the only copy of the state on disk. */
   #isReplacing = false;
@@ -109,7 +124,7 @@ export class Storage {
     const intervalMs = config.watermarkIntervalMs;
     this.#watermark = new WatermarkKeeper({ disk, clock, directories, intervalMs, log: () => this.#log, onWarning });
     this.epochs = new EpochFiles(disk, directories.snapshots, this.#watermark);
-    this.#schedule = new SnapshotSchedule(config, options.random, options.snapshotBytes ?? (() => 0));
+    this.#schedule = new SnapshotSchedule(config, options, options.snapshotBytes ?? (() => 0));
     this.#log = this.#newLog();
   }
 
@@ -138,9 +153,15 @@ export class Storage {
 
   /**
    * Rebuilds the state from the files. Call it before the first append, and again after `truncate`.
+   * @param mayPurge called when the files have been read and none has been changed. If it returns true, autopurge runs
+   *   at that point, so that a full disk has room for the writes that follow.
    * @throws DamagedDataError, StorageError
    */
-  async recover<State>(state: StateBuilder<State>, onProgress?: OnRecoveryProgress): Promise<Recovered<State>> {
+  async recover<State>(
+    state: StateBuilder<State>,
+    onProgress?: OnRecoveryProgress,
+    mayPurge?: (recovered: Recovered<State>) => Promise<boolean>,
+  ): Promise<Recovered<State>> {
     const { disk, onWarning } = this.#options;
     const { directories } = this;
     await this.#watermark.suspend();
@@ -151,11 +172,17 @@ export class Storage {
       state,
       onWarning,
       onProgress,
+      beforeChange: async (inspected) => {
+        this.#damagedSnapshots = inspected.damagedSnapshots;
+        if (this.#config.purgeIntervalHours > 0 && (await mayPurge?.(inspected))) await this.#autopurge();
+      },
     });
     await this.#watermark.start(watermark);
     this.#last = recovered.lastProcessedZxid;
     this.#durableBase = recovered.lastProcessedZxid;
     this.#schedule.restart({ txns: recovered.replayed, bytes: recovered.replayedBytes });
+    this.#isScheduledDue = false;
+    this.#needsCatchUp = recovered.replayed > 0;
     return recovered;
   }
 
@@ -169,12 +196,8 @@ export class Storage {
     }
     this.#log.append(entry, zxid);
     this.#last = zxid;
-    const due = this.#schedule.count(entry.length);
-    if (due === "roll") this.#log.roll();
-    if (due !== "snapshot" || this.#snapshot !== null) return;
-    this.#schedule.restart();
-    this.#log.roll();
-    this.#options.onSnapshotDue();
+    if (this.#schedule.count(entry.length) && this.#snapshot === null) this.#isScheduledDue = true;
+    if (this.#isScheduledDue) this.#options.onSnapshotDue();
   }
 
   /** The number of appended bytes not yet submitted to the disk. */
@@ -212,6 +235,24 @@ export class Storage {
     this.#log.roll();
   }
 
+  /** Starts a new log and asks for a catch-up snapshot, after which recovery no longer reads the current log. */
+  leaveCorruptLog(): void {
+    this.abandonSnapshot();
+    // While a catch-up snapshot is outstanding, the current log is already a new one.
+    if (!this.#needsCatchUp) this.#log.roll();
+    this.#needsCatchUp = true;
+  }
+
+  /** Whether a log has started, or will start, without a snapshot. True until such a snapshot is written or fails. */
+  get needsCatchUpSnapshot(): boolean {
+    return this.#needsCatchUp;
+  }
+
+  /** Whether the server should call `takeSnapshot`. */
+  get isSnapshotDue(): boolean {
+    return !this.#closed && this.#snapshot === null && (this.#isScheduledDue || this.#needsCatchUp);
+  }
+
   /** A counter that grows while a snapshot is being written. It omits the last write of each file. */
   get snapshotBytesWritten(): number {
     return this.#snapshotBytesWritten;
@@ -221,9 +262,14 @@ export class Storage {
     return this.#snapshot !== null;
   }
 
+  /** Whether a snapshot that will be kept may still read the state, and so include a change that is made now. */
+  get isSnapshotReading(): boolean {
+    return this.#snapshot?.isComplete === false;
+  }
+
   /**
    * Writes a snapshot in the background. If one is already running, closes `source` and returns the running snapshot's
-   * result. A failure is fatal to the server unless an operator requested the snapshot.
+   * result. The next transaction after the snapshot begins a new log, unless it is a catch-up snapshot.
    * @returns null if the snapshot was abandoned
    * @throws StorageError
    */
@@ -233,6 +279,7 @@ export class Storage {
       return this.#snapshot.file;
     }
     this.#schedule.restart();
+    this.#isScheduledDue = false;
     const controller = new AbortController();
     const file = writeSnapshot(source, {
       disk: this.#options.disk,
@@ -247,19 +294,21 @@ export class Storage {
       },
       onComplete: () => {
         running.isComplete = true;
+        if (!running.isCatchUp) this.#log.roll();
       },
     }).finally(() => {
-      if (this.#snapshot === running) this.#snapshot = null;
+      if (this.#snapshot !== running) return;
+      this.#snapshot = null;
+      if (running.isCatchUp) this.#needsCatchUp = false;
     });
-    const running: RunningSnapshot = { file, controller, isComplete: false };
+    const running: RunningSnapshot = { file, controller, isCatchUp: this.#needsCatchUp, isComplete: false };
     this.#snapshot = running;
     return file;
   }
 
   /**
    * Aborts the running snapshot, because the state is about to receive transactions that may be rolled back. Does not
-   * wait for its outstanding I/O. A snapshot that is already complete is kept; otherwise another becomes due at the
-   * next transaction.
+   * wait for its outstanding I/O. A snapshot that is already complete is kept; otherwise another is due.
    */
   abandonSnapshot(): void {
     const running = this.#snapshot;
@@ -267,7 +316,7 @@ export class Storage {
     invariant(!this.#isReplacing, "a snapshot that replaces all files is never abandoned");
     running.controller.abort();
     this.#snapshot = null;
-    this.#schedule.makeDue();
+    this.#isScheduledDue = true;
   }
 
   /** Abandons or awaits the running snapshot, so that no snapshot file appears afterwards. */
@@ -306,19 +355,25 @@ export class Storage {
 
   /**
    * Removes all transactions after `zxid` and the snapshots that include them. Call `recover` afterwards.
-   * @throws StorageError
+   * @returns false if the remaining files would not give the state at `zxid`. Nothing is changed then.
+   * @throws DamagedDataError, StorageError
    */
-  async truncate(zxid: Zxid): Promise<void> {
-    await this.#stopSnapshots();
-    await this.#log.close();
-    await this.#truncateFiles({ zxid, mayEmpty: false }).finally(() => this.#watermark.suspend());
+  truncate(zxid: Zxid): Promise<boolean> {
+    return this.#deleting(async () => {
+      await this.#stopSnapshots();
+      await this.#log.drained();
+      if (!(await canTruncateTo(this.#options.disk, this.directories, zxid))) return false;
+      await this.#log.close();
+      await this.#truncateFiles({ zxid }).finally(() => this.#watermark.suspend());
+      return true;
+    });
   }
 
   /**
    * Truncates the files. The log must be closed. The watermark (the zxid recorded as durable) is lowered first, so that
    * a crash in between does not look like lost data.
    */
-  async #truncateFiles(cut: { zxid: Zxid; mayEmpty: boolean }): Promise<void> {
+  async #truncateFiles(cut: Pick<TruncateOptions, "zxid" | "keepsSnapshots">): Promise<void> {
     const beforeChange = (lastKeptZxid: Zxid): Promise<void> =>
       this.#watermark.lower(lastKeptZxid > 0 ? lastKeptZxid : -1);
     await truncateAfter({ ...cut, disk: this.#options.disk, directories: this.directories, beforeChange });
@@ -328,28 +383,42 @@ export class Storage {
   }
 
   /**
-   * Replaces the stored state with one received from elsewhere. Removes the transactions and snapshots after its zxid,
-   * writes it as a snapshot, and records the gap before it in the watermark file.
+   * Replaces the stored state with one received from elsewhere. Removes the transactions after its zxid, writes it as a
+   * snapshot, and records the gap before it in the watermark file. Later snapshots are removed once the new one is
+   * durable. Otherwise a crash could leave a member that votes with its epoch, but with a much shorter history.
+   *
+   * @param options.isRestore remove the later snapshots first. Without its log a snapshot is fuzzy, and no leader would
+   *   complete it after a crash.
    * @throws StorageError
    */
-  async replace(source: SnapshotSource): Promise<SnapshotFile | null> {
-    const { zxid } = source;
-    try {
-      await this.#stopSnapshots();
-      await this.#log.close();
-      await this.#truncateFiles({ zxid, mayEmpty: true });
-    } catch (error) {
-      source.close();
-      throw error;
-    }
-    this.#last = zxid;
-    this.#isReplacing = true;
-    const file = await this.takeSnapshot(source).finally(() => {
-      this.#isReplacing = false;
+  replace(source: SnapshotSource, { isRestore = false } = {}): Promise<SnapshotFile | null> {
+    return this.#deleting(async () => {
+      const { zxid } = source;
+      try {
+        await this.#stopSnapshots();
+        await this.#log.close();
+        await this.#truncateFiles({ zxid, keepsSnapshots: !isRestore });
+      } catch (error) {
+        source.close();
+        throw error;
+      }
+      this.#last = zxid;
+      this.#isReplacing = true;
+      const file = await this.takeSnapshot(source).finally(() => {
+        this.#isReplacing = false;
+      });
+      await removeSnapshotsAfter(this.#options.disk, this.directories, zxid);
+      await this.#watermark.replaced(zxid);
+      if (file !== null) this.#durableBase = zxid;
+      return file;
     });
-    await this.#watermark.replaced(zxid);
-    if (file !== null) this.#durableBase = zxid;
-    return file;
+  }
+
+  #deleting<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.#deletions.then(task);
+    // The caller receives the error, and the queue continues with the next task.
+    this.#deletions = result.catch(() => {});
+    return result;
   }
 
   /**
@@ -369,16 +438,25 @@ export class Storage {
 
   /** Deletes old snapshots and logs now. @returns the deleted files. */
   purge(): Promise<string[]> {
-    return purge(this.#options.disk, this.directories, this.#config.snapRetainCount);
+    const { disk } = this.#options;
+    return this.#deleting(() => purge(disk, this.directories, this.#config.snapRetainCount, this.#damagedSnapshots));
   }
 
-  /** Purges now and every purgeIntervalHours; does nothing if that is 0. */
-  startPurging(): void {
+  /** Purges now and every purgeIntervalHours; does nothing if that is 0. Resolves after the first purge. */
+  async startPurging(): Promise<void> {
     const { purgeIntervalHours } = this.#config;
     if (purgeIntervalHours <= 0 || this.#closed) return;
-    this.purge().catch((error: Error) => this.#options.onWarning(`purging old files failed: ${error.message}`));
     const delayMs = purgeIntervalHours * HOUR_MS;
-    this.#purgeTimer = this.#options.clock.setTimer(delayMs, () => this.startPurging(), { background: true });
+    this.#purgeTimer = this.#options.clock.setTimer(delayMs, () => void this.startPurging(), { background: true });
+    await this.#autopurge();
+  }
+
+  async #autopurge(): Promise<void> {
+    try {
+      if ((await this.purge()).length > 0) await this.directories.recordHolder();
+    } catch (error) {
+      this.#options.onWarning(`purging old files failed: ${(error as Error).message}`);
+    }
   }
 
   /** Returns the directory sizes that the four-letter words `dirs` and `conf` report. */

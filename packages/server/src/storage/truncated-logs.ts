@@ -4,6 +4,7 @@ import { Writer } from "@vivarium/core/jute";
 import type { Disk } from "@vivarium/core/runtime";
 import { fileChunks } from "./file-chunks.ts";
 import { type TornTail, tailText } from "./log-tail.ts";
+import { shortenFile } from "./shorten-file.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import { isZero } from "./torn-tail.ts";
 import { LOG_HEADER_BYTES, writeLogHeader } from "./txn-log-format.ts";
@@ -20,7 +21,7 @@ export interface TruncateTailOptions {
   onWarning(message: string): void;
 }
 
-/** Removes the tail, or its whole file if that has no header. The caller syncs a file that remains. @throws StorageError */
+/** Removes the tail, or its whole file if that has no header. @throws StorageError */
 export async function truncateTail(tail: TornTail, options: TruncateTailOptions): Promise<void> {
   const { disk, dataLogDir, onWarning } = options;
   const { path, offset } = tail;
@@ -50,8 +51,7 @@ export async function removeLogFile(disk: Disk, path: string): Promise<void> {
 
 async function shorten(disk: Disk, path: string, sizeBytes: number): Promise<void> {
   try {
-    const file = await disk.open(path, "update");
-    await file.truncate(sizeBytes).finally(() => file.close());
+    await shortenFile(disk, path, sizeBytes);
   } catch (error) {
     throw storageErrorFrom(error, path, "truncating the end of the log");
   }

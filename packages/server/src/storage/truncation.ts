@@ -3,70 +3,92 @@ import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { type LogFile, listLogs, listSnapshots } from "./file-names.ts";
+import { LogContinuity } from "./log-continuity.ts";
 import { type LogFileEnd, scanFile } from "./log-file-scanner.ts";
 import { tailOf, tailText } from "./log-tail.ts";
-import { StorageError, storageErrorFrom } from "./storage-error.ts";
+import { shortenFile } from "./shorten-file.ts";
+import { isSnapshotIntact } from "./snapshot-reader.ts";
+import { storageErrorFrom } from "./storage-error.ts";
+import { readTxnLog } from "./txn-log-reader.ts";
 
 export interface TruncateOptions {
   disk: Disk;
   directories: DataDirectories;
   zxid: Zxid;
-  /**
-   * Set when a replacement state follows. If no snapshot is at or before `zxid`, all files are then removed instead of
-   * throwing.
-   */
-  mayEmpty?: boolean;
+  /** Set if the caller removes the later snapshots itself, after it has written a replacement. */
+  keepsSnapshots?: boolean;
   /** Awaited before any file is changed. `lastKeptZxid` is the last zxid that will remain, -1 if nothing will. */
   beforeChange(lastKeptZxid: Zxid): Promise<void>;
 }
 
 /**
+ * Whether recovery would end exactly at `zxid` after a truncation. It would not if the log never had that transaction,
+ * as in the gap before a received snapshot, or if the older files have been deleted. Changes nothing.
+ * @throws DamagedDataError if the log is corrupt before `zxid`
+ * @throws StorageError on an I/O error
+ */
+export async function canTruncateTo(disk: Disk, directories: DataDirectories, zxid: Zxid): Promise<boolean> {
+  const snapshots = await listSnapshots(disk, directories.snapshots);
+  const base = snapshots.find((snapshot) => snapshot.zxid <= zxid);
+  if (base === undefined) return false;
+  if (base !== snapshots[0] && !(await isSnapshotIntact(disk, base))) return false;
+  if (base.zxid === zxid) return true;
+  const cut = await findTruncationPoint(disk, await listLogs(disk, directories.logs), zxid);
+  if (cut?.last !== zxid) {
+    const tail = cut === null ? null : await tailOf(disk, cut.path, cut.end);
+    if (tail === null) return false;
+    const problem = `the log cannot be truncated to 0x${zxidHex(zxid)}, because it is damaged before that: ${tailText(tail)}`;
+    throw new DamagedDataError(Damage.corrupt, tail.path, problem);
+  }
+  if (base === snapshots[0]) return true;
+  const continuity = await LogContinuity.read(disk, directories);
+  try {
+    const range = { directory: directories.logs, after: base.zxid, through: zxid };
+    return (await readTxnLog({ ...range, disk, continuity, visit: () => true })) === zxid;
+  } catch (error) {
+    if (error instanceof DamagedDataError && error.damage !== Damage.corrupt) return false;
+    throw error;
+  }
+}
+
+/**
  * Implements TRUNC: removes everything after a zxid, in an order that leaves a usable directory after a crash at any
  * point. Later snapshots are removed first, because loading one would restore the truncated transactions. Later log
- * files follow, newest first, and then the tail of the remaining file.
+ * files follow, newest first, and then the tail of the remaining file. If no snapshot is at or before `zxid`, the whole
+ * log is removed.
  *
  * The log must be closed, and the state must be reloaded afterwards.
  * @throws StorageError, after which the server must stop
  * @see ZOOKEEPER-1549, ZOOKEEPER-4837, ZOOKEEPER-3701
  */
 export async function truncateAfter(options: TruncateOptions): Promise<void> {
-  const { disk, directories, zxid, mayEmpty = false, beforeChange } = options;
+  const { disk, directories, zxid, keepsSnapshots = false, beforeChange } = options;
   const snapshots = await listSnapshots(disk, directories.snapshots);
   const logs = await listLogs(disk, directories.logs);
   const base = snapshots.find((snapshot) => snapshot.zxid <= zxid);
-  if (base === undefined && mayEmpty) {
+  if (base === undefined) {
     await beforeChange(-1);
     // Remove the log first, because the next start would refuse a log without a snapshot.
     await removeAll(disk, directories.logs, logs.reverse());
-    await removeAll(disk, directories.snapshots, snapshots);
+    if (!keepsSnapshots) await removeAll(disk, directories.snapshots, snapshots);
     return;
   }
-  if (base === undefined) {
-    throw new StorageError(
-      directories.snapshots,
-      `the leader requested a rollback to transaction ${zxidHex(zxid)}, but no snapshot is that old`,
-      "Run `vivarium repair` on this member: it keeps a copy of its files and syncs from the leader.",
-    );
-  }
   const cut = await findTruncationPoint(disk, logs, zxid);
-  const lastKeptZxid = Math.max(base.zxid, cut?.last ?? -1);
-  const tail = cut === null || mayEmpty || lastKeptZxid === zxid ? null : await tailOf(disk, cut.path, cut.end);
-  if (tail !== null) {
-    const problem = `the log cannot be truncated to 0x${zxidHex(zxid)}, because it is damaged before that: ${tailText(tail)}`;
-    throw new DamagedDataError(Damage.corrupt, tail.path, problem);
-  }
-  await beforeChange(lastKeptZxid);
+  await beforeChange(Math.max(base.zxid, cut?.last ?? -1));
   try {
-    await removeAll(
-      disk,
-      directories.snapshots,
-      snapshots.filter((snapshot) => snapshot.zxid > zxid),
-    );
+    if (!keepsSnapshots) await removeSnapshotsAfter(disk, directories, zxid);
     await removeAll(disk, directories.logs, logs.filter((log) => log.zxid > zxid).reverse());
-    if (cut !== null) await truncateFile(disk, cut);
+    if (cut !== null && cut.end.kind !== "complete") await shortenFile(disk, cut.path, cut.end.goodBytes);
   } catch (error) {
     throw storageErrorFrom(error, directories.logs, "truncating the log");
   }
+}
+
+/** Durably removes the snapshots that are named after a later zxid, newest first. @throws StorageError */
+export async function removeSnapshotsAfter(disk: Disk, directories: DataDirectories, zxid: Zxid): Promise<void> {
+  const snapshots = await listSnapshots(disk, directories.snapshots);
+  const later = snapshots.filter((snapshot) => snapshot.zxid > zxid);
+  await removeAll(disk, directories.snapshots, later);
 }
 
 async function removeAll(disk: Disk, directory: string, files: readonly { path: string }[]): Promise<void> {
@@ -98,14 +120,4 @@ async function findTruncationPoint(disk: Disk, logs: readonly LogFile[], zxid: Z
     return isKept;
   });
   return { path: log.path, end, last };
-}
-
-async function truncateFile(disk: Disk, { path, end }: TruncationPoint): Promise<void> {
-  const file = await disk.open(path, "update");
-  try {
-    await file.truncate(end.goodBytes);
-    await file.datasync();
-  } finally {
-    await file.close();
-  }
 }

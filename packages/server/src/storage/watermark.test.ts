@@ -245,9 +245,8 @@ test("damage below the watermark is refused if a snapshot covers the damaged rec
     const { env, server } = await startServerWithLog();
     await env.settle(server.storage.takeSnapshot(server.state.source()));
     await env.clock.run(INTERVAL_MS + 10);
-    await writeAll(env, server, [31]);
     env.disk.crash();
-    changeFile(env, "log.1", change);
+    changeFile(env, "log.1", () => change(logContent(range(1, 31))));
     await assert.rejects(startServer(env), { damage: "corrupt", message: /intact transactions follow.*to 0x1f/ });
   }
 });

@@ -31,6 +31,11 @@ export interface LearnerOptions {
   readonly electedCluster?: ClusterId | undefined;
   /** Whether the driver handles `verifyLeader`. Default: the learner follows any leader without verification. */
   readonly verifiesLeader?: boolean;
+  /**
+   * Whether to claim no history in ACKEPOCH, which makes any leader send a snapshot. It applies only if the learner has
+   * accepted the leader's epoch before, so a new leader's discovery always sees the real history. Default: false.
+   */
+  readonly wantsSnapshot?: boolean;
   readonly rules?: Rules;
 }
 

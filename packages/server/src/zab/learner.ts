@@ -313,19 +313,19 @@ export class Learner {
   }
 
   #acceptEpoch(): void {
-    const { acceptedEpoch } = this.#options;
+    const { acceptedEpoch, lastZxid, wantsSnapshot } = this.#options;
     const epoch = this.#epoch;
     this.#phase = LearnerPhase.accepted;
     // The learner had already accepted this epoch. It may follow, but sends -1 so that the leader does not count its
     // ACKEPOCH.
-    if (epoch === acceptedEpoch) return this.#ackEpoch(-1);
+    if (epoch === acceptedEpoch) return this.#ackEpoch(-1, wantsSnapshot ? -1 : lastZxid);
     this.#outputs.push({ type: "storeAcceptedEpoch", epoch });
     if (this.#rules.acceptedEpochFirst) this.#busy = "acceptedEpochStored";
     else this.#ackEpoch(this.#options.currentEpoch);
   }
 
-  #ackEpoch(currentEpoch: number): void {
-    this.#send(QuorumPacketType.ACKEPOCH, this.#options.lastZxid, encodeInt(currentEpoch));
+  #ackEpoch(currentEpoch: number, lastZxid = this.#options.lastZxid): void {
+    this.#send(QuorumPacketType.ACKEPOCH, lastZxid, encodeInt(currentEpoch));
   }
 
   // Synchronisation.

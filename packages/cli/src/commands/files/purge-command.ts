@@ -1,16 +1,14 @@
-import { ProtocolError } from "@vivarium/core/jute";
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { type Disk, NodeDisk } from "@vivarium/core/runtime";
+import { type Disk, isDiskFull, NodeDisk } from "@vivarium/core/runtime";
 import { BackupError } from "@vivarium/server/internal/backup";
 import {
   checkDataDirectory,
   DataDirectories,
   deleteFiles,
   findPurgeable,
+  isSnapshotIntact,
   MIN_SNAP_RETAIN_COUNT,
-  readSnapshot,
   refuseUnfinishedRepair,
-  type SnapshotFile,
 } from "@vivarium/server/internal/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
 import type { CommandLine, Invocation } from "../../command-line.ts";
@@ -18,7 +16,6 @@ import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import { reportError } from "../backup/backup-command.ts";
 import { type DataLocation, readDataLocation } from "../backup/locations.ts";
-import { isDiskFull } from "../server/start-failure.ts";
 import { serverPidFor } from "../service/server-process.ts";
 
 function readPlan(line: CommandLine) {
@@ -41,7 +38,7 @@ export async function purgeCommand({ line, terminal }: Invocation): Promise<Exit
       if (isRunning) await refuseUnfinishedRepair(disk, directories);
       else await requireRecoverable(disk, directories, (warning) => progress.note(warning));
       const keep = plan.keep ?? Math.max(snapRetainCount, MIN_SNAP_RETAIN_COUNT);
-      const files = await findPurgeable(disk, directories, keep, isIntact);
+      const files = await findPurgeable(disk, directories, keep, isSnapshotIntact);
       if (!plan.isDryRun) await deleteFiles(disk, files);
       for (const file of files) terminal.print(`${file}\n`);
       progress.note(`${plan.isDryRun ? "Files to delete" : "Files deleted"}: ${files.length}.`);
@@ -67,7 +64,7 @@ async function openDirectories(disk: Disk, location: DataLocation, isOnline: boo
   try {
     return await DataDirectories.open({ disk, ...location, autoCreate: false, holder: "vivarium purge" });
   } catch (error) {
-    // The lock was free, but the file that describes its holder did not fit. A purge is the remedy for that.
+    // On macOS the lock is a file, which a full disk may have no room for. A purge is the remedy for that.
     if (isDiskFull(error)) return unlocked;
     throw error;
   }
@@ -102,16 +99,4 @@ async function requireRecoverable(disk: Disk, directories: DataDirectories, onWa
     `${directories.dataDir} has a digest mismatch at 0x${zxidHex(mismatches[0])}, so its older files may be the last good copy`,
     "Nothing was deleted. Run `vivarium doctor` on it.",
   );
-}
-
-/** Whether a snapshot is intact. Reads the whole file, so that a corrupt snapshot does not count among those kept. */
-async function isIntact(disk: Disk, snapshot: SnapshotFile): Promise<boolean> {
-  const ignore = () => {};
-  try {
-    await readSnapshot(disk, snapshot, { session: ignore, acl: ignore, node: ignore, digest: ignore });
-    return true;
-  } catch (error) {
-    if (error instanceof ProtocolError || String((error as { code?: unknown }).code).startsWith("Z_")) return false;
-    throw error;
-  }
 }

@@ -1,4 +1,12 @@
-import { createLogger, jsonFormat, type Logger, type LogLevel, openLogFile, textFormat } from "@vivarium/core/runtime";
+import {
+  createLogger,
+  isDiskFull,
+  jsonFormat,
+  type Logger,
+  type LogLevel,
+  openLogFile,
+  textFormat,
+} from "@vivarium/core/runtime";
 import { formatProblem, type Override, type ServerConfig, settingsHelp } from "@vivarium/server/internal/config";
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
@@ -8,7 +16,7 @@ import type { Terminal } from "../../terminal.ts";
 import { type LoadedServerConfig, loadServerConfig } from "../environment/load-server-config.ts";
 import { type RunAdminCommand, serveParentProcess } from "../local-ensemble/admin-channel.ts";
 import { checkConfigDirectory } from "./config-directory.ts";
-import { describeFailure, isDiskFull } from "./start-failure.ts";
+import { describeFailure } from "./start-failure.ts";
 import { isInContainer, startupBanner } from "./startup-banner.ts";
 
 /** The parts of a running server that the command uses. `stopped` rejects after a fatal error. */

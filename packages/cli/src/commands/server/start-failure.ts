@@ -39,13 +39,6 @@ export function describeFailure(error: unknown, platform = process.platform): Fa
   return { exitCode: ExitCode.unexpected, lines: [error.message], expected: false };
 }
 
-/** Whether an error, or one of its causes, is a write that failed for lack of disk space. */
-export function isDiskFull(error: unknown): boolean {
-  if (!(error instanceof Error)) return false;
-  const code = codeOf(error);
-  return code === "ENOSPC" || code === "EDQUOT" || isDiskFull(error.cause);
-}
-
 /** Whether the storage error is about the version-2 directory itself, not a file in it. */
 function isVersionDirectoryError(error: Error): boolean {
   return "file" in error && typeof error.file === "string" && basename(error.file) === "version-2";
