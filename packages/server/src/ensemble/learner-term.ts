@@ -459,7 +459,9 @@ export class LearnerTerm implements Term {
   }
 
   #sendLearnerInfo(): void {
-    const { identity, marks } = this.#peer;
+    const { identity, marks, repair } = this.#peer;
+    // A member that only checks the leader must not lend it an epoch or a cluster ID with which it passes the check.
+    if (repair?.isWaiting) return this.#driver.input({ type: "start", fields: {}, maxReportedEpoch: 0 });
     const maxReportedEpoch = identity.exclusion === undefined ? Number.POSITIVE_INFINITY : this.#vote.peerEpoch;
     this.#work.track(identity.learnerInfoFields(marks), {
       done: (fields) => this.#driver.input({ type: "start", fields, maxReportedEpoch }),
@@ -472,7 +474,8 @@ export class LearnerTerm implements Term {
    * already follows the leader. Until then, the leader may be the server whose history has diverged.
    */
   #verifyLeader(): void {
-    const { identity, marks, rules } = this.#peer;
+    const { identity, marks, rules, repair } = this.#peer;
+    if (repair?.isWaiting) return this.#checkLeaderForRepair(repair);
     if (!rules.foreignHistoryStaysOut) return this.#driver.input({ type: "leaderVerified" });
     const leader = this.#machine.leaderExtension;
     const conflict = this.#peer.repair?.verifyCluster(leader?.clusterId) ?? null;
@@ -488,6 +491,21 @@ export class LearnerTerm implements Term {
       },
       failed: (error) => this.#peer.fail("the cluster ID cannot be written", error),
     });
+  }
+
+  /**
+   * Ends the term of a damaged member at LEADERINFO, before anything is stored, and reports whether the repair may start.
+   *
+   * An Apache leader does not say whether it is established. But servers put a new epoch into their election
+   * notifications only after a quorum has acknowledged its NEWLEADER (see Apache's `QuorumPeer.updateElectionVote`).
+   */
+  #checkLeaderForRepair(repair: NonNullable<PeerContext["repair"]>): void {
+    const { leaderExtension: leader, epoch } = this.#machine;
+    const conflict = repair.verifyCluster(leader?.clusterId);
+    if (conflict !== null) return this.#peer.endTerm({ reason: `this server ${conflict}`, reload: false });
+    const isEstablished = leader?.isEstablished ?? this.#vote.peerEpoch === epoch;
+    const reason = isEstablished ? "the repair can start" : "the leader is not established yet";
+    this.#peer.endTerm({ reason, reload: false, startsRepair: isEstablished });
   }
 
   /**

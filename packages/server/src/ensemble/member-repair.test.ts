@@ -73,8 +73,8 @@ describe("a damaged member keeps its files, copies the data and votes again", ()
       const damaged = dataFiles(member);
       await member.start();
       assert.equal(repairState(member), "repairing");
-      assertQuarantined(member, damaged);
       await ensemble.assertConverged({ allowErrorsFrom: member });
+      assertQuarantined(member, damaged);
       assert.deepEqual(member.peer.status().ensemble?.repair, { state: "none", recentAttempts: 1 });
       assert.equal(await member.read(MARKER), null);
       assert.match(await ensemble.fourLetterWord(member, "mntr"), /^zk_repair_attempts\t1$/m);
@@ -111,7 +111,7 @@ test("a write that only the leader and the damaged member had is not lost while 
     await damaged.powerFailure();
     await damaged.start();
   }
-  assert.match(damaged.logged("error").join("\n"), /cannot repair yet.*vivarium recover.*vivarium repair --undo/);
+  assert.match(damaged.logged("error").join("\n"), /cannot repair yet.*vivarium recover/);
   await leader.start();
   await ensemble.assertConverged({ allowErrorsFrom: damaged });
   await assertServes(ensemble, damaged, ["/acknowledged"]);
@@ -129,7 +129,8 @@ test("a member under repair does not help an elected leader to establish its epo
     return null;
   };
   await leader.start();
-  await restartDamaged(damaged);
+  await requestByOperator(ensemble, damaged);
+  await damaged.start();
   await ensemble.until(
     "the damaged member has connected to the leader",
     () => damaged.peer.status().ensemble?.masterId === leader.id,
@@ -352,11 +353,14 @@ test("an I/O error while reading the log fails the startup, and does not start a
   await ensemble.end();
 });
 
-test("when all members are damaged they wait, and undoing the repair restores every file", async () => {
+test("when all members are under repair they wait, and undoing the repair restores every file", async () => {
   const ensemble = await ensembleWithData();
   for (const member of ensemble.members) await member.stop();
   const intact = ensemble.members.map(dataFiles);
-  for (const member of ensemble.members) await restartDamaged(member);
+  for (const member of ensemble.members) {
+    await requestByOperator(ensemble, member);
+    await member.start();
+  }
   await ensemble.run(LONG_MS);
   assert.deepEqual(ensemble.members.map(repairState), ["repairing", "repairing", "repairing"]);
   for (const [index, member] of ensemble.members.entries()) {
@@ -364,7 +368,6 @@ test("when all members are damaged they wait, and undoing the repair restores ev
     const marker = await ensemble.clock.runUntil(readRepairMarker(member.disk, directories));
     assert.ok(marker !== null);
     await ensemble.clock.runUntil(undoRepair(member.disk, directories, marker, 0));
-    corrupt(member, /^snapshot\./); // Flips the same bits back.
     assert.deepEqual(dataFiles(member), intact[index]);
   }
   for (const member of ensemble.members) await member.start();
@@ -377,7 +380,9 @@ test("a member under repair does not vote even if its repair marker file is corr
   const ensemble = await ensembleWithData();
   const [leader, damaged, other] = roles(ensemble);
   await leader.kill();
-  await restartDamaged(damaged);
+  await damaged.stop();
+  await requestByOperator(ensemble, damaged);
+  await damaged.start();
   await damaged.kill();
   corrupt(damaged, /^repair$/);
   await damaged.start();

@@ -14,11 +14,13 @@ import {
   listLogs,
   listQuarantines,
   listSnapshots,
+  locateQuarantine,
   type Quarantine,
-  quarantineDirectories,
   quarantineFiles,
   type RepairMarker,
+  ROLLBACK_ADVICE,
   readClusterId,
+  readDigestAlarm,
   readEpochs,
   readRefusal,
   readRepairMarker,
@@ -49,6 +51,13 @@ export interface LoadedData {
   readonly needsSnapshot: boolean;
 }
 
+/** Damage that has been found, but not yet recorded in the marker. */
+interface PendingRepair extends Pick<RepairMarker, "reason" | "epochsLost"> {
+  /** The confirmed cluster ID of the damaged files, if any. */
+  readonly clusterId: string | undefined;
+  readonly minLeaderEpoch: number;
+}
+
 const NO_TRUSTED_DATA: LoadedData = { lastProcessedZxid: -1, needsSnapshot: false };
 
 /** How often a member that finds no leader to copy from logs a reminder for the operator. */
@@ -62,16 +71,22 @@ export function canPeersRepair(membership: Membership): boolean {
 /**
  * Manages a member without complete data, which is either being repaired from its peers or joining an existing cluster.
  *
- *   damage found ─► marker ─► files quarantined ─┐
- *   vivarium repair ─► marker ─► quarantined ────┼─► abstain ─► sync under an alias ─► epochs stored ─► marker removed
- *   empty, joinExistingCluster ─► marker ────────┘
+ *   damage found ─► wait for a leader ─► marker ─► files quarantined ─┐
+ *   vivarium repair ───────────────────► marker ─► files quarantined ─┼─► sync under an alias ─► marker removed
+ *   empty, joinExistingCluster ────────► marker ──────────────────────┘
  *
- * Invariant: while the marker file exists, this member casts no vote, connects to no leader under its own ID, and
- * serves no client. `RepairSync` in the zab module decides when the copy is complete.
+ * Invariants:
+ * - From the first of these steps to the last, this member casts no vote, connects to no leader under its own ID, and
+ *   serves no client. `RepairSync` in the zab module decides when the copy is complete.
+ * - A member that has found damage writes nothing until it has found an established leader of its cluster. The cause
+ *   may affect every member and may go away, as with a volume that is mounted late.
  */
 export class MemberRepair {
   readonly #options: MemberRepairOptions;
   #marker: RepairMarker | null = null;
+  #pending: PendingRepair | null = null;
+  /** Where the files from before this repair are, for the log. */
+  #quarantineLogFields: { quarantine?: string } = {};
   #quarantines: readonly Quarantine[] = [];
   readonly #corruptLogs = new Set<string>();
   /** The reason why this member did not copy from the last leader that it reached; null if there was no conflict. */
@@ -85,12 +100,16 @@ export class MemberRepair {
 
   /** Whether a repair or join is in progress, during which this member must not count towards any quorum. */
   get isActive(): boolean {
-    return this.#marker !== null;
+    return this.#marker !== null || this.isWaiting;
+  }
+
+  /** Whether this member has found damage, and leaves its files unchanged until {@link start} is called. */
+  get isWaiting(): boolean {
+    return this.#pending !== null;
   }
 
   get status(): RepairStatus {
-    const marker = this.#marker;
-    const state = marker === null ? "none" : marker.cause === "join" ? "joining" : "repairing";
+    const state = !this.isActive ? "none" : this.#marker?.cause === "join" ? "joining" : "repairing";
     return { state, recentAttempts: this.#recentAttempts };
   }
 
@@ -99,6 +118,12 @@ export class MemberRepair {
    */
   get explanation(): string | undefined {
     const marker = this.#marker;
+    if (this.#pending !== null) {
+      const { reason, minLeaderEpoch } = this.#pending;
+      const leader = `a leader of its cluster${minLeaderEpoch > 0 ? ` (epoch ${minLeaderEpoch} or later)` : ""}`;
+      const progress = this.#conflict ?? `is waiting for ${leader} to copy from. ${ROLLBACK_ADVICE.slice(0, -1)}`;
+      return `it is under repair (${reason}), has changed no file, and ${progress}`;
+    }
     if (marker === null) return undefined;
     if (this.#conflict !== null) return `it is under repair (${marker.reason}) and ${this.#conflict}`;
     const progress = this.#options.hasLeader()
@@ -110,7 +135,7 @@ export class MemberRepair {
   }
 
   /**
-   * Loads the data at startup. Resumes an unfinished repair, and starts one if the files are damaged.
+   * Loads the data at startup. Resumes an unfinished repair, and waits for a leader if the files are damaged.
    * @throws DamagedDataError if they are damaged and must not be repaired automatically
    * @throws StorageError
    */
@@ -119,7 +144,8 @@ export class MemberRepair {
     const { directories } = database.storage;
     this.#quarantines = await listQuarantines(environment.disk, directories);
     await this.#resume(await readRepairMarker(environment.disk, directories));
-    const loaded = await this.#loadOrStartRepair(async () => {
+    const loaded = await this.#loadOrWait(async () => {
+      if (this.isWaiting) return NO_TRUSTED_DATA;
       await checkForMissingFiles(environment.disk, directories, { mayBeEmpty: await this.#mayBeEmpty() });
       const data = await this.#load();
       if (this.isActive || !config.joinExistingCluster || !(await this.#isEmpty(data))) return data;
@@ -131,15 +157,31 @@ export class MemberRepair {
   }
 
   /**
-   * Reloads the data while the server runs, and starts a repair if the files are damaged.
+   * Reloads the data while the server runs, and waits for a leader if the files are damaged.
    *
    * @param damage the damage that the previous term detected, if any
    * @throws the same errors as {@link open}
    */
   async reload(damage?: DamagedDataError): Promise<LoadedData> {
-    const loaded = await this.#loadOrStartRepair(() => (damage === undefined ? this.#load() : Promise.reject(damage)));
+    const loaded = await this.#loadOrWait(() => (damage === undefined ? this.#load() : Promise.reject(damage)));
     this.#remindLater();
     return loaded;
+  }
+
+  /**
+   * Writes the marker and moves the damaged files to quarantine. Call it once an established leader has passed
+   * {@link minLeaderEpoch} and {@link verifyCluster}.
+   * @throws StorageError
+   */
+  async start(): Promise<void> {
+    const pending = this.#pending ?? unreachable("only a member that has found damage starts a repair");
+    await this.#quarantine(pending);
+    this.#pending = null;
+    this.#options.logger.error(
+      "damaged files were moved to quarantine; this member neither votes nor serves until it has copied the data from the leader. Check its disk",
+      { reason: pending.reason, ...this.#quarantineLogFields },
+    );
+    await this.#load();
   }
 
   /**
@@ -148,6 +190,7 @@ export class MemberRepair {
    * acceptedEpoch is preserved, but only matters once the member connects under its own ID.
    */
   get minLeaderEpoch(): number {
+    if (this.#pending !== null) return this.#pending.minLeaderEpoch;
     return this.#trustsEpochs ? this.#options.database.storage.epochs.currentEpoch : 0;
   }
 
@@ -159,13 +202,13 @@ export class MemberRepair {
    * @returns the reason not to copy from that leader, worded to follow "this server"; null if the member may copy
    */
   verifyCluster(cluster: ClusterId | undefined): string | null {
-    const localClusterId = this.#marker?.clusterId;
+    const localClusterId = (this.#marker ?? this.#pending)?.clusterId;
     // An unconfirmed ID is also compared if it has an origin, because its history then began elsewhere, for example in
     // a bootstrap that is still in progress.
     const isKnown = cluster !== undefined && (cluster.isConfirmed || cluster.origin !== null);
     this.#conflict =
       localClusterId !== undefined && isKnown && cluster.id !== localClusterId
-        ? `had cluster ID ${localClusterId}, but the leader's is ${cluster.id}, so it does not copy the leader's data. If that data is right, stop this server and run \`vivarium repair\` on it. Keep its quarantine, which may hold the only copy of some writes`
+        ? `had cluster ID ${localClusterId}, but the leader's is ${cluster.id}, so it does not copy the leader's data. If that data is right, stop this server and run \`vivarium repair\` on it. Keep its old files, which may hold the only copy of some writes`
         : null;
     return this.#conflict;
   }
@@ -192,6 +235,7 @@ export class MemberRepair {
     if (!this.#trustsEpochs && epochs.acceptedEpoch > epoch) await epochs.setAcceptedEpoch(epoch);
     await removeRepairMarker(environment.disk, directories);
     this.#marker = null;
+    this.#quarantineLogFields = {};
     this.#cancelReminder();
     const fields = { epoch, zxid: `0x${zxidHex(database.tree.lastProcessedZxid)}` };
     logger.info(cause === "join" ? "joined the existing cluster" : "repair finished", fields);
@@ -238,9 +282,11 @@ export class MemberRepair {
     }
     this.#marker = marker;
     const epochsLost = marker.epochsLost || (await areEpochsLost(environment.disk, directories));
-    if (marker.step === "quarantine" || epochsLost !== marker.epochsLost) {
-      await this.#quarantine({ cause: "damage", reason: marker.reason, epochsLost });
-    }
+    const { reason } = marker;
+    // Only an unreadable marker has this step without a name. Otherwise a leader or the operator has allowed the move.
+    if (marker.step === "quarantine" && marker.quarantine !== null) await this.#quarantine({ reason, epochsLost });
+    else if (marker.step === "quarantine" || epochsLost !== marker.epochsLost) return this.#wait(reason, epochsLost);
+    else await this.#locateQuarantine();
     if (marker.cause === "join") return;
     logger.warn("this member is under repair, and neither votes nor serves until it has copied the data", {
       reason: marker.reason,
@@ -289,23 +335,44 @@ export class MemberRepair {
     return this.isActive ? NO_TRUSTED_DATA : loaded;
   }
 
-  async #loadOrStartRepair(load: () => Promise<LoadedData>): Promise<LoadedData> {
-    const { environment, logger, database } = this.#options;
+  async #loadOrWait(load: () => Promise<LoadedData>): Promise<LoadedData> {
+    const { environment, database } = this.#options;
     try {
       return await load();
     } catch (error) {
       if (!(error instanceof DamagedDataError) || (await this.#predatesSnapshots())) throw error;
       const refusal = await this.#refusal();
-      if (refusal !== null) throw new DamagedDataError(error.damage, error.file, error.problem, refusal);
+      if (refusal !== null) {
+        const advice = error.damage === Damage.corrupt ? refusal : `${ROLLBACK_ADVICE} ${refusal}`;
+        throw new DamagedDataError(error.damage, error.file, error.problem, advice);
+      }
       const epochsLost =
         error.damage === Damage.epoch || (await areEpochsLost(environment.disk, database.storage.directories));
-      await this.#quarantine({ cause: "damage", reason: `${basename(error.file)}: ${error.problem}`, epochsLost });
-      logger.error(
-        "damaged files were moved to quarantine; this member neither votes nor serves until it has copied the data from the leader. Check its disk",
-        { file: error.file, problem: error.problem, ...this.#quarantineLogFields },
-      );
-      return this.#load();
+      await this.#wait(`${basename(error.file)}: ${error.problem}`, epochsLost, error.file);
+      return NO_TRUSTED_DATA;
     }
+  }
+
+  /** Stops using the files, and remembers what a leader must satisfy before they may be moved. */
+  async #wait(reason: string, epochsLost: boolean, file?: string): Promise<void> {
+    const { environment, logger, database } = this.#options;
+    const { disk } = environment;
+    const { directories } = database.storage;
+    await database.storage.freeze();
+    database.discardTree();
+    const { currentEpoch } = await readEpochs(disk, directories.snapshots);
+    const clusterId = clusterIdAt(await readClusterId(disk, directories.snapshots), currentEpoch);
+    const trustsEpochs = !epochsLost && (this.#marker === null || this.#trustsEpochs);
+    this.#pending = {
+      reason,
+      epochsLost,
+      clusterId: clusterId?.isConfirmed ? clusterId.id : undefined,
+      minLeaderEpoch: trustsEpochs ? currentEpoch : 0,
+    };
+    logger.error(
+      `the data is damaged or incomplete; this member neither votes nor serves, and changes no file until it finds a leader to copy from. ${ROLLBACK_ADVICE} See docs/operations/repair.md`,
+      { file: file ?? directories.snapshots, reason },
+    );
   }
 
   /**
@@ -333,8 +400,9 @@ export class MemberRepair {
     if (!canPeersRepair(membership)) {
       return `This member cannot be repaired from peers, because no quorum exists without it. ${filesUnchangedNote} Run \`vivarium recover\` on a member with intact files if there is one, or restore a backup into a new directory. See docs/operations/repair.md.`;
     }
-    const isRefused = (await readRefusal(environment.disk, database.storage.directories.snapshots)) !== null;
-    if (isRefused || database.digestAlarm.state === "quarantined") {
+    const { snapshots } = database.storage.directories;
+    const isRefused = (await readRefusal(environment.disk, snapshots)) !== null;
+    if (isRefused || (await readDigestAlarm(environment.disk, snapshots))?.state === "quarantined") {
       return `This member's data also differs from the ensemble's, so it is not repaired automatically. ${filesUnchangedNote} ${manualRepairHint}`;
     }
     if (!autoRepair)
@@ -352,32 +420,30 @@ export class MemberRepair {
     return automatic.filter(({ wallMs }) => wallMs >= sinceMs).length;
   }
 
-  async #quarantine(request: { cause: "damage"; reason: string; epochsLost: boolean }): Promise<void> {
+  async #quarantine(damage: { reason: string; epochsLost: boolean; clusterId?: string | undefined }): Promise<void> {
     const { disk, clock } = this.#options.environment;
-    const { storage, digestAlarm } = this.#options.database;
+    const { storage } = this.#options.database;
     const { directories } = storage;
-    await digestAlarm.saved();
-    const { currentEpoch } = await readEpochs(disk, directories.snapshots);
-    const localClusterId = clusterIdAt(await readClusterId(disk, directories.snapshots), currentEpoch);
-    const clusterId = localClusterId?.isConfirmed ? localClusterId.id : undefined;
-    const marker = await requestRepair(disk, directories, { ...request, clusterId, wallMs: clock.wallMs() });
+    const marker = await requestRepair(disk, directories, { ...damage, cause: "damage", wallMs: clock.wallMs() });
     this.#marker = marker;
     this.#marker = await storage.withFilesClosed(() => quarantineFiles(disk, directories, marker));
     this.#quarantines = await listQuarantines(disk, directories);
+    await this.#locateQuarantine();
   }
 
-  get #quarantineLogFields(): { quarantine?: string } {
+  async #locateQuarantine(): Promise<void> {
+    const { environment, database } = this.#options;
     const name = this.#marker?.original ?? this.#marker?.quarantine ?? null;
-    if (name === null) return {};
-    const { dataDir, dataLogDir } = quarantineDirectories(this.#options.database.storage.directories, name);
-    return { quarantine: [...new Set([dataDir, dataLogDir])].join(" and ") };
+    if (name === null) return;
+    const { dataDir, dataLogDir } = await locateQuarantine(environment.disk, database.storage.directories, name);
+    this.#quarantineLogFields = { quarantine: [...new Set([dataDir, dataLogDir])].join(" and ") };
   }
 
   #remindLater(delayMs = (this.#options.config.initLimit ?? 1) * this.#options.config.tickTimeMs): void {
     if (!this.isActive || this.#isClosed || this.#reminder !== null) return;
     const remind = (): void => {
       this.#reminder = null;
-      if (this.#options.hasLeader()) return this.#remindLater();
+      if (!this.isWaiting && this.#options.hasLeader()) return this.#remindLater();
       this.#remind();
       this.#remindLater(REMINDER_INTERVAL_MS);
     };
@@ -390,6 +456,12 @@ export class MemberRepair {
       return logger.error(
         `cannot repair: this server ${this.#conflict}. See docs/operations/repair.md`,
         this.#quarantineLogFields,
+      );
+    }
+    if (this.#pending !== null) {
+      return logger.error(
+        `cannot repair yet: no quorum of the other members has a leader that this member may copy from, so no file was changed. ${ROLLBACK_ADVICE} Otherwise start the other members. If too few have intact files, run \`vivarium recover\` on the one with the latest data, or restore a backup. See docs/operations/repair.md`,
+        { reason: this.#pending.reason },
       );
     }
     if (this.#marker?.cause === "join") {

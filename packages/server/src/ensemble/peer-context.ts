@@ -27,7 +27,7 @@ import type { ReplicationLimits } from "./replication-limits.ts";
 export interface PeerContext {
   readonly role: Role;
   /** Set if this term only copies the data for a repair or a join. The role is then observer, and no client is served. */
-  readonly repair: Pick<MemberRepair, "minLeaderEpoch" | "isLeaderCurrent" | "verifyCluster"> | null;
+  readonly repair: Pick<MemberRepair, "isWaiting" | "minLeaderEpoch" | "isLeaderCurrent" | "verifyCluster"> | null;
   readonly config: ServerConfig;
   readonly initLimit: number;
   readonly syncLimit: number;
@@ -117,6 +117,8 @@ export interface EndOfTerm {
   readonly successor?: number;
   /** Set if the term found that this server's files are damaged. */
   readonly damage?: DamagedDataError;
+  /** Set if a damaged member has found an established leader of its cluster, so that it may move its files. */
+  readonly startsRepair?: boolean;
   /** Set if the term has copied everything that a repair needs from the leader of this epoch. */
   readonly repairedInEpoch?: number;
 }

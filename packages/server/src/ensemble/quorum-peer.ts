@@ -504,10 +504,14 @@ export class QuorumPeer implements RunningServer {
     const { database } = this;
     const { damage, repairedInEpoch } = end;
     await term?.end();
-    const reload = end.reload || database.isTreeDiscarded;
+    const reload = !this.#repair.isWaiting && (end.reload || database.isTreeDiscarded);
     await this.#membershipApplier.logged();
     await database.quiesce();
     if (reload) await this.#identity.saved();
+    if (end.startsRepair) {
+      await this.#repair.start();
+      await this.#identity.load();
+    }
     if (reload) this.#hasNoTrustedData = (await this.#repair.reload(damage)).lastProcessedZxid < 0;
     else await this.#tail.applyTo(database.tree, this.#committedLog, this.#options.environment.clock);
     this.#tail.clear();

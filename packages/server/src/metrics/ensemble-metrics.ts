@@ -26,7 +26,7 @@ export const ensembleMetrics: readonly MetricDefinition[] = [
   gauge(
     "repair_in_progress",
     "",
-    "1 while this member is being repaired from its peers, otherwise 0.",
+    "1 while this member is being repaired from its peers, or is damaged and waits for a leader, otherwise 0.",
     ({ ensemble }) => {
       return ensemble && Number(ensemble.repair.state === "repairing");
     },

@@ -84,6 +84,7 @@ export class Database {
       dataLogDir: config.dataLogDir,
       holder: `vivarium server, port ${config.clientPort ?? config.secureClientPort}`,
       config: storageConfig(config),
+      checksEpochs: config.isDistributed,
       onFlushed: options.onFlushed,
       onFatal: (error) => options.onFatal("the transaction log cannot be written", error),
       onSynced: ({ tookMs, entries, waitedMs }) => {
@@ -218,8 +219,12 @@ export class Database {
     return loader.finish(parser.lastProcessedZxid);
   }
 
-  /** Rebuilds the tree from the files. @throws StorageError */
-  async load(): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
+  /** Rebuilds the tree from the files. If they are damaged, none is changed. @throws StorageError */
+  load(): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
+    return this.digestAlarm.saveOnSuccess(() => this.#load());
+  }
+
+  async #load(): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
     const { environment, logger, stats } = this.#options;
     const startMs = environment.clock.monotonicMs();
     let txnsMs = 0;

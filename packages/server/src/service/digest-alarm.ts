@@ -38,6 +38,8 @@ export class DigestAlarm {
   /** The latest zxid at which a digest differed. Only a match at this zxid or later can close the alarm. */
   #latestZxid: Zxid = -1;
   #saved: Promise<void> = Promise.resolve();
+  /** Set during `saveOnSuccess`. */
+  #deferred: { hasChanged: boolean } | null = null;
 
   constructor(options: DigestAlarmOptions) {
     this.#options = options;
@@ -109,9 +111,37 @@ export class DigestAlarm {
     return this.#saved;
   }
 
+  /**
+   * Runs `replay`, and writes the changes that it makes to the alarm only if it succeeds. A replay of damaged files
+   * must leave the directory as it was.
+   */
+  async saveOnSuccess<T>(replay: () => Promise<T>): Promise<T> {
+    await this.#saved;
+    const before = { record: this.#record, latestZxid: this.#latestZxid };
+    const deferred = { hasChanged: false };
+    this.#deferred = deferred;
+    let result: T;
+    try {
+      result = await replay();
+    } catch (error) {
+      this.#record = before.record;
+      this.#latestZxid = before.latestZxid;
+      throw error;
+    } finally {
+      this.#deferred = null;
+    }
+    if (deferred.hasChanged) this.#store(this.#record);
+    await this.#saved;
+    return result;
+  }
+
   #store(record: DigestAlarmRecord | null): void {
     const { disk, directory, onFatal } = this.#options;
     this.#record = record;
+    if (this.#deferred !== null) {
+      this.#deferred.hasChanged = true;
+      return;
+    }
     this.#saved = this.#saved
       // A state that was superseded while it waited is skipped, so an alarm that flaps cannot build up a backlog.
       .then(() => (this.#record === record ? writeDigestAlarm(disk, directory, record) : undefined))

@@ -18,6 +18,10 @@ export type Damage = (typeof Damage)[keyof typeof Damage];
 export const DAMAGE_ADVICE =
   "Keep these files: they may hold the only copy of some writes. In an ensemble with a healthy quorum, run `vivarium repair` on this member; otherwise restore a backup into a new directory.";
 
+/** The advice for data that ends too early. A late mount and a deliberate rollback look the same, so the harmless cause comes first. */
+export const ROLLBACK_ADVICE =
+  "First check that the volumes of dataDir and dataLogDir are mounted, and restart the server. If you replaced or deleted files on purpose (in an ensemble: on all members), stop every server and run `vivarium repair zoo.cfg --accept-data` on each.";
+
 /**
  * The files could be read, but their content is damaged or incomplete. Any other {@link StorageError} is a problem of
  * I/O, permissions or configuration, and does not imply damage.

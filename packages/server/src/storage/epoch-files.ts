@@ -34,6 +34,18 @@ export class EpochFiles {
   #acceptedEpoch = 0;
   /** Resolves when all requested writes have finished or failed. Writes run one at a time, in request order. */
   #written: Promise<unknown> = Promise.resolve();
+  #isReadOnly = false;
+
+  /**
+   * Performs the checks of {@link load} without writing anything.
+   * @param recorded the epochs in the watermark file, if there is one
+   * @throws DamagedDataError
+   */
+  static check(disk: Disk, directory: string, lastZxid: Zxid, recorded: Epochs | null): Promise<void> {
+    const files = new EpochFiles(disk, directory);
+    files.#isReadOnly = true;
+    return files.load(lastZxid, recorded);
+  }
 
   /** @param directory the version-2 directory of dataDir */
   constructor(disk: Disk, directory: string, record?: EpochRecord) {
@@ -54,9 +66,9 @@ export class EpochFiles {
    * Reads and validates both files. A missing file is created from `lastZxid` and the {@link EpochRecord}.
    * @throws DamagedDataError
    */
-  async load(lastZxid: Zxid): Promise<void> {
+  async load(lastZxid: Zxid, recorded = this.#record?.epochs ?? null): Promise<void> {
     const lastEpoch = zxidEpoch(Math.max(lastZxid, 0));
-    const { currentEpoch = 0, acceptedEpoch = 0 } = this.#record?.epochs ?? {};
+    const { currentEpoch = 0, acceptedEpoch = 0 } = recorded ?? {};
     this.#currentEpoch =
       (await this.#read("currentEpoch")) ?? (await this.#write("currentEpoch", Math.max(lastEpoch, currentEpoch)));
     this.#acceptedEpoch =
@@ -124,6 +136,7 @@ export class EpochFiles {
 
   async #write(name: keyof Epochs, epoch: number): Promise<number> {
     invariant(Number.isInteger(epoch) && epoch >= 0 && epoch <= MAX_EPOCH, "only a valid epoch is made durable");
+    if (this.#isReadOnly) return epoch;
     const writing = this.#written.then(async () => {
       await this.#record?.epochIntended(name, epoch);
       await writeFileAtomically(this.#disk, join(this.#directory, name), String(epoch));

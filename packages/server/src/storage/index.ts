@@ -1,7 +1,14 @@
 /** Storage: transaction log, snapshots, epoch files and recovery, in Apache ZooKeeper's file formats. */
 export { adler32 } from "./adler32.ts";
 export { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
-export { DAMAGE_ADVICE, Damage, DamagedDataError, type LogGap, LogGapError } from "./damaged-data-error.ts";
+export {
+  DAMAGE_ADVICE,
+  Damage,
+  DamagedDataError,
+  type LogGap,
+  LogGapError,
+  ROLLBACK_ADVICE,
+} from "./damaged-data-error.ts";
 export { DataDirectories } from "./data-directories.ts";
 export {
   DIGEST_ALARM_FILE,
@@ -55,6 +62,7 @@ export {
 export { deleteFiles, findPurgeable, MIN_SNAP_RETAIN_COUNT } from "./purge.ts";
 export {
   listQuarantines,
+  locateQuarantine,
   QUARANTINE_DIRECTORY,
   type Quarantine,
   quarantineDirectories,

@@ -7,7 +7,7 @@
  */
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { DAMAGE_ADVICE, Damage, DamagedDataError } from "./damaged-data-error.ts";
+import { DAMAGE_ADVICE, Damage, DamagedDataError, ROLLBACK_ADVICE } from "./damaged-data-error.ts";
 import type { LogContinuity, LogEnd } from "./log-continuity.ts";
 import { type LogFileEnd, scanFile } from "./log-file-scanner.ts";
 import { storageErrorFrom } from "./storage-error.ts";
@@ -131,7 +131,7 @@ export function damageAtEnd(continuity: LogContinuity, ending: LogEnding): Damag
 }
 
 /** The advice for a log that ends early without unreadable bytes. An operator's manual changes can also cause that. */
-const SHORTENED_ADVICE = `${DAMAGE_ADVICE} If you deleted or replaced files on purpose, or copied them from a running server, move vivarium.watermark out of each version-2 directory: the server then starts without the missing transactions.`;
+const SHORTENED_ADVICE = `${ROLLBACK_ADVICE} ${DAMAGE_ADVICE}`;
 
 /**
  * Whether the damage lies below the watermark and is followed by transactions that exist nowhere else. A snapshot can

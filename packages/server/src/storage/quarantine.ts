@@ -3,17 +3,21 @@
  *
  *   marker (step "quarantine") ─► files move to quarantine/NAME/version-2 ─► marker (step "sync")
  *
- * A quarantine directory has the layout of a data directory, so the file tools can read it. Logs stay on their own disk,
- * in `dataLogDir/quarantine/NAME`. Every step can be repeated, so a crash at any point is resumed from the marker.
+ * A quarantine directory has the layout of a data directory, so the file tools can read it. Files stay on their own file
+ * system, so that moving them needs no free space: logs go to `dataLogDir/quarantine/NAME`. If `version-2` is itself a
+ * mount point or a link to another file system, `quarantine` is inside it, where Apache ignores it because of its name.
+ *
+ * Every step can be repeated, so a crash at any point is resumed from the marker.
  * The caller must hold the locks of the directories and must have no log open.
  */
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { unreachable } from "@vivarium/core/base";
 import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { DataDirectories } from "./data-directories.ts";
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, resetDamagedEpochFiles } from "./epoch-damage.ts";
-import { namesIn } from "./file-names.ts";
+import { fileChunks } from "./file-chunks.ts";
+import { namesIn, VERSION_DIRECTORY } from "./file-names.ts";
 import {
   REPAIR_MARKER_FILE,
   type RepairMarker,
@@ -43,10 +47,13 @@ export interface Quarantine {
 const QUARANTINE_NAME = /^(\d+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(damage|operator|undo)$/;
 
 /** The quarantine directories of a member, oldest first. @throws StorageError */
-export async function listQuarantines(disk: Disk, { dataDir }: DataDirectories): Promise<Quarantine[]> {
-  const root = join(dataDir, QUARANTINE_DIRECTORY);
+export async function listQuarantines(disk: Disk, { dataDir, snapshots }: DataDirectories): Promise<Quarantine[]> {
+  const names: string[] = [];
+  for (const root of [dataDir, snapshots].map((parent) => join(parent, QUARANTINE_DIRECTORY))) {
+    if (await exists(disk, root)) names.push(...(await namesIn(disk, root)));
+  }
   const quarantines: Quarantine[] = [];
-  for (const name of (await exists(disk, root)) ? await namesIn(disk, root) : []) {
+  for (const name of new Set(names)) {
     const [, sequence, year, month, day, hour, minute, second, kind] = QUARANTINE_NAME.exec(name) ?? [];
     if (kind === undefined) continue;
     const wallMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
@@ -55,12 +62,35 @@ export async function listQuarantines(disk: Disk, { dataDir }: DataDirectories):
   return quarantines.sort((a, b) => a.sequence - b.sequence);
 }
 
-/** Returns the directories of the named quarantine. */
+/** Returns the directories of the named quarantine if it is beside `version-2`. See also {@link locateQuarantine}. */
 export function quarantineDirectories({ dataDir, dataLogDir }: DataDirectories, name: string): DataDirectories {
   return new DataDirectories({
     dataDir: join(dataDir, QUARANTINE_DIRECTORY, name),
     dataLogDir: join(dataLogDir, QUARANTINE_DIRECTORY, name),
   });
+}
+
+/** Returns the directories of an existing quarantine, each either beside or inside `version-2`. @throws StorageError */
+export async function locateQuarantine(
+  disk: Disk,
+  directories: DataDirectories,
+  name: string,
+): Promise<DataDirectories> {
+  const beside = quarantineDirectories(directories, name);
+  const locate = async (directory: string): Promise<string | null> => {
+    const { inside } = placesOf(directory, name);
+    return (await exists(disk, inside)) ? dirname(inside) : null;
+  };
+  return new DataDirectories({
+    dataDir: (await locate(directories.snapshots)) ?? beside.dataDir,
+    dataLogDir: (await locate(directories.logs)) ?? beside.dataLogDir,
+  });
+}
+
+/** The two directories in which a quarantine can keep the files of one `version-2` directory. */
+function placesOf(directory: string, name: string): { beside: string; inside: string } {
+  const under = (parent: string): string => join(parent, QUARANTINE_DIRECTORY, name, VERSION_DIRECTORY);
+  return { beside: under(dirname(directory)), inside: under(directory) };
 }
 
 export interface RepairRequest {
@@ -112,9 +142,11 @@ export async function quarantineFiles(
   directories: DataDirectories,
   marker: RepairMarker,
 ): Promise<RepairMarker> {
-  const target = quarantineDirectories(directories, marker.quarantine ?? unreachable("a quarantine is named first"));
-  await createQuarantine(disk, target);
-  await moveFiles(disk, directories, target, EPOCH_FILES);
+  const target = await moveToQuarantine(
+    disk,
+    directories,
+    marker.quarantine ?? unreachable("a quarantine is named first"),
+  );
   for (const name of EPOCH_FILES) {
     const original = join(directories.snapshots, name);
     const copy = join(target.snapshots, name);
@@ -139,21 +171,24 @@ export async function undoRepair(
   marker: RepairMarker,
   wallMs: number,
 ): Promise<void> {
-  const original = quarantineDirectories(directories, marker.original ?? unreachable("there are files to move back"));
+  const name = marker.original ?? unreachable("there are files to move back");
   if (marker.step === "quarantine") await quarantineFiles(disk, directories, marker);
+  const original = await locateQuarantine(disk, directories, name);
   for (const directory of [original.snapshots, original.logs]) {
     if (await exists(disk, directory)) continue;
     const advice = "Put that directory back, or let the member finish its repair. Nothing was changed.";
     throw new StorageError(directory, "the quarantine with the files from before the repair is missing", advice);
   }
   if (marker.step !== "undo") {
-    const partial = quarantineDirectories(directories, await nextName(disk, directories, "undo", wallMs));
-    await createQuarantine(disk, partial);
     // The epoch files stay until their copies replace them: a crash must not leave the directory without them.
-    await moveFiles(disk, directories, partial, EPOCH_FILES);
+    await moveToQuarantine(disk, directories, await nextName(disk, directories, "undo", wallMs));
     await writeRepairMarker(disk, directories, { ...marker, step: "undo" });
   }
-  await moveFiles(disk, original, directories, []);
+  for (const directory of new Set([directories.snapshots, directories.logs])) {
+    for (const place of Object.values(placesOf(directory, name))) {
+      if (await exists(disk, place)) await moveDirectoryContent(disk, place, directory, { mayCopy: true });
+    }
+  }
   await removeRepairMarker(disk, directories);
 }
 
@@ -168,34 +203,63 @@ async function nextName(
   return `${sequence}-${time}-${kind}`;
 }
 
-async function createQuarantine(disk: Disk, { snapshots, logs }: DataDirectories): Promise<void> {
-  for (const directory of new Set([snapshots, logs])) {
-    try {
-      await disk.makeDirectory(directory);
-      // Up to three names are new (quarantine, NAME and version-2), and each must be durable in its parent.
-      for (const parent of ["..", "../..", "../../.."]) await disk.syncDirectory(join(directory, parent));
-    } catch (error) {
-      throw storageErrorFrom(error, directory, "creating the quarantine directory");
+/** Moves every file except the epoch files and the marker. @returns the directories that now hold the files */
+async function moveToQuarantine(disk: Disk, directories: DataDirectories, name: string): Promise<DataDirectories> {
+  const except = [...EPOCH_FILES, REPAIR_MARKER_FILE, `${REPAIR_MARKER_FILE}.tmp`];
+  for (const directory of new Set([directories.snapshots, directories.logs])) {
+    const { beside, inside } = placesOf(directory, name);
+    const moveTo = async (place: string): Promise<void> => {
+      await createQuarantine(disk, place);
+      await moveDirectoryContent(disk, directory, place, { except: directory === directories.snapshots ? except : [] });
+    };
+    if (!(await exists(disk, inside))) {
+      // Only a rename reveals a mount point: a bind mount has the device number of its source.
+      const failure = await moveTo(beside).then(
+        () => null,
+        (error: Error) => error,
+      );
+      if (failure === null) continue;
+      if (!isCrossDevice(failure.cause)) throw failure;
     }
+    await moveTo(inside);
+    await removeIfEmpty(disk, [beside, dirname(beside), dirname(dirname(beside))]);
+  }
+  return locateQuarantine(disk, directories, name);
+}
+
+const isCrossDevice = (error: unknown): boolean => (error as { code?: string } | undefined)?.code === "EXDEV";
+
+async function createQuarantine(disk: Disk, directory: string): Promise<void> {
+  try {
+    await disk.makeDirectory(directory);
+    // Up to three names are new (quarantine, NAME and version-2), and each must be durable in its parent.
+    for (const parent of ["..", "../..", "../../.."]) await disk.syncDirectory(join(directory, parent));
+  } catch (error) {
+    throw storageErrorFrom(error, directory, "creating the quarantine directory");
   }
 }
 
-async function moveFiles(
-  disk: Disk,
-  from: DataDirectories,
-  to: DataDirectories,
-  except: readonly string[],
-): Promise<void> {
-  const excludedNames = [...except, REPAIR_MARKER_FILE, `${REPAIR_MARKER_FILE}.tmp`];
-  await moveDirectoryContent(disk, from.snapshots, to.snapshots, excludedNames);
-  if (from.logs !== from.snapshots) await moveDirectoryContent(disk, from.logs, to.logs, []);
+async function removeIfEmpty(disk: Disk, directories: readonly string[]): Promise<void> {
+  for (const directory of directories) {
+    if (!(await exists(disk, directory)) || (await namesIn(disk, directory)).length > 0) continue;
+    await disk.removeDirectory(directory).catch((error) => {
+      throw storageErrorFrom(error, directory, "removing the unused quarantine directory");
+    });
+  }
 }
 
-async function moveDirectoryContent(disk: Disk, from: string, to: string, except: readonly string[]): Promise<void> {
+/** @param options.mayCopy whether a file is copied and then deleted if `to` is on another file system */
+async function moveDirectoryContent(
+  disk: Disk,
+  from: string,
+  to: string,
+  { except = [], mayCopy = false }: { except?: readonly string[]; mayCopy?: boolean },
+): Promise<void> {
   try {
     for (const name of (await disk.readDirectory(from)).sort()) {
       if (except.includes(name) || (await disk.stat(join(from, name)))?.kind !== "file") continue;
       await disk.rename(join(from, name), join(to, name)).catch(async (error) => {
+        if (mayCopy && isCrossDevice(error)) return moveByCopying(disk, join(from, name), join(to, name));
         // A file that was deleted in the meantime needs no move.
         if (error?.code !== "ENOENT" || (await disk.stat(join(from, name))) !== null) throw error;
       });
@@ -205,6 +269,31 @@ async function moveDirectoryContent(disk: Disk, from: string, to: string, except
   } catch (error) {
     throw storageErrorFrom(error, from, `moving its files to ${to}`);
   }
+}
+
+/** The source is deleted only after the copy is durable under its final name. */
+async function moveByCopying(disk: Disk, from: string, to: string): Promise<void> {
+  // Apache would take a name such as `log.1.tmp` for a log.
+  const unfinished = join(dirname(to), "undo.tmp");
+  const source = await disk.open(from, "read");
+  try {
+    const copy = await disk.open(unfinished, "create", { like: from });
+    try {
+      let position = 0;
+      for await (const chunk of fileChunks(source)) {
+        await copy.write(chunk, position);
+        position += chunk.length;
+      }
+      await copy.datasync();
+    } finally {
+      await copy.close();
+    }
+  } finally {
+    await source.close();
+  }
+  await disk.rename(unfinished, to);
+  await disk.syncDirectory(dirname(to));
+  await disk.unlink(from);
 }
 
 async function exists(disk: Disk, path: string): Promise<boolean> {

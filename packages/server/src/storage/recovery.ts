@@ -21,7 +21,7 @@ import {
 import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
-import { readEpochs } from "./epoch-files.ts";
+import { EpochFiles, readEpochs } from "./epoch-files.ts";
 import { listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import { damageAtEnd, type TornTail, tailText } from "./log-tail.ts";
@@ -60,6 +60,8 @@ export interface CheckOptions<State> {
   trustEmptySnapshot?: boolean;
   /** `db.autocreate`: a server without any file may start with an empty state that counts as up to date. Default true. */
   dbAutoCreate?: boolean;
+  /** Whether the epoch files are checked too, as an ensemble member requires. Default false. */
+  checksEpochs?: boolean;
   onWarning(message: string): void;
   onProgress?: OnRecoveryProgress | undefined;
 }
@@ -199,6 +201,7 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
     );
   }
   const lastProcessedZxid = Math.max(scan.last, mayBeEmpty || dbAutoCreate || trustEmptySnapshot ? 0 : -1);
+  if (options.checksEpochs) await EpochFiles.check(disk, directories.snapshots, scan.last, continuity.watermark);
   const recovered = {
     state,
     lastProcessedZxid,

@@ -32,6 +32,8 @@ export interface StorageOptions {
    */
   holder: string;
   config?: Partial<StorageConfig>;
+  /** Whether recovery checks the epoch files before it changes anything. Default: false. */
+  checksEpochs?: boolean;
   /** Called once per commit group. All entries up to `zxid` now survive a power failure. */
   onFlushed(zxid: Zxid): void;
   /** Called once per fsync of the log. */
@@ -81,6 +83,8 @@ export class Storage {
   /** True while `replace` writes its snapshot, which may be the only copy of the state on disk. */
   #isReplacing = false;
   #purgeTimer: Timer | null = null;
+  /** True from `freeze` until the next successful recovery. */
+  #isFrozen = false;
   #closed = false;
 
   /**
@@ -151,7 +155,9 @@ export class Storage {
       state,
       onWarning,
       onProgress,
+      checksEpochs: this.#options.checksEpochs ?? false,
     });
+    this.#isFrozen = false;
     await this.#watermark.start(watermark);
     this.#last = recovered.lastProcessedZxid;
     this.#durableBase = recovered.lastProcessedZxid;
@@ -228,6 +234,7 @@ export class Storage {
    * @throws StorageError
    */
   takeSnapshot(source: SnapshotSource): Promise<SnapshotFile | null> {
+    invariant(!this.#isFrozen, "no snapshot is written beside damaged files");
     if (this.#snapshot !== null) {
       source.close();
       return this.#snapshot.file;
@@ -367,8 +374,15 @@ export class Storage {
     return result;
   }
 
+  /** Closes the files and suspends purging until `recover` succeeds, so that damaged files stay as they are. */
+  freeze(): Promise<void> {
+    this.#isFrozen = true;
+    return this.withFilesClosed(async () => {});
+  }
+
   /** Deletes old snapshots and logs now. @returns the deleted files. */
   purge(): Promise<string[]> {
+    if (this.#isFrozen) return Promise.resolve([]);
     return purge(this.#options.disk, this.directories, this.#config.snapRetainCount);
   }
 

@@ -72,9 +72,10 @@ test("one of three members serves every acknowledged write after any block or fi
     member.disk.setContent(path, content);
     const damaged = dataFiles(member);
     await member.start();
-    if (repairState(member) === "repairing") {
+    const isRepaired = repairState(member) === "repairing";
+    if (isRepaired) {
       outcomes.repaired++;
-      assertQuarantined(member, damaged, title);
+      assert.deepEqual(dataFiles(member), damaged, title);
       assert.match(member.peer.status().outOfService ?? "", /under repair/, title);
     } else {
       // The member is allowed to vote, so it must already have every write before the other members start.
@@ -85,6 +86,7 @@ test("one of three members serves every acknowledged write after any block or fi
     try {
       for (const other of others) await other.start();
       await ensemble.assertConverged({ allowErrorsFrom: member });
+      if (isRepaired) assertQuarantined(member, damaged);
       await assertServes(ensemble, member, paths.slice(-1));
     } catch (cause) {
       throw new Error(title, { cause });

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { create, exists } from "@vivarium/test-support";
-import { WATERMARK_FILE } from "../../storage/index.ts";
 import { Ensemble, type EnsembleOptions } from "./ensemble.ts";
 import type { Member } from "./member.ts";
 
@@ -44,11 +43,7 @@ export function quarantinedFiles(member: Member): Map<string, Uint8Array> {
 
 /** Asserts that the first quarantine holds exactly these files. */
 export function assertQuarantined(member: Member, files: ReadonlyMap<string, Uint8Array>, message?: string): void {
-  // Startup rewrites the watermark file, which records how far the log reaches, before it checks the epoch files. Only
-  // the name of that file is compared.
-  const comparable = (all: typeof files) =>
-    new Map([...all].map(([path, content]) => [path, basename(path) === WATERMARK_FILE ? null : content]));
-  assert.deepEqual(comparable(quarantinedFiles(member)), comparable(files), message);
+  assert.deepEqual(quarantinedFiles(member), files, message);
 }
 
 function pathsOf(member: Member, name: RegExp): string[] {
@@ -69,6 +64,12 @@ export function corrupt(member: Member, name: RegExp): void {
 
 export function remove(member: Member, name: RegExp): void {
   for (const path of pathsOf(member, name)) member.disk.setContent(path, null);
+}
+
+/** Makes `files` the only content of the member's `version-2` directories. */
+export function putBack(member: Member, files: ReadonlyMap<string, Uint8Array>): void {
+  for (const path of dataFiles(member).keys()) member.disk.setContent(path, null);
+  for (const [path, content] of files) member.disk.setContent(path, content);
 }
 
 /** Stops the member, makes its snapshots unreadable, and starts it again. */
