@@ -40,6 +40,7 @@ const layers = {
       "service",
       "traffic",
     ],
+    rollback: ["config", "zab", "storage", "data-files", "service", "ensemble"],
     admin: ["config", "tls", "storage", "data-files", "service", "traffic"],
   },
   "packages/recipes": { caches: [] },

@@ -289,7 +289,12 @@ function defineRecoveryCommands(root: LazyCommand): void {
     .argument("<zoo.cfg>", "Configuration file of the stopped member")
     .option("--yes", yes)
     .option("--undo", "Cancel an unfinished repair and restore the member's old files from the quarantine directory")
-    .epilog({ examples: ["vivarium repair zoo.cfg --yes"], exitCodes, page: "operations/repair" })
+    .option("--accept-data", "After a deliberate rollback of all servers, keep the files and give up the later writes")
+    .epilog({
+      examples: ["vivarium repair zoo.cfg --yes", "vivarium repair zoo.cfg --accept-data"],
+      exitCodes,
+      page: "operations/repair",
+    })
     .handler(async () => (await import("../commands/members/repair-command.ts")).repairCommand);
   root
     .command("recover")

@@ -40,7 +40,7 @@ const FIELDS = {
   clusterId: { tag: 1, codec: ClusterId },
   /**
    * From a learner: the values that it will send in ACKEPOCH, so that the leader can check them before choosing the
-   * epoch.
+   * epoch. In the reply to `wantsReply`: how far the sender's data reaches, even if it abstains.
    */
   history: { tag: 2, codec: record({ currentEpoch: int, lastZxid: number }) },
   /** From a learner: a permanent refusal that it received from an earlier leader. */

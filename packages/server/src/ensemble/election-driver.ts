@@ -49,6 +49,8 @@ export interface ElectionDriverOptions {
   readonly membership: Membership;
   /** Returns this server's current state, against which incoming votes are screened. */
   voter(): Voter;
+  /** Returns how far this server's data reaches, even if it abstains; undefined if it cannot tell. */
+  history(): History | undefined;
   elected(state: Exclude<ServerState, 0>, vote: Vote): void;
 }
 
@@ -79,6 +81,9 @@ export class ElectionDriver {
   readonly #withoutExtensions = new Set<number>();
   /** The voters whose next notification from this server asks for a reply. */
   readonly #polled = new Set<number>();
+  readonly #history: () => History | undefined;
+  /** The server whose request for a reply is being answered. See `surveyMembers`. */
+  #askingServer: number | null = null;
   #upgradePollTimer: Timer | null = null;
 
   constructor({
@@ -89,6 +94,7 @@ export class ElectionDriver {
     settings,
     membership,
     voter,
+    history,
     elected,
   }: ElectionDriverOptions) {
     this.#config = config;
@@ -96,6 +102,7 @@ export class ElectionDriver {
     this.#elected = elected;
     this.#membership = membership;
     this.#voter = voter;
+    this.#history = history;
     this.#now = () => environment.clock.monotonicMs();
     // How long a declined vote is ignored: long enough for that leader to time out, and for another leader to be
     // established.
@@ -309,7 +316,10 @@ export class ElectionDriver {
     this.#scheduleUpgradePoll();
     this.#driver.input({ type: "notification", from, ...screened });
     // This reply cannot ask for another one, because its recipient has now answered.
-    if (notification.extension?.wantsReply) this.#driver.input({ type: "announce", to: from });
+    if (!notification.extension?.wantsReply) return;
+    this.#askingServer = from;
+    this.#driver.input({ type: "announce", to: from });
+    this.#askingServer = null;
   }
 
   #notify(to: number, notification: Notification): void {
@@ -317,6 +327,7 @@ export class ElectionDriver {
       capabilities: ownCapabilities(this.#config.extensionsEnabled),
       clusterId: this.#voter().clusterId ?? undefined,
       serverId: this.#membership.id,
+      history: to === this.#askingServer ? this.#history() : undefined,
       wantsReply: this.#polled.delete(to) || this.unreachedVoters?.includes(to) || undefined,
     };
     this.#transport.send(to, encodeNotification({ ...notification, extension }));

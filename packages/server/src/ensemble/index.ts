@@ -9,4 +9,5 @@ export {
   type StartServerOptions,
   startServer,
   startServerWithRules,
+  withTls,
 } from "./start-server.ts";

@@ -11,6 +11,7 @@ import {
   Damage,
   DamagedDataError,
   hasNoData,
+  lastStoredZxid,
   listLogs,
   listQuarantines,
   listSnapshots,
@@ -56,6 +57,8 @@ interface PendingRepair extends Pick<RepairMarker, "reason" | "epochsLost"> {
   /** The confirmed cluster ID of the damaged files, if any. */
   readonly clusterId: string | undefined;
   readonly minLeaderEpoch: number;
+  /** The latest transaction that the damaged files still hold. */
+  readonly lastZxid: Zxid;
 }
 
 const NO_TRUSTED_DATA: LoadedData = { lastProcessedZxid: -1, needsSnapshot: false };
@@ -106,6 +109,12 @@ export class MemberRepair {
   /** Whether this member has found damage, and leaves its files unchanged until {@link start} is called. */
   get isWaiting(): boolean {
     return this.#pending !== null;
+  }
+
+  /** How far this member's files reach while {@link isActive}; undefined if they are in quarantine. */
+  get storedZxid(): Zxid | undefined {
+    if (this.#marker === null) return this.#pending?.lastZxid;
+    return this.#marker.cause === "join" ? 0 : undefined;
   }
 
   get status(): RepairStatus {
@@ -368,6 +377,7 @@ export class MemberRepair {
       epochsLost,
       clusterId: clusterId?.isConfirmed ? clusterId.id : undefined,
       minLeaderEpoch: trustsEpochs ? currentEpoch : 0,
+      lastZxid: await lastStoredZxid(disk, directories),
     };
     logger.error(
       `the data is damaged or incomplete; this member neither votes nor serves, and changes no file until it finds a leader to copy from. ${ROLLBACK_ADVICE} See docs/operations/repair.md`,

@@ -152,6 +152,12 @@ export class QuorumPeer implements RunningServer {
         lastZxid: this.#committedLog.last,
         maxEpoch: this.#identity.maxEpoch(),
       }),
+      history: () => {
+        const lastZxid = this.#repair.isActive ? this.#repair.storedZxid : this.#committedLog.last;
+        return lastZxid === undefined
+          ? undefined
+          : { currentEpoch: this.database.storage.epochs.currentEpoch, lastZxid };
+      },
       elected: (state, vote) => this.#onElected(state, vote),
     });
     this.#membershipApplier = new MembershipApplier({

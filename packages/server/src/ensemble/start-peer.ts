@@ -7,6 +7,8 @@ import { ensembleSettings } from "./ensemble-settings.ts";
 import { canPeersRepair } from "./member-repair.ts";
 import { QuorumPeer } from "./quorum-peer.ts";
 
+export { surveyMembers } from "./member-survey.ts";
+
 /** Creates a QuorumPeer without starting it. @throws ConfigError */
 export function newPeer(options: StandaloneServerOptions, rules: Partial<Rules> = {}): QuorumPeer {
   const { config } = options;

@@ -145,7 +145,7 @@ async function withIoThreads({ config, logger, environment }: StartServerOptions
 /**
  * Adds TLS handshakes to the environment if the configuration enables TLS. The TLS code is only loaded in that case.
  */
-async function withTls(
+export async function withTls(
   config: ServerConfig,
   logger: Logger,
   environment: ServerEnvironment,

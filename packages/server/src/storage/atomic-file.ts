@@ -33,6 +33,17 @@ export async function writeFileAtomically(
   }
 }
 
+/** Removes a file durably. Does nothing if it does not exist. @throws StorageError */
+export async function removeFile(disk: Disk, path: string): Promise<void> {
+  try {
+    if ((await disk.stat(path)) === null) return;
+    await disk.unlink(path);
+    await disk.syncDirectory(dirname(path));
+  } catch (error) {
+    throw storageErrorFrom(error, path, "removing");
+  }
+}
+
 /** Reads a file as Latin-1 (one character per byte). Returns null if it does not exist. */
 export async function readSmallFile(disk: Disk, path: string): Promise<string | null> {
   try {

@@ -5,6 +5,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
+import type { Epochs } from "./epoch-files.ts";
 import { listLogs, listSnapshots } from "./file-names.ts";
 import type { VersionDirectories } from "./watermark-file.ts";
 
@@ -79,15 +80,25 @@ export async function checkForMissingFiles(
  */
 export async function checkEpochFiles(disk: Disk, directories: VersionDirectories, lastZxid: Zxid): Promise<void> {
   await checkForMissingFiles(disk, directories, { mayBeEmpty: false });
-  const { current, accepted } = await readStoredEpochs(disk, directories.snapshots);
-  const damage = (name: string, problem: string) =>
-    new DamagedDataError(Damage.epoch, join(directories.snapshots, name), problem);
-  if (current === "invalid") throw damage(CURRENT_EPOCH_FILE, "it does not hold a decimal number");
-  if (accepted === "invalid") throw damage(ACCEPTED_EPOCH_FILE, "it does not hold a decimal number");
+  const { current, accepted } = await readParsableEpochs(disk, directories.snapshots);
   const reached = Math.max(orZero(current), zxidEpoch(Math.max(lastZxid, 0)));
   if (accepted !== "missing" && accepted < reached) {
-    throw damage(ACCEPTED_EPOCH_FILE, `it says ${accepted}, but this member has reached epoch ${reached}`);
+    const problem = `it says ${accepted}, but this member has reached epoch ${reached}`;
+    throw new DamagedDataError(Damage.epoch, join(directories.snapshots, ACCEPTED_EPOCH_FILE), problem);
   }
+}
+
+async function readParsableEpochs(disk: Disk, directory: string) {
+  const { current, accepted } = await readStoredEpochs(disk, directory);
+  if (current !== "invalid" && accepted !== "invalid") return { current, accepted };
+  const name = current === "invalid" ? CURRENT_EPOCH_FILE : ACCEPTED_EPOCH_FILE;
+  throw new DamagedDataError(Damage.epoch, join(directory, name), "it does not hold a decimal number");
+}
+
+/** The values in the epoch files; 0 for a missing file. @throws DamagedDataError if one is invalid */
+export async function readValidEpochs(disk: Disk, directory: string): Promise<Epochs> {
+  const { current, accepted } = await readParsableEpochs(disk, directory);
+  return { currentEpoch: orZero(current), acceptedEpoch: orZero(accepted) };
 }
 
 /** Makes both epoch files readable and consistent. No readable value is lowered. @throws StorageError */

@@ -8,8 +8,7 @@ import { join } from "node:path";
 import type { ClusterId, TxnMark, Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { adler32 } from "./adler32.ts";
-import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
-import { storageErrorFrom } from "./storage-error.ts";
+import { readSmallFile, removeFile, writeFileAtomically } from "./atomic-file.ts";
 
 export const CLUSTER_ID_FILE = "clusterId";
 const REFUSAL_FILE = "historyRefused";
@@ -64,15 +63,8 @@ export function writeRefusal(disk: Disk, directory: string, refusal: StoredRefus
 }
 
 /** @throws StorageError */
-export async function removeRefusal(disk: Disk, directory: string): Promise<void> {
-  const path = join(directory, REFUSAL_FILE);
-  try {
-    if ((await disk.stat(path)) === null) return;
-    await disk.unlink(path);
-    await disk.syncDirectory(directory);
-  } catch (error) {
-    throw storageErrorFrom(error, path, "removing");
-  }
+export function removeRefusal(disk: Disk, directory: string): Promise<void> {
+  return removeFile(disk, join(directory, REFUSAL_FILE));
 }
 
 /**
@@ -87,6 +79,11 @@ export function readCommitPoint(disk: Disk, directory: string): Promise<TxnMark 
 /** @throws StorageError */
 export function writeCommitPoint(disk: Disk, directory: string, mark: TxnMark): Promise<void> {
   return writeChecked(disk, join(directory, COMMIT_POINT_FILE), mark);
+}
+
+/** @throws StorageError */
+export function removeCommitPoint(disk: Disk, directory: string): Promise<void> {
+  return removeFile(disk, join(directory, COMMIT_POINT_FILE));
 }
 
 /** The generated secret from which session passwords are derived. */

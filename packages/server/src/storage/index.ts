@@ -17,7 +17,7 @@ export {
   readDigestAlarm,
   writeDigestAlarm,
 } from "./digest-alarm-file.ts";
-export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData } from "./epoch-damage.ts";
+export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData, readValidEpochs } from "./epoch-damage.ts";
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
@@ -29,6 +29,7 @@ export {
   readCommitPoint,
   readRefusal,
   readSessionSecret,
+  removeCommitPoint,
   removeRefusal,
   type StoredClusterId,
   type StoredRefusal,
@@ -39,6 +40,7 @@ export {
   writeSessionSecret,
 } from "./identity-files.ts";
 export { readLastBackup, writeLastBackup } from "./last-backup-file.ts";
+export { lastStoredZxid } from "./last-stored-zxid.ts";
 export { LogContinuity, type LogEnd, type Succession } from "./log-continuity.ts";
 export { type LogFileEnd, scanLogFile } from "./log-file-scanner.ts";
 export {
@@ -94,6 +96,7 @@ export { type EpochBoundary, readTxnLog } from "./txn-log-reader.ts";
 export { TxnLogWriter, type TxnLogWriterOptions } from "./txn-log-writer.ts";
 export {
   readWatermark,
+  removeWatermark,
   type VersionDirectories,
   WATERMARK_FILE,
   type Watermark,

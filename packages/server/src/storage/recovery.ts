@@ -62,6 +62,8 @@ export interface CheckOptions<State> {
   dbAutoCreate?: boolean;
   /** Whether the epoch files are checked too, as an ensemble member requires. Default false. */
   checksEpochs?: boolean;
+  /** Whether the files are checked as if there were no watermark file. Default false. */
+  ignoresWatermark?: boolean;
   onWarning(message: string): void;
   onProgress?: OnRecoveryProgress | undefined;
 }
@@ -225,7 +227,8 @@ async function readContinuity<State>(options: CheckOptions<State>, mayBeEmpty: b
     const files = [...(await listLogs(disk, directories.logs)), ...(await listSnapshots(disk, directories.snapshots))];
     if (files.length === 0) return new LogContinuity();
   }
-  return LogContinuity.read(disk, directories);
+  if (!options.ignoresWatermark) return LogContinuity.read(disk, directories);
+  return new LogContinuity({ snapshots: (await listSnapshots(disk, directories.snapshots)).map(({ zxid }) => zxid) });
 }
 
 async function refuseLogWithoutSnapshot<State>({ disk, directories }: CheckOptions<State>): Promise<void> {

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { adler32 } from "./adler32.ts";
-import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+import { readSmallFile, removeFile, writeFileAtomically } from "./atomic-file.ts";
 
 export const WATERMARK_FILE = "vivarium.watermark";
 const FORMAT = 1;
@@ -99,6 +99,11 @@ export async function writeWatermark(disk: Disk, directories: VersionDirectories
   const split = directories.logs === directories.snapshots ? {} : { split: true };
   const text = withChecksum(JSON.stringify({ format: FORMAT, ...split, ...watermark }));
   for (const path of watermarkPaths(directories)) await writeFileAtomically(disk, path, text);
+}
+
+/** Removes every copy, so that the next recovery takes the files as they are. @throws StorageError */
+export async function removeWatermark(disk: Disk, directories: VersionDirectories): Promise<void> {
+  for (const path of watermarkPaths(directories)) await removeFile(disk, path);
 }
 
 function withChecksum(line: string): string {

@@ -1,11 +1,12 @@
 // Tests `vivarium repair` on the files of a stopped member. The repair itself is tested in member-repair.test.ts.
 
 import assert from "node:assert/strict";
-import { cp, readdir, readFile } from "node:fs/promises";
+import { cp, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, recoverMember, startServer } from "@vivarium/server/internal/ensemble";
+import { listLogs, listSnapshots } from "@vivarium/server/internal/storage";
 import { verifyData } from "../../../../packages/cli/dist/commands/migration/verify-data.js";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
@@ -65,6 +66,42 @@ test("the commands of docs/operations/repair.md start a repair and undo it", asy
   assert.equal((await repair(...undoArgs)).code, 0);
   assert.deepEqual(await files(), before);
 });
+
+for (const { name, voters, expected } of [
+  { name: "a standalone server", voters: 1, expected: /use those zxids again/ },
+  { name: "a member", voters: 3, expected: /Could not check server 2.*\n.*Could not check server 3/ },
+]) {
+  test(`vivarium repair --accept-data lets ${name} start after its newest log was deleted`, async (t) => {
+    const { file, config, dataDir, files } = await stoppedMember(t, voters);
+    const startAndStop = async () => {
+      const server = await startServer({ config, logger: silentLogger });
+      const { outOfService } = server.status();
+      await server.stop();
+      if (outOfService !== undefined) throw new Error(outOfService);
+    };
+    await startAndStop();
+    assert.match((await repair(file, "--accept-data")).output, /nothing to accept/);
+    const directory = join(dataDir, "version-2");
+    const disk = new NodeDisk();
+    const newestLog = (await listLogs(disk, directory)).at(-1);
+    assert.ok(newestLog !== undefined);
+    for (const { path, zxid } of [newestLog, ...(await listSnapshots(disk, directory))])
+      if (zxid >= newestLog.zxid - 1) await rm(path);
+    const before = await files();
+    const advice = /mounted, and restart.*vivarium repair zoo\.cfg --accept-data/;
+    await assert.rejects(startAndStop(), advice);
+
+    const preview = await repair(file, "--accept-data");
+    assert.equal(preview.code, 1);
+    assert.match(preview.output, new RegExp(`gives up the transactions from 0x${newestLog.zxid.toString(16)} to 0x`));
+    assert.match(preview.output, expected);
+    await assert.rejects(startAndStop(), advice);
+
+    assert.equal((await repair(file, "--accept-data", "--yes")).code, 0);
+    assert.deepEqual(await files(), before);
+    await startAndStop();
+  });
+}
 
 const refusals = [
   { name: "a standalone server", voters: 1, options: [], expected: /no quorum exists without it/ },

@@ -80,4 +80,4 @@ export function findingText({ kind, severity, where, cause, evidence, remedy }: 
 
 /** The advice for a member that is being repaired, is joining, or was refused. */
 export const OUT_OF_SERVICE_ADVICE =
-  "Keep its files. A member that is joining or under repair finishes by itself once it runs and a quorum of the others serves; otherwise its log says what to do. See docs/operations/repair.md.";
+  "Keep its files, and check that its data volumes are mounted. A member that is joining or under repair finishes by itself once it runs and a quorum of the others serves; otherwise its log says what to do. See docs/operations/repair.md.";

@@ -10,16 +10,18 @@ import {
   requestRepair,
   undoRepair,
 } from "@vivarium/server/internal/storage";
-import type { CommandLine, Invocation } from "../../command-line.ts";
+import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
 import { describeFailure } from "../server/start-failure.ts";
+import { acceptDataCommand } from "./accept-data-command.ts";
 
 interface Plan {
   readonly file: string;
   readonly isConfirmed: boolean;
   readonly isUndo: boolean;
+  readonly acceptsData: boolean;
 }
 
 interface RepairContext extends Plan {
@@ -40,6 +42,7 @@ export async function repairCommand({ line, terminal }: Invocation): Promise<Exi
   const plan = readPlan(line);
   try {
     const { config } = await loadServerConfig({ file: plan.file });
+    if (plan.acceptsData) return await acceptDataCommand({ ...plan, config, terminal });
     const disk = new NodeDisk();
     const directories = await DataDirectories.open({ ...config, disk, autoCreate: false, holder: "vivarium repair" });
     try {
@@ -58,7 +61,9 @@ export async function repairCommand({ line, terminal }: Invocation): Promise<Exi
 
 function readPlan(line: CommandLine): Plan {
   const [file = ""] = line.operands;
-  return { file, isConfirmed: line.has("yes"), isUndo: line.has("undo") };
+  const plan = { file, isConfirmed: line.has("yes"), isUndo: line.has("undo"), acceptsData: line.has("accept-data") };
+  if (plan.isUndo && plan.acceptsData) throw new UsageError("--undo and --accept-data cannot be combined.");
+  return plan;
 }
 
 async function request(context: RepairContext): Promise<ExitCode> {
@@ -99,7 +104,7 @@ async function undo(context: RepairContext): Promise<ExitCode> {
   }
   terminal.print(`This moves back the files that server ${config.id} had before the repair (${marker.reason}).
 
-- Damaged files are still damaged, and the next start moves them to quarantine again unless repair.automatic=false.
+- Damaged files are still damaged, and move to quarantine again once the member finds a leader, unless repair.automatic=false.
 - Do not let this member vote with files from which you have cut transactions: it may have acknowledged them.
 `);
   if (!context.isConfirmed) return askForConfirmation(context);

@@ -120,10 +120,8 @@ export class Member {
     return this.logs.records.filter((record) => record.level === level).map(({ message }) => message);
   }
 
-  async start(): Promise<void> {
-    assert.ok(this.#process === null, `server ${this.id} is already running`);
-    const { clock, network, settings, rules = {} } = this.#options;
-    const effectiveSettings: Settings = {
+  get #effectiveSettings(): Settings {
+    return {
       tickTime: 200,
       initLimit: 10,
       syncLimit: 5,
@@ -132,10 +130,22 @@ export class Member {
       clientPortAddress: this.host,
       preAllocSize: 0,
       "4lw.commands.whitelist": "*",
-      ...settings,
+      ...this.#options.settings,
       ...this.settings,
     };
-    const config = await this.#configFrom(effectiveSettings);
+  }
+
+  /** The options for a tool that runs on this member's host while the server is stopped. */
+  async toolOptions() {
+    const { clock, network } = this.#options;
+    const environment = { clock, network: network.host(this.host), disk: this.disk };
+    return { config: await this.#configFrom(this.#effectiveSettings), logger: this.logs.logger, environment };
+  }
+
+  async start(): Promise<void> {
+    assert.ok(this.#process === null, `server ${this.id} is already running`);
+    const { clock, network, rules = {} } = this.#options;
+    const config = await this.#configFrom(this.#effectiveSettings);
     const serverProcess = {
       clock: new KillableClock(clock),
       network: new KillableNetwork(

@@ -1,0 +1,190 @@
+import { join } from "node:path";
+import { type Member, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
+import type { Disk, Logger } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import { DigestReplay, zxidText } from "../data-files/index.ts";
+import { loadEnsembleModule, withTls } from "../ensemble/index.ts";
+import { createEnvironment, type ServerEnvironment } from "../service/index.ts";
+import {
+  checkDataDirectory,
+  checkForMissingFiles,
+  Damage,
+  DamagedDataError,
+  DataDirectories,
+  LogContinuity,
+  readClusterId,
+  readCommitPoint,
+  readValidEpochs,
+  readWatermark,
+  refuseUnfinishedRepair,
+  removeCommitPoint,
+  removeWatermark,
+  tailText,
+  watermarkPaths,
+  writeClusterId,
+  writeFileAtomically,
+} from "../storage/index.ts";
+import { identityConflict } from "../zab/index.ts";
+
+export interface AcceptDataOptions {
+  readonly config: ServerConfig;
+  readonly logger: Logger;
+  /** If false, nothing is changed, and the result describes what would happen. */
+  readonly isConfirmed: boolean;
+  /** The disk, clock and network. Default: those of Node.js. */
+  readonly environment?: Partial<ServerEnvironment>;
+  /** A second check for a member that does not answer on the election port. Default: it counts as stopped. */
+  isRunning?(member: Member): Promise<boolean>;
+}
+
+export interface OtherMember {
+  readonly id: number;
+  /** How far its data reaches; "unknown" if it runs but does not reveal that. */
+  readonly lastZxid: Zxid | "unknown" | "unreachable";
+}
+
+export type Acceptance =
+  /** The server starts from these files as they are. */
+  | { readonly outcome: "not needed" }
+  | {
+      /** "refused" if a running member has, or may have, later data. Only "accepted" has changed any file. */
+      readonly outcome: "refused" | "not confirmed" | "accepted";
+      /** Why the server does not start from these files as they are. */
+      readonly problem: string;
+      /** The last transaction of the data; 0 if there is none. */
+      readonly lastZxid: Zxid;
+      /** The last transaction that the server is known to have had. Those after `lastZxid` are given up. */
+      readonly durableZxid: Zxid;
+      /** Whether the newest snapshot contains parts of transactions that the log does not have. */
+      readonly isFuzzy: boolean;
+      readonly others: readonly OtherMember[];
+    };
+
+/**
+ * Makes a stopped server accept snapshots and logs that end before what it once had. It changes no snapshot and no log.
+ * After a crash, call it again.
+ *
+ * @throws DamagedDataError if the data is corrupt or has a gap, in which case nothing is changed
+ * @throws StorageError, DirectoryLockedError, ConfigError
+ * @example
+ * const { outcome } = await acceptData({ config, logger, isConfirmed: true });
+ */
+export async function acceptData(options: AcceptDataOptions): Promise<Acceptance> {
+  const { config } = options;
+  const environment = createEnvironment(options.environment);
+  const { disk } = environment;
+  const directories = await DataDirectories.open({ ...config, disk, autoCreate: false, holder: "vivarium repair" });
+  try {
+    await refuseUnfinishedRepair(disk, directories);
+    const files = { disk, directories, config };
+    const problem = await startupProblem(files);
+    if (problem === null) return { outcome: "not needed" };
+    const { lastZxid, isFuzzy } = await checkData(files);
+    const { durableZxid, highestEpoch } = await readHighestValues(files, lastZxid);
+    const others = config.isDistributed ? await askOthers(options, environment) : [];
+    const isRefused = others.some(
+      (other) => other.lastZxid === "unknown" || (other.lastZxid !== "unreachable" && other.lastZxid > lastZxid),
+    );
+    const outcome = isRefused ? "refused" : options.isConfirmed ? "accepted" : "not confirmed";
+    if (outcome === "accepted") {
+      if (config.isDistributed) await rewindMember(files, lastZxid, highestEpoch);
+      await removeCommitPoint(disk, directories.snapshots);
+      // Last, so that an interrupted run is not mistaken for a complete one.
+      await removeWatermark(disk, directories);
+    }
+    return { outcome, problem, lastZxid, durableZxid, isFuzzy, others };
+  } finally {
+    await directories.release();
+  }
+}
+
+interface ServerFiles {
+  readonly disk: Disk;
+  readonly directories: DataDirectories;
+  readonly config: ServerConfig;
+}
+
+function checkOptions({ disk, directories, config }: ServerFiles) {
+  return { disk, directories, trustEmptySnapshot: config.snapshotTrustEmpty, onWarning: () => {} };
+}
+
+/** The damage that the server would find at startup; null if there is none. */
+async function startupProblem(files: ServerFiles): Promise<string | null> {
+  const { disk, directories, config } = files;
+  try {
+    if (config.isDistributed) await checkForMissingFiles(disk, directories, { mayBeEmpty: config.snapshotTrustEmpty });
+    await checkDataDirectory({ ...checkOptions(files), state: new DigestReplay(), checksEpochs: config.isDistributed });
+    return null;
+  } catch (error) {
+    if (error instanceof DamagedDataError) return error.problem;
+    throw error;
+  }
+}
+
+/** Checks that the data is intact up to where it ends. @throws DamagedDataError */
+async function checkData(files: ServerFiles): Promise<{ lastZxid: Zxid; isFuzzy: boolean }> {
+  const { disk, directories } = files;
+  const replay = new DigestReplay();
+  const recovered = await checkDataDirectory({ ...checkOptions(files), state: replay, ignoresWatermark: true });
+  const { state: tree, tornTail, unprovenBoundaries } = recovered;
+  // A copy from a running server can end in the middle of a record, but nothing follows that record.
+  if (tornTail?.intact != null) throw new DamagedDataError(Damage.corrupt, tornTail.path, tailText(tornTail));
+  const { outcome, detail } = replay.result(tree);
+  if (outcome === "damaged") throw new DamagedDataError(Damage.corrupt, directories.logs, detail);
+  // The gaps in the watermark file do not apply to files from another member, but only the digests can show that.
+  const continuity = await LogContinuity.read(disk, directories);
+  const gap = unprovenBoundaries.find(({ last, next }) => continuity.between(last, next).kind === "gap");
+  if (gap !== undefined && outcome !== "healthy") {
+    throw new DamagedDataError(Damage.gap, directories.logs, `transactions are missing before ${zxidText(gap.next)}`);
+  }
+  return { lastZxid: Math.max(0, recovered.lastProcessedZxid), isFuzzy: tree.digests.awaited !== undefined };
+}
+
+/** The highest zxid and epoch that any file records. @throws DamagedDataError if a member's epoch file is invalid */
+async function readHighestValues({ disk, directories, config }: ServerFiles, lastZxid: Zxid) {
+  const { watermark } = await readWatermark(disk, directories);
+  const commitPoint = await readCommitPoint(disk, directories.snapshots);
+  const durableZxid = Math.max(lastZxid, watermark?.zxid ?? 0, commitPoint?.zxid ?? 0);
+  const stored = config.isDistributed ? await readValidEpochs(disk, directories.snapshots) : null;
+  const epochs = [stored, watermark, watermark?.intendedEpochs].flatMap((record) => [
+    record?.acceptedEpoch ?? 0,
+    record?.currentEpoch ?? 0,
+  ]);
+  return { durableZxid, highestEpoch: Math.max(zxidEpoch(durableZxid), ...epochs) };
+}
+
+async function askOthers(options: AcceptDataOptions, plain: ServerEnvironment): Promise<OtherMember[]> {
+  const { config, logger } = options;
+  const { surveyMembers } = await loadEnsembleModule();
+  const environment = await withTls(config, logger, plain, options.environment?.handshakes);
+  const answers = await surveyMembers({ config, logger, environment }).finally(() => environment.handshakes.close());
+  const describe = async (member: Member): Promise<OtherMember> => {
+    const { id } = member;
+    if (answers.has(id)) return { id, lastZxid: answers.get(id) ?? "unknown" };
+    return { id, lastZxid: (await options.isRunning?.(member)) ? "unknown" : "unreachable" };
+  };
+  return Promise.all(config.membership.members.filter(({ id }) => id !== config.id).map(describe));
+}
+
+/**
+ * Makes a member's epoch files and cluster ID agree with its data.
+ *
+ * acceptedEpoch keeps the highest known epoch, so that the next leader reuses no zxid. currentEpoch goes back to the epoch
+ * of the data. Elections compare it first, so a higher value would let this member win against one with later data.
+ */
+async function rewindMember({ disk, directories, config }: ServerFiles, lastZxid: Zxid, acceptedEpoch: number) {
+  const { snapshots } = directories;
+  const clusterId = await readClusterId(disk, snapshots);
+  // Otherwise the members would refuse each other for having transactions from before the cluster began.
+  if (clusterId !== null && identityConflict(clusterId, { clusterId, lastZxid }) !== null) {
+    await writeClusterId(disk, snapshots, { ...clusterId, origin: null });
+  }
+  // A member does not vote if its two epochs are too far apart.
+  const currentEpoch = lastZxid === 0 ? 0 : Math.max(zxidEpoch(lastZxid), acceptedEpoch - config.maxEpochJump);
+  for (const [name, epoch] of Object.entries({ acceptedEpoch, currentEpoch })) {
+    const path = join(snapshots, name);
+    // A new file must belong to the server's user, even if root runs the command.
+    const [like = path] = (await disk.stat(path)) === null ? watermarkPaths(directories) : [];
+    await writeFileAtomically(disk, path, String(epoch), { like });
+  }
+}
