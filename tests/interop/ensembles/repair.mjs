@@ -79,13 +79,13 @@ const withoutQuorum = {
             const [stoppedMember, survivor] = absent === "leader" ? [leader, follower] : [follower, leader];
             await member.kill();
             await stoppedMember.kill();
+            await until("the Apache server to lose its quorum", async () => (await survivor.mode()) === undefined);
             corruptSnapshots(member);
             await scenario.start(member, { wait: false });
-            await until("the repair to begin", () => existsSync(markerOf(member)));
-            await until("the Apache server to lose its quorum", async () => (await survivor.mode()) === undefined);
             await sleep(WITHOUT_QUORUM_MS);
             if ((await survivor.mode()) !== undefined) throw new Error("the remaining Apache server serves");
-            if (!existsSync(markerOf(member))) throw new Error("the repair finished without a quorum");
+            if ((await member.mode()) !== undefined) throw new Error("the repair finished without a quorum");
+            if (existsSync(markerOf(member))) throw new Error("the repair began without a leader");
             await scenario.start(stoppedMember);
             await expectRepaired(scenario, member, absent === "leader" ? 1 : 2);
           },

@@ -169,7 +169,7 @@ export const ensembleSettings = {
     form: "both",
     kind: strictFlag,
     default: "true",
-    doc: "A member with corrupt files moves them to dataDir/quarantine and copies the data from the leader. If false, it refuses to start.",
+    doc: "A member with corrupt files waits for a leader, moves them to dataDir/quarantine and copies the data from the leader. If false, it refuses to start.",
   }),
   repairMaxAttempts: withDefault("repair.maxAttempts", {
     form: "both",

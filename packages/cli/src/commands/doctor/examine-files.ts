@@ -11,6 +11,7 @@ import {
   digestAlarmText,
   listLogs,
   listSnapshots,
+  ROLLBACK_ADVICE,
   readDigestAlarm,
   readEpochs,
   readRefusal,
@@ -282,7 +283,7 @@ function damageFinding({ file, problem, damage }: DamagedDataError): Finding {
     where: file,
     cause: "A server cannot start from these files.",
     evidence: [`${problem}.`],
-    remedy: REPAIR_ADVICE,
+    remedy: damage === "missing" ? `${ROLLBACK_ADVICE} ${REPAIR_ADVICE}` : REPAIR_ADVICE,
   };
 }
 
