@@ -155,6 +155,12 @@ export class QuorumPeer implements RunningServer {
         lastZxid: this.#committedLog.last,
         maxEpoch: this.#identity.maxEpoch(),
       }),
+      history: () => {
+        const lastZxid = this.#repair.isActive ? this.#repair.storedZxid : this.#committedLog.last;
+        return lastZxid === undefined
+          ? undefined
+          : { currentEpoch: this.database.storage.epochs.currentEpoch, lastZxid };
+      },
       elected: (state, vote) => this.#onElected(state, vote),
     });
     this.#membershipApplier = new MembershipApplier({
@@ -519,10 +525,14 @@ export class QuorumPeer implements RunningServer {
     const { database } = this;
     const { damage, repairedInEpoch } = end;
     await term?.end();
-    const reload = end.reload || database.isTreeDiscarded;
+    const reload = !this.#repair.isWaiting && (end.reload || database.isTreeDiscarded);
     await this.#membershipApplier.logged();
     await database.quiesce();
     if (reload) await this.#identity.saved();
+    if (end.startsRepair) {
+      await this.#repair.start();
+      await this.#identity.load();
+    }
     if (reload) this.#hasNoTrustedData = (await this.#repair.reload(damage)).lastProcessedZxid < 0;
     else await this.#tail.applyTo(database, this.#committedLog, this.#options.environment.clock);
     this.#tail.clear();

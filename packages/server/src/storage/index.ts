@@ -1,7 +1,14 @@
 /** Storage: transaction log, snapshots, epoch files and recovery, in Apache ZooKeeper's file formats. */
 export { adler32 } from "./adler32.ts";
 export { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
-export { DAMAGE_ADVICE, Damage, DamagedDataError, type LogGap, LogGapError } from "./damaged-data-error.ts";
+export {
+  DAMAGE_ADVICE,
+  Damage,
+  DamagedDataError,
+  type LogGap,
+  LogGapError,
+  ROLLBACK_ADVICE,
+} from "./damaged-data-error.ts";
 export { DataDirectories } from "./data-directories.ts";
 export {
   DIGEST_ALARM_FILE,
@@ -10,7 +17,7 @@ export {
   readDigestAlarm,
   writeDigestAlarm,
 } from "./digest-alarm-file.ts";
-export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData } from "./epoch-damage.ts";
+export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData, readValidEpochs } from "./epoch-damage.ts";
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
@@ -22,6 +29,7 @@ export {
   readCommitPoint,
   readRefusal,
   readSessionSecret,
+  removeCommitPoint,
   removeRefusal,
   type StoredClusterId,
   type StoredRefusal,
@@ -32,6 +40,7 @@ export {
   writeSessionSecret,
 } from "./identity-files.ts";
 export { readLastBackup, writeLastBackup } from "./last-backup-file.ts";
+export { lastStoredZxid } from "./last-stored-zxid.ts";
 export { LogContinuity, type LogEnd, type Succession } from "./log-continuity.ts";
 export { type LogFileEnd, scanLogFile } from "./log-file-scanner.ts";
 export {
@@ -55,6 +64,7 @@ export {
 export { deleteFiles, findPurgeable, MIN_SNAP_RETAIN_COUNT } from "./purge.ts";
 export {
   listQuarantines,
+  locateQuarantine,
   QUARANTINE_DIRECTORY,
   type Quarantine,
   quarantineDirectories,
@@ -92,6 +102,7 @@ export { type EpochBoundary, readTxnLog } from "./txn-log-reader.ts";
 export { TxnLogWriter, type TxnLogWriterOptions } from "./txn-log-writer.ts";
 export {
   readWatermark,
+  removeWatermark,
   type VersionDirectories,
   WATERMARK_FILE,
   type Watermark,

@@ -21,7 +21,7 @@ import {
 import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
-import { readEpochs } from "./epoch-files.ts";
+import { EpochFiles, readEpochs } from "./epoch-files.ts";
 import { listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import { damageAtEnd, type TornTail, tailText } from "./log-tail.ts";
@@ -60,6 +60,10 @@ export interface CheckOptions<State> {
   trustEmptySnapshot?: boolean;
   /** `db.autocreate`: a server without any file may start with an empty state that counts as up to date. Default true. */
   dbAutoCreate?: boolean;
+  /** Whether the epoch files are checked too, as an ensemble member requires. Default false. */
+  checksEpochs?: boolean;
+  /** Whether the files are checked as if there were no watermark file. Default false. */
+  ignoresWatermark?: boolean;
   onWarning(message: string): void;
   onProgress?: OnRecoveryProgress | undefined;
 }
@@ -211,6 +215,7 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
     );
   }
   const lastProcessedZxid = Math.max(scan.last, mayBeEmpty || dbAutoCreate || trustEmptySnapshot ? 0 : -1);
+  if (options.checksEpochs) await EpochFiles.check(disk, directories.snapshots, scan.last, continuity.watermark);
   const recovered = {
     state,
     lastProcessedZxid,
@@ -235,7 +240,8 @@ async function readContinuity<State>(options: CheckOptions<State>, mayBeEmpty: b
     const files = [...(await listLogs(disk, directories.logs)), ...(await listSnapshots(disk, directories.snapshots))];
     if (files.length === 0) return new LogContinuity();
   }
-  return LogContinuity.read(disk, directories);
+  if (!options.ignoresWatermark) return LogContinuity.read(disk, directories);
+  return new LogContinuity({ snapshots: (await listSnapshots(disk, directories.snapshots)).map(({ zxid }) => zxid) });
 }
 
 async function refuseLogWithoutSnapshot<State>({ disk, directories }: CheckOptions<State>): Promise<void> {
