@@ -1,5 +1,5 @@
 /** The identity of a cluster's history, as members exchange and store it. See docs/operations/cluster-identity.md. */
-import { bool, type Codec, type Infer, int, number, ProtocolError, record, ustring } from "../jute/index.ts";
+import { bool, type Codec, type Infer, number, ProtocolError, record, ustring } from "../jute/index.ts";
 import type { Zxid } from "./zxid.ts";
 
 /**
@@ -53,9 +53,17 @@ export const ClusterId: Codec<ClusterId> = {
   },
 };
 
-/** Identifies one transaction. Two members with different checksums at one zxid have different histories. */
-export const TxnMark = record({ zxid: number, checksum: int });
-export type TxnMark = Infer<typeof TxnMark>;
+/**
+ * Identifies one transaction. The two checksums differ only if members of one history can log the transaction with
+ * different bytes.
+ */
+export interface TxnMark {
+  readonly zxid: Zxid;
+  /** Version 1, which depends on the bytes that this member has logged. Older Vivarium servers know only this one. */
+  readonly checksum: number;
+  /** Version 2. Two members with different values at one zxid have different histories. */
+  readonly stableChecksum: number;
+}
 
 /**
  * The leader's latest transaction at or before a learner's last zxid. The learner compares its log with the leader's at
@@ -64,8 +72,8 @@ export type TxnMark = Infer<typeof TxnMark>;
 export interface CommonPoint {
   readonly zxid: Zxid;
   /**
-   * The transaction's checksum, as in {@link TxnMark}. Null if the transaction is only in a snapshot and no longer in
-   * the log.
+   * The transaction's checksum: {@link TxnMark.stableChecksum} if both servers announce `Capability.stableChecksums`,
+   * otherwise {@link TxnMark.checksum}. Null if the transaction is no longer in the log, or the learner cannot compare it.
    */
   readonly checksum: number | null;
   /** Whether the leader is certain that it has no transaction between this zxid and the learner's last zxid. */

@@ -33,6 +33,8 @@ export const Capability = {
    * announce it, one packet acknowledges or commits a batch.
    */
   cumulativePackets: 1 << 6,
+  /** The server knows version 2 of a transaction's checksum. If both ends announce it, the common point has that version. */
+  stableChecksums: 1 << 7,
 } as const;
 
 /** The optional fields. Never reuse a tag. */

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { encode } from "@vivarium/core/jute";
+import { TxnHeader, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import {
   DamagedDataError,
@@ -11,6 +12,7 @@ import {
   writeClusterId,
   writeFileAtomically,
 } from "../storage/index.ts";
+import { FAILED_MULTI } from "../storage/testing/txn-forms.ts";
 import {
   applyRetention,
   BackupFolder,
@@ -98,6 +100,22 @@ function runningOrigin(fixture: BackupFixture, dataDir: string, { tree }: SmallS
   const server = { latestCommitted: async () => tree.lastProcessedZxid };
   const status = () => ({ server, serverState: "follower", lastSafe: tree.lastProcessedZxid });
   return originOfServer(fixture.disk, { dataDir }, status) ?? assert.fail();
+}
+
+for (const isFork of [false, true]) {
+  test(`a backup that ends in a failed multi is ${isFork ? "not continued from a fork" : "continued from a member that has logged other bytes for it"}`, async () => {
+    const fixture = new BackupFixture();
+    const isNew: boolean[] = [];
+    for (const [at, body] of FAILED_MULTI.bodies.entries()) {
+      const server = await fixture.server(`/data${at}`, 3, CLUSTER_A);
+      const time = server.nowMs + (isFork ? at : 0);
+      const header = { clientId: 5n, cxid: 1, zxid: ++server.zxid, time, type: FAILED_MULTI.type };
+      server.storage.append(Buffer.concat([encode(TxnHeader, header), body]), header.zxid);
+      await server.create(at);
+      isNew.push((await fixture.backUp(`/data${at}`)).isNew);
+    }
+    assert.deepEqual(isNew, [true, isFork]);
+  });
 }
 
 for (const isArchive of [false, true]) {

@@ -5,6 +5,7 @@ import {
   DamagedDataError,
   fileChunks,
   findTransaction,
+  isSameTransaction,
   LogGapError,
   type LogMark,
   type LogPart,
@@ -119,7 +120,8 @@ async function findLink({ manifest }: Backup, { folder, origin, source }: Run): 
   const mark = await findTransaction(origin.disk, origin.logs, last.zxid, last);
   if (mark === null) return unlinked(`the log no longer has ${name}`);
   // A standalone server that was rolled back uses its zxids again.
-  if (mark.checksum !== last.checksum) return { ...unlinked(`the log has a different ${name}`), isForked: true };
+  if (!(await isSameTransaction(origin.disk, origin.logs, mark, last)))
+    return { ...unlinked(`the log has a different ${name}`), isForked: true };
   return { isLinked: true, mark };
 }
 

@@ -7,7 +7,6 @@ import { test } from "node:test";
 import { CreateMode, zxidEpoch } from "@vivarium/core/protocol";
 import { collectLogs, SeededRandom } from "@vivarium/core/runtime";
 import { closeSession, create, dataOf, exists, getData, setData } from "@vivarium/test-support";
-import { parseConfig } from "../config/index.ts";
 import {
   Compression,
   EpochFiles,
@@ -18,10 +17,10 @@ import {
 } from "../storage/index.ts";
 import { loadConfig } from "./load-config.ts";
 import { recoverMember } from "./recover-member.ts";
-import { startServer } from "./start-server.ts";
 import { assertServes, corrupt, dataFiles, remove, VERSION_2, write } from "./testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
 import { type Member, ZOO_CFG } from "./testing/member.ts";
+import { runStandalone } from "./testing/run-standalone.ts";
 
 type Files = Map<string, Uint8Array>;
 
@@ -306,28 +305,17 @@ test("an ID file that is older than the data, as after a sync by Apache, causes 
 });
 
 /** Runs a standalone server on the member's disk, creates a znode, and stops it. */
-async function runStandalone(ensemble: Ensemble, member: Member, path: string) {
-  const { clock } = ensemble;
-  const settings = { dataDir: "/data", clientPort: "2181", clientPortAddress: member.host, preAllocSize: "0" };
-  const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
-  const environment = {
-    clock,
-    disk: member.disk,
-    network: ensemble.network.host(member.host),
-    random: new SeededRandom(9),
-  };
-  const server = await clock.runUntil(startServer({ config, logger: collectLogs().logger, environment }));
-  const client = await ensemble.client(member);
-  assert.equal(await client.outcome(create(path)), "OK");
-  await client.call(closeSession);
-  const { clusterId, lastSafe } = server.status();
-  await clock.runUntil(server.stop());
-  return { clusterId, lastZxid: lastSafe };
+function createStandalone(ensemble: Ensemble, member: Member, path: string) {
+  return runStandalone(ensemble, member, async () => {
+    const client = await ensemble.client(member);
+    assert.equal(await client.outcome(create(path)), "OK");
+    await client.call(closeSession);
+  });
 }
 
 test("a standalone server keeps its ID when it grows into an ensemble", async () => {
   const ensemble = new Ensemble();
-  const { clusterId } = await runStandalone(ensemble, ensemble.member(1), "/alone");
+  const { clusterId } = await createStandalone(ensemble, ensemble.member(1), "/alone");
   for (const member of ensemble.members) await member.start();
   assert.equal(await untilOneConfirmedId(ensemble), clusterId?.id);
   await assertServes(ensemble, ensemble.member(3), ["/alone"]);
@@ -338,7 +326,7 @@ for (const hasId of [true, false]) {
   test(`a standalone server ${hasId ? "with" : "without"} an ID is not overwritten by new members that started first`, async () => {
     const ensemble = await startOnly([2, 3]);
     const standaloneMember = ensemble.member(1);
-    await runStandalone(ensemble, standaloneMember, "/alone");
+    await createStandalone(ensemble, standaloneMember, "/alone");
     if (!hasId) remove(standaloneMember, /^clusterId$/);
     await write(ensemble, ["/new"]);
     await standaloneMember.start();
@@ -476,7 +464,7 @@ test("a recovered member that runs standalone keeps its new cluster ID, and uses
   await write(ensemble, ["/old"], member);
   await ensemble.end();
   const history = await recover(ensemble, member);
-  const { clusterId, lastZxid } = await runStandalone(ensemble, member, "/new");
+  const { clusterId, lastZxid } = await createStandalone(ensemble, member, "/new");
   assert.deepEqual([clusterId?.id, clusterId?.isConfirmed, zxidEpoch(lastZxid)], [history.clusterId, true, 1001]);
 });
 

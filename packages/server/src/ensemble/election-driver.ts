@@ -28,6 +28,7 @@ import {
 } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import { MachineDriver } from "./machine-driver.ts";
+import { SEPARATE_HISTORIES_ADVICE } from "./member-identity.ts";
 import { OracleFile } from "./oracle-file.ts";
 import type { PeerHandshakes } from "./peer-handshakes.ts";
 
@@ -293,14 +294,14 @@ export class ElectionDriver {
     const { problem, ...screened } = this.#screen.screen(from, notification, this.#voter(), this.#now());
     if (problem !== null) {
       log.warn(
-        "ignored the vote of a server whose history is incompatible with this server's; see docs/operations/cluster-identity.md",
+        `ignored the vote of a server whose history is incompatible with this server's. ${SEPARATE_HISTORIES_ADVICE}`,
         {
           problem,
         },
       );
     }
     if (problem !== null && notification.state === ServerState.LEADING && this.#machine.state === ServerState.LOOKING) {
-      this.#foreignLeader = `server ${from} leads a cluster with a different history (${problem}); see docs/operations/cluster-identity.md`;
+      this.#foreignLeader = `server ${from} leads a cluster with a different history (${problem}). If that cluster's data is correct, run \`vivarium repair\` on this server; see docs/operations/cluster-identity.md`;
     }
     if (problem === null) this.#transport.confirm(from);
     this.#reachability?.recordAnswer(from);

@@ -1,11 +1,28 @@
 import { ProtocolError } from "@vivarium/core/jute";
-import { type CommonPoint, type TxnMark, type Zxid, zxidCounter } from "@vivarium/core/protocol";
+import {
+  Capability,
+  type CommonPoint,
+  hasCapability,
+  type QuorumExtension,
+  type TxnMark,
+  type Zxid,
+  zxidCounter,
+} from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { findCommonPoint, findEpochEnd, type Storage, StorageError, txnMarkOf } from "../storage/index.ts";
-import type { CommittedLog } from "../zab/index.ts";
+import {
+  findCommonPoint,
+  findEpochEnd,
+  type LoggedPoint,
+  type Storage,
+  StorageError,
+  txnMarkOf,
+} from "../storage/index.ts";
+import { type CommittedLog, dependsOnForm } from "../zab/index.ts";
 
 /** The number of disk lookups to cache. A refused member requests the same zxid every second. */
 const MAX_CACHED_LOOKUPS = 16;
+/** How many transactions before the common point are searched for one that an older learner can compare. */
+const MAX_STEPS_BACK = 4;
 
 /**
  * Returns the mark (zxid and checksum) of a transaction in the committed log, or null if the log does not contain it.
@@ -32,7 +49,7 @@ export class HistoryMarks {
   readonly #disk: Disk;
   readonly #storage: Storage;
   readonly #log: CommittedLog;
-  readonly #lookups = new Map<Zxid, Promise<CommonPoint | null>>();
+  readonly #lookups = new Map<Zxid, Promise<LoggedPoint | null>>();
 
   constructor(disk: Disk, storage: Storage, log: CommittedLog) {
     this.#disk = disk;
@@ -40,12 +57,37 @@ export class HistoryMarks {
     this.#log = log;
   }
 
+  /**
+   * Returns the point at which a learner compares its history with this member's, with the version of the checksum that
+   * the learner knows; null if it cannot be determined.
+   */
+  async commonPoint(lastZxid: Zxid, learner: QuorumExtension | null): Promise<CommonPoint | null> {
+    const point = await this.#lastThrough(lastZxid);
+    if (point === null) return null;
+    const { zxid, mark, isLast } = point;
+    if (mark === null) return { zxid, checksum: null, isLast };
+    if (hasCapability(learner, Capability.stableChecksums)) return { zxid, checksum: mark.stableChecksum, isLast };
+    // An older learner takes any difference for a fork. If it is refused already, only this checksum can readmit it.
+    if (!dependsOnForm(mark) || learner?.refused !== undefined) return { zxid, checksum: mark.checksum, isLast };
+    // A learner with later transactions needs this zxid to check that none of them is committed.
+    const earlier = zxid === lastZxid ? await this.#singleFormBefore(zxid) : null;
+    return earlier === null
+      ? { zxid, checksum: null, isLast }
+      : { zxid: earlier.zxid, checksum: earlier.checksum, isLast: false };
+  }
+
+  /** Returns the mark of a transaction shortly before `zxid` that all members log with the same bytes, if there is one. */
+  async #singleFormBefore(zxid: Zxid, steps = MAX_STEPS_BACK): Promise<TxnMark | null> {
+    const mark = steps === 0 ? null : ((await this.#lastThrough(zxid - 1))?.mark ?? null);
+    return mark !== null && dependsOnForm(mark) ? this.#singleFormBefore(mark.zxid, steps - 1) : mark;
+  }
+
   /** Returns this member's last transaction at or before `zxid`, or null if it cannot be determined. */
-  async commonPoint(zxid: Zxid): Promise<CommonPoint | null> {
+  async #lastThrough(zxid: Zxid): Promise<LoggedPoint | null> {
     if (zxid <= 0) return null;
     const floor = this.#log.floor(zxid);
     if (floor === undefined) return this.#fromDisk(zxid);
-    return { zxid: floor, checksum: (await this.markAt(floor))?.checksum ?? null, isLast: true };
+    return { zxid: floor, mark: await this.markAt(floor), isLast: true };
   }
 
   /** Returns the mark of a transaction, or null if the log does not contain the transaction or cannot be read. */
@@ -53,10 +95,10 @@ export class HistoryMarks {
     if (zxid <= 0 || zxidCounter(zxid) === 0 || zxid > this.#log.last) return null;
     if (zxid > this.#log.before) return recentMark(this.#log, zxid);
     const point = await this.#fromDisk(zxid);
-    return point?.zxid === zxid && point.checksum !== null ? { zxid, checksum: point.checksum } : null;
+    return point?.zxid === zxid ? point.mark : null;
   }
 
-  #fromDisk(zxid: Zxid): Promise<CommonPoint | null> {
+  #fromDisk(zxid: Zxid): Promise<LoggedPoint | null> {
     const cachedLookup = this.#lookups.get(zxid);
     if (cachedLookup !== undefined) return cachedLookup;
     const { directories, lastFlushed } = this.#storage;

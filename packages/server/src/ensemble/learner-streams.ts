@@ -1,6 +1,7 @@
 import { ProtocolError } from "@vivarium/core/jute";
 import {
   copyOfPacket,
+  type QuorumExtension,
   type QuorumPacket,
   QuorumPacketType,
   quorumPacketName,
@@ -135,19 +136,20 @@ export class LearnerStreams {
    */
   #onLearnerInfo(link: Link, packet: QuorumPacket): void {
     const { peer, work, input, followedEpoch } = this.#options;
-    let lastZxid: Zxid | undefined;
+    let extension: QuorumExtension | null;
     try {
-      lastZxid = readLearnerExtension(packet.data)?.history?.lastZxid;
+      extension = readLearnerExtension(packet.data);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       return this.close(link, error.message);
     }
+    const lastZxid = extension?.history?.lastZxid;
     if (lastZxid === undefined) return input({ type: "packet", link, packet });
     if (zxidEpoch(lastZxid) === followedEpoch && zxidCounter(lastZxid) > 0 && lastZxid > peer.committedLog.last) {
       this.#deferred.set(link, packet);
       return;
     }
-    work.track(peer.marks.commonPoint(lastZxid), {
+    work.track(peer.marks.commonPoint(lastZxid, extension), {
       done: (point) => {
         input({ type: "commonPoint", link, point });
         input({ type: "packet", link, packet });

@@ -42,6 +42,7 @@ import { type Forwarding, LearnerPath } from "./learner-path.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions, storeEpoch } from "./machine-epochs.ts";
+import { SEPARATE_HISTORIES_ADVICE } from "./member-identity.ts";
 import { proposedMembership } from "./membership-applier.ts";
 import { ObserverPort } from "./observer-port.ts";
 import type { PeerContext, Term } from "./peer-context.ts";
@@ -501,7 +502,10 @@ export class LearnerTerm implements Term {
     const { leader, peerEpoch, zxid } = this.#vote;
     if (refusal?.isFinal) identity.refuse(refusal.reason);
     else if (refusal !== undefined) this.#peer.decline(this.#vote);
-    if (!isAlarm) return;
+    if (!isAlarm) {
+      const fields = { reason: `this server ${refusal?.reason}`, leader };
+      return alarms.warn(`did not follow a new leader whose history differs. ${SEPARATE_HISTORIES_ADVICE}`, fields);
+    }
     alarms.error(
       "this server's history differs from the ensemble's, so it does not serve clients. If the ensemble's data is correct, run `vivarium repair` on this server, which keeps a copy of its files. If this server's data is correct, stop the other servers and run `vivarium recover` on this one. See docs/operations/cluster-identity.md",
       {

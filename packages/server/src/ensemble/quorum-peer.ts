@@ -43,6 +43,7 @@ import { type ReplicationLimits, replicationLimits } from "./replication-limits.
 import { ServerFactory } from "./server-factory.ts";
 import { watchHandover } from "./term-guards.ts";
 import { UnappliedTail } from "./unapplied-tail.ts";
+import { loadWithoutUnusedStandaloneData } from "./unused-standalone-data.ts";
 
 export interface QuorumPeerOptions {
   readonly config: ServerConfig;
@@ -268,7 +269,10 @@ export class QuorumPeer implements RunningServer {
       hasLeader: () => this.#term !== null,
       isUnanimous: (leader) => this.#election.isUnanimous(leader),
     });
-    const { lastProcessedZxid, needsSnapshot } = await this.#repair.open();
+    const { lastProcessedZxid, needsSnapshot } = await loadWithoutUnusedStandaloneData(
+      { environment, logger, database },
+      () => this.#repair.open(),
+    );
     checkAgainstData(config, database.tree);
     this.#hasNoTrustedData = lastProcessedZxid < 0;
     if (needsSnapshot && !this.#hasNoTrustedData) await database.takeSnapshot();

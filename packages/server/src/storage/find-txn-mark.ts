@@ -6,6 +6,7 @@ import {
   readTxn,
   TXN_DIGEST_BYTES,
   TXN_HEADER_BYTES,
+  type TxnBody,
   type TxnMark,
   type Zxid,
 } from "@vivarium/core/protocol";
@@ -16,18 +17,44 @@ import { LogContinuity } from "./log-continuity.ts";
 import { readTxnLog } from "./txn-log-reader.ts";
 import { readWatermark, type VersionDirectories } from "./watermark-file.ts";
 
+/** Like {@link CommonPoint}, with the transaction's mark in place of one checksum. */
+export interface LoggedPoint extends Omit<CommonPoint, "checksum"> {
+  /** Null if the transaction is no longer in the log. */
+  readonly mark: TxnMark | null;
+}
+
 /**
- * Returns the zxid and checksum of a log entry. The checksum covers only the bytes that all servers log identically. It
- * excludes the tree digest, so that a wrong or disabled digest is not mistaken for a diverged history. It also excludes
- * the body of closeSession, which Apache omits with `closeSessionTxn.enabled=false`.
+ * Returns the mark of a log entry. Both checksums exclude the tree digest, so that a wrong or disabled digest is not
+ * mistaken for a diverged history. They also exclude the body of closeSession, which Apache omits with
+ * `closeSessionTxn.enabled=false`. The stable checksum excludes every body that has several forms; the session, cxid and
+ * time in the header still identify the transaction.
  *
  * @throws ProtocolError if the entry is not a transaction
  */
 export function txnMarkOf(entry: Uint8Array): TxnMark {
-  const { header, digest } = readTxn(new Reader(entry));
+  const { header, body, digest } = readTxn(new Reader(entry));
   const bodyEnd = entry.length - (digest === null ? 0 : TXN_DIGEST_BYTES);
-  const end = header.type === OpCode.closeSession ? TXN_HEADER_BYTES : bodyEnd;
-  return { zxid: header.zxid, checksum: adler32(entry, 0, end) | 0 };
+  const checksum = adler32(entry, 0, header.type === OpCode.closeSession ? TXN_HEADER_BYTES : bodyEnd) | 0;
+  const stableChecksum = hasSeveralForms(body) ? adler32(entry, 0, TXN_HEADER_BYTES) | 0 : checksum;
+  return { zxid: header.zxid, checksum, stableChecksum };
+}
+
+/** A character outside the Basic Multilingual Plane, or the replacement character that it turns into. */
+const UNSTABLE_CHARACTER = /[\u{10000}-\u{10ffff}\ufffd]/u;
+
+/**
+ * Whether members of one history can log this body with different bytes. The result is the same for each of its forms.
+ * Apache ZooKeeper does not copy a transaction's bytes, but encodes its objects again for each log and each DIFF.
+ */
+export function hasSeveralForms(body: TxnBody): boolean {
+  if (body.type === OpCode.closeSession) return true;
+  // DataTree.processTxn changes the type of each operation of a failed multi to "error", and keeps its bytes.
+  if (body.type === OpCode.multi) return body.txns.some((txn) => txn.type === OpCode.error || hasSeveralForms(txn));
+  // SerializeUtils.deserializeTxn adds this field to a create of ZooKeeper 3.3.
+  if (body.type === OpCode.create && body.parentCVersion === -1) return true;
+  // BinaryOutputArchive encodes each half of a surrogate pair separately, and BinaryInputArchive reads that as invalid
+  // UTF-8. Paths cannot have such characters.
+  return "acl" in body && body.acl.some(({ id }) => UNSTABLE_CHARACTER.test(id.id ?? ""));
 }
 
 /**
@@ -41,12 +68,12 @@ export async function findEpochEnd(
   disk: Disk,
   directories: VersionDirectories,
   zxid: Zxid,
-): Promise<CommonPoint | null> {
+): Promise<LoggedPoint | null> {
   const { watermark } = await readWatermark(disk, directories);
   const start = watermark?.epochStarts.find(
     ([first, previous, isAssumed]) => !isAssumed && previous < zxid && zxid < first,
   );
-  return start === undefined ? null : { zxid: start[1], checksum: null, isLast: true };
+  return start === undefined ? null : { zxid: start[1], mark: null, isLast: true };
 }
 
 /**
@@ -60,7 +87,7 @@ export async function findCommonPoint(
   disk: Disk,
   directories: VersionDirectories,
   { zxid, through }: { zxid: Zxid; through: Zxid },
-): Promise<CommonPoint | null> {
+): Promise<LoggedPoint | null> {
   const file = (await listLogs(disk, directories.logs)).findLast((log) => log.zxid <= zxid);
   if (file === undefined) return null;
   const lastMatch = { entry: new Uint8Array(0), length: 0, isLast: false, unproven: -1 };
@@ -85,7 +112,7 @@ export async function findCommonPoint(
       return visited < zxid;
     },
   });
-  return lastMatch.length === 0
-    ? null
-    : { ...txnMarkOf(lastMatch.entry.subarray(0, lastMatch.length)), isLast: lastMatch.isLast };
+  if (lastMatch.length === 0) return null;
+  const mark = txnMarkOf(lastMatch.entry.subarray(0, lastMatch.length));
+  return { zxid: mark.zxid, mark, isLast: lastMatch.isLast };
 }

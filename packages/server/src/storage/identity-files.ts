@@ -75,12 +75,15 @@ export async function removeRefusal(disk: Disk, directory: string): Promise<void
   }
 }
 
+/** The content of the file `commitPoint`. Older Vivarium servers neither write nor read `stableChecksum`. */
+export type StoredCommitPoint = Omit<TxnMark, "stableChecksum"> & Partial<TxnMark>;
+
 /**
  * Reads the last transaction that the member knew to be committed. The log itself does not record commits.
  * @returns null if the file is missing or damaged
  * @throws StorageError
  */
-export function readCommitPoint(disk: Disk, directory: string): Promise<TxnMark | null> {
+export function readCommitPoint(disk: Disk, directory: string): Promise<StoredCommitPoint | null> {
   return readChecked(disk, join(directory, COMMIT_POINT_FILE));
 }
 

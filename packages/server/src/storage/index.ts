@@ -14,7 +14,7 @@ export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData } from 
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
-export { findCommonPoint, findEpochEnd, txnMarkOf } from "./find-txn-mark.ts";
+export { findCommonPoint, findEpochEnd, type LoggedPoint, txnMarkOf } from "./find-txn-mark.ts";
 export {
   CLUSTER_ID_FILE,
   clusterIdAt,
@@ -24,6 +24,7 @@ export {
   readSessionSecret,
   removeRefusal,
   type StoredClusterId,
+  type StoredCommitPoint,
   type StoredRefusal,
   type StoredSessionSecret,
   writeClusterId,
@@ -38,6 +39,7 @@ export {
   findLastBefore,
   findLogParts,
   findTransaction,
+  isSameTransaction,
   type LogMark,
   type LogPart,
   logHeader,
@@ -55,6 +57,7 @@ export {
 export { deleteFiles, findPurgeable, MIN_SNAP_RETAIN_COUNT } from "./purge.ts";
 export {
   listQuarantines,
+  nextName as nextQuarantineName,
   QUARANTINE_DIRECTORY,
   type Quarantine,
   quarantineDirectories,

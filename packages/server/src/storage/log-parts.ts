@@ -4,12 +4,13 @@
  *
  *   log.1: [ 1 … 7 | 8 … 20 ]   log.15: [ 21 … 40 | 41 ]      after 7, through 40: two parts
  */
-import { basename } from "node:path";
-import { Writer } from "@vivarium/core/jute";
-import type { Zxid } from "@vivarium/core/protocol";
+import { basename, join } from "node:path";
+import { type Reader, Writer } from "@vivarium/core/jute";
+import { readTxn, type Zxid } from "@vivarium/core/protocol";
 import type { Disk, DiskFile } from "@vivarium/core/runtime";
 import { fileChunks } from "./file-chunks.ts";
 import { listLogs } from "./file-names.ts";
+import { hasSeveralForms } from "./find-txn-mark.ts";
 import { scanFile } from "./log-file-scanner.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import {
@@ -126,6 +127,23 @@ export async function findTransaction(
     return recordZxid < zxid;
   });
   return foundAt === -1 ? null : markAt(disk, log.path, foundAt);
+}
+
+/**
+ * Whether a transaction in this log is the one that `seen` was taken from, possibly on another member. If members can
+ * log it with different bytes, the leader's timestamp identifies it.
+ * @param mark the transaction with the same zxid in `directory`
+ */
+export async function isSameTransaction(disk: Disk, directory: string, mark: LogMark, seen: LogMark): Promise<boolean> {
+  if (mark.checksum === seen.checksum) return true;
+  if (mark.timeMs !== seen.timeMs) return false;
+  let isSame = false;
+  const visit = (entry: Reader): boolean => {
+    isSame = hasSeveralForms(readTxn(entry).body);
+    return false;
+  };
+  await scanFile(disk, join(directory, mark.file), visit, mark.offset);
+  return isSame;
 }
 
 async function markAt(disk: Disk, path: string, offset: number): Promise<LogMark> {

@@ -27,8 +27,8 @@ export const QUARANTINE_DIRECTORY = "quarantine";
 
 const EPOCH_FILES = [CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE];
 
-/** What led to a quarantine: damaged files, `vivarium repair`, or `vivarium repair --undo`. */
-export type QuarantineKind = "damage" | "operator" | "undo";
+/** What led to a quarantine: damaged files, `vivarium repair`, `vivarium repair --undo`, or unused standalone data. */
+export type QuarantineKind = "damage" | "operator" | "undo" | "standalone";
 
 export interface Quarantine {
   /** For example `2-20260131T120000Z-damage`. */
@@ -40,7 +40,7 @@ export interface Quarantine {
   readonly kind: QuarantineKind;
 }
 
-const QUARANTINE_NAME = /^(\d+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(damage|operator|undo)$/;
+const QUARANTINE_NAME = /^(\d+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(damage|operator|undo|standalone)$/;
 
 /** The quarantine directories of a member, oldest first. @throws StorageError */
 export async function listQuarantines(disk: Disk, { dataDir }: DataDirectories): Promise<Quarantine[]> {
@@ -157,7 +157,8 @@ export async function undoRepair(
   await removeRepairMarker(disk, directories);
 }
 
-async function nextName(
+/** Returns the name of the next quarantine directory. @throws StorageError */
+export async function nextName(
   disk: Disk,
   directories: DataDirectories,
   kind: QuarantineKind,

@@ -14,8 +14,11 @@ import { storageErrorFrom } from "./storage-error.ts";
 
 export const REPAIR_MARKER_FILE = "repair";
 
-/** Why a member has no complete data: its files were damaged, the operator ran `vivarium repair`, or it is new. */
-export type RepairCause = "damage" | "operator" | "join";
+/**
+ * Why a member has no complete data: its files were damaged, the operator ran `vivarium repair`, it is new, or it is
+ * setting aside the files of an unused standalone server.
+ */
+export type RepairCause = "damage" | "operator" | "join" | "standalone";
 
 export interface RepairMarker {
   readonly cause: RepairCause;
