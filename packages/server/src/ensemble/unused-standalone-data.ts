@@ -14,7 +14,6 @@ import type { Database, ServerEnvironment } from "../service/index.ts";
 import {
   clusterIdOf,
   nextQuarantineName,
-  quarantineDirectories,
   quarantineFiles,
   type RepairMarker,
   readClusterId,
@@ -98,6 +97,6 @@ async function setAside(
   await removeRepairMarker(disk, directories);
   logger.info("this server has no data to keep, so it moved its files to quarantine and starts empty", {
     reason: marker.reason,
-    quarantine: quarantineDirectories(directories, marker.quarantine ?? "").dataDir,
+    quarantine: marker.quarantine,
   });
 }
