@@ -21,7 +21,7 @@ export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData, readVa
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
-export { findCommonPoint, findEpochEnd, txnMarkOf } from "./find-txn-mark.ts";
+export { findCommonPoint, findEpochEnd, type LoggedPoint, txnMarkOf } from "./find-txn-mark.ts";
 export {
   CLUSTER_ID_FILE,
   clusterIdAt,
@@ -32,6 +32,7 @@ export {
   removeCommitPoint,
   removeRefusal,
   type StoredClusterId,
+  type StoredCommitPoint,
   type StoredRefusal,
   type StoredSessionSecret,
   writeClusterId,
@@ -47,6 +48,7 @@ export {
   findLastBefore,
   findLogParts,
   findTransaction,
+  isSameTransaction,
   type LogMark,
   type LogPart,
   logHeader,
@@ -65,6 +67,7 @@ export { deleteFiles, findPurgeable, MIN_SNAP_RETAIN_COUNT } from "./purge.ts";
 export {
   listQuarantines,
   locateQuarantine,
+  nextName as nextQuarantineName,
   QUARANTINE_DIRECTORY,
   type Quarantine,
   quarantineDirectories,
