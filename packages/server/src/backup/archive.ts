@@ -92,6 +92,8 @@ export class Archive {
       folder,
       origin,
       isFull: await this.#isFullBackupDue(folder, origin),
+      // The process has no memory for a second tree. The server has checked each transaction that it lets the archive copy.
+      canLoad: () => false,
       nowMs: () => clock.wallMs(),
       signal: this.#closing.signal,
       onNotice: (message) => this.#log.warn(message),

@@ -61,6 +61,11 @@ export class Backup extends ReadOnlyDisk {
     return this.#manifest;
   }
 
+  /** Returns the backup as it would be if this manifest were committed. */
+  withManifest(manifest: Manifest): Backup {
+    return new Backup(this.#location, manifest);
+  }
+
   /** Atomically replaces the manifest. @throws ConflictError */
   async commit(manifest: Manifest): Promise<void> {
     const { directory, key } = this.#location;

@@ -406,3 +406,62 @@ test("the default restore uses a newer history with later transactions, even if 
   await fixture.backUp("/new");
   await fixture.assertRestores(renewed);
 });
+
+/** Logs a correct transaction with a wrong digest, as Apache sometimes does. */
+async function logWrongDigest(server: SmallServer): Promise<void> {
+  server.tree.nodes.treeDigest.add(1);
+  await server.create(1);
+  server.tree.nodes.treeDigest.subtract(1);
+  server.digests.set(server.zxid, server.tree.digest());
+}
+
+/** Records that the server's alarm was closed with its present tree. */
+function acceptTree({ disk }: BackupFixture, { zxid, tree }: SmallServer): Promise<void> {
+  const text = `zxid=0x${zxidHex(zxid)}\ndigest=0x${BigInt.asUintN(64, tree.digest()).toString(16)}\n`;
+  return writeFileAtomically(disk, "/data/version-2/digestAccepted", text);
+}
+
+/** What happens between a wrong digest and the next transaction, whose digest matches. */
+const afterWrongDigest: readonly [
+  about: string,
+  step: (fixture: BackupFixture, server: SmallServer) => unknown,
+  isBackedUp: boolean,
+][] = [
+  ["a match in the same log file", () => {}, true],
+  ["a match in the next log file", (_, { storage }) => storage.rollLog(), false],
+  ["a match in the next epoch", (_, server) => enterEpoch(server, 2), false],
+  ["a closed alarm", (fixture, server) => acceptTree(fixture, server).then(() => enterEpoch(server, 2)), true],
+  [
+    "a closed alarm for another tree",
+    async (fixture, server) => {
+      server.tree.nodes.treeDigest.add(2);
+      await acceptTree(fixture, server);
+      server.tree.nodes.treeDigest.subtract(2);
+      await enterEpoch(server, 2);
+    },
+    false,
+  ],
+];
+
+for (const [description, step, isBackedUp] of afterWrongDigest) {
+  for (const kind of ["a full", "an incremental"]) {
+    test(`${kind} backup of a wrong digest and ${description} ${isBackedUp ? "restores every point" : "fails"}`, async () => {
+      const fixture = new BackupFixture();
+      const server = await fixture.server("/data", 3);
+      if (kind === "an incremental") await fixture.backUp("/data");
+      await logWrongDigest(server);
+      await step(fixture, server);
+      await server.create(2);
+      if (!isBackedUp) {
+        await assert.rejects(fixture.backUp("/data"), /could not be restored.*digest mismatch.*0x100000004/);
+        if (kind === "an incremental") assert.equal((await fixture.restore()).zxid, 0x100000003);
+        else assert.deepEqual(await fixture.backups(), []);
+        await server.storage.takeSnapshot(server.tree.snapshotSource());
+      }
+      await fixture.backUp("/data");
+      await fixture.assertRestores(server);
+      if (!isBackedUp) return;
+      for (const [zxid, digest] of server.digests) assert.equal((await fixture.restore({ zxid })).digest, digest);
+    });
+  }
+}

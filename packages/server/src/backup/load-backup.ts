@@ -1,9 +1,10 @@
 import { ProtocolError } from "@vivarium/core/jute";
 import { readTxn, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { Compression, DamagedDataError, readSnapshot, readTxnLog } from "../storage/index.ts";
-import { type DataTree, SnapshotLoader } from "../tree/index.ts";
+import { type DataTree, judgeMismatches, SnapshotLoader } from "../tree/index.ts";
 import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
+import { endOf } from "./manifest.ts";
 
 export interface LoadedBackup {
   readonly tree: DataTree;
@@ -19,27 +20,36 @@ export interface LoadedBackup {
  * @throws BackupError if the backup is damaged or does not contain `through`
  */
 export async function loadBackup(backup: Backup, through: Zxid, onFile = (_: string) => {}): Promise<LoadedBackup> {
-  const { snapshot, logs } = backup.manifest;
+  const { accepted } = backup.manifest;
+  const end = endOf(backup.manifest);
+  const loaded = await rebuild(backup, through, onFile);
+  // The origin has accepted a later tree, which the backup does not reach. That resolved every mismatch before it.
+  if (accepted !== null && accepted.zxid > end) return loaded;
+  let mismatchZxid = firstUnresolved(backup, loaded);
+  // The digest that resolves a mismatch may come after the restore point.
+  if (mismatchZxid <= through && through < end)
+    mismatchZxid = firstUnresolved(backup, await rebuild(backup, end, onFile));
+  if (mismatchZxid > through) return loaded;
+  throw new DamageError(
+    `${backup.path}: digest mismatch after transaction 0x${zxidHex(mismatchZxid)}; the restored tree differs from the server's`,
+  );
+}
+
+/** The zxid of the first mismatch for which the tree may be wrong; Infinity if there is none. */
+function firstUnresolved({ manifest: { logStarts } }: Backup, { tree }: LoadedBackup): Zxid {
+  return judgeMismatches(tree.digests.mismatchRuns, { logStarts }).unresolved?.zxid ?? Number.POSITIVE_INFINITY;
+}
+
+async function rebuild(backup: Backup, through: Zxid, onFile: (name: string) => void): Promise<LoadedBackup> {
+  const { snapshot, logs, accepted } = backup.manifest;
   for (const file of [snapshot, ...logs.filter(({ first }) => first <= through)]) {
     onFile(file.name);
     await backup.check(file);
   }
-  let mismatchZxid: Zxid | null = null;
-  const options = {
-    extendedTypes: true,
-    emulate353Ttl: false,
-    digest: true,
-    onDigestMismatch: (zxid: Zxid) => {
-      mismatchZxid ??= zxid;
-    },
-  };
+  const options = { extendedTypes: true, emulate353Ttl: false, digest: true, acceptedDigest: accepted ?? undefined };
   try {
     const tree = await loadSnapshot(backup, new SnapshotLoader(options, snapshot.zxid));
     const replayed = await replay(backup, tree, through);
-    if (mismatchZxid !== null) {
-      const problem = `${backup.path}: digest mismatch after transaction 0x${zxidHex(mismatchZxid)}; the restored tree differs from the server's`;
-      throw new DamageError(problem);
-    }
     if (tree.lastProcessedZxid !== through) {
       throw new BackupError(
         `${backup.path} has no transaction 0x${zxidHex(through)}: its log stops at 0x${zxidHex(tree.lastProcessedZxid)} before it`,

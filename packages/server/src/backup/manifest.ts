@@ -4,7 +4,7 @@
  * no I/O.
  */
 import { ProtocolError } from "@vivarium/core/jute";
-import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { type Zxid, type ZxidDigest, zxidHex } from "@vivarium/core/protocol";
 import type { LogMark } from "../storage/index.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 
@@ -62,6 +62,13 @@ export interface Manifest {
   readonly logs: readonly StoredLog[];
   /** The last transaction, used to find where to resume in the origin's log; null if the backup has no log yet. */
   readonly last: LogMark | null;
+  /**
+   * The zxids at which the origin started a log file, which `judgeMismatches` needs. The backup's own files are cut
+   * elsewhere. Empty in older manifests.
+   */
+  readonly logStarts: readonly Zxid[];
+  /** The latest tree with which the origin closed a digest alarm; null if there is none. */
+  readonly accepted: ZxidDigest | null;
   /** Hashes of the oldest znodes, which identify the ensemble (see `landmarkOf`). */
   readonly landmarks: readonly string[];
   /** The ID of the encryption key; null if the files are not encrypted. */
@@ -95,6 +102,8 @@ export function manifestText(manifest: Manifest, seal: ((text: string) => string
       latest: timeText(latestMs),
     })),
     last: last && lastFields(last),
+    logStarts: manifest.logStarts.map(zxidText),
+    accepted: manifest.accepted && acceptedFields(manifest.accepted),
     landmarks,
     keyId,
   };
@@ -104,6 +113,10 @@ export function manifestText(manifest: Manifest, seal: ((text: string) => string
 
 function snapshotFields({ zxid, wholeFrom, latestMs, znodes, ...file }: StoredSnapshot) {
   return { ...file, zxid: zxidText(zxid), wholeFrom: zxidText(wholeFrom), latest: timeText(latestMs), znodes };
+}
+
+function acceptedFields({ zxid, treeDigest }: ZxidDigest) {
+  return { zxid: zxidText(zxid), digest: `0x${BigInt.asUintN(64, treeDigest).toString(16)}` };
 }
 
 function lastFields({ zxid, timeMs, ...position }: LogMark) {
@@ -151,6 +164,7 @@ function parse(text: string, path: string): Record<string, unknown> {
 function manifestOf(fields: Fields): Manifest {
   const snapshot = fields.object("snapshot");
   const last = fields.isNull("last") ? null : fields.object("last");
+  const accepted = fields.has("accepted") ? fields.object("accepted") : null;
   return {
     origin: fields.text("origin"),
     begunMs: fields.time("begun"),
@@ -179,6 +193,8 @@ function manifestOf(fields: Fields): Manifest {
       file: last.text("file"),
       offset: last.count("offset"),
     },
+    logStarts: fields.has("logStarts") ? fields.zxids("logStarts") : [],
+    accepted: accepted && { zxid: accepted.zxid("zxid"), treeDigest: accepted.digest("digest") },
     landmarks: fields.texts("landmarks"),
     keyId: fields.isNull("keyId") ? null : fields.text("keyId"),
   };
@@ -242,6 +258,16 @@ class Fields {
     const value = this.text(name);
     const zxid = /^0x[0-9a-f]{1,16}$/.test(value) ? Number(value) : Number.NaN;
     return this.#require(name, "a zxid", Number.isSafeInteger(zxid) ? zxid : undefined);
+  }
+
+  zxids(name: string): Zxid[] {
+    return this.texts(name).map((text) => new Fields({ [name]: text }).zxid(name));
+  }
+
+  digest(name: string): bigint {
+    const value = this.text(name);
+    const isDigest = /^0x[0-9a-f]{1,16}$/.test(value);
+    return this.#require(name, "a digest", isDigest ? BigInt.asIntN(64, BigInt(value)) : undefined);
   }
 
   time(name: string): number {

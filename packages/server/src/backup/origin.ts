@@ -1,6 +1,8 @@
-import type { Zxid } from "@vivarium/core/protocol";
+import type { Zxid, ZxidDigest } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { DataDirectories } from "../storage/index.ts";
+import type { DataTree } from "../tree/index.ts";
+import { BackupError } from "./backup-error.ts";
 
 /** The status reported by a running server. It cannot be derived from the files alone. */
 export interface OriginStatus {
@@ -24,6 +26,8 @@ export interface Origin {
   through(): Promise<Zxid>;
   /** True if it is known not to be an ensemble member, even though it may have epoch files. */
   readonly isStandalone?: boolean;
+  /** A tree that it has accepted despite digest mismatches, without recording that in its files. */
+  accepted?(): ZxidDigest | undefined;
   /** Requests the server's status. Returns null, or is omitted, if the server is stopped or unreachable. */
   status?(): Promise<OriginStatus | null>;
 }
@@ -41,7 +45,12 @@ export function originOf(disk: Disk, location: DataLocation): Origin {
 
 /** The part of the server's status that the archive needs. */
 export interface ArchivedServer {
-  readonly server: { latestCommitted(): Promise<Zxid | null> } | null;
+  readonly server: {
+    latestCommitted(): Promise<Zxid | null>;
+    readonly tree?: DataTree;
+  } | null;
+  readonly digestAlarm?: string;
+  readonly config?: { readonly digestOnMismatch: string };
   readonly serverState: string;
   readonly lastSafe: Zxid;
 }
@@ -53,6 +62,9 @@ export function originOfServer(disk: Disk, location: DataLocation, getStatus: ()
   let committed = lastSafe;
   const through = async () => {
     const now = getStatus();
+    // The alarm's file may not be written yet.
+    if ((now.digestAlarm ?? "closed") !== "closed")
+      throw new BackupError(`${location.dataDir} has an open digest alarm`, "See docs/operations/digests.md.");
     // Ignore lastSafe once the server has stopped leading or following, because it then includes uncommitted
     // transactions.
     if (now.server === server) committed = now.lastSafe;
@@ -62,5 +74,11 @@ export function originOfServer(disk: Disk, location: DataLocation, getStatus: ()
     const latest = getStatus().server === server ? await server.latestCommitted() : null;
     return { committed: await through(), latest };
   };
-  return { ...originOf(disk, location), through, status };
+  // With digest.onMismatch=log, a mismatch opens no alarm: the operator accepts whatever the tree holds.
+  const accepted = () => {
+    const { tree } = server;
+    if (getStatus().config?.digestOnMismatch !== "log" || !tree?.digests.mismatchRuns.length) return undefined;
+    return { zxid: tree.lastProcessedZxid, treeDigest: tree.digest() };
+  };
+  return { ...originOf(disk, location), through, accepted, status };
 }

@@ -11,12 +11,14 @@ import {
   listSnapshots,
   logHeader,
   logPartChunks,
+  readAcceptedDigest,
   type SnapshotFile,
 } from "../storage/index.ts";
 import { Backup, type BackupLocation } from "./backup.ts";
 import { BackupError, ConflictError, DamageError } from "./backup-error.ts";
 import type { BackupFolder } from "./backup-folder.ts";
 import { continuesHistory, isOtherCluster, predecessorOf, type Successor } from "./histories.ts";
+import { loadBackup } from "./load-backup.ts";
 import { endOf, type Manifest, type StoredFile, type StoredLog } from "./manifest.ts";
 import type { Origin } from "./origin.ts";
 import { inspectSource, type LogSuffix, readSuffix, type Source } from "./source-log.ts";
@@ -30,6 +32,11 @@ export interface TakeBackupOptions {
   readonly isFull: boolean;
   /** Start a full backup if the last one was started at least this long ago. */
   readonly fullEveryMs?: number | undefined;
+  /**
+   * Whether there is enough memory to load a backup. If so, a run succeeds only if its result can be restored. Default:
+   * always.
+   */
+  canLoad?(manifest: Manifest): boolean;
   nowMs(): number;
   /** Aborts the backup, which then throws the signal's reason. */
   readonly signal?: AbortSignal;
@@ -154,7 +161,7 @@ async function continueBackup(
     const logs = await storeLogs(backup, parts, run);
     // Older manifests record the time of the run in `checkedMs`, even if the server was not up to date.
     const coveredMs = manifest.committed === null ? (manifest.last?.timeMs ?? 0) : manifest.checkedMs;
-    await backup.commit({
+    await commitRestorable(backup, parts, run, {
       ...manifest,
       checkedMs: coveredUntil(coveredMs, suffix, source),
       clusterId: manifest.clusterId ?? source.cluster?.id ?? null,
@@ -169,11 +176,31 @@ async function continueBackup(
       // gap, the new backup fails too.
       return error instanceof LogGapError ? error.gap.reason : `${error.file}: ${error.problem}`;
     }
-    // The backup's last log file is damaged. Start a new backup, so that writes are protected until the operator
+    // The backup is damaged, or would have an unresolved digest mismatch. Start a new backup, so that writes are protected until the operator
     // intervenes.
     if (error instanceof DamageError || error instanceof ConflictError) return error.problem;
     throw error;
   }
+}
+
+/**
+ * Adds the origin's evidence about its digests to a manifest, loads the result as a restore would, and commits it.
+ * @param parts the transactions that the manifest adds
+ * @throws DamageError if the result cannot be restored
+ */
+async function commitRestorable(backup: Backup, parts: readonly LogPart[], run: Run, next: Manifest): Promise<void> {
+  const { origin, canLoad = () => true } = run;
+  const originAccepted = origin.accepted?.() ?? (await readAcceptedDigest(origin.disk, origin.snapshots));
+  const isLater = originAccepted !== undefined && originAccepted.zxid >= (next.accepted?.zxid ?? next.snapshot.zxid);
+  const startsFile = ({ start }: LogPart) => start === logHeader().length;
+  const manifest = {
+    ...next,
+    logStarts: [...next.logStarts, ...parts.filter(startsFile).map(({ first }) => first)],
+    accepted: isLater ? originAccepted : next.accepted,
+  };
+  if (canLoad(manifest))
+    await loadBackup(backup.withManifest(manifest), endOf(manifest), () => run.signal?.throwIfAborted());
+  await backup.commit(manifest);
 }
 
 async function hasSnapshotAfter({ disk, snapshots }: Origin, after: Zxid): Promise<boolean> {
@@ -193,7 +220,12 @@ async function startFullBackup(run: Run, before: Predecessor | undefined): Promi
   const location = await folder.newLocation(nowMs());
   const result = await writeFullBackup(location, before, run).catch(async (error: unknown) => {
     await folder.abandon(location);
-    throw error;
+    if (!(error instanceof DamageError)) throw error;
+    throw new BackupError(
+      `A backup of ${run.origin.name} could not be restored, so it was discarded: ${error.problem}`,
+      "Existing backups are intact. Back up another member, or check this one with `vivarium doctor`. See docs/operations/digests.md.",
+      error,
+    );
   });
   // The backup is complete, and stays even if this fails. Without its marker, a partly deleted one would look damaged.
   await folder.finish(location);
@@ -216,6 +248,8 @@ async function writeFullBackup(
     snapshot: { name: "", bytes: 0, sha256: "", zxid: 0, wholeFrom: 0, latestMs: 0, znodes: 0 },
     logs: [],
     last: null,
+    logStarts: [],
+    accepted: null,
     landmarks: [],
     keyId: folder.key?.id ?? null,
   };
@@ -245,7 +279,7 @@ async function writeFullBackup(
   const logs = await storeLogs(backup, parts, run);
   // The earliest time at which the snapshot's state is known to have been reached.
   const latestMs = snapshotMark?.timeMs ?? parts[0]?.earliestMs ?? (isCurrent ? source.requestedMs : begunMs);
-  await backup.commit({
+  await commitRestorable(backup, parts, run, {
     ...empty,
     begunMs,
     checkedMs: coveredUntil(lastChangeMs, suffix, source),

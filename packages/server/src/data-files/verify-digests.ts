@@ -8,14 +8,21 @@ import {
   LogContinuity,
   LogGapError,
   listSnapshots,
-  type Recovered,
+  readDigestEvidence,
   readSnapshot,
   readTxnLog,
   type SnapshotFile,
   type StateBuilder,
   StorageError,
 } from "../storage/index.ts";
-import { DataTree, type DataTreeOptions, ReplayMismatches, SnapshotLoader } from "../tree/index.ts";
+import {
+  DataTree,
+  type DataTreeOptions,
+  type DigestEvidence,
+  judgeMismatches,
+  type MismatchVerdict,
+  SnapshotLoader,
+} from "../tree/index.ts";
 import { zxidText } from "./format.ts";
 import { isBadContent } from "./snapshots/read-nodes.ts";
 import type { DataFiles } from "./tree-at.ts";
@@ -28,15 +35,24 @@ export interface Verification {
 
 /** Builds a tree from files and records how their digests compare with it. Use one instance for one replay. */
 export class DigestReplay implements StateBuilder<DataTree> {
-  #mismatches = new ReplayMismatches();
+  readonly #evidence: DigestEvidence;
   /** The digest in the snapshot. It is accepted even if it is stored with an earlier zxid, as Apache's leaders do. */
   #snapshotDigest: bigint | undefined;
   #isSnapshotConfirmed = false;
   /** The last transaction that lacked an expected digest. A later matching digest confirms it. */
   #undigestedZxid: Zxid = -1;
 
+  /** Creates a replay for these files. @throws StorageError */
+  static async of(files: DataFiles): Promise<DigestReplay> {
+    return new DigestReplay(await readDigestEvidence(files.disk, files));
+  }
+
+  private constructor(evidence: DigestEvidence) {
+    this.#evidence = evidence;
+  }
+
   get #treeOptions(): DataTreeOptions {
-    return { extendedTypes: true, emulate353Ttl: false, digest: true, onDigestMismatch: this.#mismatches.add };
+    return { extendedTypes: true, emulate353Ttl: false, digest: true, acceptedDigest: this.#evidence.accepted };
   }
 
   createEmpty(): DataTree {
@@ -45,7 +61,6 @@ export class DigestReplay implements StateBuilder<DataTree> {
 
   createSink(zxid: Zxid): ReturnType<StateBuilder<DataTree>["createSink"]> {
     // Reset the state, because the previous snapshot may have turned out to be unreadable.
-    this.#mismatches = new ReplayMismatches();
     this.#snapshotDigest = zxid === 0 ? this.createEmpty().digest() : undefined;
     const loader = new SnapshotLoader(this.#treeOptions, zxid);
     return {
@@ -72,14 +87,21 @@ export class DigestReplay implements StateBuilder<DataTree> {
     tree.apply(txn);
   }
 
-  /** The first zxid after a gap that only the digests reveal; see {@link ReplayMismatches.gapBefore}. */
-  gapBefore({ state, unprovenBoundaries }: Recovered<DataTree>): Zxid | undefined {
-    return this.#mismatches.gapBefore(state, unprovenBoundaries);
+  /** What the mismatches that have been replayed into `tree` so far prove. See {@link judgeMismatches}. */
+  verdict(tree: DataTree, boundaries: readonly { readonly next: Zxid }[] = []): MismatchVerdict {
+    return judgeMismatches(tree.digests.mismatchRuns, this.#evidence, boundaries);
+  }
+
+  /** Whether the replay must continue before its mismatches can be judged, because the next digests may resolve them. */
+  mayResolve({ digests, lastProcessedZxid }: DataTree): boolean {
+    const last = digests.mismatchRuns.at(-1);
+    if (last === undefined) return false;
+    return last.matchedAfter === null || lastProcessedZxid < (this.#evidence.accepted?.zxid ?? -1);
   }
 
   /** How the digests that have been replayed into `tree` so far compare with it. */
   result(tree: DataTree): Verification {
-    const { first, count } = this.#mismatches;
+    const { unresolved: first, unresolvedCount: count, wrongDigestCount } = this.verdict(tree);
     if (first !== null) {
       const values = `expected ${first.expected.toString(16)}, got ${first.actual.toString(16)}`;
       const laterMismatches = count === 1 ? "" : `, and at ${count - 1} later transactions`;
@@ -89,7 +111,8 @@ export class DigestReplay implements StateBuilder<DataTree> {
       return { outcome: "could not check", detail: "the transactions have no digests (digest.enabled=false)" };
     }
     if (this.#isSnapshotConfirmed || tree.digests.matchedZxid !== -1) {
-      return { outcome: "healthy", detail: "the digests match" };
+      const exception = `, except for ${wrongDigestCount} that the leader computed wrongly`;
+      return { outcome: "healthy", detail: `the digests match${wrongDigestCount === 0 ? "" : exception}` };
     }
     const { awaited } = tree.digests;
     const detail =
@@ -102,21 +125,23 @@ export class DigestReplay implements StateBuilder<DataTree> {
 
 /**
  * Checks a snapshot's checksums, structure and digest. The log is replayed only as far as the first digest that
- * applies. A problem in the log gives "could not check", not "damaged".
+ * matches. A problem in the log gives "could not check", not "damaged".
  */
 export async function verifySnapshot(files: DataFiles, snapshot: SnapshotFile): Promise<Verification> {
-  const replay = new DigestReplay();
+  let replay: DigestReplay;
   let tree: DataTree;
   try {
+    replay = await DigestReplay.of(files);
     tree = await load(files, snapshot, replay);
   } catch (error) {
     return failureResult(error, error instanceof DamagedDataError ? "damaged" : "could not check");
   }
-  const isUndecided = () => replay.result(tree).outcome === "could not check";
+  const isUndecided = () => replay.mayResolve(tree) || replay.result(tree).outcome === "could not check";
   try {
     if (isUndecided()) await replayLog(files, tree, replay, isUndecided);
   } catch (error) {
-    return failureResult(error, "could not check");
+    const failure = failureResult(error, "could not check");
+    if (replay.result(tree).outcome !== "damaged") return failure;
   }
   return replay.result(tree);
 }
@@ -131,7 +156,7 @@ export async function verifyLogDigests(files: DataFiles): Promise<Verification> 
   try {
     for (const snapshot of (await listSnapshots(files.disk, files.snapshots)).toReversed()) {
       if (snapshot.zxid < from) continue;
-      const replay = new DigestReplay();
+      const replay = await DigestReplay.of(files);
       const tree = await load(files, snapshot, replay).catch((error: unknown) => {
         if (!(error instanceof DamagedDataError)) throw error;
       });

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { OpCode } from "@vivarium/core/protocol";
-import { create } from "@vivarium/test-support";
+import { create, exists } from "@vivarium/test-support";
 import { DataDirectories, requestRepair } from "../storage/index.ts";
 import { recoverMember } from "./recover-member.ts";
-import { dataFiles, remove } from "./testing/damaged-files.ts";
+import { assertServes, dataFiles, remove } from "./testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
@@ -101,12 +101,13 @@ test("one wrong digest from the leader stops no member, and the alarms close", a
     assert.equal(await follower.read(ALARM_FILE), null);
   }
 
-  // The wrong digest is in every log now, so every member detects it again during log replay.
+  // The wrong digest is in every log now, but only the leader has not had its tree confirmed since.
   for (const member of ensemble.members) await member.kill();
   for (const member of ensemble.members) await member.start();
   await ensemble.run(5 * INTERVAL_MS);
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
-  assert.ok(ensemble.up.every(({ peer }) => peer.status().stats.digestMismatches === 1));
+  for (const member of ensemble.members)
+    assert.equal(member.peer.status().stats.digestMismatches, member === leader ? 1 : 0);
 });
 
 test("if neither digest has a quorum, both members keep serving with open alarms until the third member returns", async (t) => {
@@ -237,23 +238,142 @@ test("recover refuses a quarantined member, and the operator's repair ends the q
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
 });
 
-test("a member quarantines itself, without contacting a peer, if digests reveal a gap in the log during replay", async (t) => {
-  const ensemble = await start(t);
-  const victim = ensemble.member(1);
-  const firstLog = "/data/version-2/log.100000001";
-  const truncatedLog = dataFiles(victim).get(firstLog) as Uint8Array;
-  await write(ensemble, "/lost");
-  for (const member of ensemble.members) await member.stop();
-  for (const member of ensemble.members) await member.start();
-  await ensemble.waitUntilServing();
-  await write(ensemble, "/next-epoch");
-  for (const member of ensemble.members) await member.stop();
+const unconfirmed = [false, "unconfirmed"];
+const services = ({ up }: Ensemble) => up.map((member) => [member.peer.status().server !== null, alarmOf(member)]);
+const VIVARIUM_FILES = /^(?!log\.|snapshot\.|.*Epoch$)/;
 
-  // Leave only the files that Apache would have written, and drop the end of the first epoch from the log.
-  remove(victim, /^(?!log\.|snapshot\.|.*Epoch$)/);
-  victim.disk.setContent(firstLog, truncatedLog);
-  await victim.start();
+async function startAll(ensemble: Ensemble, ids = ensemble.members.map(({ id }) => id)): Promise<void> {
+  for (const id of ids) await ensemble.member(id).start();
   await ensemble.run(5 * INTERVAL_MS);
-  assert.equal(victim.peer.status().server, null);
-  assert.match(victim.peer.status().outOfService ?? "", /its replay crossed a gap in the log at zxid 0x200000001/);
+}
+
+async function stopAll({ up }: Ensemble): Promise<void> {
+  for (const member of up) await member.stop();
+}
+
+/** Stops all members. The victim has only the files that Apache writes, and lacks /lost from the end of epoch 1. */
+async function loseEndOfEpoch(ensemble: Ensemble, victim: Member): Promise<void> {
+  const before = dataFiles(victim);
+  await write(ensemble, "/lost");
+  await stopAll(ensemble);
+  await startAll(ensemble);
+  await write(ensemble, "/next-epoch");
+  await stopAll(ensemble);
+  for (const path of dataFiles(victim).keys()) {
+    if (/snapshot\.|log\.1/.test(path)) victim.disk.setContent(path, before.get(path) ?? null);
+  }
+  remove(victim, VIVARIUM_FILES);
+}
+
+/** Stops all members after an epoch that member 3 led with a wrong tree, and leaves only the files that Apache writes. */
+async function afterWrongLeader(t: TestContext): Promise<Ensemble> {
+  const ensemble = await start(t, { settings: { "digest.onMismatch": "log" } });
+  const wrong = ensemble.member(3);
+  for (const member of ensemble.members) await member.kill();
+  await startAll(ensemble, [3, 2, 1]);
+  assert.equal(ensemble.leader, wrong);
+  diverge(wrong);
+  await write(ensemble, "/b");
+  await ensemble.clock.runUntil(wrong.peer.database.takeSnapshot());
+  for (const member of ensemble.members) await member.kill();
+  for (const member of ensemble.members) {
+    remove(member, VIVARIUM_FILES);
+    member.settings = { "digest.onMismatch": "compare" };
+  }
+  return ensemble;
+}
+
+for (const [first, second, third] of [
+  [3, 2, 1],
+  [1, 2, 3],
+] as const) {
+  test(`two healthy members that logged a wrong leader's digests serve, and it stops, if member ${third} starts last`, async (t) => {
+    const ensemble = await afterWrongLeader(t);
+    await startAll(ensemble, [first, second]);
+    await startAll(ensemble, [third]);
+    await (await ensemble.connect(ensemble.member(1))).handshake();
+    await ensemble.run(5 * INTERVAL_MS);
+    assert.deepEqual(services(ensemble), [healthy, healthy, quarantined]);
+    await write(ensemble, "/c");
+
+    // The confirmation outlasts a restart, although the log still has the wrong digests.
+    await stopAll(ensemble);
+    await startAll(ensemble, [1]);
+    assert.deepEqual(services(ensemble), [healthy]);
+  });
+}
+
+test("a member that an earlier version quarantined because of a gap serves once a quorum confirms its tree", async (t) => {
+  const ensemble = await start(t);
+  const member = ensemble.member(1);
+  await member.stop();
+  await member.write(ALARM_FILE, "state=quarantined\nzxid=0x100000001\ncause=gap\n");
+  await startAll(ensemble, [1]);
+  assert.deepEqual(services(ensemble), [healthy, healthy, healthy]);
+});
+
+for (const [role, id] of [
+  ["follower", 1],
+  ["leader", 3],
+] as const) {
+  test(`a ${role} that crossed a real gap serves no client, and is quarantined once a quorum contradicts it`, async (t) => {
+    const ensemble = await start(t);
+    const victim = ensemble.member(id);
+    await loseEndOfEpoch(ensemble, victim);
+    await startAll(ensemble, [id]);
+    assert.deepEqual(services(ensemble), [unconfirmed], "it does not serve read-only clients");
+    assert.match(victim.peer.status().outOfService ?? "", /may have crossed a gap in the log before zxid 0x200000001/);
+    // An earlier version must not serve this data either.
+    assert.equal(await victim.read(ALARM_FILE), "state=quarantined\nzxid=0x200000001\ncause=gap\n");
+
+    await startAll(ensemble, [2]);
+    await ensemble.clock.runUntil(victim.peer.database.takeSnapshot());
+    await victim.kill();
+    await startAll(ensemble, [id]);
+    assert.deepEqual([victim.role, victim.peer.status().server, alarmOf(victim)], [role, null, "unconfirmed"]);
+    const client = await ensemble.client(ensemble.member(2));
+    assert.equal(await client.outcome(exists("/lost")), "OK");
+    assert.equal(await client.outcome(create("/lost")), role === "leader" ? "THROTTLEDOP" : "NODEEXISTS");
+
+    await startAll(ensemble, [4 - id]);
+    assert.deepEqual(
+      services(ensemble),
+      ensemble.up.map((member) => (member === victim ? quarantined : healthy)),
+    );
+    await write(ensemble, "/after");
+  });
+}
+
+test("a leader that may have crossed a gap gives no member a copy of its tree", async (t) => {
+  const ensemble = await start(t, { servers: 5 });
+  await loseEndOfEpoch(ensemble, ensemble.member(5));
+  const empty = ensemble.member(1);
+  empty.wipe();
+  await startAll(ensemble, [5, 4, 3]);
+  await startAll(ensemble, [1]);
+  assert.deepEqual([ensemble.leader.id, empty.role], [5, null]);
+  await startAll(ensemble, [2]);
+  await startAll(ensemble, []);
+  assert.deepEqual(services(ensemble), [healthy, healthy, healthy, healthy, quarantined]);
+  await assertServes(ensemble, empty, ["/lost"]);
+});
+
+test("a single voter that may have crossed a gap serves only after the operator has accepted its data", async (t) => {
+  const ensemble = await start(t, { servers: 1, settings: { standaloneEnabled: false } });
+  const member = ensemble.member(1);
+  await loseEndOfEpoch(ensemble, member);
+  await startAll(ensemble);
+  assert.deepEqual(services(ensemble), [unconfirmed]);
+  const { config, outOfService } = member.peer.status();
+  assert.match(outOfService ?? "", /digest\.onMismatch=log/);
+  await member.stop();
+  const environment = { clock: ensemble.clock, disk: member.disk };
+  const recovery = recoverMember({ config, logger: member.logs.logger, environment });
+  await assert.rejects(ensemble.clock.runUntil(recovery), /may have crossed a gap/);
+  for (const onMismatch of ["log", "compare"]) {
+    member.settings = { "digest.onMismatch": onMismatch };
+    await startAll(ensemble);
+    assert.deepEqual(services(ensemble), [healthy]);
+    await member.stop();
+  }
 });

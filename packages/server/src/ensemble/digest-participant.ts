@@ -1,7 +1,7 @@
 import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import type { Timer } from "@vivarium/core/runtime";
 import type { DigestScan, RecomputedDigest } from "../tree/index.ts";
-import { digestVerdict } from "../zab/index.ts";
+import { digestVerdict, quorumDigest } from "../zab/index.ts";
 import type { PeerContext } from "./peer-context.ts";
 
 /** Carries a member's requests and reports to the leader, which coordinates the comparison. */
@@ -95,6 +95,7 @@ export class DigestParticipant {
         tree.digests.matchedZxid,
         "the digest of a later transaction from the leader matches this server's tree",
       );
+      if (database.digestAlarm.state === "closed") this.#peer.stats.digestComparisons++;
     }
   }
 
@@ -143,15 +144,17 @@ export class DigestParticipant {
     if (verdict === "outvoted") {
       log.error("a quorum agrees on a digest that differs from this server's; run vivarium repair on it", fields);
       // QuorumPeer checks for the quarantine after the term ends, and does not start another election.
-      if (digestAlarm.quarantine("quorum", zxid)) this.#peer.endTerm({ reason: "it is quarantined", reload: false });
+      if (digestAlarm.quarantine(zxid)) this.#peer.endTerm({ reason: "it is quarantined", reload: false });
     } else if (verdict === "disputed") {
-      log.error("the members' digests differ and no quorum agrees on one; still serving; run vivarium doctor", fields);
+      log.error("the members' digests differ and no quorum agrees on one; run vivarium doctor", fields);
       digestAlarm.open("disputed", zxid);
     } else if (localDigest.digest !== localDigest.runningDigest) {
       const running = localDigest.runningDigest.toString(16);
       log.error("this server's running digest does not match its own nodes; restart it", { ...fields, running });
       digestAlarm.open("mismatch", zxid);
     } else if (verdict === "confirmed") {
+      // Members that crossed the same gap agree with each other, so a minority does not confirm such a tree.
+      if (digestAlarm.state === "unconfirmed" && quorumDigest(reports, membership) !== localDigest.digest) return;
       digestAlarm.confirm(zxid, "other members recomputed the same digest");
     }
   }

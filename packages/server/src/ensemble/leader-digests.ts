@@ -59,9 +59,18 @@ export class LeaderDigests {
     });
   }
 
+  /**
+   * Whether the leader's tree may lack transactions, and no quorum has confirmed it yet. The leader then neither copies
+   * the tree to a learner nor checks writes against it.
+   */
+  get isUnconfirmed(): boolean {
+    return this.#options.peer.database.digestAlarm.state === "unconfirmed";
+  }
+
   /** Called when the leader starts serving. */
   activate(epoch: number): void {
     const { peer } = this.#options;
+    peer.database.computesDigests = true;
     this.#participant = new DigestParticipant(peer, epoch, {
       request: () => this.#request(),
       report: (zxid, digest) => this.#driver.input({ type: "report", serverId: peer.membership.id, zxid, digest }),
@@ -90,6 +99,7 @@ export class LeaderDigests {
   }
 
   end(): void {
+    this.#options.peer.database.computesDigests = false;
     this.#driver.stop();
     this.#participant?.end();
   }

@@ -354,6 +354,9 @@ export class LeaderTerm implements Term {
         if (output.packet.type === QuorumPacketType.UPTODATE) this.#path?.learnerJoined();
         return this.#streams.perform(output);
       case "sendSnapshot":
+        // The learner would serve its copy, and later confirm the original with it. It connects again.
+        if (this.#digests.isUnconfirmed)
+          return this.#streams.close(output.to, "it needs a snapshot, but no quorum has confirmed this server's tree");
         this.#digests.onSnapshotSend(output.to);
         return this.#streams.perform(output);
       case "stepDown":
@@ -394,12 +397,15 @@ export class LeaderTerm implements Term {
     const server = this.#peer.newServer(epoch, sessions, true);
     const { local } = server.sessions;
     this.#zxid = this.#leader.nextZxid - 1;
+    const checkSession: (write: OwnedWrite, isEphemeral: boolean) => number =
+      local === null
+        ? ({ sessionId, owner }) => sessions.check(sessionId, owner)
+        : leaderSessionCheck({ local, global: sessions, serverId: this.leaderId });
     this.#path = new LeaderPath(server, {
       crc32,
       sessions,
-      ...(local === null
-        ? {}
-        : { checkSession: leaderSessionCheck({ local, global: sessions, serverId: this.leaderId }) }),
+      checkSession: (write, isEphemeral) =>
+        this.#digests.isUnconfirmed ? ErrorCode.THROTTLEDOP : checkSession(write, isEphemeral),
       replication: {
         nextZxid: () => ++this.#zxid,
         released: () => releaseWatermark(this.#peer),
@@ -430,7 +436,7 @@ export class LeaderTerm implements Term {
     this.#server = server;
     this.#expiry = new SessionExpiry(server, () => this.#reportedSessions.creditStalls(this.#nowMs));
     this.#expiry.start();
-    this.#containerReaper = new ContainerReaper(server);
+    this.#containerReaper = new ContainerReaper(server, () => this.#digests.isUnconfirmed);
     this.#containerReaper.start();
     server.sessionCloser.closeOrphaned();
     this.#peer.serve(this.name, server, epoch);

@@ -6,8 +6,10 @@ import { Fifo } from "@vivarium/core/base";
 import { encode, ProtocolError, Reader, vector } from "@vivarium/core/jute";
 import {
   Capability,
+  ForwardedRequestHeader,
   hasCapability,
   makeZxid,
+  OpCode,
   type QuorumPacket,
   QuorumPacketType,
   quorumPacket,
@@ -578,7 +580,18 @@ export class LearnerTerm implements Term {
     const syncMs = environment.clock.monotonicMs() - this.#connectedMs;
     (this.name === "observer" ? stats.observerSync : stats.followerSync).add(syncMs);
     this.#peer.serve(this.name, server, epoch);
+    if (!supportsDigestComparison && database.digestAlarm.state !== "closed") this.#requestLeaderDigest(forwarding);
     if (this.name === "follower") this.#serveObservers({ epoch, forwarding, sessions });
+  }
+
+  /**
+   * Makes a leader that runs no comparisons log a transaction, because an idle one would never send a digest that can
+   * close the alarm. Closing a session that never existed changes nothing.
+   */
+  #requestLeaderDigest(forwarding: Forwarding): void {
+    const { sessionIds, cxids } = this.#peer;
+    const header = { sessionId: sessionIds.next(), cxid: cxids.next(), type: OpCode.closeSession };
+    forwarding.request(encode(ForwardedRequestHeader, header), []);
   }
 
   /** Whether the leader, and the observer master if there is one, accepts the protocol extensions' writes. */

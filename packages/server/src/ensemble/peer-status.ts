@@ -54,7 +54,7 @@ export function peerStatus(state: PeerState): ServerStatus {
     digestAlarm: database?.digestAlarm.state ?? "closed",
     outOfService:
       (state.isStopping ? "the server is stopping" : undefined) ??
-      database?.digestAlarm.quarantineReason ??
+      database?.digestAlarm.outOfServiceReason ??
       joinReasons(state.repair?.explanation, term?.syncDescription) ??
       state.identity?.exclusion ??
       (server === null ? state.foreignLeader : undefined),

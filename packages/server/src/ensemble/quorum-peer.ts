@@ -332,7 +332,7 @@ export class QuorumPeer implements RunningServer {
    * health probes.
    */
   async #leaveElections(): Promise<void> {
-    const reason = this.database.digestAlarm.quarantineReason;
+    const reason = this.database.digestAlarm.outOfServiceReason;
     this.#options.logger.error("this server neither serves clients nor votes; run vivarium repair on it", { reason });
     await this.#election.close();
   }
@@ -357,7 +357,8 @@ export class QuorumPeer implements RunningServer {
     if (leader !== undefined) return this.#election.appoint(leader, basis);
     // A member that has never synced would report to read-only clients that the ensemble's nodes do not exist.
     const hasData = this.#hasSynced || tree.lastProcessedZxid > 0;
-    if (this.#options.config.readOnlyModeEnabled && hasData) this.#readOnly = this.#startReadOnlyService();
+    const mayServe = hasData && this.database.digestAlarm.state !== "unconfirmed";
+    if (this.#options.config.readOnlyModeEnabled && mayServe) this.#readOnly = this.#startReadOnlyService();
     this.#election.lookForLeader(basis);
   }
 
@@ -456,8 +457,7 @@ export class QuorumPeer implements RunningServer {
   }
 
   #serve(role: Term["name"], server: ZooKeeperServer, epoch: number): void {
-    // After a TRUNC the log is replayed, and a digest mismatch in that replay can quarantine this member in the middle
-    // of a term.
+    // After a TRUNC the alarm file is read again, and counts as a quarantine if it has been damaged.
     if (this.#isQuarantined) return this.#endTerm({ reason: "it is quarantined", reload: false });
     invariant(!this.#repair.isActive, "a member under repair serves no clients");
     if (this.#isExcluded)
@@ -474,6 +474,16 @@ export class QuorumPeer implements RunningServer {
     }
     this.#unavailableSinceMs = null;
     this.#election.established(epoch);
+    const { digestAlarm } = this.database;
+    if (digestAlarm.state !== "unconfirmed") return this.#acceptClients(role, server, epoch);
+    this.#options.logger.warn("not serving clients until a quorum has confirmed this server's tree", { role, epoch });
+    digestAlarm.onClosed = () => {
+      digestAlarm.onClosed = () => {};
+      if (this.#term?.server === server && this.#stopping === null) this.#acceptClients(role, server, epoch);
+    };
+  }
+
+  #acceptClients(role: Term["name"], server: ZooKeeperServer, epoch: number): void {
     this.#options.logger.info("serving clients", { role, epoch, ...this.#port.logFields });
     if (role === "leader" && !this.#settings.leaderServes) return;
     this.#port.listener.service = server;

@@ -59,8 +59,7 @@ export async function recoverMember(options: RecoverMemberOptions): Promise<Reco
   const { storage } = database;
   try {
     await refuseUnfinishedRepair(disk, storage.directories);
-    const { lastProcessedZxid } = await database.load();
-    database.digestAlarm.refuseIfQuarantined();
+    const { lastProcessedZxid } = await database.load({ isOnlyCopy: true });
     await storage.epochs.load(lastProcessedZxid);
     const exact = await exactTree(database, disk);
     if (exact === null) {
@@ -108,8 +107,14 @@ async function exactTree(database: Database, disk: Disk): Promise<DataTree | nul
     apply: (older, txn) => void older.apply(txn),
   };
   try {
-    const older = await checkDataDirectory({ disk, directories: storage.directories, state, onWarning: () => {} });
-    return older.lastProcessedZxid === tree.lastProcessedZxid && !isFuzzy(older.state) ? older.state : null;
+    const older = await database.replay(() =>
+      checkDataDirectory({ disk, directories: storage.directories, state, onWarning: () => {} }),
+    );
+    if (older.lastProcessedZxid !== tree.lastProcessedZxid || isFuzzy(older.state)) return null;
+    database.digestAlarm.refuseIfOutOfService(older.verdict.gapBefore);
+    database.digestAlarm.replayed(older.verdict);
+    await database.digestAlarm.saved();
+    return older.state;
   } catch (error) {
     if (error instanceof DamagedDataError) return null;
     throw error;

@@ -16,9 +16,12 @@ type ReaperHost = Pick<ZooKeeperServer, "clock" | "config" | "deleteContainer" |
 export class ContainerReaper {
   readonly #server: ReaperHost;
   readonly #clock: Clock;
+  readonly #isPaused: () => boolean;
   #timer: Timer | null = null;
 
-  constructor(server: ReaperHost) {
+  /** @param isPaused whether the tree must not be used to decide what to delete */
+  constructor(server: ReaperHost, isPaused = () => false) {
+    this.#isPaused = isPaused;
     this.#server = server;
     this.#clock = server.clock;
   }
@@ -41,6 +44,7 @@ export class ContainerReaper {
 
   #check(): void {
     const { tree, config } = this.#server;
+    if (this.#isPaused()) return this.#reapLater();
     if (tree.isHalfApplied) return this.#after(REAP_SLICE_MS, () => this.#check());
     const maxNeverUsedMs = config.containerMaxNeverUsedIntervalMs;
     this.#reap(tree.reapCandidates(this.#clock.wallMs(), { maxNeverUsedMs }));

@@ -5,13 +5,22 @@ import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { EventHistory, OutcomeHistory } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { type RecoveryProgress, type SnapshotFile, SnapshotParser, Storage } from "../storage/index.ts";
+import {
+  type Recovered,
+  type RecoveryProgress,
+  readDigestEvidence,
+  type SnapshotFile,
+  SnapshotParser,
+  Storage,
+} from "../storage/index.ts";
 import {
   type Crc32,
   DataTree,
   type DataTreeOptions,
+  judgeMismatches,
+  type Mismatch,
+  type MismatchVerdict,
   crc32 as ownCrc32,
-  ReplayMismatches,
   SnapshotLoader,
 } from "../tree/index.ts";
 import { DigestAlarm } from "./digest-alarm.ts";
@@ -65,12 +74,16 @@ export class Database {
   lastSnapshot: { readonly zxid: Zxid; readonly wallMs: number } | null = null;
   /** A counter that increases for about every megabyte that `load` reads. */
   loadSteps = 0;
+  /** Whether this server computes the digests that it logs, as a leader or a standalone server does. */
+  computesDigests = false;
   #tree: DataTree;
   #outcomes: OutcomeHistory | null = null;
   readonly #options: DatabaseOptions;
   readonly #treeOptions: DataTreeOptions;
-  /** The mismatches since the latest `load` began. */
-  #mismatches = new ReplayMismatches();
+  /** Throttled, because every transaction after the first mismatch may also mismatch. */
+  readonly #mismatchLog: LogThrottle;
+  /** True while the log is replayed. Its mismatches are judged together at the end. */
+  #isReplaying = false;
   /** The empty tree that `discardTree` has left. */
   #placeholder: DataTree | null = null;
 
@@ -103,7 +116,7 @@ export class Database {
   }
 
   private constructor(options: DatabaseOptions, storage: Storage) {
-    const { config, environment, logger, stats } = options;
+    const { config, environment, logger } = options;
     this.#options = options;
     this.storage = storage;
     this.digestAlarm = new DigestAlarm({
@@ -111,11 +124,12 @@ export class Database {
       directory: storage.directories.snapshots,
       logger,
       isEnabled: config.digestEnabled && config.digestOnMismatch === "compare",
+      currentDigest: () =>
+        config.digestEnabled ? { zxid: this.tree.lastProcessedZxid, treeDigest: this.tree.digest() } : null,
       onFatal: options.onFatal,
     });
-    // Throttled, because every transaction after the first mismatch also mismatches.
     const now = (): number => environment.clock.monotonicMs();
-    const mismatchLog = new LogThrottle({ logger, now, burst: 1, intervalMs: MISMATCH_LOG_INTERVAL_MS });
+    this.#mismatchLog = new LogThrottle({ logger, now, burst: 1, intervalMs: MISMATCH_LOG_INTERVAL_MS });
     this.#treeOptions = {
       extendedTypes: config.extendedTypesEnabled,
       emulate353Ttl: config.emulate353TtlNodes,
@@ -135,17 +149,49 @@ export class Database {
           });
       },
       onDigestMismatch: (zxid, expected, actual) => {
-        stats.digestMismatches++;
-        this.#mismatches.add(zxid, expected, actual);
-        const fields = { zxid: `0x${zxidHex(zxid)}`, expected: expected.toString(16), actual: actual.toString(16) };
-        mismatchLog.error(
-          "digest mismatch: the tree differs from the digest in the log; compare this server with other members",
-          fields,
-        );
-        this.digestAlarm.open("mismatch", zxid);
+        if (!this.#isReplaying) this.#onLiveMismatch({ zxid, expected, actual });
       },
     };
     this.#tree = this.#withHistories(new DataTree(this.#treeOptions));
+  }
+
+  #onLiveMismatch(mismatch: Mismatch): void {
+    const { state } = this.digestAlarm;
+    this.#reportMismatches(mismatch, 1);
+    this.digestAlarm.open("mismatch", mismatch.zxid);
+    // This server's next digests come from the suspect tree. In the same file, they would pass for evidence that the
+    // tree is right if the server crashed before the alarm is on disk.
+    if (this.computesDigests && state !== this.digestAlarm.state) this.storage.rollLog();
+  }
+
+  #reportMismatches({ zxid, expected, actual }: Mismatch, count: number): void {
+    this.#options.stats.digestMismatches += count;
+    this.#mismatchLog.error(
+      "digest mismatch: the tree differs from the digest in the log; compare this server with other members",
+      { zxid: `0x${zxidHex(zxid)}`, expected: expected.toString(16), actual: actual.toString(16) },
+    );
+  }
+
+  /**
+   * Runs a replay of this server's files into a tree from {@link loader}, and judges its digest mismatches. Pass the
+   * verdict to `digestAlarm.replayed` if the tree is used. @throws StorageError, or what `run` throws
+   */
+  async replay(run: () => Promise<Recovered<DataTree>>): Promise<Recovered<DataTree> & { verdict: MismatchVerdict }> {
+    const { environment, logger } = this.#options;
+    const evidence = await readDigestEvidence(environment.disk, this.storage.directories);
+    this.#treeOptions.acceptedDigest = evidence.accepted;
+    this.#isReplaying = true;
+    const recovered = await run().finally(() => {
+      this.#isReplaying = false;
+    });
+    const verdict = judgeMismatches(recovered.state.digests.mismatchRuns, evidence, recovered.unprovenBoundaries);
+    if (verdict.unresolved !== null) this.#reportMismatches(verdict.unresolved, verdict.unresolvedCount);
+    if (verdict.wrongDigestCount > 0) {
+      logger.warn("the log has wrong digests, but later digests of the same leader match the tree", {
+        count: verdict.wrongDigestCount,
+      });
+    }
+    return { ...recovered, verdict };
   }
 
   get tree(): DataTree {
@@ -218,25 +264,30 @@ export class Database {
     return loader.finish(parser.lastProcessedZxid);
   }
 
-  /** Rebuilds the tree from the files. @throws StorageError */
-  async load(): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
+  /**
+   * Rebuilds the tree from the files. An unresolved mismatch is on disk when it returns, so a snapshot cannot hide it.
+   * @param isOnlyCopy true if no other member can confirm the tree, so that suspect data is refused
+   * @throws StorageError
+   */
+  async load({ isOnlyCopy = false } = {}): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
     const { environment, logger, stats } = this.#options;
     const startMs = environment.clock.monotonicMs();
     let txnsMs = 0;
     this.discardTree();
     await this.digestAlarm.load();
-    this.#mismatches = new ReplayMismatches();
-    const recovered = await this.storage.recover(
-      {
-        createEmpty: () => new DataTree(this.#treeOptions),
-        createSink: (zxid) => this.loader(zxid),
-        apply: (tree: DataTree, txn: Txn) => void tree.apply(txn),
-        fastPath: (tree) => {
-          txnsMs = environment.clock.monotonicMs();
-          return tree.replayFastPath();
+    const recovered = await this.replay(() =>
+      this.storage.recover(
+        {
+          createEmpty: () => new DataTree(this.#treeOptions),
+          createSink: (zxid) => this.loader(zxid),
+          apply: (tree: DataTree, txn: Txn) => void tree.apply(txn),
+          fastPath: (tree) => {
+            txnsMs = environment.clock.monotonicMs();
+            return tree.replayFastPath();
+          },
         },
-      },
-      this.#progressReporter(startMs),
+        this.#progressReporter(startMs),
+      ),
     );
     const tookMs = environment.clock.monotonicMs() - startMs;
     const txnsTookMs = recovered.replayed === 0 ? 0 : startMs + tookMs - txnsMs;
@@ -244,10 +295,10 @@ export class Database {
     stats.startupSnapLoad.add(tookMs - txnsTookMs);
     stats.startupTxnsLoad.add(txnsTookMs);
     stats.startupTxns.add(recovered.replayed);
-    const afterGap = this.#mismatches.gapBefore(recovered.state, recovered.unprovenBoundaries);
-    if (afterGap !== undefined) this.digestAlarm.quarantine("gap", afterGap);
-    await this.digestAlarm.saved();
+    if (isOnlyCopy) this.digestAlarm.refuseIfOutOfService(recovered.verdict.gapBefore);
     this.tree = recovered.state;
+    this.digestAlarm.replayed(recovered.verdict);
+    await this.digestAlarm.saved();
     this.lastSnapshot = recovered.snapshot;
     if (recovered.lastProcessedZxid > 0) {
       logger.info("recovered", {

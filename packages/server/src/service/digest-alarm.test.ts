@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { create } from "@vivarium/test-support";
-import { writeDigestAlarm } from "../storage/index.ts";
+import { create, type RawClient } from "@vivarium/test-support";
+import { writeDigestAlarm, writeFileAtomically } from "../storage/index.ts";
 import { TestBed } from "./testing/test-bed.ts";
 
 const DIRECTORY = "/data/version-2";
@@ -29,6 +29,58 @@ test("a mismatch found at startup opens an alarm that outlasts a snapshot, and t
   await bed.stop();
 });
 
+/** Logs a correct transaction with a wrong digest, as Apache sometimes does. */
+async function logWrongDigest(bed: TestBed, client: RawClient): Promise<void> {
+  bed.server.tree.nodes.treeDigest.add(1);
+  await client.call(create("/wrong-digest"));
+  bed.server.tree.nodes.treeDigest.subtract(1);
+}
+
+test("a wrong digest that a match follows in the same log file opens no alarm", async () => {
+  const bed = await TestBed.start();
+  const client = await bed.client();
+  await logWrongDigest(bed, client);
+  await client.call(create("/matches"));
+  await bed.restart();
+  assert.deepEqual([bed.running.status().digestAlarm, bed.logged("error")], ["closed", []]);
+  await bed.stop();
+});
+
+test("the server's own digests do not close an alarm, but the operator can", async () => {
+  const bed = await TestBed.start();
+  await logWrongDigest(bed, await bed.client());
+  for (const path of ["/own-digest", "/another"]) {
+    await bed.restart();
+    assert.equal(bed.running.status().digestAlarm, "mismatch");
+    await (await bed.client()).call(create(path));
+  }
+  assert.match(bed.logged("error").join(), /digest\.onMismatch=log/);
+  for (const onMismatch of ["log", "compare"]) {
+    bed.settings = { "digest.onMismatch": onMismatch };
+    await bed.restart();
+    assert.equal(bed.running.status().digestAlarm, "closed");
+  }
+  await bed.stop();
+});
+
+test("digests that the server logged after a live mismatch prove nothing, even if the alarm never reached the disk", async () => {
+  const bed = await TestBed.start();
+  const client = await bed.client();
+  const { nodes, digests, lastProcessedZxid } = bed.server.tree;
+  // Both transactions are prepared with a wrong digest, and the tree has the right one when the second is applied.
+  nodes.treeDigest.add(1);
+  digests.whenApplied(lastProcessedZxid + 1, () => nodes.treeDigest.subtract(1));
+  client.send(create("/first"));
+  await client.call(create("/mismatches"));
+  await client.call(create("/own-digest"));
+  assert.equal(bed.running.status().digestAlarm, "mismatch");
+  await bed.stop();
+  bed.disk.setContent(`${DIRECTORY}/digestAlarm`, null);
+  await bed.start();
+  assert.equal(bed.running.status().digestAlarm, "mismatch");
+  await bed.stop();
+});
+
 const quarantines: readonly [about: string, plant: (bed: TestBed) => Promise<void>, reason: RegExp][] = [
   [
     "a quarantine",
@@ -36,9 +88,14 @@ const quarantines: readonly [about: string, plant: (bed: TestBed) => Promise<voi
     /a quorum agreed on a different digest at zxid 0x7/,
   ],
   [
+    "a possible gap in the log",
+    ({ disk }) => writeFileAtomically(disk, `${DIRECTORY}/digestAlarm`, "state=quarantined\nzxid=0x7\ncause=gap\n"),
+    /may have crossed a gap in the log.*digest\.onMismatch=log/,
+  ],
+  [
     "an unreadable alarm file",
     async ({ disk }) => {
-      await writeDigestAlarm(disk, DIRECTORY, { state: "quarantined", cause: "gap", zxid: 7 });
+      await writeDigestAlarm(disk, DIRECTORY, { state: "mismatch", zxid: 7 });
       disk.setContent(`${DIRECTORY}/digestAlarm`, new Uint8Array(20));
     },
     /digestAlarm file is invalid/,

@@ -115,8 +115,8 @@ export class StandaloneServer implements RunningServer {
     });
     this.#database = database;
     await refuseUnfinishedRepair(environment.disk, database.storage.directories);
-    const { needsSnapshot } = await database.load();
-    database.digestAlarm.refuseIfQuarantined();
+    const { needsSnapshot } = await database.load({ isOnlyCopy: true });
+    database.computesDigests = true;
     database.tree.markExact();
     if (needsSnapshot) await database.takeSnapshot();
     this.#clusterId = await loadStandaloneId(database, environment);

@@ -1,15 +1,16 @@
-/** The file that keeps a digest alarm across restarts. Format: `key=value` lines. */
+/** The files that keep a digest alarm, and its resolution, across restarts. Format: `key=value` lines. */
 import { join } from "node:path";
-import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { type Zxid, type ZxidDigest, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+import { listLogs } from "./file-names.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 
 /** The name of the file, beside the snapshots, that exists while a digest alarm is open. Apache ignores it. */
 export const DIGEST_ALARM_FILE = "digestAlarm";
 
-const STATES = ["mismatch", "disputed", "quarantined"] as const;
-const CAUSES = ["quorum", "gap"] as const;
+/** The name of the file, beside the snapshots, that records the tree with which the last alarm was closed. */
+const ACCEPTED_DIGEST_FILE = "digestAccepted";
 
 /**
  * An unresolved digest mismatch. It is kept on disk because a later snapshot would hide the mismatch from the next
@@ -19,11 +20,12 @@ export interface DigestAlarmRecord {
   /**
    * - `mismatch`: the tree did not match the digest in a transaction or snapshot.
    * - `disputed`: another member recomputed a different digest, and no quorum agreed on either.
+   * - `unconfirmed`: the replay may have crossed a gap in the log. The server votes and syncs, but serves no clients.
    * - `quarantined`: the tree is known to be wrong. The server must not serve or vote.
    */
-  readonly state: (typeof STATES)[number];
-  /** The reason for a quarantine: a quorum agreed on a different digest, or the replay crossed a gap in the log. */
-  readonly cause?: (typeof CAUSES)[number] | undefined;
+  readonly state: "mismatch" | "disputed" | "unconfirmed" | "quarantined";
+  /** The reason for a quarantine: a quorum agreed on a different digest. Undefined if the file is invalid. */
+  readonly cause?: "quorum" | undefined;
   /** Where the difference was found. */
   readonly zxid: Zxid;
 }
@@ -37,11 +39,10 @@ export async function readDigestAlarm(disk: Disk, directory: string): Promise<Di
   const text = await readSmallFile(disk, join(directory, DIGEST_ALARM_FILE));
   if (text === null) return null;
   const [, state, hex = "0", cause] = /^state=(\w+)\nzxid=0x([0-9a-f]{1,14})\n(?:cause=(\w+)\n)?$/.exec(text) ?? [];
-  return {
-    state: STATES.find((candidate) => candidate === state) ?? "quarantined",
-    cause: CAUSES.find((candidate) => candidate === cause),
-    zxid: Number.parseInt(hex, 16),
-  };
+  const zxid = Number.parseInt(hex, 16);
+  if (state === "mismatch" || state === "disputed") return { state, zxid };
+  if (state === "quarantined" && cause === "gap") return { state: "unconfirmed", zxid };
+  return { state: "quarantined", cause: cause === "quorum" ? cause : undefined, zxid };
 }
 
 /** Describes an alarm, as a sentence without a full stop. */
@@ -49,8 +50,8 @@ export function digestAlarmText({ state, cause, zxid }: DigestAlarmRecord): stri
   const at = `at zxid 0x${zxidHex(zxid)}`;
   if (state === "mismatch") return `the tree did not match the digest in the log ${at}`;
   if (state === "disputed") return `another member had a different digest ${at}`;
+  if (state === "unconfirmed") return `its replay may have crossed a gap in the log before zxid 0x${zxidHex(zxid)}`;
   if (cause === "quorum") return `it is quarantined because a quorum agreed on a different digest ${at}`;
-  if (cause === "gap") return `it is quarantined because its replay crossed a gap in the log ${at}`;
   return `it is quarantined because its ${DIGEST_ALARM_FILE} file is invalid`;
 }
 
@@ -58,8 +59,10 @@ export function digestAlarmText({ state, cause, zxid }: DigestAlarmRecord): stri
 export async function writeDigestAlarm(disk: Disk, directory: string, alarm: DigestAlarmRecord | null): Promise<void> {
   const path = join(directory, DIGEST_ALARM_FILE);
   if (alarm !== null) {
-    const cause = alarm.cause === undefined ? "" : `cause=${alarm.cause}\n`;
-    return writeFileAtomically(disk, path, `state=${alarm.state}\nzxid=0x${zxidHex(alarm.zxid)}\n${cause}`);
+    // Earlier versions do not know `unconfirmed`. They wrote this form for a gap, and serve no clients if they find it.
+    const { state, cause } = alarm.state === "unconfirmed" ? { state: "quarantined", cause: "gap" } : alarm;
+    const causeLine = cause === undefined ? "" : `cause=${cause}\n`;
+    return writeFileAtomically(disk, path, `state=${state}\nzxid=0x${zxidHex(alarm.zxid)}\n${causeLine}`);
   }
   try {
     if ((await disk.stat(path)) === null) return;
@@ -68,4 +71,29 @@ export async function writeDigestAlarm(disk: Disk, directory: string, alarm: Dig
   } catch (error) {
     throw storageErrorFrom(error, path, "removing");
   }
+}
+
+/** Reads the accepted digest of a snapshot directory; undefined if there is none or it is invalid. @throws StorageError */
+export async function readAcceptedDigest(disk: Disk, directory: string): Promise<ZxidDigest | undefined> {
+  const text = await readSmallFile(disk, join(directory, ACCEPTED_DIGEST_FILE));
+  const [, zxid, digest] = /^zxid=(0x[0-9a-f]{1,14})\ndigest=(0x[0-9a-f]{1,16})\n$/.exec(text ?? "") ?? [];
+  return digest === undefined ? undefined : { zxid: Number(zxid), treeDigest: BigInt.asIntN(64, BigInt(digest)) };
+}
+
+/** Durably records the tree with which an alarm is closed. @throws StorageError */
+export function writeAcceptedDigest(disk: Disk, directory: string, { zxid, treeDigest }: ZxidDigest): Promise<void> {
+  const text = `zxid=0x${zxidHex(zxid)}\ndigest=0x${BigInt.asUintN(64, treeDigest).toString(16)}\n`;
+  return writeFileAtomically(disk, join(directory, ACCEPTED_DIGEST_FILE), text);
+}
+
+/** Collects what `judgeMismatches` needs to know about a data directory, and changes nothing. @throws StorageError */
+export async function readDigestEvidence(
+  disk: Disk,
+  { snapshots, logs }: { readonly snapshots: string; readonly logs: string },
+): Promise<{ logStarts: Zxid[]; alarmZxid: Zxid | undefined; accepted: ZxidDigest | undefined }> {
+  return {
+    logStarts: (await listLogs(disk, logs)).map(({ zxid }) => zxid),
+    alarmZxid: (await readDigestAlarm(disk, snapshots))?.zxid,
+    accepted: await readAcceptedDigest(disk, snapshots),
+  };
 }

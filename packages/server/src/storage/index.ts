@@ -7,7 +7,10 @@ export {
   DIGEST_ALARM_FILE,
   type DigestAlarmRecord,
   digestAlarmText,
+  readAcceptedDigest,
   readDigestAlarm,
+  readDigestEvidence,
+  writeAcceptedDigest,
   writeDigestAlarm,
 } from "./digest-alarm-file.ts";
 export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData } from "./epoch-damage.ts";

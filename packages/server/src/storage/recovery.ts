@@ -80,7 +80,7 @@ export interface Recovered<State> {
   needsSnapshot: boolean;
   /**
    * The epoch boundaries that the replay crossed without evidence that nothing is missing there, as in a log written by
-   * Apache. If the digests stop matching at one of them, the replay crossed a gap.
+   * Apache. If the digests stop matching at one of them, the replay may have crossed a gap.
    */
   unprovenBoundaries: EpochBoundary[];
   /** The newer snapshots that could not be read. The log had all their transactions. */

@@ -55,6 +55,8 @@ export interface DataTreeOptions extends OwnerRules {
   indexesChildren?: boolean | undefined;
   /** Called when the tree does not match the digest in a transaction or snapshot. */
   onDigestMismatch?: DigestMismatch | undefined;
+  /** The tree with which a digest alarm was closed. If this tree has that digest at that zxid, its earlier mismatches are resolved. */
+  acceptedDigest?: ZxidDigest | undefined;
   onRoles?: OnRoles | undefined;
   /** Called periodically while a large transaction is prepared or applied in one event-loop turn. */
   whileBusy?: (() => void) | undefined;
@@ -127,10 +129,11 @@ export class DataTree {
     this.owned = znodes.owned;
     this.quotas = znodes.quotas;
     this.highCounters = znodes.highCounters;
-    this.digests = new DigestHistory(this.nodes.treeDigest, (zxid, expected, actual) => {
+    const onMismatch: DigestMismatch = (zxid, expected, actual) => {
       this.exactness.end();
       onDigestMismatch?.(zxid, expected, actual);
-    });
+    };
+    this.digests = new DigestHistory(this.nodes.treeDigest, onMismatch, options.acceptedDigest);
     this.#onApplied = options.onApplied;
     this.#peakSize = options.peakSize ?? { bytes: 0 };
     this.whileBusy = options.whileBusy ?? (() => {});

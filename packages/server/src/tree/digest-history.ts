@@ -7,11 +7,14 @@ import {
   type ZxidDigest,
   zxidCounter,
 } from "@vivarium/core/protocol";
+import type { MismatchRun } from "./judge-mismatches.ts";
 import type { TreeDigest } from "./tree-digest.ts";
 
 /** The history holds up to HISTORY_LIMIT digests, taken at zxids that are multiples of HISTORY_INTERVAL. */
 const HISTORY_LIMIT = 1024;
 const HISTORY_INTERVAL = 128;
+/** The maximum number of recorded runs of mismatches. The last one then takes all further mismatches, and never ends. */
+const MAX_MISMATCH_RUNS = 1 << 16;
 
 export type DigestMismatch = (zxid: Zxid, expected: bigint, actual: bigint) => void;
 
@@ -29,12 +32,17 @@ export class DigestHistory {
   readonly #tree: TreeDigest;
   readonly #onMismatch: DigestMismatch | undefined;
   readonly #history: ZxidDigest[] = [];
+  readonly #accepted: ZxidDigest | undefined;
+  readonly #runs: MismatchRun[] = [];
+  /** The run that no match has ended yet. */
+  #openRun: MismatchRun | null = null;
   #snapshotDigest: ZxidDigest | undefined;
   #mayBeInconsistent = false;
   #matchedZxid: Zxid = -1;
   #waiter: { readonly zxid: Zxid; readonly action: () => void } | null = null;
 
-  constructor(tree: TreeDigest, onMismatch: DigestMismatch | undefined) {
+  constructor(tree: TreeDigest, onMismatch: DigestMismatch | undefined, accepted?: ZxidDigest) {
+    this.#accepted = accepted;
     this.#tree = tree;
     this.#onMismatch = onMismatch;
   }
@@ -62,9 +70,14 @@ export class DigestHistory {
     return this.#mayBeInconsistent || this.#snapshotDigest !== undefined;
   }
 
-  /** The last zxid at which the tree matched the digest of a transaction or snapshot; -1 if there was none. */
+  /** The last zxid at which the tree matched a logged or accepted digest; -1 if there was none. */
   get matchedZxid(): Zxid {
     return this.#matchedZxid;
+  }
+
+  /** The mismatches since the accepted digest, oldest first. `judgeMismatches` decides what they prove. */
+  get mismatchRuns(): readonly MismatchRun[] {
+    return this.#runs;
   }
 
   /** Calls `action` once, directly after the first transaction at or beyond `zxid`. Replaces an earlier request. */
@@ -95,11 +108,13 @@ export class DigestHistory {
     if (snapshotDigest.zxid <= 0 || snapshotDigest.zxid < lastProcessedZxid) return;
     this.#snapshotDigest = snapshotDigest;
     this.#compareSnapshot(lastProcessedZxid);
+    if (this.#runs.length > 0) this.#compareAccepted(lastProcessedZxid);
   }
 
   /** Call after each transaction is applied. */
   applied(zxid: Zxid, digest: TxnDigest | null): void {
     this.#check(zxid, digest);
+    if (this.#runs.length > 0) this.#compareAccepted(zxid);
     const waiter = this.#waiter;
     if (waiter === null || zxid < waiter.zxid) return;
     this.#waiter = null;
@@ -131,7 +146,28 @@ export class DigestHistory {
   }
 
   #compare(zxid: Zxid, expected: TxnDigest): void {
-    if (this.#tree.equals(expected)) this.#matchedZxid = zxid;
-    else this.#onMismatch?.(zxid, digestToBigInt(expected), this.#tree.toBigInt());
+    if (!this.#tree.equals(expected)) return this.#mismatched(zxid, digestToBigInt(expected), this.#tree.toBigInt());
+    this.#matchedZxid = zxid;
+    if (this.#openRun === null || this.#runs.length === MAX_MISMATCH_RUNS) return;
+    this.#openRun.matchedAfter = zxid;
+    this.#openRun = null;
+  }
+
+  #mismatched(zxid: Zxid, expected: bigint, actual: bigint): void {
+    if (this.#openRun === null) {
+      const matchedBefore = this.#matchedZxid;
+      this.#openRun = { first: { zxid, expected, actual }, count: 0, matchedBefore, matchedAfter: null };
+      this.#runs.push(this.#openRun);
+    }
+    this.#openRun.count++;
+    this.#onMismatch?.(zxid, expected, actual);
+  }
+
+  #compareAccepted(zxid: Zxid): void {
+    const accepted = this.#accepted;
+    if (accepted?.zxid !== zxid || !this.#tree.equals(digestFromBigInt(accepted.treeDigest))) return;
+    this.#matchedZxid = zxid;
+    this.#runs.length = 0;
+    this.#openRun = null;
   }
 }

@@ -37,7 +37,7 @@ export function digestVerdict(
 }
 
 /** The digest that a quorum reported. The oracle is not consulted: it knows which member is up, not which is right. */
-function quorumDigest(reports: readonly DigestReport[], { committed, proposed }: Quorums): bigint | undefined {
+export function quorumDigest(reports: readonly DigestReport[], { committed, proposed }: Quorums): bigint | undefined {
   return reports.find(({ digest }) => {
     const agrees = (id: number) => reports.some((report) => report.serverId === id && report.digest === digest);
     return committed.hasQuorum(agrees) && (proposed?.hasQuorum(agrees) ?? true);

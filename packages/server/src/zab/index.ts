@@ -17,6 +17,7 @@ export {
   type DigestComparisonInput,
   type DigestComparisonOutput,
   digestVerdict,
+  quorumDigest,
 } from "./digest-comparison.ts";
 export type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 export { canProposeEpoch, maxLeaderEpoch } from "./epoch-limits.ts";

@@ -14,6 +14,7 @@ import {
   endOf,
   type LiveOrigin,
   loadBackup,
+  type Manifest,
   type Retention,
   rangeOf,
   StoreError,
@@ -194,6 +195,13 @@ async function takeFrom(
       origin,
       isFull,
       fullEveryMs: plan.fullEveryMs,
+      canLoad: (manifest) => {
+        if (loadedBytes(manifest) <= process.availableMemory()) return true;
+        progress.note(
+          "Warning: there is too little free memory to check that the backup can be restored. Run `vivarium backup verify` on another machine.",
+        );
+        return false;
+      },
       nowMs: Date.now,
       onNotice: (message) => progress.note(message),
       onProgress: (file, done, total) => showCopy(progress, file, done, total),
@@ -228,6 +236,12 @@ async function takeFrom(
   } finally {
     await lock.release();
   }
+}
+
+/** A generous estimate of the memory that loading a backup takes. The command may share its memory with a server. */
+function loadedBytes({ snapshot, logs }: Manifest): number {
+  const expansion = /\.(gz|snappy)$/.test(snapshot.name) ? 10 : 1;
+  return 2 * logs.reduce((sum, { bytes }) => sum + bytes, expansion * snapshot.bytes);
 }
 
 /** Without a terminal, the copy of a file of this size is logged in steps of 10%. */

@@ -21,6 +21,7 @@ import {
 import { type DirectoryInfo, diskFindings } from "./disk-space.ts";
 import {
   couldNotCheck,
+  DIGEST_ADVICE,
   type Diagnosis,
   diagnosisOf,
   type Finding,
@@ -153,7 +154,7 @@ async function digestAlarm({ snapshots }: Pick<ExaminedFiles, "snapshots">): Pro
       ? "This server is quarantined and not serving, because its data is wrong."
       : "This server's digest alarm is open.",
     evidence: [`${digestAlarmText(alarm)}.`],
-    remedy: `See docs/operations/digests.md. ${REPAIR_ADVICE}`,
+    remedy: isQuarantined ? `See docs/operations/digests.md. ${REPAIR_ADVICE}` : DIGEST_ADVICE,
   });
 }
 
@@ -215,7 +216,7 @@ async function damagedSnapshot(path: string, isNewest: boolean): Promise<Diagnos
 /** Loads the data exactly as a starting server does, and compares every digest on the way. */
 async function checkRecovery(files: ExaminedFiles): Promise<Diagnosis> {
   const { snapshots, logs, trustEmptySnapshot = false } = files;
-  const replay = new DigestReplay();
+  const replay = await DigestReplay.of({ disk, snapshots, logs });
   const recovered = await checkDataDirectory({
     disk,
     directories: { snapshots, logs, dataLogDir: dirname(logs) },
@@ -228,7 +229,7 @@ async function checkRecovery(files: ExaminedFiles): Promise<Diagnosis> {
   parts.push(await runCheck(() => checkEpochFiles(disk, files, recovered.lastProcessedZxid).then(() => toDiagnosis())));
   parts.push(await runCheck(() => checkStoredRefusal(files, recovered.lastProcessedZxid)));
   const { outcome, detail } = replay.result(recovered.state);
-  const afterGap = replay.gapBefore(recovered);
+  const afterGap = replay.verdict(recovered.state, recovered.unprovenBoundaries).gapBefore;
   if (outcome === "could not check") parts.push(couldNotCheck(`${snapshots}: ${detail}.`));
   if (outcome === "damaged") {
     parts.push(
@@ -239,9 +240,9 @@ async function checkRecovery(files: ExaminedFiles): Promise<Diagnosis> {
         cause:
           afterGap === undefined
             ? "The tree that these files rebuild does not have the digest that they record."
-            : `The digests show that transactions are missing before ${zxidText(afterGap)}.`,
+            : `Transactions may be missing before ${zxidText(afterGap)}, or the leader of that epoch had a wrong tree.`,
         evidence: [`${detail}.`],
-        remedy: `See docs/operations/digests.md. ${REPAIR_ADVICE}`,
+        remedy: DIGEST_ADVICE,
       }),
     );
   }

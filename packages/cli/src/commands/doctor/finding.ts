@@ -81,3 +81,7 @@ export function findingText({ kind, severity, where, cause, evidence, remedy }: 
 /** The advice for a member that is being repaired, is joining, or was refused. */
 export const OUT_OF_SERVICE_ADVICE =
   "Keep its files. A member that is joining or under repair finishes by itself once it runs and a quorum of the others serves; otherwise its log says what to do. See docs/operations/repair.md.";
+
+/** The remedy for a digest mismatch that does not show yet which tree is wrong. */
+export const DIGEST_ADVICE =
+  "Do not delete any files. Start all members, so that they can compare their trees. On a standalone server, restore a backup, or accept the data by starting it once with digest.onMismatch=log. See docs/operations/digests.md.";

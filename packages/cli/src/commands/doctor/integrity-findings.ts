@@ -1,6 +1,6 @@
 /** Findings about the integrity of the data, from what running servers report about themselves. */
 
-import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
+import { DIGEST_ADVICE, type Diagnosis, type Finding, plural } from "./finding.ts";
 import type { MemberState } from "./member-states.ts";
 import type { ServerInfo } from "./query-servers.ts";
 
@@ -51,7 +51,7 @@ function digestAlarm({ name, metrics }: ServerInfo): Finding[] {
       ...common,
       severity: "error",
       cause: "This server's tree, or that of its leader, may be wrong. No comparison has shown which.",
-      remedy: `Start all members, so that they can compare their digests; see docs/operations/digests.md. ${REPAIR_ADVICE}`,
+      remedy: DIGEST_ADVICE,
     },
   ];
 }

@@ -1,4 +1,4 @@
-import { bytesText, type Finding, OUT_OF_SERVICE_ADVICE, plural, REPAIR_ADVICE } from "./finding.ts";
+import { bytesText, DIGEST_ADVICE, type Finding, OUT_OF_SERVICE_ADVICE, plural, REPAIR_ADVICE } from "./finding.ts";
 import type { ServerInfo } from "./query-servers.ts";
 
 /** Looks for one kind of problem in the servers' metrics and settings. */
@@ -31,6 +31,16 @@ const notServing: Check = forEachServer(({ name, view }) => {
       cause: "This server is not serving until it has synced with the leader.",
       evidence: [`${reason}.`],
       remedy: "Wait while the numbers grow. If the sync keeps starting again, see docs/operations/sync.md.",
+    };
+  }
+  if (reason?.startsWith("its replay may have crossed a gap")) {
+    return {
+      kind: "digest-mismatch",
+      severity: "error",
+      where: name,
+      cause: "This server is not serving until a quorum has confirmed its tree.",
+      evidence: [`${reason}.`],
+      remedy: DIGEST_ADVICE,
     };
   }
   if (reason !== undefined) {

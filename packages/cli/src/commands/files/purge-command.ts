@@ -1,7 +1,8 @@
 import { ProtocolError } from "@vivarium/core/jute";
-import { type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { zxidHex } from "@vivarium/core/protocol";
 import { type Disk, NodeDisk } from "@vivarium/core/runtime";
 import { BackupError } from "@vivarium/server/internal/backup";
+import { DigestReplay } from "@vivarium/server/internal/data-files";
 import {
   checkDataDirectory,
   DataDirectories,
@@ -12,7 +13,6 @@ import {
   refuseUnfinishedRepair,
   type SnapshotFile,
 } from "@vivarium/server/internal/storage";
-import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
 import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
@@ -78,28 +78,12 @@ async function openDirectories(disk: Disk, location: DataLocation, isOnline: boo
  * @throws BackupError, StorageError
  */
 async function requireRecoverable(disk: Disk, directories: DataDirectories, onWarning: (message: string) => void) {
-  const mismatches: Zxid[] = [];
-  const treeOptions = {
-    extendedTypes: true,
-    emulate353Ttl: false,
-    digest: true,
-    onDigestMismatch(zxid: Zxid) {
-      mismatches[0] ??= zxid;
-    },
-  };
-  await checkDataDirectory<DataTree>({
-    disk,
-    directories,
-    onWarning,
-    state: {
-      createEmpty: () => new DataTree(treeOptions),
-      createSink: (zxid) => new SnapshotLoader(treeOptions, zxid),
-      apply: (tree, txn) => void tree.apply(txn),
-    },
-  });
-  if (mismatches[0] === undefined) return;
+  const replay = await DigestReplay.of({ disk, snapshots: directories.snapshots, logs: directories.logs });
+  const { state } = await checkDataDirectory({ disk, directories, onWarning, state: replay });
+  const { unresolved } = replay.verdict(state);
+  if (unresolved === null) return;
   throw new BackupError(
-    `${directories.dataDir} has a digest mismatch at 0x${zxidHex(mismatches[0])}, so its older files may be the last good copy`,
+    `${directories.dataDir} has a digest mismatch at 0x${zxidHex(unresolved.zxid)}, so its older files may be the last good copy`,
     "Nothing was deleted. Run `vivarium doctor` on it.",
   );
 }

@@ -5,11 +5,12 @@ import {
   DataDirectories,
   LogContinuity,
   loadNewestSnapshot,
+  readDigestEvidence,
   readTxnLog,
   refuseUnfinishedRepair,
   StorageError,
 } from "@vivarium/server/internal/storage";
-import { type DataTree, NONE, SnapshotLoader } from "@vivarium/server/internal/tree";
+import { type DataTree, judgeMismatches, NONE, SnapshotLoader } from "@vivarium/server/internal/tree";
 
 export type VerifyConfig = Pick<ServerConfig, "dataDir" | "dataLogDir" | "extendedTypesEnabled" | "emulate353TtlNodes">;
 
@@ -17,7 +18,7 @@ export interface VerifiedData {
   readonly znodes: number;
   /** The last transaction that was read. */
   readonly zxid: Zxid;
-  /** The first transaction after which the tree's digest differs from the leader's, or null if all match. */
+  /** The first transaction with an unresolved digest mismatch, or null if the tree is right. */
   readonly differsAt: Zxid | null;
   readonly hasTtlNodes: boolean;
   /** The schemes used in the nodes' ACLs, sorted. */
@@ -36,14 +37,12 @@ export async function verifyData(config: VerifyConfig, through: Zxid): Promise<V
   const { snapshots, logs } = new DataDirectories(config);
   // Apache ZooKeeper ignores the repair marker, and would vote with the incomplete data.
   await refuseUnfinishedRepair(disk, { snapshots });
-  let differsAt: Zxid | null = null;
+  const evidence = await readDigestEvidence(disk, { snapshots, logs });
   const treeOptions = {
     extendedTypes: config.extendedTypesEnabled,
     emulate353Ttl: config.emulate353TtlNodes,
     digest: true,
-    onDigestMismatch: (zxid: Zxid) => {
-      differsAt ??= zxid;
-    },
+    acceptedDigest: evidence.accepted,
   };
   const continuity = await LogContinuity.read(disk, { snapshots, logs });
   const snapshot = await loadNewestSnapshot({
@@ -70,6 +69,7 @@ export async function verifyData(config: VerifyConfig, through: Zxid): Promise<V
       },
     });
   }
+  const differsAt = judgeMismatches(tree.digests.mismatchRuns, evidence).unresolved?.zxid ?? null;
   return { znodes: tree.nodes.size, zxid: tree.lastProcessedZxid, differsAt, ...featuresOf(tree, config) };
 }
 

@@ -26,7 +26,7 @@ export const fileCommands: readonly Command[] = [
 
 const NAME = /^(log|snapshot)\.[0-9a-f]{1,16}(\.gz|\.snappy)?$/;
 /** The files that tell a backup which cluster the data belongs to, and whether it is complete and trusted. */
-const METADATA = ["vivarium.watermark", "clusterId", "digestAlarm", "repair"];
+const METADATA = ["vivarium.watermark", "clusterId", "digestAlarm", "digestAccepted", "repair"];
 /** The maximum number of file bytes in one response. */
 const MAX_CHUNK_BYTES = 1 << 20;
 
