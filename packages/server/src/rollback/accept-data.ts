@@ -113,7 +113,8 @@ async function startupProblem(files: ServerFiles): Promise<string | null> {
   const { disk, directories, config } = files;
   try {
     if (config.isDistributed) await checkForMissingFiles(disk, directories, { mayBeEmpty: config.snapshotTrustEmpty });
-    await checkDataDirectory({ ...checkOptions(files), state: new DigestReplay(), checksEpochs: config.isDistributed });
+    const state = await DigestReplay.of({ disk, ...directories });
+    await checkDataDirectory({ ...checkOptions(files), state, checksEpochs: config.isDistributed });
     return null;
   } catch (error) {
     if (error instanceof DamagedDataError) return error.problem;
@@ -124,7 +125,7 @@ async function startupProblem(files: ServerFiles): Promise<string | null> {
 /** Checks that the data is intact up to where it ends. @throws DamagedDataError */
 async function checkData(files: ServerFiles): Promise<{ lastZxid: Zxid; isFuzzy: boolean }> {
   const { disk, directories } = files;
-  const replay = new DigestReplay();
+  const replay = await DigestReplay.of({ disk, ...directories });
   const recovered = await checkDataDirectory({ ...checkOptions(files), state: replay, ignoresWatermark: true });
   const { state: tree, tornTail, unprovenBoundaries } = recovered;
   // A copy from a running server can end in the middle of a record, but nothing follows that record.

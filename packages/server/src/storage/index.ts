@@ -14,7 +14,10 @@ export {
   DIGEST_ALARM_FILE,
   type DigestAlarmRecord,
   digestAlarmText,
+  readAcceptedDigest,
   readDigestAlarm,
+  readDigestEvidence,
+  writeAcceptedDigest,
   writeDigestAlarm,
 } from "./digest-alarm-file.ts";
 export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData, readValidEpochs } from "./epoch-damage.ts";
