@@ -40,7 +40,10 @@ export interface ServerView {
   readonly responseTimeMs: number | null;
   /** When the server last responded, in milliseconds since the Unix epoch. Null if it never did. */
   readonly lastContactMs: number | null;
-  /** Why the status is unavailable, without a trailing period. Null if it is available. */
+  /**
+   * Why the status is unavailable, or that the server's disk is stalled, without a trailing period. Null if neither is
+   * the case.
+   */
   readonly problem: string | null;
 }
 
@@ -50,7 +53,7 @@ export interface EnsembleView {
   readonly config: EnsembleConfig | undefined;
   /** The status of each server, sorted by id. */
   readonly servers: readonly ServerView[];
-  /** One sentence for each problem found. Empty if all members are serving. */
+  /** One sentence for each problem found. Empty if all members are serving and none has a stalled disk. */
   readonly problems: readonly string[];
 }
 
@@ -83,6 +86,8 @@ const VIEW_MEMBERS = signature('await viewMembers(await zk.members(), { hosts: "
 const CLIENT = objectWith(["getConfig"], "a ZooKeeper client");
 
 const DEFAULT_TIMEOUT_MS = 5000;
+/** The line that a Vivarium server adds to `srvr` while its disk is stalled. */
+const DISK_STALL = /^Disk stalled: .*$/m;
 const SERVING_STATES: readonly string[] = ["leader", "follower", "observer", "standalone"];
 
 /**
@@ -108,7 +113,9 @@ export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions):
   }));
   const servers = members.length > 0 ? await viewMembers(members, options) : await viewAll(seedTargets, options);
   if (!(config instanceof Error)) return { config, servers, problems: problemsOf(servers) };
-  return { config: undefined, servers, problems: [`Cannot read the membership without a quorum: ${config.message}.`] };
+  const stalled = servers.filter(({ problem }) => problem !== null && DISK_STALL.test(problem));
+  const problems = [`Cannot read the membership without a quorum: ${config.message}.`, ...stalled.map(problemOf)];
+  return { config: undefined, servers, problems };
 }
 
 /**
@@ -177,7 +184,7 @@ async function queryServer(
       version,
       zxid: zxid === undefined ? null : Number.parseInt(zxid, 16),
       responseTimeMs,
-      problem: null,
+      problem: DISK_STALL.exec(response)?.[0] ?? null,
     };
   } catch (error) {
     if (error instanceof AbortError) throw error;
@@ -185,13 +192,13 @@ async function queryServer(
   }
 }
 
+function problemOf({ id, client, state, problem }: ServerView): string {
+  const name = id === null ? client : `Server ${id}`;
+  return `${name}: ${problem ?? state}.`;
+}
+
 function problemsOf(servers: readonly ServerView[]): string[] {
-  const problems = servers
-    .filter(({ isServing }) => !isServing)
-    .map(({ id, client, state, problem }) => {
-      const name = id === null ? client : `Server ${id}`;
-      return `${name}: ${problem ?? state}.`;
-    });
+  const problems = servers.filter(({ isServing, problem }) => !isServing || problem !== null).map(problemOf);
   const leaders = servers.filter(({ state }) => state === "leader" || state === "standalone").length;
   if (leaders === 0) problems.push("No server reports that it is the leader.");
   return problems;

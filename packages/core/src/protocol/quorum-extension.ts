@@ -57,6 +57,10 @@ const FIELDS = {
   serverId: { tag: 10, codec: number },
   /** In a notification: the sender asks for a notification in return, even if no election is in progress. */
   wantsReply: { tag: 11, codec: bool },
+  /** In a notification: the sender's disk is stalled. */
+  isDiskStalled: { tag: 14, codec: bool },
+  /** In a notification from a leader or observer master: whether the recipient is connected to it as a learner. */
+  hasLearner: { tag: 15, codec: bool },
 } as const;
 
 type FieldName = keyof typeof FIELDS;

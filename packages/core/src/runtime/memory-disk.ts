@@ -48,6 +48,8 @@ export class MemoryDisk implements Disk {
   readonly #locks = new Map<string, string>();
   /** Incremented by each kill or crash. Operations started in an earlier generation never complete. */
   #generation = 0;
+  /** The operations that wait for `resume`; null unless the disk hangs. */
+  #held: (() => void)[] | null = null;
 
   constructor(options: MemoryDiskOptions) {
     this.#clock = options.clock;
@@ -70,6 +72,17 @@ export class MemoryDisk implements Disk {
   kill(): void {
     this.#generation++;
     this.#locks.clear();
+  }
+
+  /** Simulates a disk that stops responding: no operation completes until `resume`. */
+  hang(): void {
+    this.#held ??= [];
+  }
+
+  /** Ends `hang`, and completes the waiting operations in order. */
+  resume(): void {
+    for (const complete of this.#held ?? []) this.#clock.defer(complete);
+    this.#held = null;
   }
 
   /** A copy of every file by its absolute path, as a read would return it now. Not subject to faults or delays. */
@@ -220,6 +233,7 @@ export class MemoryDisk implements Disk {
     return new Promise((resolvePromise, reject) => {
       const complete = (): void => {
         if (generation !== this.#generation) return;
+        if (this.#held !== null) return void this.#held.push(complete);
         const code = this.fault(operation, path);
         if (code !== null) return reject(failure(code, operation, path));
         try {

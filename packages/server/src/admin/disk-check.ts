@@ -2,8 +2,9 @@ import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FileMode } from "@vivarium/core/runtime";
+import type { ServerStatus } from "../service/index.ts";
 
-const DEFAULT_TIMES = { cacheMs: 5000, timeoutMs: 2000 };
+const DEFAULT_CACHE_MS = 5000;
 
 /**
  * Checks that the log directory is writable by writing, syncing and removing a small file. The result is cached, and a
@@ -12,22 +13,29 @@ const DEFAULT_TIMES = { cacheMs: 5000, timeoutMs: 2000 };
  */
 export class DiskCheck {
   readonly #directory: string;
-  readonly #times: typeof DEFAULT_TIMES;
+  readonly #monitor: ServerStatus["diskMonitor"];
+  readonly #cacheMs: number;
   #writing: Promise<string | null> | null = null;
   #last: { readonly atMs: number; readonly problem: Promise<string | null> } | null = null;
 
-  /** @param directory the transaction log directory */
-  constructor(directory: string, times = DEFAULT_TIMES) {
+  /**
+   * @param directory the transaction log directory
+   * @param monitor times the write like any other, so that it also finds the stalled disk of an idle server
+   */
+  constructor(directory: string, monitor: ServerStatus["diskMonitor"], cacheMs = DEFAULT_CACHE_MS) {
     this.#directory = directory;
-    this.#times = times;
+    this.#monitor = monitor;
+    this.#cacheMs = cacheMs;
   }
 
   /** Resolves to a description of the failure, or to null if the disk is writable. */
   problem(): Promise<string | null> {
+    const { stall, limitMs: timeoutMs } = this.#monitor;
+    if (stall !== undefined) return Promise.resolve(stall);
     const nowMs = performance.now();
-    const { cacheMs, timeoutMs } = this.#times;
-    if (this.#last === null || nowMs - this.#last.atMs > cacheMs) {
-      this.#writing ??= write(join(this.#directory, `.probe-${process.pid}`)).finally(() => {
+    if (this.#last === null || nowMs - this.#last.atMs > this.#cacheMs) {
+      const path = join(this.#directory, `.probe-${process.pid}`);
+      this.#writing ??= this.#monitor.track(path, write(path)).finally(() => {
         this.#writing = null;
       });
       const problem = `a test write to ${this.#directory} did not complete within ${timeoutMs} ms`;

@@ -127,8 +127,8 @@ async function httpsOf(server: RunningServer, logger: Logger): Promise<Https | u
 }
 
 function adminRouter(server: RunningServer, commands: CommandRunner): Router {
-  const { config } = server.status();
-  const probes = new Probes(server, new DiskCheck(config.dataLogDir));
+  const { config, diskMonitor } = server.status();
+  const probes = new Probes(server, new DiskCheck(config.dataLogDir, diskMonitor));
   const router: Router = new Hono();
   // OPTIONS is the default method of HAProxy's checks.
   router.on(["GET", "OPTIONS"], "/livez", () => healthResponse(probes.live()));

@@ -34,8 +34,8 @@ export class Probes {
       serving: serving(status),
       lag: lag(status),
       ...(status.config.adminReachabilityTimeoutMs > 0 && { reachable: reachable(status) }),
-      // The disk is checked only while the server is serving.
-      ...(status.server !== null && { disk: await this.#disk.problem() }),
+      // The test write is made only while the server is serving.
+      ...((status.server !== null || status.diskMonitor.stall !== undefined) && { disk: await this.#disk.problem() }),
     };
   }
 }

@@ -122,7 +122,7 @@ export const ensembleSettings = {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "60000",
-    doc: "Maximum delay before an unanswered election notification is resent.",
+    doc: "Maximum delay before an unanswered election notification is resent. If unset, the delay is also at most syncLimit ticks.",
   }),
   observerMasterPort: optional("observerMasterPort", {
     form: "zoo.cfg",

@@ -7,6 +7,7 @@ import {
   hasCapability,
   type Notification,
   ownCapabilities,
+  type QuorumExtension,
   Role,
   ServerState,
 } from "@vivarium/core/protocol";
@@ -50,6 +51,10 @@ export interface ElectionDriverOptions {
   /** Returns this server's current state, against which incoming votes are screened. */
   voter(): Voter;
   elected(state: Exclude<ServerState, 0>, vote: Vote): void;
+  /** Called for each notification from a server whose history is compatible with this server's. */
+  notified(from: number, notification: Notification): void;
+  /** Returns what a notification to that server says about this server's disk and term. */
+  termFields(to: number): Pick<QuorumExtension, "isDiskStalled" | "hasLearner">;
 }
 
 /**
@@ -63,6 +68,8 @@ export class ElectionDriver {
   readonly #machine: FastLeaderElection;
   readonly #driver: MachineDriver<ElectionInput, ElectionOutput>;
   readonly #elected: ElectionDriverOptions["elected"];
+  readonly #notified: ElectionDriverOptions["notified"];
+  readonly #termFields: ElectionDriverOptions["termFields"];
   readonly #membership: Membership;
   readonly #voter: () => Voter;
   readonly #screen = new VoteScreen();
@@ -77,6 +84,8 @@ export class ElectionDriver {
   #redialTimer: Timer | null = null;
   /** The members whose latest notification did not announce the protocol extensions. */
   readonly #withoutExtensions = new Set<number>();
+  /** The members whose latest notification had no extension at all. They ignore a request for a reply. */
+  readonly #unpollable = new Set<number>();
   /** The voters whose next notification from this server asks for a reply. */
   readonly #polled = new Set<number>();
   #upgradePollTimer: Timer | null = null;
@@ -90,10 +99,14 @@ export class ElectionDriver {
     membership,
     voter,
     elected,
+    notified,
+    termFields,
   }: ElectionDriverOptions) {
     this.#config = config;
     this.#clock = environment.clock;
     this.#elected = elected;
+    this.#notified = notified;
+    this.#termFields = termFields;
     this.#membership = membership;
     this.#voter = voter;
     this.#now = () => environment.clock.monotonicMs();
@@ -171,13 +184,27 @@ export class ElectionDriver {
     if (this.#upgradePollTimer !== null || !isNeeded || !this.hasVoterWithoutExtensions) return;
     const poll = (): void => {
       this.#upgradePollTimer = null;
-      for (const to of this.#membership.voters.filter((id) => this.#withoutExtensions.has(id))) {
-        this.#polled.add(to);
-        this.#driver.input({ type: "announce", to });
-      }
+      for (const to of this.#membership.voters.filter((id) => this.#withoutExtensions.has(id))) this.poll(to);
       this.#scheduleUpgradePoll();
     };
     this.#upgradePollTimer = this.#clock.setTimer(UPGRADE_POLL_INTERVAL_MS, poll, { background: true });
+  }
+
+  /** Sends this server's notification to another server, and asks for one in return. */
+  poll(to: number): void {
+    this.#polled.add(to);
+    this.#driver.input({ type: "announce", to });
+  }
+
+  /** Whether a server responds to `poll`. True if it has sent no notification yet. */
+  isPollable(serverId: number): boolean {
+    return !this.#unpollable.has(serverId);
+  }
+
+  /** Stops reporting the leader of the term that has ended. */
+  withdraw(): void {
+    this.#driver.input({ type: "withdraw" });
+    this.#transport.forgetVotes();
   }
 
   /** The IP address at which a server last answered, if it can be dialled there. */
@@ -306,7 +333,10 @@ export class ElectionDriver {
     this.#reachability?.recordAnswer(from);
     if (hasCapability(notification.extension, Capability.protocolExtensions)) this.#withoutExtensions.delete(from);
     else if (this.#membership.members.has(from)) this.#withoutExtensions.add(from);
+    if (notification.extension) this.#unpollable.delete(from);
+    else if (this.#membership.members.has(from)) this.#unpollable.add(from);
     this.#scheduleUpgradePoll();
+    if (problem === null) this.#notified(from, screened.notification);
     this.#driver.input({ type: "notification", from, ...screened });
     // This reply cannot ask for another one, because its recipient has now answered.
     if (notification.extension?.wantsReply) this.#driver.input({ type: "announce", to: from });
@@ -318,6 +348,7 @@ export class ElectionDriver {
       clusterId: this.#voter().clusterId ?? undefined,
       serverId: this.#membership.id,
       wantsReply: this.#polled.delete(to) || this.unreachedVoters?.includes(to) || undefined,
+      ...this.#termFields(to),
     };
     this.#transport.send(to, encodeNotification({ ...notification, extension }));
   }

@@ -57,6 +57,16 @@ export interface EnsembleSettings {
 }
 
 /**
+ * Nothing announces the end of a network partition, so a LOOKING server finds its peers only when it resends its vote.
+ * Unless the operator has set the interval, it does so at least every syncLimit ticks.
+ */
+function maxNotificationIntervalMs(config: ServerConfig): number {
+  const { minNotificationIntervalMs: minMs, maxNotificationIntervalMs: maxMs, syncLimit = 0, tickTimeMs } = config;
+  if (config.given.has("fastleader.maxNotificationInterval")) return maxMs;
+  return Math.min(maxMs, Math.max(minMs, syncLimit * tickTimeMs));
+}
+
+/**
  * Derives the ensemble settings from the server configuration.
  *
  * @param config must have `isDistributed` set, which guarantees that initLimit and syncLimit are defined
@@ -76,7 +86,7 @@ export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSe
     redialAfterMs: config.reachabilityCheckEnabled ? config.reachabilityCheckTimeoutMs : Number.POSITIVE_INFINITY,
     bindAttempts: config.electionPortBindRetry,
     minNotificationIntervalMs: config.minNotificationIntervalMs,
-    maxNotificationIntervalMs: config.maxNotificationIntervalMs,
+    maxNotificationIntervalMs: maxNotificationIntervalMs(config),
     snapshotSizeFactor: config.snapshotSizeFactor,
     concurrentSyncs: { snap: config.maxConcurrentSnapSyncs, diff: config.maxConcurrentDiffSyncs },
     maxPacketBytes: Math.max(MAX_PACKET_BYTES, 2 * config.maxBufferBytes + PACKET_HEADER_BYTES),

@@ -27,8 +27,6 @@ export class LeaderFlow {
   readonly #control: FlowControl;
   #holdsCommits = false;
   #poll: Timer | null = null;
-  /** The time since which the disk has been too far behind without completing a write; null if it is not stalled. */
-  #diskStalledSinceMs: number | null = null;
 
   constructor(options: LeaderFlowOptions) {
     const { limits, config, initLimit } = options.peer;
@@ -53,11 +51,6 @@ export class LeaderFlow {
     const { holdsCommits, shed } = this.#control.decide(this.#backlogs(), leader.hasHeldCommit, nowMs);
     for (const { link, reason } of shed) streams.shed(link, reason);
     this.#hold(holdsCommits || isDiskBehind);
-    this.#watchDisk(isDiskBehind, nowMs);
-  }
-
-  flushed(): void {
-    this.#diskStalledSinceMs = null;
   }
 
   stop(): void {
@@ -83,17 +76,5 @@ export class LeaderFlow {
     if (isHeld === this.#holdsCommits) return;
     this.#holdsCommits = isHeld;
     holdCommits(isHeld);
-  }
-
-  /**
-   * Steps down if the disk hangs. Clients wait for a disk that is only slow, but the other members can continue without
-   * a leader whose disk makes no progress.
-   */
-  #watchDisk(isBehind: boolean, nowMs: number): void {
-    const { peer } = this.#options;
-    this.#diskStalledSinceMs = isBehind ? (this.#diskStalledSinceMs ?? nowMs) : null;
-    if (nowMs - (this.#diskStalledSinceMs ?? nowMs) < peer.syncLimit * peer.config.tickTimeMs) return;
-    const reason = "this server's disk has completed no write for syncLimit ticks, and its queue is full";
-    peer.endTerm({ reason, reload: false });
   }
 }

@@ -33,7 +33,14 @@ import {
   type ZooKeeperServer,
 } from "../service/index.ts";
 import type { WriteRequest } from "../tree/index.ts";
-import { applyReconfig, Leader, type LeaderInput, type LeaderOutput, type Link } from "../zab/index.ts";
+import {
+  applyReconfig,
+  Leader,
+  type LeaderInput,
+  type LeaderOutput,
+  type LeaderWait,
+  type Link,
+} from "../zab/index.ts";
 import { type Forwarded, ForwardedQueue } from "./forwarded-queue.ts";
 import { HeartbeatSchedule } from "./heartbeat-schedule.ts";
 import { LeaderDigests } from "./leader-digests.ts";
@@ -280,7 +287,6 @@ export class LeaderTerm implements Term {
   }
 
   flushed(zxid: Zxid): void {
-    this.#flow.flushed();
     this.#flushTimes.flushed(zxid, this.#peer.environment.clock.wallMs());
     this.#times.acked(this.#peer.membership.id, zxid, this.#turnMs);
     this.#driver.input({ type: "flushed", zxid });
@@ -292,6 +298,24 @@ export class LeaderTerm implements Term {
 
   get epoch(): number {
     return this.#leader.epoch;
+  }
+
+  get wait(): LeaderWait | null {
+    const leader = this.#leader;
+    const { diskMonitor, membership } = this.#peer;
+    const isBlockedByDisk =
+      diskMonitor.isStalled &&
+      (leader.isStoringEpoch || membership.voters.some((id) => this.#streams.isReadingLogFor(id)));
+    if (!leader.isEstablishing && !isBlockedByDisk) return null;
+    return { role: "leader", isBlockedByDisk, learner: (serverId) => leader.progressOf(serverId) };
+  }
+
+  abandon(reason: string): void {
+    this.#peer.endTerm({ reason, reload: false });
+  }
+
+  hasLearner(serverId: number): boolean {
+    return this.#streams.hasLearner(serverId);
   }
 
   get masterId(): number {

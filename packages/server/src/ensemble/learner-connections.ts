@@ -92,18 +92,20 @@ export class LearnerConnections {
   /**
    * Connects to the leader, or to an observer master if this server is an observer and followers serve observers.
    *
-   * @throws Error if no server can be reached in time, or if the leader is not in the membership
+   * @throws Error if no server can be reached in time, if the leader is not in the membership, or if `signal` is
+   *   aborted
    */
-  async dial(leaderId: number): Promise<LearnerMaster> {
+  async dial(leaderId: number, signal: AbortSignal): Promise<LearnerMaster> {
     const { membership, observerMasters } = this.#options;
     if (membership.role === Role.observer) {
-      if (observerMasters.candidates(leaderId).length > 0) return this.#dialMasters(leaderId, observerMasters.port);
+      if (observerMasters.candidates(leaderId).length > 0)
+        return this.#dialMasters(leaderId, signal, observerMasters.port);
       await this.#pause(this.#reconnectDelayMs);
     }
-    return { id: leaderId, stream: await this.#dialOne(this.#member(leaderId), LEADER_RETRIES) };
+    return { id: leaderId, stream: await this.#dialOne(this.#member(leaderId), LEADER_RETRIES, signal) };
   }
 
-  async #dialMasters(leaderId: number, port = 0): Promise<LearnerMaster> {
+  async #dialMasters(leaderId: number, signal: AbortSignal, port = 0): Promise<LearnerMaster> {
     const { observerMasters } = this.#options;
     const problems = new Map<number, string>();
     for (let round = 1; round <= ROUNDS; round++) {
@@ -111,11 +113,11 @@ export class LearnerConnections {
         const member = this.#member(id);
         try {
           const master = { ...member, addresses: atPort(member.addresses, port) };
-          const stream = await this.#dialOne(master, SINGLE_ATTEMPT);
+          const stream = await this.#dialOne(master, SINGLE_ATTEMPT, signal);
           observerMasters.recordMaster(id, leaderId);
           return { id, stream };
         } catch (error) {
-          if (isProgrammingError(error)) throw error;
+          if (isProgrammingError(error) || signal.aborted) throw error;
           problems.set(id, (error as Error).message);
         }
       }
@@ -140,7 +142,11 @@ export class LearnerConnections {
     return member;
   }
 
-  #dialOne(leader: Peer, retryPolicy: { attempts: number; pauseMs: number }): Promise<PacketStream> {
+  #dialOne(
+    leader: Peer,
+    retryPolicy: { attempts: number; pauseMs: number },
+    signal: AbortSignal,
+  ): Promise<PacketStream> {
     const { environment, handshakes, logger, settings } = this.#options;
     const { maxPacketBytes, timeouts } = settings;
     const { initTimeoutMs, dialTimeoutMs, cnxTimeoutMs } = timeouts;
@@ -158,6 +164,7 @@ export class LearnerConnections {
       initTimeoutMs,
       budgetMs,
       maxPacketBytes,
+      signal,
       ...retryPolicy,
     });
   }

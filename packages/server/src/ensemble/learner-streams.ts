@@ -5,13 +5,21 @@ import {
   QuorumPacketType,
   quorumPacketName,
   readLearnerExtension,
+  readLearnerInfo,
   type Zxid,
   zxidCounter,
   zxidEpoch,
 } from "@vivarium/core/protocol";
 import type { PacketStream } from "../quorum-transport/index.ts";
 import type { ObserverLink } from "../service/index.ts";
-import type { LearnerCounts, Link, LinkInput, LinkOutput } from "../zab/index.ts";
+import {
+  aliasOf,
+  type LearnerCounts,
+  type Link,
+  type LinkInput,
+  type LinkOutput,
+  type LogEntry,
+} from "../zab/index.ts";
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
 import { OutgoingSync } from "./outgoing-sync.ts";
 import type { PeerContext } from "./peer-context.ts";
@@ -76,6 +84,10 @@ export class LearnerStreams {
   readonly #deferred = new Map<Link, QuorumPacket>();
   /** The sync of each link that has begun one. */
   readonly #syncs = new Map<Link, OutgoingSync>();
+  /** The server ID of each Vivarium learner. The state machine gets it only once the common point is known. */
+  readonly #serverIds = new Map<Link, number>();
+  /** The links that wait for a read of the log on disk. */
+  readonly #reading = new Set<Link>();
   /** The links that `throttleNonVoters` has paused. */
   readonly #paused = new Set<Link>();
   /**
@@ -123,6 +135,8 @@ export class LearnerStreams {
       this.#syncs.delete(link);
       this.#paused.delete(link);
       this.#deferred.delete(link);
+      this.#serverIds.delete(link);
+      this.#reading.delete(link);
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
       reportedSessions.disconnected(link, peer.environment.clock.monotonicMs());
     };
@@ -138,6 +152,8 @@ export class LearnerStreams {
     let lastZxid: Zxid | undefined;
     try {
       lastZxid = readLearnerExtension(packet.data)?.history?.lastZxid;
+      if (lastZxid !== undefined && packet.data !== null)
+        this.#serverIds.set(link, readLearnerInfo(packet.data).serverid);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       return this.close(link, error.message);
@@ -147,8 +163,10 @@ export class LearnerStreams {
       this.#deferred.set(link, packet);
       return;
     }
+    this.#reading.add(link);
     work.track(peer.marks.commonPoint(lastZxid), {
       done: (point) => {
+        this.#reading.delete(link);
         input({ type: "commonPoint", link, point });
         input({ type: "packet", link, packet });
       },
@@ -185,6 +203,16 @@ export class LearnerStreams {
    */
   get(link: Link): PacketStream | null {
     return this.#streams.get(link) ?? null;
+  }
+
+  /** Whether a Vivarium server has sent FOLLOWERINFO or OBSERVERINFO on an open connection, possibly for a repair. */
+  hasLearner(serverId: number): boolean {
+    return [...this.#serverIds.values()].some((id) => id === serverId || id === aliasOf(serverId));
+  }
+
+  /** Whether a server's sync waits for a read of this server's log on disk. */
+  isReadingLogFor(serverId: number): boolean {
+    return [...this.#reading].some((link) => (this.#options.serverOf(link) ?? this.#serverIds.get(link)) === serverId);
   }
 
   isOpen(link: Link): boolean {
@@ -358,12 +386,17 @@ export class LearnerStreams {
     // The learner receives nothing during the read, and disconnects after initLimit. On timeout, fall back to a
     // snapshot and ignore the late result.
     const timeoutMs = (peer.initLimit * peer.config.tickTimeMs) / LOG_READ_TIMEOUT_DIVISOR;
-    const giveUp = () => input({ type: "logRead", link, entries: null });
+    const finish = (entries: LogEntry[] | null): void => {
+      this.#reading.delete(link);
+      input({ type: "logRead", link, entries });
+    };
+    const giveUp = () => finish(null);
+    this.#reading.add(link);
     const timer = peer.environment.clock.setTimer(timeoutMs, giveUp, { background: true });
     work.track(
       reading.finally(() => timer.cancel()),
       {
-        done: (entries) => input({ type: "logRead", link, entries }),
+        done: finish,
         failed: giveUp,
       },
     );

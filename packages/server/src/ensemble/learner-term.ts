@@ -28,6 +28,7 @@ import {
   Learner,
   type LearnerInput,
   type LearnerOutput,
+  type LearnerWait,
   type LogEntry,
   RepairSync,
   type Vote,
@@ -95,6 +96,9 @@ export class LearnerTerm implements Term {
   /** True from UPTODATE until the tree is marked as exact. */
   #isExactDue = false;
   #isEnded = false;
+  #hasSentInfo = false;
+  /** Aborted when the term ends. */
+  readonly #dialling = new AbortController();
   readonly #heartbeats: HeartbeatSchedule;
   /**
    * Decides when the copy is complete, if this term only copies the data for a repair or a join. Null in other terms,
@@ -167,7 +171,7 @@ export class LearnerTerm implements Term {
   readonly metrics = undefined;
 
   async begin(): Promise<void> {
-    const { id, stream } = await this.#peer.dialMaster(this.leaderId);
+    const { id, stream } = await this.#peer.dialMaster(this.leaderId, this.#dialling.signal);
     if (this.#isEnded) return stream.close("this server is starting a new election");
     this.masterId = id;
     this.#stream = stream;
@@ -241,6 +245,7 @@ export class LearnerTerm implements Term {
 
   async end(): Promise<void> {
     this.#isEnded = true;
+    this.#dialling.abort();
     this.#driver.stop();
     this.#server?.barrier.stop();
     this.#incomingSync?.stop();
@@ -259,6 +264,25 @@ export class LearnerTerm implements Term {
 
   get epoch(): number {
     return this.#machine.epoch;
+  }
+
+  get wait(): LearnerWait | null {
+    // From the ACK of NEWLEADER on, the state machine's own timeout is syncLimit.
+    if (this.#machine.isSynced) return null;
+    return {
+      role: "learner",
+      masterId: this.masterId ?? this.leaderId,
+      hasSentInfo: this.#hasSentInfo,
+      receivedBytes: this.#stream?.totalReceivedBytes ?? 0,
+    };
+  }
+
+  abandon(reason: string): void {
+    this.#driver.input({ type: "abandon", reason });
+  }
+
+  hasLearner(serverId: number): boolean {
+    return this.#observerPort?.hasLearner(serverId) ?? false;
   }
 
   get syncDescription(): string | undefined {
@@ -462,7 +486,10 @@ export class LearnerTerm implements Term {
     const { identity, marks } = this.#peer;
     const maxReportedEpoch = identity.exclusion === undefined ? Number.POSITIVE_INFINITY : this.#vote.peerEpoch;
     this.#work.track(identity.learnerInfoFields(marks), {
-      done: (fields) => this.#driver.input({ type: "start", fields, maxReportedEpoch }),
+      done: (fields) => {
+        this.#hasSentInfo = true;
+        this.#driver.input({ type: "start", fields, maxReportedEpoch });
+      },
       failed: this.#peer.fault,
     });
   }

@@ -135,6 +135,11 @@ export class ObserverPort {
     return service.streams.observerStats(service.machine.observers);
   }
 
+  /** See {@link LearnerStreams.hasLearner}. */
+  hasLearner(serverId: number): boolean {
+    return this.#service?.streams.hasLearner(serverId) ?? false;
+  }
+
   /**
    * Disconnects the observers that lag too far behind, because a follower cannot slow down writes for them.
    *

@@ -6,6 +6,7 @@ import type { ServerConfig } from "../config/index.ts";
 import type { PacketStream, QuorumListener } from "../quorum-transport/index.ts";
 import type {
   Database,
+  DiskMonitor,
   LeaderMetrics,
   ListeningTime,
   ObserverLink,
@@ -17,7 +18,16 @@ import type {
   ZooKeeperServer,
 } from "../service/index.ts";
 import type { DamagedDataError } from "../storage/index.ts";
-import type { CommittedLog, History, LogEntry, Membership, Rules, Vote } from "../zab/index.ts";
+import type {
+  CommittedLog,
+  History,
+  LeaderWait,
+  LearnerWait,
+  LogEntry,
+  Membership,
+  Rules,
+  Vote,
+} from "../zab/index.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 import type { HistoryMarks } from "./history-marks.ts";
 import type { MemberIdentity } from "./member-identity.ts";
@@ -37,6 +47,7 @@ export interface PeerContext {
   /** A heavily throttled log for conditions that persist until an operator intervenes. */
   readonly alarms: LogThrottle;
   readonly database: Database;
+  readonly diskMonitor: DiskMonitor;
   /**
    * The recent log entries in memory. At the start of the term, its last zxid equals the last zxid on disk, and every
    * entry on disk is durable and applied. The last zxid is -1 if this server has no trusted history.
@@ -75,7 +86,7 @@ export interface PeerContext {
    */
   readonly listenForObservers: ((options: ObserverListening) => Promise<QuorumListener | null>) | undefined;
   /** Connects to the leader or to an observer master. @throws Error if no server can be reached in time */
-  dialMaster(leaderId: number): Promise<LearnerMaster>;
+  dialMaster(leaderId: number, signal: AbortSignal): Promise<LearnerMaster>;
   /**
    * Reads the log from the last entry at or before `from`, up to and including `through`. Resolves to null if that
    * range is unavailable.
@@ -134,6 +145,12 @@ export interface Term {
   sendHeartbeat(): void;
   /** Closes the term's connections and listeners immediately. Resolves when all its pending work has finished. */
   end(): Promise<void>;
+  /** What the term waits for, if only initLimit would end that wait; otherwise null. */
+  readonly wait: LeaderWait | LearnerWait | null;
+  /** Ends the term because that wait is futile. */
+  abandon(reason: string): void;
+  /** Whether a Vivarium server is connected to this one as a learner. */
+  hasLearner(serverId: number): boolean;
   /** The epoch of this term; 0 until the leader has collected the epochs of a quorum and announced the new one. */
   readonly epoch: number;
   /** The leader's server ID, which is this server's ID if it leads. */

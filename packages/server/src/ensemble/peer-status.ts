@@ -14,6 +14,8 @@ export interface PeerState {
   readonly storedConfigVersion: number;
   readonly stats: ServerStats;
   readonly budget: ServerStatus["budget"];
+  readonly diskMonitor: ServerStatus["diskMonitor"];
+  readonly directorySizes: ServerStatus["directorySizes"];
   readonly clientPort: number;
   readonly secureClientPort: number;
   /** The server that currently handles clients; null if clients are not served. */
@@ -62,7 +64,8 @@ export function peerStatus(state: PeerState): ServerStatus {
     sessionPasswords: state.sessionPasswords,
     lastSnapshot: database?.lastSnapshot ?? null,
     lastSafe: database?.lastSafe ?? 0,
-    directorySizes: async () => (await database?.storage.sizes()) ?? { dataDirBytes: 0, dataLogDirBytes: 0 },
+    diskMonitor: state.diskMonitor,
+    directorySizes: state.directorySizes,
     takeSnapshot: async () => (await database?.takeSnapshot()) ?? null,
     ensemble: {
       ...settings,

@@ -1,6 +1,6 @@
 import { invariant, isProgrammingError, type MemoryAccount, unreachable } from "@vivarium/core/base";
 import { Role, ServerState } from "@vivarium/core/protocol";
-import { type Logger, LogThrottle } from "@vivarium/core/runtime";
+import { type Logger, LogThrottle, type Timer } from "@vivarium/core/runtime";
 import { buildAuth, NO_AUDIT, openAudit } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import { listenWithRetry } from "../quorum-transport/index.ts";
@@ -8,6 +8,7 @@ import {
   type Address,
   ClientPort,
   Database,
+  DiskMonitor,
   type RunningServer,
   type ServerEnvironment,
   ServerStats,
@@ -19,7 +20,7 @@ import {
   Termination,
   type ZooKeeperServer,
 } from "../service/index.ts";
-import { CommittedLog, type LogEntry, type Membership, type Vote } from "../zab/index.ts";
+import { CommittedLog, type LogEntry, type Membership, TermWatch, type Vote } from "../zab/index.ts";
 import { checkAgainstData } from "./configured-membership.ts";
 import { ElectionBackoff } from "./election-backoff.ts";
 import { ElectionDriver } from "./election-driver.ts";
@@ -41,7 +42,7 @@ import { peerStatus } from "./peer-status.ts";
 import { ReadOnlyService } from "./read-only-service.ts";
 import { type ReplicationLimits, replicationLimits } from "./replication-limits.ts";
 import { ServerFactory } from "./server-factory.ts";
-import { watchHandover } from "./term-guards.ts";
+import { watchHandover, watchTerm } from "./term-guards.ts";
 import { UnappliedTail } from "./unapplied-tail.ts";
 
 export interface QuorumPeerOptions {
@@ -70,6 +71,8 @@ export class QuorumPeer implements RunningServer {
   readonly #membershipApplier: MembershipApplier;
   readonly #stats = new ServerStats();
   readonly #termination: Termination;
+  readonly #diskMonitor: DiskMonitor;
+  readonly #directorySizes: ServerStatus["directorySizes"];
   readonly #port: ClientPort;
   readonly #election: ElectionDriver;
   readonly #log: LogThrottle;
@@ -102,6 +105,8 @@ export class QuorumPeer implements RunningServer {
   /** Whether this server has ever synced with a leader, even if the history has no transactions. */
   #hasSynced = false;
   #term: Term | null = null;
+  /** Ends the current term if its wait is futile; null between terms. */
+  #termWatch: { readonly watch: TermWatch; readonly timer: Pick<Timer, "cancel"> } | null = null;
   /** Serves read-only clients during leader election; null if read-only mode is disabled or a term is running. */
   #readOnly: ReadOnlyService | null = null;
   /** True if the previous leader designated the next one, so that no election takes place. */
@@ -126,7 +131,10 @@ export class QuorumPeer implements RunningServer {
       },
     });
     this.#termination.watch(options.environment.ioThreads);
-    const environment = supervisedEnvironment(options.environment, this.#termination.fault);
+    const { disk, ...supervisedParts } = supervisedEnvironment(options.environment, this.#termination.fault);
+    this.#diskMonitor = new DiskMonitor({ config, logger, clock: supervisedParts.clock });
+    this.#directorySizes = this.#diskMonitor.directorySizes(() => this.#database?.storage);
+    const environment = { ...supervisedParts, disk: this.#diskMonitor.monitored(disk) };
     const now = () => environment.clock.monotonicMs();
     this.#log = new LogThrottle({ logger, now });
     const handshakes = new PeerHandshakes({ config, environment, membership, log: this.#log });
@@ -153,6 +161,11 @@ export class QuorumPeer implements RunningServer {
         maxEpoch: this.#identity.maxEpoch(),
       }),
       elected: (state, vote) => this.#onElected(state, vote),
+      notified: (from, notification) => this.#termWatch?.watch.onNotification(from, notification),
+      termFields: (to) => ({
+        isDiskStalled: this.#diskMonitor.isStalled || undefined,
+        hasLearner: this.#term?.hasLearner(to),
+      }),
     });
     this.#membershipApplier = new MembershipApplier({
       membership,
@@ -176,6 +189,8 @@ export class QuorumPeer implements RunningServer {
       ...this.#port.portNumbers,
       term: this.#term,
       database: this.#database,
+      diskMonitor: this.#diskMonitor,
+      directorySizes: this.#directorySizes,
       budget: this.#options.environment.budget,
       repair: this.#memberRepair,
       identity: this.#memberIdentity,
@@ -373,10 +388,25 @@ export class QuorumPeer implements RunningServer {
     const term = state === ServerState.LEADING ? new LeaderTerm(context) : new LearnerTerm(context, vote);
     this.#term = term;
     if (this.#isHandover) watchHandover(term, context);
+    this.#watchTerm(term, vote);
     term.begin().catch((error: Error) => {
       if (isProgrammingError(error)) this.#termination.fault(error);
       else context.endTerm({ reason: error.message, reload: false });
     });
+  }
+
+  #watchTerm(term: Term, vote: Vote): void {
+    const { config, environment } = this.#options;
+    const election = this.#election;
+    const watch = new TermWatch({
+      membership: this.#membership,
+      vote,
+      tickTimeMs: config.tickTimeMs,
+      syncLimit: this.#settings.syncLimit,
+      isPollable: (serverId) => election.isPollable(serverId),
+    });
+    const timer = watchTerm(term, { watch, clock: environment.clock, poll: (serverId) => election.poll(serverId) });
+    this.#termWatch = { watch, timer };
   }
 
   #context(termNumber: number): PeerContext {
@@ -404,6 +434,7 @@ export class QuorumPeer implements RunningServer {
       expectedClusterId: (leaderId) =>
         this.#isHandover ? (this.#identity.fencingId ?? undefined) : this.#election.clusterIdOf(leaderId),
       database: this.database,
+      diskMonitor: this.#diskMonitor,
       committedLog: this.#committedLog,
       cxids: this.#cxids,
       sessionIds: this.#factory.sessionIds,
@@ -415,7 +446,7 @@ export class QuorumPeer implements RunningServer {
       chargeBuffers: (termBytes) => void this.#buffers.set(termBytes + this.#committedLog.bytes + this.#unflushedBytes),
       listenForLearners: (onStream) => this.#connections.listen(onStream),
       listenForObservers: port === undefined ? port : (options) => this.#connections.listenForObservers(port, options),
-      dialMaster: (leaderId) => this.#connections.dial(leaderId),
+      dialMaster: (leaderId, signal) => this.#connections.dial(leaderId, signal),
       readLog: (from, through) =>
         readLogForLearner(this.database, { from, through, ...settings, maxBytes: limits.catchUpBytes }, (error) =>
           this.#repair.onCorruptLog(error),
@@ -487,6 +518,9 @@ export class QuorumPeer implements RunningServer {
     this.#identity.endService();
     this.#termGeneration++;
     this.#term = null;
+    this.#termWatch?.timer.cancel();
+    this.#termWatch = null;
+    this.#election.withdraw();
     this.#unavailableSinceMs ??= this.#options.environment.clock.monotonicMs();
     this.#port.listener.endService("this server has lost its quorum");
     if (successor !== undefined) this.#port.listener.awaitSuccessor();
@@ -544,6 +578,7 @@ export class QuorumPeer implements RunningServer {
     this.#term?.server?.barrier.stop();
     this.#memberRepair?.close();
     this.#readOnly?.end();
+    this.#termWatch?.timer.cancel();
     await this.#election.close();
     const transfer = transfersLeadership ? this.#beginTransfer() : null;
     if (transfer !== null) {

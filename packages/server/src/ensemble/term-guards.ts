@@ -1,13 +1,15 @@
-/** Checks that end a term early: a stalled leadership handover, and a disk that is too far behind. */
+/** Checks that end a term early: a stalled leadership handover, a futile wait, and a disk that is too far behind. */
 
 import { Role } from "@vivarium/core/protocol";
+import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { TermWatch } from "../zab/index.ts";
 import type { PeerContext, Term } from "./peer-context.ts";
 
 /**
  * Falls back to an election if a term that began with a leadership handover has no epoch after about one tick.
  *
  * The successor was alive when it acknowledged the reconfiguration, but may have stopped since. Its followers would
- * wait initLimit for it, and a successor that resumes late would wait as long for followers that have left. Falling
+ * wait syncLimit for it, and a successor that resumes late would wait as long for followers that have left. Falling
  * back too early costs little: a successor that is only slow responds to the election as LEADING.
  */
 export function watchHandover(term: Term, peer: PeerContext): void {
@@ -25,6 +27,22 @@ export function watchHandover(term: Term, peer: PeerContext): void {
   };
   // Deferred, so that packets that arrived while this server was busy are read first.
   clock.setTimer(limitMs, () => clock.defer(check), { background: true });
+}
+
+/** Runs a {@link TermWatch} until the returned timer is cancelled. */
+export function watchTerm(
+  term: Term,
+  { watch, clock, poll }: { watch: TermWatch; clock: Clock; poll(serverId: number): void },
+): Pick<Timer, "cancel"> {
+  const schedule = (): Timer => clock.setTimer(watch.intervalMs, check, { background: true });
+  const check = (): void => {
+    timer = schedule();
+    const verdict = watch.check(term.wait);
+    if ("reason" in verdict) term.abandon(verdict.reason);
+    else for (const serverId of verdict.poll) poll(serverId);
+  };
+  let timer = schedule();
+  return { cancel: () => timer.cancel() };
 }
 
 /**

@@ -12,7 +12,7 @@ import type { FourLetterWordContext } from "./context.ts";
 import { dump } from "./dump.ts";
 import { environment } from "./environment.ts";
 import { monitor } from "./monitor.ts";
-import { configuration, connections, serverStatus } from "./status.ts";
+import { configuration, connections, diskStallLine, serverStatus } from "./status.ts";
 import { watchesByPath, watchesBySession, watchSummary } from "./watches.ts";
 
 export type { FourLetterWordContext } from "./context.ts";
@@ -161,7 +161,8 @@ function finish(connection: ClientConnection, name: string, text: string): void 
 function answer(context: FourLetterWordContext, name: string): Answer {
   const word = commands[name] as Command;
   if (context.server === null && !word.worksWhileNotServing) {
-    return context.outOfService === undefined ? NOT_SERVING : `${NOT_SERVING}Reason: ${context.outOfService}\n`;
+    const reason = context.outOfService === undefined ? "" : `Reason: ${context.outOfService}\n`;
+    return NOT_SERVING + reason + diskStallLine(context);
   }
   return word.answer(context);
 }

@@ -29,7 +29,13 @@ export function serverStatus(context: FourLetterWordContext, options: { withClie
     `Mode: ${context.serverState}\n`,
     `Node count: ${server.tree.nodeCount}\n`,
     sizes === undefined ? "" : `Proposal sizes last/min/max: ${sizes}\n`,
+    diskStallLine(context),
   ].join("");
+}
+
+/** An additional line for a stalled disk, which `vivarium doctor` and `vivarium member list` read; otherwise "". */
+export function diskStallLine({ diskMonitor: { stall } }: FourLetterWordContext): string {
+  return stall === undefined ? "" : `Disk stalled: ${stall}\n`;
 }
 
 export function* connections(context: FourLetterWordContext): Generator<string, void, void> {

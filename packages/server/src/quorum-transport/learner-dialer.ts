@@ -24,10 +24,13 @@ export interface DialLeaderOptions extends PacketStreamLimits {
   attempts?: number;
   /** The pause between attempts, in milliseconds (`leaderConnectDelayDuringRetryMs`). Default 100. */
   pauseMs?: number;
+  /** Cancels the attempt in progress and all later ones. */
+  signal?: AbortSignal;
 }
 
 const DEFAULT_ATTEMPTS = 5;
 const DEFAULT_PAUSE_MS = 100;
+const CANCELLED = { problem: "the attempt was cancelled" };
 
 /**
  * Connects a learner to the elected leader, dialling all of its addresses in parallel. It retries within `budgetMs`,
@@ -43,7 +46,7 @@ export async function dialLeader(options: DialLeaderOptions): Promise<PacketStre
     const result = await dialOnce(options, Math.min(attemptTimeoutMs, deadlineMs - clock.monotonicMs()));
     if (result instanceof PacketStream) return result;
     const { problem } = result;
-    if (attempt >= attempts || deadlineMs - clock.monotonicMs() <= pauseMs) {
+    if (options.signal?.aborted || attempt >= attempts || deadlineMs - clock.monotonicMs() <= pauseMs) {
       const tries = attempt === 1 ? "one try" : `${attempt} tries`;
       throw new Error(`cannot connect to the leader, server ${leader.id}, in ${tries}: ${problem}`);
     }
@@ -53,17 +56,27 @@ export async function dialLeader(options: DialLeaderOptions): Promise<PacketStre
 }
 
 function dialOnce(options: DialLeaderOptions, timeoutMs: number): Promise<PacketStream | { problem: string }> {
-  const { network, clock, handshake, leader, redialMs } = options;
+  const { network, clock, handshake, leader, redialMs, signal } = options;
+  if (signal?.aborted) return Promise.resolve(CANCELLED);
   return new Promise((resolve) => {
-    dial({
+    const finish = (result: PacketStream | { problem: string }): void => {
+      signal?.removeEventListener("abort", cancel);
+      resolve(result);
+    };
+    const cancel = (): void => {
+      attempt.cancel();
+      finish(CANCELLED);
+    };
+    signal?.addEventListener("abort", cancel);
+    const attempt = dial({
       ...(handshake && { handshake }),
       ...(redialMs !== undefined && { redial: { clock, intervalMs: redialMs } }),
       network,
       addresses: withIp(quorumAddresses(leader.addresses), options.knownIp?.()),
       timeoutMs,
       zeroCopyReads: true,
-      onConnect: (connection) => resolve(streamTo(connection, options)),
-      onFail: (problem) => resolve({ problem }),
+      onConnect: (connection) => finish(streamTo(connection, options)),
+      onFail: (problem) => finish({ problem }),
     });
   });
 }

@@ -40,6 +40,7 @@ export { Sessions } from "../sessions/sessions.ts";
 export { UnreachableSessions } from "../sessions/unreachable-sessions.ts";
 export { ContainerReaper } from "./container-reaper.ts";
 export { crc32, Database } from "./database.ts";
+export { DiskMonitor } from "./disk-monitor.ts";
 export { watchForPauses } from "./pause-monitor.ts";
 export { requiredSchemes } from "./required-authentication.ts";
 export { type RunningServer, type StopOptions, startOrCleanUp } from "./running-server.ts";

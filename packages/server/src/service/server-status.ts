@@ -7,6 +7,7 @@ import type { ServerConfig } from "../config/index.ts";
 import type { EnsembleStatus } from "../metrics/ensemble-status.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { DigestAlarm } from "./digest-alarm.ts";
+import type { DiskMonitor } from "./disk-monitor.ts";
 import type { ServerInService } from "./server-in-service.ts";
 
 export interface ServerStatus {
@@ -40,7 +41,9 @@ export interface ServerStatus {
   readonly lastSnapshot: { readonly zxid: Zxid; readonly wallMs: number } | null;
   /** The last transaction that is both committed and durable on this server. Later log entries may be truncated. */
   readonly lastSafe: Zxid;
-  /** Measures the size of the snapshot and log directories. */
+  /** Reports whether the disk is stalled. */
+  readonly diskMonitor: Pick<DiskMonitor, "stall" | "limitMs" | "track">;
+  /** Measures the size of the snapshot and log directories. While the disk is stalled, returns the previous result. */
   directorySizes(): Promise<{ dataDirBytes: number; dataLogDirBytes: number }>;
   /** Writes a snapshot. Resolves to null if it was abandoned because the server's role changed. @throws StorageError */
   takeSnapshot(): Promise<{ readonly path: string; readonly zxid: Zxid } | null>;

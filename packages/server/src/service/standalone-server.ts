@@ -13,6 +13,7 @@ import { Sessions } from "../sessions/sessions.ts";
 import { refuseUnfinishedRepair } from "../storage/index.ts";
 import { ContainerReaper } from "./container-reaper.ts";
 import { crc32, Database } from "./database.ts";
+import { DiskMonitor } from "./disk-monitor.ts";
 import type { RunningServer } from "./running-server.ts";
 import type { ServerEnvironment } from "./server-environment.ts";
 import type { ServerStatus } from "./server-status.ts";
@@ -41,6 +42,8 @@ export class StandaloneServer implements RunningServer {
   readonly #options: StandaloneServerOptions;
   readonly #stats = new ServerStats();
   readonly #termination: Termination;
+  readonly #diskMonitor: DiskMonitor;
+  readonly #directorySizes: ServerStatus["directorySizes"];
   readonly #port: ClientPort;
   #database: Database | null = null;
   /** Authentication and audit state. It lasts for the lifetime of the server, even across a restore. */
@@ -61,7 +64,13 @@ export class StandaloneServer implements RunningServer {
       stop: () => this.stop(),
     });
     this.#termination.watch(options.environment.ioThreads);
-    this.#options = { ...options, environment: supervisedEnvironment(options.environment, this.#termination.fault) };
+    const environment = supervisedEnvironment(options.environment, this.#termination.fault);
+    this.#diskMonitor = new DiskMonitor({ ...options, clock: environment.clock });
+    this.#directorySizes = this.#diskMonitor.directorySizes(() => this.#database?.storage);
+    this.#options = {
+      ...options,
+      environment: { ...environment, disk: this.#diskMonitor.monitored(environment.disk) },
+    };
     this.#port = new ClientPort({
       ...this.#options,
       stats: this.#stats,
@@ -83,7 +92,8 @@ export class StandaloneServer implements RunningServer {
       config: this.#options.config,
       lastSnapshot: this.#database?.lastSnapshot ?? null,
       lastSafe: this.#database?.lastSafe ?? 0,
-      directorySizes: async () => (await this.#database?.storage.sizes()) ?? { dataDirBytes: 0, dataLogDirBytes: 0 },
+      diskMonitor: this.#diskMonitor,
+      directorySizes: this.#directorySizes,
       takeSnapshot: async () => (await this.#database?.takeSnapshot()) ?? null,
     };
   }

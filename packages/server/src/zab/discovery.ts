@@ -82,6 +82,11 @@ export class Discovery {
     );
   }
 
+  /** Whether a server's ACKEPOCH has been counted. */
+  hasAcknowledged(id: number): boolean {
+    return this.#ackedServers.has(id);
+  }
+
   get acknowledged(): boolean {
     return this.#isQuorum(this.#ackedServers);
   }

@@ -60,6 +60,11 @@ export type ElectionInput =
   | { readonly type: "tick" }
   /** A reconfiguration designates the leader without an election. The other fields are as in `look`. */
   | { readonly type: "appointed"; readonly leader: number; readonly zxid: number; readonly peerEpoch: number }
+  /**
+   * The term has ended. Until the next `look` or `appointed`, which a hung disk can delay indefinitely, this server
+   * neither votes nor reports a leader.
+   */
+  | { readonly type: "withdraw" }
   /** The leader has established a new epoch. Later responses to LOOKING servers carry this epoch. */
   | { readonly type: "established"; readonly epoch: number };
 

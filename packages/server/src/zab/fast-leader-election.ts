@@ -137,7 +137,13 @@ export class FastLeaderElection {
       case "oracle":
         if (this.#looking && this.#isVoting) this.#checkQuorum(nowMs);
         break;
+      case "withdraw":
+        this.#state = ServerState.LOOKING;
+        this.#abstains = true;
+        this.#vote = { leader: NO_VOTE, zxid: NO_VOTE, electionEpoch: this.#round, peerEpoch: NO_VOTE };
+        break;
       case "appointed":
+        this.#abstains = false;
         this.#conclude({
           leader: input.leader,
           zxid: input.zxid,
@@ -207,9 +213,10 @@ export class FastLeaderElection {
     if (this.#needsResponse(voter, notification)) this.#sendNotification(from);
     if (!this.#looking || !voter || !membership.allKnownVoters.includes(notification.leader)) return;
     // A server that sends a worse vote may have missed this server's vote, so its notification must not postpone the
-    // resend.
-    if (!this.#isNewer(this.#vote, notification)) this.#resendAtMs = nowMs + this.#intervalMs;
-    if (notification.state === ServerState.LOOKING) this.#onLooking(from, notification, nowMs);
+    // resend. Neither must a leader's polls.
+    const isLooking = notification.state === ServerState.LOOKING;
+    if (isLooking && !this.#isNewer(this.#vote, notification)) this.#resendAtMs = nowMs + this.#intervalMs;
+    if (isLooking) this.#onLooking(from, notification, nowMs);
     else if (notification.state !== ServerState.OBSERVING) this.#onFollowingOrLeading(from, notification, nowMs);
   }
 
@@ -336,8 +343,8 @@ export class FastLeaderElection {
 
   /**
    * Handles a LEADING server that has a quorum only with this server's vote. It may have been elected with a vote from
-   * an earlier round that a network partition delayed. Both servers would then wait for each other until the leader's
-   * initLimit expires.
+   * an earlier round that a network partition delayed. Both servers would then wait for each other until the leader
+   * gives up.
    *
    * This server joins that leader unless the other voters elect one first. It tries only once, because the leader's
    * quorum port may be unreachable.

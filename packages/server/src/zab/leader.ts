@@ -19,14 +19,17 @@ import { isSuccessor, type LogEntry } from "./committed-log.ts";
 import { Discovery } from "./discovery.ts";
 import type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
+import { LinkPhase } from "./learner-link.ts";
 import { LearnerLinks } from "./learner-links.ts";
 import type { LearnerCounts, LearnerStatus, Link } from "./link-io.ts";
+import { OwnLog } from "./own-log.ts";
 import { PendingSyncs } from "./pending-syncs.ts";
 import { Proposals } from "./proposals.ts";
 import { quorumVerifier } from "./quorum-verifier.ts";
 import type { RequestedMembership } from "./reconfiguration.ts";
 import { allRules, type Rules } from "./rules.ts";
 import { Succession } from "./succession.ts";
+import type { LearnerProgress } from "./term-watch.ts";
 
 const LeaderPhase = { discovery: 0, epochAcks: 1, newLeaderAcks: 2, active: 3, leaving: 4, ended: 5 } as const;
 type LeaderPhase = (typeof LeaderPhase)[keyof typeof LeaderPhase];
@@ -63,6 +66,7 @@ export class Leader {
   readonly #proposals: Proposals;
   readonly #syncs: PendingSyncs;
   readonly #succession: Succession;
+  readonly #ownLog: OwnLog;
   #phase: LeaderPhase = LeaderPhase.discovery;
   #epoch = 0;
   #acceptedStored = false;
@@ -111,6 +115,7 @@ export class Leader {
     this.#links = new LearnerLinks(options, this.#rules, this.#proposals, this.#admission);
     this.#syncs = new PendingSyncs(this.#links.pings);
     this.#succession = new Succession(options, this.#links, this.#proposals);
+    this.#ownLog = new OwnLog(options.syncLimit * options.tickTimeMs);
     committedLog.keepAfter = lastZxid;
     // Do not count as alone for the oracle yet, because the other voter may have elected this leader and be about to
     // connect.
@@ -129,6 +134,29 @@ export class Leader {
 
   get isActive(): boolean {
     return this.#phase === LeaderPhase.active;
+  }
+
+  /** Whether a quorum has yet to acknowledge NEWLEADER. */
+  get isEstablishing(): boolean {
+    return this.#phase < LeaderPhase.active;
+  }
+
+  /** Whether the leader waits for its acceptedEpoch or currentEpoch to become durable. */
+  get isStoringEpoch(): boolean {
+    if (this.#phase === LeaderPhase.discovery) return this.#epoch !== 0;
+    return this.#phase === LeaderPhase.newLeaderAcks && !this.#currentStored;
+  }
+
+  /** The progress of a server's connection; undefined before its FOLLOWERINFO or OBSERVERINFO. */
+  progressOf(serverId: number): LearnerProgress | undefined {
+    const link = this.#links.linkOf(serverId);
+    if (link === undefined) return undefined;
+    const hasSentAck = this.#phase === LeaderPhase.epochAcks && link.phase === LinkPhase.accepted;
+    return {
+      activity: link.lastReceivedMs + link.syncBytes,
+      isPollable: link.extension !== null,
+      canComplete: !hasSentAck || this.#discovery.hasAcknowledged(serverId),
+    };
   }
 
   /** Whether the leader is handing over to another server and has stopped committing. */
@@ -263,6 +291,7 @@ export class Leader {
       case "flushed":
         invariant(input.zxid <= this.#lastProposed, "a leader logs only what it has proposed");
         this.#proposals.ack(this.#options.id, input.zxid);
+        this.#ownLog.flushed(input.zxid, this.#nowMs);
         return this.#commit();
       case "applied":
         invariant(input.zxid <= this.lastCommitted, "a leader applies only what is committed");
@@ -379,6 +408,7 @@ export class Leader {
     }
     this.#lastProposed = zxid;
     this.#proposals.push(proposal);
+    this.#ownLog.appended(zxid, this.#nowMs);
     this.#outputs.push({ type: "append", zxid, entry });
     this.#links.feed.propose(zxid, entry);
     const { proposed } = this.#options.membership;
@@ -512,16 +542,30 @@ export class Leader {
     if (this.#nowMs < this.#nextHalfTickMs) return;
     this.#nextHalfTickMs = this.#nowMs + this.#options.tickTimeMs / 2;
     this.#halfTicks++;
-    this.#links.closeTimedOut();
+    this.#links.closeTimedOut(this.#ownLog.flushedThrough);
     this.#links.ping(this.#lastProposed);
     this.#updateOracle({ alone: !this.#hasSyncedPeer });
     if (this.isActive) this.#confirmClusterId();
+    if (this.isActive && this.#ownLog.shouldStepDown(this.#nowMs, (zxid) => this.#haveOthersLogged(zxid))) {
+      return this.#stepDown(
+        "this server's disk has completed no write to the log for syncLimit ticks, and a quorum can continue without it",
+      );
+    }
     if (this.#halfTicks % 2 !== 0 || this.#phase !== LeaderPhase.active) return;
     const { id: ownId, membership } = this.#options;
     if (this.#nowMs < this.#reconnectingUntilMs) return;
     if (!membership.hasQuorum((id) => id === ownId || this.#links.isLiveFollower(id))) {
       this.#stepDown("too few followers are left for a quorum");
     }
+  }
+
+  /** Whether the responsive followers that have logged all proposals up to `zxid` are a quorum without the leader. */
+  #haveOthersLogged(zxid: Zxid): boolean {
+    // A follower that has reconnected got the committed proposals in its sync, and does not acknowledge them.
+    const hasLogged = (id: number): boolean => zxid <= this.lastCommitted || this.#proposals.ackedBy(id) >= zxid;
+    return this.#options.membership.hasQuorum(
+      (id) => this.#links.isResponsiveFollower(id, this.#nowMs) && hasLogged(id),
+    );
   }
 
   /**

@@ -61,6 +61,8 @@ export type LearnerInput =
   /** Response to `yield`. */
   | { readonly type: "resumed" }
   | { readonly type: "disconnected" }
+  /** Ends the term, because waiting for this leader is futile. */
+  | { readonly type: "abandon"; readonly reason: string }
   | { readonly type: "acceptedEpochStored"; readonly epoch: number }
   | { readonly type: "currentEpochStored"; readonly epoch: number }
   /** The tree was reloaded from disk, where the log now ends with `zxid`. */

@@ -164,6 +164,11 @@ export class LearnerLink {
     return this.#timedZxid !== -1;
   }
 
+  /** Whether the learner has acknowledged all of its proposals up to `zxid`. */
+  hasLoggedThrough(zxid: Zxid): boolean {
+    return this.#timedZxid === -1 || this.#timedZxid > zxid;
+  }
+
   /** Whether a proposal has been unacknowledged for longer than `limitMs`. */
   lags(nowMs: number, limitMs: number): boolean {
     return this.#timedZxid !== -1 && nowMs - this.#timedSinceMs > limitMs;

@@ -101,6 +101,11 @@ export class LearnerLinks {
     return link?.follower === true && link.isResponsive(nowMs, this.#options.tickTimeMs);
   }
 
+  /** The connection of a server that has sent FOLLOWERINFO or OBSERVERINFO. */
+  linkOf(serverId: number): Readonly<LearnerLink> | undefined {
+    return this.#byServer.get(serverId);
+  }
+
   /** Whether a connected server has announced this capability. */
   supports(serverId: number, capability: number): boolean {
     return hasCapability(this.#byServer.get(serverId)?.extension, capability);
@@ -520,15 +525,21 @@ export class LearnerLinks {
     if (to.length > 0) this.#outbox.send(to, quorumPacket(QuorumPacketType.PING, lastProposed));
   }
 
-  /** Disconnects the learners that have timed out or have not acknowledged a proposal within syncLimit. */
-  closeTimedOut(): void {
+  /**
+   * Disconnects the learners that have timed out or have not acknowledged a proposal within syncLimit.
+   *
+   * @param flushedThrough the last proposal that the leader has flushed. A learner gets more time for later ones, so
+   *   that a stall of shared storage does not cost the leader its quorum.
+   */
+  closeTimedOut(flushedThrough: Zxid = NEVER): void {
     const { tickTimeMs, syncLimit } = this.#options;
     for (const learner of [...this.#links.values()]) {
       if (this.#outbox.nowMs >= learner.deadlineMs) this.#close(learner.link, timeoutReason(learner));
       else if (this.#outbox.nowMs >= (learner.liveness?.deadlineMs ?? NEVER)) {
         this.#close(learner.link, `server ${learner.serverId} is silent, and failureDetector.learners suspects it`);
       } else if (learner.phase >= LinkPhase.active && learner.lags(this.#outbox.nowMs, syncLimit * tickTimeMs)) {
-        this.#close(learner.link, `server ${learner.serverId} did not log a proposal within ${syncLimit} ticks`);
+        if (learner.hasLoggedThrough(flushedThrough)) learner.restartProposalTimers(this.#outbox.nowMs);
+        else this.#close(learner.link, `server ${learner.serverId} did not log a proposal within ${syncLimit} ticks`);
       }
     }
   }

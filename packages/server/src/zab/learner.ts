@@ -222,6 +222,8 @@ export class Learner {
         return this.#resumed();
       case "disconnected":
         return this.#stepDown("the connection to the leader ended");
+      case "abandon":
+        return this.#stepDown(input.reason);
       case "acceptedEpochStored":
         return this.#rules.acceptedEpochFirst ? this.#ackEpoch(this.#options.currentEpoch) : undefined;
       case "truncated":

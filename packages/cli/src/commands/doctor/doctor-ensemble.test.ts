@@ -7,6 +7,7 @@ import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "@vivarium/client";
 import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
 import { NodeClock, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
@@ -220,3 +221,32 @@ test(
     assert.deepEqual(kindsOf(await examine(hosts.join())), ["quarantined"]);
   },
 );
+
+test("doctor and member list report a stalled disk, whether or not the member still serves", onLinux, async (t) => {
+  const start = await createServerStarter(t);
+  const disk = new SlowDisk();
+  let resume = (): void => {};
+  t.after(() => resume());
+  // A server that starts after the election is a follower.
+  const settings = "syncLimit=16\n";
+  await Promise.all([start(2, settings), start(3, settings)]);
+  const zk = await connect(hosts[2] as string);
+  const stalled = await start(1, settings, { disk });
+  await (await connect(hosts[0] as string)).close();
+  disk.gate = new Promise((resolve) => {
+    resume = resolve;
+  });
+  await zk.close();
+
+  for (const isServing of [true, false]) {
+    const isReached = ({ server, diskMonitor } = stalled.status()) =>
+      diskMonitor.stall !== undefined && (server !== null) === isServing;
+    while (!isReached()) await sleep(20);
+    const { code, findings } = await examine(hosts.join());
+    const errors = findings.filter(({ severity }) => severity === "error").map(({ kind, where }) => [kind, where]);
+    assert.deepEqual([code, errors], [1, [["stalled-disk", `server 1 (${hosts[0]})`]]]);
+    const terminal = new FakeTerminal();
+    assert.equal(await cliCommand("member")({ args: ["list", "--server", hosts.join()], terminal }), 1);
+    assert.match(terminal.errors, /^Server 1: .*Disk stalled: /s);
+  }
+});

@@ -19,6 +19,23 @@ const MAX_CLOCK_SKEW_MS = 1000;
 const MAX_LAG = 1000;
 const MIN_PROPOSAL_SAMPLES = 10;
 
+const diskStallOf = ({ problem }: ServerInfo["view"]): string | undefined =>
+  /^Disk stalled: (.*)$/m.exec(problem ?? "")?.[1];
+
+const stalledDisk: Check = forEachServer(({ name, view }) => {
+  const stall = diskStallOf(view);
+  if (stall === undefined) return undefined;
+  return {
+    kind: "stalled-disk",
+    severity: "error",
+    where: name,
+    cause: "The disk of this server does not respond, so the server cannot store writes.",
+    evidence: [`${stall}.`, `Its state is: ${view.state}.`],
+    remedy:
+      "Check the volume and the kernel log; the server's log names the file. The server recovers by itself when the disk does. Until then, do not restart other members.",
+  };
+});
+
 const notServing: Check = forEachServer(({ name, view }) => {
   // A member without a known client port was not queried; `checkEnsemble` reports it as unchecked.
   if (view.isServing || view.client === null) return undefined;
@@ -44,6 +61,7 @@ const notServing: Check = forEachServer(({ name, view }) => {
       remedy: isQuarantined ? REPAIR_ADVICE : OUT_OF_SERVICE_ADVICE,
     };
   }
+  if (diskStallOf(view) !== undefined) return undefined;
   return {
     kind: "not-serving",
     severity: "error",
@@ -270,6 +288,7 @@ const settings: Check = (servers) =>
   });
 
 export const serverChecks: readonly Check[] = [
+  stalledDisk,
   notServing,
   lag,
   slowSync,

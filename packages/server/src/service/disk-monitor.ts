@@ -1,0 +1,158 @@
+import type { Clock, Disk, DiskFile, Logger, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
+import type { Storage } from "../storage/index.ts";
+
+/** A disk is stalled while an operation has been pending for this time, or for syncLimit ticks if that is shorter. */
+const DISK_STALL_MS = 2000;
+
+export interface DiskMonitorOptions {
+  readonly config: ServerConfig;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Operation {
+  readonly path: string;
+  readonly startMs: number;
+}
+
+/**
+ * Detects a stalled disk by timing the server's own disk operations. It does no I/O itself, so a disk that hangs while
+ * the server is idle is found at the next write. `/readyz`, `srvr` and the election notifications report its result.
+ */
+export class DiskMonitor {
+  /** The time after which a pending operation counts as a stall. */
+  readonly limitMs: number;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** The pending operations, oldest first. */
+  readonly #pending = new Set<Operation>();
+  readonly #stallListeners = new Set<() => void>();
+  #timer: Timer | null = null;
+  /** When the first operation of the current stall began; null if the disk is not stalled. */
+  #stalledSinceMs: number | null = null;
+
+  constructor({ config, clock, logger }: DiskMonitorOptions) {
+    const { isDistributed, syncLimit, tickTimeMs } = config;
+    this.limitMs = isDistributed && syncLimit ? Math.min(DISK_STALL_MS, syncLimit * tickTimeMs) : DISK_STALL_MS;
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  get isStalled(): boolean {
+    return this.#stalledSinceMs !== null;
+  }
+
+  /** Describes the stall without naming a path, because any client may read it. Undefined if there is no stall. */
+  get stall(): string | undefined {
+    if (!this.isStalled) return undefined;
+    return `a disk operation has been pending for ${Math.round(this.#longestWaitMs / 100) / 10} s`;
+  }
+
+  /** Returns a disk whose operations are timed. Locking is not, because it may start another process. */
+  monitored(disk: Disk): Disk {
+    return {
+      open: (path, mode, options) =>
+        this.track(path, disk.open(path, mode, options)).then((file) => this.#monitoredFile(file)),
+      readDirectory: (path) => this.track(path, disk.readDirectory(path)),
+      stat: (path) => this.track(path, disk.stat(path)),
+      rename: (from, to) => this.track(from, disk.rename(from, to)),
+      unlink: (path) => this.track(path, disk.unlink(path)),
+      makeDirectory: (path) => this.track(path, disk.makeDirectory(path)),
+      removeDirectory: (path) => this.track(path, disk.removeDirectory(path)),
+      syncDirectory: (path) => this.track(path, disk.syncDirectory(path)),
+      lock: (directory, holder) => disk.lock(directory, holder),
+    };
+  }
+
+  #monitoredFile(file: DiskFile): DiskFile {
+    const { path } = file;
+    return {
+      path,
+      write: (bytes, position) => this.track(path, file.write(bytes, position)),
+      writeDurably: (bytes, position) => this.track(path, file.writeDurably(bytes, position)),
+      read: (target, position) => this.track(path, file.read(target, position)),
+      datasync: () => this.track(path, file.datasync()),
+      truncate: (size) => this.track(path, file.truncate(size)),
+      size: () => this.track(path, file.size()),
+      close: () => this.track(path, file.close()),
+    };
+  }
+
+  /** Times an operation on `path` that has just begun, and returns `work` itself. */
+  track<T>(path: string, work: Promise<T>): Promise<T> {
+    const operation = { path, startMs: this.#clock.monotonicMs() };
+    const end = (): void => this.#end(operation);
+    this.#pending.add(operation);
+    this.#schedule();
+    work.then(end, end);
+    return work;
+  }
+
+  /**
+   * Returns a function that measures the data directories, and returns its previous result once the disk is stalled.
+   * Concurrent callers share one measurement, because each blocked operation occupies a thread of libuv's small pool.
+   *
+   * @param storage returns undefined until the storage is open
+   */
+  directorySizes(storage: () => Storage | undefined): Storage["sizes"] {
+    let previous = { dataDirBytes: 0, dataLogDirBytes: 0 };
+    let running: Promise<typeof previous> | null = null;
+    const measure = async (): Promise<typeof previous> => {
+      previous = (await storage()?.sizes()) ?? previous;
+      return previous;
+    };
+    return () => {
+      if (this.isStalled) return Promise.resolve(previous);
+      running ??= new Promise((resolve, reject) => {
+        const onStall = (): void => resolve(previous);
+        this.#stallListeners.add(onStall);
+        measure()
+          .finally(() => {
+            this.#stallListeners.delete(onStall);
+            running = null;
+          })
+          .then(resolve, reject);
+      });
+      return running;
+    };
+  }
+
+  get #oldest(): Operation | undefined {
+    return this.#pending.values().next().value;
+  }
+
+  get #longestWaitMs(): number {
+    const oldest = this.#oldest;
+    return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.startMs;
+  }
+
+  #schedule(): void {
+    if (this.#timer !== null || this.isStalled || this.#pending.size === 0) return;
+    // Deferred, so that operations that completed while this process was paused are handled first.
+    const check = (): void => this.#clock.defer(() => this.#check());
+    this.#timer = this.#clock.setTimer(Math.max(1, this.limitMs - this.#longestWaitMs), check, { background: true });
+  }
+
+  #check(): void {
+    this.#timer = null;
+    const oldest = this.#oldest;
+    if (oldest === undefined || this.#longestWaitMs < this.limitMs) return this.#schedule();
+    this.#stalledSinceMs = oldest.startMs;
+    this.#logger.warn("the disk is stalled: an operation has not completed; check the volume and the kernel log", {
+      path: oldest.path,
+      waitedMs: Math.round(this.#longestWaitMs),
+    });
+    for (const listener of this.#stallListeners) listener();
+  }
+
+  #end(operation: Operation): void {
+    this.#pending.delete(operation);
+    if (this.#stalledSinceMs === null || this.#longestWaitMs >= this.limitMs) return;
+    this.#logger.info("the disk responds again", {
+      stalledMs: Math.round(this.#clock.monotonicMs() - this.#stalledSinceMs),
+    });
+    this.#stalledSinceMs = null;
+    this.#schedule();
+  }
+}
