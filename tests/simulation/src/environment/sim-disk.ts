@@ -66,11 +66,11 @@ export class SimDisk extends MemoryDisk {
   }
 
   /** Stops completing operations until `resume`, as a detached network volume does. Restarts do not end that. */
-  hang(): void {
+  override hang(): void {
     this.#blocked ??= [];
   }
 
-  resume(): void {
+  override resume(): void {
     const blocked = this.#blocked ?? [];
     this.#blocked = null;
     for (const { process, complete } of blocked) this.#sim.loop.after(0, process, complete);
