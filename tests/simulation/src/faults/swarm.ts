@@ -189,7 +189,9 @@ function withIncidents(rng: Rng, swarm: SwarmOptions): SwarmOptions {
   const losesData = faults.damagedFile !== undefined || faults.diskReplacement !== undefined;
   // Two members that have both lost their epoch files must wait for initLimit, which keeps them from breaking a promise.
   const initLimit = losesData && servers > 3 ? NO_INCIDENTS.initLimit : rng.pick(INIT_LIMITS);
-  const endings: Ending[] = losesData ? ["plain"] : [swarm.ending];
+  // An ensemble whose members have all lost their cluster ID gets a new one, and refuses a copy with the old ID.
+  const hasOldId = faults.apacheFiles !== undefined && swarm.ending === "oldData";
+  const endings: Ending[] = losesData || hasOldId ? ["plain"] : [swarm.ending];
   if (!losesData && isFixed && swarm.ending === "plain") endings.push("plain", "fullDisks", "volumeSnapshots");
   // With this setting, Apache too starts logs without a snapshot, so an operator cannot purge by count.
   const { txnLogSizeLimitInKb: _limit, ...settings } = swarm.knobs.settings;
