@@ -7,6 +7,7 @@ import { parseConfig } from "../config/index.ts";
 import { loadConfig } from "./load-config.ts";
 import { recoverMember } from "./recover-member.ts";
 import { startServer } from "./start-server.ts";
+import { write } from "./testing/damaged-files.ts";
 import { Ensemble } from "./testing/ensemble.ts";
 import { type Member, type Settings, ZOO_CFG } from "./testing/member.ts";
 
@@ -122,7 +123,7 @@ test("a new leader does not distribute a stored secret that belongs to an older 
   await ensemble.end();
 });
 
-test("a standalone server that grows into an ensemble keeps its sessions, and passes its secret on", async () => {
+test("a standalone server with a znode that grows into an ensemble keeps its sessions, and passes its secret on", async () => {
   const ensemble = new Ensemble({ settings: LONG_SESSIONS });
   const first = ensemble.member(1);
   const { clock, network } = ensemble;
@@ -133,6 +134,7 @@ test("a standalone server that grows into an ensemble keeps its sessions, and pa
   const environment = { clock, disk: first.disk, network: network.host(first.host) };
   const standalone = await clock.runUntil(startServer({ config, logger: first.logs.logger, environment }));
   const { session } = await ensemble.client(first);
+  await write(ensemble, ["/n"], first);
   await clock.runUntil(standalone.stop());
   for (const member of ensemble.members) {
     await member.start();
