@@ -219,7 +219,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the log's tail is not replayed before the next vote",
         file: "ensemble/quorum-peer.ts",
-        from: "else await this.#tail.applyTo(database.tree, this.#committedLog, this.#options.environment.clock);",
+        from: "else await this.#tail.applyTo(database, this.#committedLog, this.#options.environment.clock);",
         to: "",
         fails: /log\.1/,
       },

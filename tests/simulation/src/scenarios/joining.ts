@@ -68,8 +68,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the writer's position stays where it was",
         file: "storage/storage.ts",
-        from: "await this.#log.close(); await this.#truncateFiles({ zxid, mayEmpty: false })",
-        to: "await this.#log.drained(); await this.#truncateFiles({ zxid, mayEmpty: false })",
+        from: "await this.#log.close(); await this.#truncateFiles({ zxid })",
+        to: "await this.#log.drained(); await this.#truncateFiles({ zxid })",
         also: [{ file: "storage/storage.ts", from: "this.#log = this.#newLog(); this.#last = -1;", to: "" }],
         fails: /the log is damaged/,
       },

@@ -39,7 +39,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the election waits for the running snapshot",
         file: "service/database.ts",
-        from: "this.storage.abandonSnapshot(); await this.storage.drained();",
+        from: "this.pauseSnapshots(); await this.storage.drained();",
         to: "while (this.storage.snapshotRunning) await new Promise((resolve) => this.#options.environment.clock.setTimer(10, () => resolve(null)));",
         fails: /the others serve: not within/,
       },
