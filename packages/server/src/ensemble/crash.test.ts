@@ -66,10 +66,10 @@ for (const { writes, syncSource, settings, restartLeader } of catchUpCases) {
       for (const member of ensemble.up) await ensemble.restart(member);
       await ensemble.waitUntilServing();
     }
-    const snapshots = snapshotsOf(lagging);
     await lagging.start();
+    const recovered = lagging.tree;
     await ensemble.waitUntilServing();
-    assert.equal(snapshotsOf(lagging) - snapshots, syncSource === "a snapshot" ? 1 : 0, "snapshots that were stored");
+    assert.equal(lagging.tree !== recovered, syncSource === "a snapshot", "a snapshot replaced the tree");
     await write(await ensemble.client(lagging), 5, "last");
     await ensemble.assertConverged();
     await ensemble.restart(lagging);
@@ -77,9 +77,6 @@ for (const { writes, syncSource, settings, restartLeader } of catchUpCases) {
     await ensemble.end();
   });
 }
-
-const snapshotsOf = (member: Member): number =>
-  member.logged("info").filter((message) => message === "snapshot written").length;
 
 test("a member with a wiped disk receives all data, and keeps it across a power failure", async () => {
   const ensemble = await Ensemble.start();

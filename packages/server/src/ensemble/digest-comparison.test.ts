@@ -251,6 +251,7 @@ test("a member quarantines itself, without contacting a peer, if digests reveal 
 
   // Leave only the files that Apache would have written, and drop the end of the first epoch from the log.
   remove(victim, /^(?!log\.|snapshot\.|.*Epoch$)/);
+  remove(victim, /^snapshot\.[^0]/);
   victim.disk.setContent(firstLog, truncatedLog);
   await victim.start();
   await ensemble.run(5 * INTERVAL_MS);

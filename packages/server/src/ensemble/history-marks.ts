@@ -59,9 +59,9 @@ export class HistoryMarks {
   #fromDisk(zxid: Zxid): Promise<CommonPoint | null> {
     const cachedLookup = this.#lookups.get(zxid);
     if (cachedLookup !== undefined) return cachedLookup;
-    const { directories, lastFlushed } = this.#storage;
+    const { directories, lastFlushed, logIndex: index } = this.#storage;
     const through = lastFlushed === -1 ? this.#log.last : lastFlushed;
-    const lookup = findCommonPoint(this.#disk, directories, { zxid, through })
+    const lookup = findCommonPoint(this.#disk, directories, { zxid, through, index })
       .catch(unknownHistory)
       .then((point) => point ?? findEpochEnd(this.#disk, directories, zxid).catch(unknownHistory));
     if (this.#lookups.size >= MAX_CACHED_LOOKUPS) this.#lookups.clear();

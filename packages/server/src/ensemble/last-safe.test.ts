@@ -8,12 +8,12 @@ import { create } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 const cases = [
-  { after: "a restart", missedWrites: 0, snapshots: 0 },
-  { after: "a DIFF sync", missedWrites: 5, snapshots: 0 },
-  { after: "a SNAP sync", missedWrites: 600, snapshots: 1 },
+  { after: "a restart", missedWrites: 0, isSnap: false },
+  { after: "a DIFF sync", missedWrites: 5, isSnap: false },
+  { after: "a SNAP sync", missedWrites: 600, isSnap: true },
 ];
 
-for (const { after, missedWrites, snapshots } of cases) {
+for (const { after, missedWrites, isSnap } of cases) {
   test(`after ${after}, lastSafe does not advance until the next write is flushed to the log`, async () => {
     const ensemble = await Ensemble.start({ settings: { snapshotSizeFactor: -1 } });
     const [member] = ensemble.followers;
@@ -23,11 +23,10 @@ for (const { after, missedWrites, snapshots } of cases) {
     await ensemble.assertConverged();
     await member.stop();
     for (let i = 0; i < missedWrites; i++) assert.equal(await client.outcome(create(`/missed${i}`)), "OK");
-    const snapshotCount = () => member.logged("info").filter((message) => message === "snapshot written").length;
-    const snapshotsBefore = snapshotCount();
     await member.start();
+    const recovered = member.tree;
     await ensemble.waitUntilServing();
-    assert.equal(snapshotCount() - snapshotsBefore, snapshots);
+    assert.equal(member.tree !== recovered, isSnap);
     const synced = ensemble.leader.tree.lastProcessedZxid;
     assert.equal(member.peer.status().lastSafe, synced);
 

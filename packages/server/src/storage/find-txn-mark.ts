@@ -13,6 +13,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import { adler32 } from "./adler32.ts";
 import { listLogs } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
+import type { LogIndex } from "./log-index.ts";
 import { readTxnLog } from "./txn-log-reader.ts";
 import { readWatermark, type VersionDirectories } from "./watermark-file.ts";
 
@@ -59,15 +60,17 @@ export async function findEpochEnd(
 export async function findCommonPoint(
   disk: Disk,
   directories: VersionDirectories,
-  { zxid, through }: { zxid: Zxid; through: Zxid },
+  { zxid, through, index }: { zxid: Zxid; through: Zxid; index?: LogIndex },
 ): Promise<CommonPoint | null> {
   const file = (await listLogs(disk, directories.logs)).findLast((log) => log.zxid <= zxid);
   if (file === undefined) return null;
+  const from = index?.floor(zxid);
   const lastMatch = { entry: new Uint8Array(0), length: 0, isLast: false, unproven: -1 };
   await readTxnLog({
     disk,
     directory: directories.logs,
-    after: file.zxid - 1,
+    after: Math.max(file.zxid, from?.zxid ?? 0) - 1,
+    from,
     through,
     continuity: await LogContinuity.read(disk, directories),
     onUnproven: ({ next }) => {

@@ -24,6 +24,7 @@ import type { DataDirectories } from "./data-directories.ts";
 import { readEpochs } from "./epoch-files.ts";
 import { listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
+import type { LogIndex } from "./log-index.ts";
 import { damageAtEnd, type TornTail, tailText } from "./log-tail.ts";
 import { makeDurable } from "./make-durable.ts";
 import type { OnRecoveryProgress } from "./recovery-progress.ts";
@@ -62,6 +63,8 @@ export interface CheckOptions<State> {
   dbAutoCreate?: boolean;
   onWarning(message: string): void;
   onProgress?: OnRecoveryProgress | undefined;
+  /** Receives the positions of the records that are read. */
+  index?: LogIndex;
 }
 
 export interface RecoveryOptions<State>
@@ -178,6 +181,7 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
       directory: directories.logs,
       after,
       onUnproven: (boundary) => unprovenBoundaries.push(boundary),
+      index: options.index,
       prefetch: fastPath?.prefetch,
       visit(entry, zxid, path, offset) {
         replayedBytes += entry.remaining;

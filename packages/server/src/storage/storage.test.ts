@@ -1,7 +1,7 @@
 /** Tests Storage as the server uses it: scheduled snapshots, purging, truncation, epochs and failures. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EpochFiles } from "./index.ts";
+import { EpochFiles, findCommonPoint } from "./index.ts";
 import { changeFile } from "./testing/data-files.ts";
 import {
   contentOf,
@@ -12,6 +12,7 @@ import {
   startServer,
   VERSION_DIR,
 } from "./testing/memory-storage.ts";
+import { testStateBuilder } from "./testing/test-state.ts";
 
 async function write(env: StorageTestEnvironment, server: ServerRun, first: number, last: number): Promise<void> {
   for (let zxid = first; zxid <= last; zxid++) {
@@ -241,6 +242,38 @@ test("readLog visits only flushed transactions after a zxid while writes are in 
     Array.from({ length: 18 }, (_, i) => i + 13),
   );
 });
+
+for (const source of ["written", "recovered", "rewritten after a truncation"]) {
+  test(`the end of a large log that was ${source} is read without reading the whole file`, async () => {
+    const env = createTestEnvironment();
+    let server = await startServer(env);
+    await env.settle(server.storage.takeSnapshot(server.state.source()));
+    const fill = async (first: number, dataBytes: number) => {
+      for (let zxid = first; zxid <= 30; zxid++) server.write(zxid, dataBytes);
+      await env.settle(server.storage.drained());
+    };
+    await fill(1, 1_000_000);
+    if (source === "recovered") {
+      env.disk.kill();
+      server = await startServer(env);
+    } else if (source !== "written") {
+      await env.settle(server.storage.truncate(2));
+      await env.settle(server.storage.recover(testStateBuilder));
+      await fill(3, 999_000);
+    }
+    let reads = 0;
+    env.disk.fault = (operation) => {
+      if (operation === "read") reads++;
+      return null;
+    };
+    const { directories, logIndex: index } = server.storage;
+    const visited: number[] = [];
+    await env.settle(server.storage.readLog(28, (_, zxid) => visited.push(zxid) > 0));
+    const point = await env.settle(findCommonPoint(env.disk, directories, { zxid: 29, through: 30, index }));
+    assert.deepEqual([visited, point?.zxid], [[29, 30], 29]);
+    assert.ok(reads < 28, `${reads} reads`);
+  });
+}
 
 test("a failed snapshot leaves no file and names it in the error, and the next snapshot succeeds", async () => {
   const env = createTestEnvironment();

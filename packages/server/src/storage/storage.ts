@@ -8,6 +8,7 @@ import { DataDirectories } from "./data-directories.ts";
 import { EpochFiles } from "./epoch-files.ts";
 import type { SnapshotFile } from "./file-names.ts";
 import { expectedSuccessor, LogContinuity } from "./log-continuity.ts";
+import { LogIndex } from "./log-index.ts";
 import { purge } from "./purge.ts";
 import { type Recovered, recover, type StateBuilder } from "./recovery.ts";
 import type { OnRecoveryProgress } from "./recovery-progress.ts";
@@ -75,6 +76,7 @@ const KB = 1024;
 export class Storage {
   readonly directories: DataDirectories;
   readonly epochs: EpochFiles;
+  readonly logIndex = new LogIndex();
   readonly #options: StorageOptions;
   readonly #config: StorageConfig;
   readonly #schedule: SnapshotSchedule;
@@ -135,6 +137,7 @@ export class Storage {
       disk,
       clock,
       directory: this.directories.logs,
+      index: this.logIndex,
       preAllocBytes: Math.max(config.preAllocSizeKb, 0) * KB,
       forceSync: config.forceSync,
       sizeLimitBytes: Math.max(config.txnLogSizeLimitInKb, 0) * KB,
@@ -165,6 +168,7 @@ export class Storage {
     const { disk, onWarning } = this.#options;
     const { directories } = this;
     await this.#watermark.suspend();
+    this.logIndex.clear();
     const { recovered, watermark } = await recover({
       ...this.#config,
       disk,
@@ -172,6 +176,7 @@ export class Storage {
       state,
       onWarning,
       onProgress,
+      index: this.logIndex,
       beforeChange: async (inspected) => {
         this.#damagedSnapshots = inspected.damagedSnapshots;
         if (this.#config.purgeIntervalHours > 0 && (await mayPurge?.(inspected))) await this.#autopurge();
@@ -340,6 +345,7 @@ export class Storage {
       disk,
       directory: this.directories.logs,
       after,
+      from: this.logIndex.floor(after),
       through: lastFlushed === -1 ? Number.POSITIVE_INFINITY : lastFlushed,
       continuity: await LogContinuity.read(disk, this.directories),
       visit: (entry, zxid) => {
@@ -376,6 +382,7 @@ export class Storage {
   async #truncateFiles(cut: Pick<TruncateOptions, "zxid" | "keepsSnapshots">): Promise<void> {
     const beforeChange = (lastKeptZxid: Zxid): Promise<void> =>
       this.#watermark.lower(lastKeptZxid > 0 ? lastKeptZxid : -1);
+    this.logIndex.clear();
     await truncateAfter({ ...cut, disk: this.#options.disk, directories: this.directories, beforeChange });
     this.#durableBase = Math.min(this.lastDurable, cut.zxid);
     this.#log = this.#newLog();

@@ -14,6 +14,7 @@ import { Damage, DamagedDataError, LogGapError } from "./damaged-data-error.ts";
 import { type LogFile, listLogs } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import { type PrefetchPath, scanFile, type VisitRecord } from "./log-file-scanner.ts";
+import type { LogIndex } from "./log-index.ts";
 import { damageAtEnd, type LogEnding, type TornTail, tailOf, tailText } from "./log-tail.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import { entryTimeMs } from "./txn-log-format.ts";
@@ -36,7 +37,9 @@ export interface ReadTxnLogOptions {
   /** The last zxid to read, because later records may be only partly written. Default: no limit. */
   through?: Zxid;
   /** The location of a record at or before `after`. Earlier bytes of that file are skipped. */
-  from?: { readonly file: string; readonly offset: number };
+  from?: { readonly file: string; readonly offset: number } | undefined;
+  /** Receives the position of each record that is read, including those that are skipped. */
+  index?: LogIndex | undefined;
   /**
    * Always pass this when reading a server's log. Without it, only the zxids are compared, which misses a gap before
    * the start of an epoch.
@@ -141,10 +144,11 @@ export class LogScan {
   }
 
   #record(entry: Reader, zxid: Zxid, path: string, offset: number): boolean {
-    const { after, through = Number.POSITIVE_INFINITY, visit } = this.#options;
+    const { after, through = Number.POSITIVE_INFINITY, visit, index } = this.#options;
     const timeMs = entryTimeMs(entry.view, entry.offset);
     this.latestTimeMs = Math.max(this.latestTimeMs, timeMs);
     this.#lastRecordAt = offset;
+    index?.add(zxid, path, offset);
     if (zxid === after) this.hasSeenStart = true;
     if (after !== null && zxid <= after) return true;
     if (this.last >= through) return false;

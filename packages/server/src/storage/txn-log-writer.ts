@@ -3,6 +3,7 @@ import { Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Clock, Disk, DiskFile } from "@vivarium/core/runtime";
 import { logPath } from "./file-names.ts";
+import type { LogIndex } from "./log-index.ts";
 import { makeDurable } from "./make-durable.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import {
@@ -31,6 +32,8 @@ export interface TxnLogWriterOptions {
   maxBatchSize: number;
   /** `fsync.warningthresholdms`: an fsync that takes longer than this logs a warning. */
   fsyncWarningThresholdMs: number;
+  /** Receives the position of each group. */
+  index?: LogIndex;
   onFlushed(zxid: Zxid): void;
   onSynced(group: SyncedGroup): void;
   onError(error: Error): void;
@@ -270,6 +273,7 @@ export class TxnLogWriter {
     const before = clock.monotonicMs();
     if (group.startsFile && bytes.length > MAX_GROUP_BYTES) await writeHeaderFirst(file, bytes);
     await (forceSync ? file.writeDurably(bytes, this.#position) : file.write(bytes, this.#position));
+    if (!group.startsFile) this.#options.index?.add(group.firstZxid, file.path, this.#position);
     this.#position += bytes.length;
     if (forceSync) {
       if (group.startsFile) await this.#options.disk.syncDirectory(this.#options.directory);
