@@ -66,9 +66,12 @@ export const scenarios: readonly Scenario[] = [
       await fixture.open();
       await fixture.snapshot();
       await fixture.write(makeZxid(1, 1), makeZxid(1, 2), makeZxid(2, 1), makeZxid(2, 2));
-      await fixture.wait(fixture.storage.truncate(makeZxid(1, 5)));
+      const zxid = makeZxid(1, 5);
+      assert.equal(await fixture.wait(fixture.storage.truncate(zxid)), false);
+      // The member then receives a snapshot, which also truncates its log.
+      await fixture.wait(fixture.storage.replace(Object.assign(fixture.tree.snapshotSource(), { zxid })));
       await fixture.recover();
-      assert.equal(fixture.tree.lastProcessedZxid, makeZxid(1, 2));
+      assert.equal(fixture.tree.lastProcessedZxid, zxid);
     },
     mutants: [
       {

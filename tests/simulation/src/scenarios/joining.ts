@@ -23,7 +23,9 @@ export const scenarios: readonly Scenario[] = [
       await cluster.advanceEpochWithout(s3);
       cluster.start(s3);
       await cluster.waitUntilServing(s3);
-      assert.equal(cluster.countLogs(s3, "this server's log then ends at"), 0, "the truncation is exact");
+      for (const miss of ["this server's log then ends at", "asks for a snapshot"]) {
+        assert.equal(cluster.countLogs(s3, miss), 0, "the truncation is exact");
+      }
       assert.equal(await cluster.read(s3, "/alone1"), null);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
       await cluster.assertConverges();

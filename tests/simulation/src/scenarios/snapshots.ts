@@ -60,6 +60,7 @@ export const scenarios: readonly Scenario[] = [
       await cluster.advanceEpochWithout(s3);
       cluster.start(s3);
       await cluster.waitUntilServing(s3);
+      await cluster.advance(500);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
       await cluster.assertConverges();
     },
