@@ -23,7 +23,9 @@ export const scenarios: readonly Scenario[] = [
       await cluster.advanceEpochWithout(s3);
       cluster.start(s3);
       await cluster.waitUntilServing(s3);
-      assert.equal(cluster.countLogs(s3, "this server's log then ends at"), 0, "the truncation is exact");
+      for (const miss of ["this server's log then ends at", "asks for a snapshot"]) {
+        assert.equal(cluster.countLogs(s3, miss), 0, "the truncation is exact");
+      }
       assert.equal(await cluster.read(s3, "/alone1"), null);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
       await cluster.assertConverges();
@@ -68,8 +70,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the writer's position stays where it was",
         file: "storage/storage.ts",
-        from: "await this.#log.close(); await this.#truncateFiles({ zxid, mayEmpty: false })",
-        to: "await this.#log.drained(); await this.#truncateFiles({ zxid, mayEmpty: false })",
+        from: "await this.#log.close(); await this.#truncateFiles({ zxid })",
+        to: "await this.#log.drained(); await this.#truncateFiles({ zxid })",
         also: [{ file: "storage/storage.ts", from: "this.#log = this.#newLog(); this.#last = -1;", to: "" }],
         fails: /the log is damaged/,
       },
