@@ -49,6 +49,11 @@ describe("members that are all damaged write nothing, and serve again once the c
       setFile(member, "/logs/version-2/log.200000001", "");
       setFile(member, "/logs/initialize", "");
     },
+    "a corrupt log, and a digest alarm that loading would close": (member) => {
+      corrupt(member, /^log\./);
+      setFile(member, `${VERSION_2}/digestAlarm`, "state=disputed\nzxid=0x1\n");
+      member.settings = { "digest.onMismatch": "log" };
+    },
     "a corrupt repair marker": (member) => setFile(member, `${VERSION_2}/repair`, "x"),
   };
   for (const [name, damage] of Object.entries(cases)) {

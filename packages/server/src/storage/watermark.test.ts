@@ -233,7 +233,7 @@ test("a directory that lost everything but the watermark starts empty only with 
   for (const name of ["log.1", "snapshot.0"]) changeFile(env, name, () => null);
   await assert.rejects(startServer(env), {
     damage: "missing",
-    message: /there is no data.*on purpose.*move vivarium\.watermark/,
+    message: /there is no data.*mounted.*on purpose.*--accept-data/,
   });
   env.disk.kill();
   env.disk.setContent("/data/initialize", new Uint8Array(0));

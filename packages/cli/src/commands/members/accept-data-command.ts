@@ -38,9 +38,9 @@ export async function acceptDataCommand({ file, isConfirmed, config, terminal }:
   }
   terminal.print(describe(result, config));
   if (result.others.some(({ lastZxid }) => typeof lastZxid === "string")) {
-    for (const { level, message, fields } of records) {
-      if (level === "warn" && "problem" in fields) terminal.print(`  (${message}: ${fields["problem"]})\n`);
-    }
+    const warnings = records.filter(({ level, fields }) => level === "warn" && "problem" in fields);
+    const lines = warnings.map(({ message, fields }) => `  (${message}: ${fields["problem"]})\n`);
+    terminal.print([...new Set(lines)].join(""));
   }
   switch (result.outcome) {
     case "refused":
@@ -64,7 +64,7 @@ vivarium repair: refused, because a running member has or may have later data. N
 function describe(result: Exclude<Acceptance, { outcome: "not needed" }>, config: ServerConfig): string {
   const { problem, lastZxid, durableZxid, isFuzzy, others } = result;
   const lines = [
-    lastZxid === 0 ? "The server would start empty." : `The server would keep the data up to ${zxidText(lastZxid)}.`,
+    lastZxid === 0 ? "The server starts empty." : `The server keeps the data up to ${zxidText(lastZxid)}.`,
     durableZxid > lastZxid
       ? `It gives up the transactions from ${zxidText(lastZxid + 1)} to ${zxidText(durableZxid)}, and any later ones.`
       : `It gives up any transactions after ${zxidText(lastZxid)}; its files record none.`,
@@ -81,6 +81,7 @@ function describe(result: Exclude<Acceptance, { outcome: "not needed" }>, config
   return `The server does not start from its files: ${problem}.
 Before you go on, check that everything is mounted in ${directories}.
 
+If the data is accepted:
 ${lines.map((line) => `- ${line}\n`).join("")}`;
 }
 
