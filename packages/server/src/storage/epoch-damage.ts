@@ -69,7 +69,7 @@ export async function checkForMissingFiles(
   throw new DamagedDataError(
     Damage.missing,
     join(snapshots, "snapshot.*"),
-    `there is no snapshot and no log, although ${CURRENT_EPOCH_FILE} says that this member had the data of epoch ${current} (to start empty on purpose, remove both epoch files as well)`,
+    `there is no snapshot and no log, although ${CURRENT_EPOCH_FILE} says that this member had the data of epoch ${current}`,
   );
 }
 
