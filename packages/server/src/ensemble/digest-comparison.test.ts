@@ -316,7 +316,7 @@ for (const [role, id] of [
   ["follower", 1],
   ["leader", 3],
 ] as const) {
-  test(`a ${role} that crossed a real gap serves no client, and is quarantined once a quorum contradicts it`, async (t) => {
+  test(`a ${role} that crossed a real gap serves no client, and lets the other members serve`, async (t) => {
     const ensemble = await start(t);
     const victim = ensemble.member(id);
     await loseEndOfEpoch(ensemble, victim);
@@ -326,20 +326,22 @@ for (const [role, id] of [
     // An earlier version must not serve this data either.
     assert.equal(await victim.read(ALARM_FILE), "state=quarantined\nzxid=0x200000001\ncause=gap\n");
 
-    await startAll(ensemble, [2]);
-    await ensemble.clock.runUntil(victim.peer.database.takeSnapshot());
-    await victim.kill();
-    await startAll(ensemble, [id]);
-    assert.deepEqual([victim.role, victim.peer.status().server, alarmOf(victim)], [role, null, "unconfirmed"]);
+    await ensemble.member(2).start();
+    await ensemble.waitUntilServing();
+    assert.equal(victim.role, role);
     const client = await ensemble.client(ensemble.member(2));
     assert.equal(await client.outcome(exists("/lost")), "OK");
     assert.equal(await client.outcome(create("/lost")), role === "leader" ? "THROTTLEDOP" : "NODEEXISTS");
 
+    await ensemble.clock.runUntil(victim.peer.database.takeSnapshot());
+    await victim.kill();
+    await startAll(ensemble, [id]);
+    assert.deepEqual([victim.role, victim.peer.status().server, alarmOf(victim)], ["follower", null, "unconfirmed"]);
+    await write(ensemble, "/through-the-healthy-leader");
+
     await startAll(ensemble, [4 - id]);
-    assert.deepEqual(
-      services(ensemble),
-      ensemble.up.map((member) => (member === victim ? quarantined : healthy)),
-    );
+    const isServing = services(ensemble).map(([serves]) => serves);
+    assert.deepEqual(isServing, [id !== 1, true, id !== 3]);
     await write(ensemble, "/after");
   });
 }
@@ -349,13 +351,13 @@ test("a leader that may have crossed a gap gives no member a copy of its tree", 
   await loseEndOfEpoch(ensemble, ensemble.member(5));
   const empty = ensemble.member(1);
   empty.wipe();
-  await startAll(ensemble, [5, 4, 3]);
+  for (const id of [5, 4, 3]) await ensemble.member(id).start();
+  await ensemble.waitUntilServing();
+  assert.equal(ensemble.leader.id, 5);
   await startAll(ensemble, [1]);
-  assert.deepEqual([ensemble.leader.id, empty.role], [5, null]);
-  await startAll(ensemble, [2]);
-  await startAll(ensemble, []);
-  assert.deepEqual(services(ensemble), [healthy, healthy, healthy, healthy, quarantined]);
   await assertServes(ensemble, empty, ["/lost"]);
+  await startAll(ensemble, [2]);
+  assert.deepEqual(services(ensemble), [healthy, healthy, healthy, healthy, quarantined]);
 });
 
 test("a single voter that may have crossed a gap serves only after the operator has accepted its data", async (t) => {
@@ -376,4 +378,22 @@ test("a single voter that may have crossed a gap serves only after the operator 
     assert.deepEqual(services(ensemble), [healthy]);
     await member.stop();
   }
+});
+
+test("a member that may have crossed a gap lets the others elect a leader if they would need its snapshot", async (t) => {
+  const ensemble = await start(t, { settings: { snapshotSizeFactor: -1 } });
+  const ahead = ensemble.member(3);
+  const client = await ensemble.client(ahead);
+  await ensemble.settle();
+  assert.equal(ensemble.leader, ahead);
+  ensemble.isolate(ahead);
+  // More than the committed log holds.
+  for (let count = 0; count < 600; count++) client.send(create(`/n${count}`));
+  await ensemble.settle();
+  for (const member of ensemble.members) await member.kill();
+  ensemble.heal();
+  await ahead.write(ALARM_FILE, "state=quarantined\nzxid=0x100000001\ncause=gap\n");
+  await startAll(ensemble, [3, 2, 1]);
+  assert.ok(ahead.logged("warn").includes("closed the connection of a learner"));
+  assert.deepEqual(services(ensemble), [healthy, healthy, healthy]);
 });

@@ -1,6 +1,7 @@
 import {
   DigestMessage,
   DigestMessageKind,
+  type DigestReport,
   digestPacket,
   packetData,
   type QuorumPacket,
@@ -26,6 +27,8 @@ export interface LeaderDigestsOptions {
   serverOf(link: Link): number | undefined;
   /** Sends a packet on all those links. */
   broadcast(packet: QuorumPacket): void;
+  /** Called at most once, when the leader's tree is not confirmed in time. Must end the term. */
+  resign(): void;
 }
 
 /**
@@ -43,6 +46,8 @@ export class LeaderDigests {
   #includedLearners = new Map<Link, number>();
   /** Null until the leader serves. */
   #participant: DigestParticipant | null = null;
+  /** From this time on, the leader resigns if a comparison leaves its tree unconfirmed, or none is possible. */
+  #confirmationDueMs = Number.POSITIVE_INFINITY;
 
   constructor(options: LeaderDigestsOptions) {
     this.#options = options;
@@ -71,6 +76,7 @@ export class LeaderDigests {
   activate(epoch: number): void {
     const { peer } = this.#options;
     peer.database.computesDigests = true;
+    this.#confirmationDueMs = peer.environment.clock.monotonicMs() + peer.config.digestCompareIntervalMs;
     this.#participant = new DigestParticipant(peer, epoch, {
       request: () => this.#request(),
       report: (zxid, digest) => this.#driver.input({ type: "report", serverId: peer.membership.id, zxid, digest }),
@@ -100,6 +106,7 @@ export class LeaderDigests {
 
   end(): void {
     this.#options.peer.database.computesDigests = false;
+    this.#confirmationDueMs = Number.POSITIVE_INFINITY;
     this.#driver.stop();
     this.#participant?.end();
   }
@@ -112,7 +119,7 @@ export class LeaderDigests {
     const { peer, lastZxid } = this.#options;
     if (!this.#isSuspect) this.#serversWithCopiedTree.clear();
     const others = [...this.#eligibleLearners().values()];
-    if (this.#participant === null || others.length === 0) return;
+    if (this.#participant === null || others.length === 0) return this.#resignIfDue();
     this.#driver.input({ type: "request", zxid: lastZxid(), witnesses: [peer.membership.id, ...others] });
   }
 
@@ -138,6 +145,20 @@ export class LeaderDigests {
     }
     broadcast(digestPacket(DigestMessageKind.results, output.zxid, output.reports));
     // The verdict may end the term, which must not happen in the middle of a step of the Leader machine.
-    this.#options.peer.environment.clock.defer(() => this.#participant?.onResults(output.zxid, output.reports));
+    this.#options.peer.environment.clock.defer(() => this.#onResults(output.zxid, output.reports));
+  }
+
+  #onResults(zxid: Zxid, reports: readonly DigestReport[]): void {
+    this.#participant?.onResults(zxid, reports);
+    this.#resignIfDue();
+  }
+
+  /** An unconfirmed leader blocks writes and SNAP syncs, so it lets another voter lead if no quorum confirms its tree. */
+  #resignIfDue(): void {
+    const { environment, membership } = this.#options.peer;
+    const isDue = this.isUnconfirmed && environment.clock.monotonicMs() >= this.#confirmationDueMs;
+    if (!isDue || membership.voters.length === 1) return;
+    this.#confirmationDueMs = Number.POSITIVE_INFINITY;
+    this.#options.resign();
   }
 }

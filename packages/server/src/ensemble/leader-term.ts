@@ -70,6 +70,8 @@ const FORWARDED_TYPES: ReadonlySet<number> = new Set([
 /** The limit on queued forwarded requests, as a multiple of the bytes that one learner may have in flight. */
 const QUEUE_LIMIT_FACTOR = 4;
 
+const UNCONFIRMED = "no quorum has confirmed this server's tree";
+
 const EMPTY = new Uint8Array(0);
 
 /**
@@ -102,6 +104,8 @@ export class LeaderTerm implements Term {
   readonly #flushTimes: FlushTimes;
   #isEnded = false;
   #canTransfer = true;
+  /** True if the leadership transfer is due to an unconfirmed tree rather than a shutdown. */
+  #isResigning = false;
   /** Set during a leadership transfer. See {@link LeaderTerm.transferLeadership}. */
   #transfer: { onLeaving(successor: number | undefined): void; onEnded(): void } | null = null;
   #listener: QuorumListener | null = null;
@@ -171,6 +175,11 @@ export class LeaderTerm implements Term {
       serverOf: (link) => this.#leader.serverOf(link),
       lastZxid: () => this.#zxid,
       broadcast: (packet) => this.#streams.broadcastDigest(packet),
+      resign: () => {
+        const timeoutMs = config.leaderTransferTimeoutMs;
+        if (timeoutMs === 0) peer.endTerm({ reason: UNCONFIRMED, reload: false });
+        else if (this.#transfer === null) this.transferLeadership(timeoutMs, { staysUp: true });
+      },
     });
     this.#streams = new LearnerStreams({
       peer,
@@ -223,12 +232,16 @@ export class LeaderTerm implements Term {
   }
 
   /**
-   * Hands leadership to a follower, because this server is shutting down. Call it only while this leader serves.
+   * Hands leadership to a follower, because this server is shutting down or its tree is unconfirmed. Call it only
+   * while this leader serves.
    *
    * @returns `successor`, which resolves when the leader has stopped committing (to undefined if the other servers must
    *   hold an election), and `ended`, which resolves when the followers have left. Each takes at most `timeoutMs`.
    */
-  transferLeadership(timeoutMs: number): { successor: Promise<number | undefined>; ended: Promise<void> } {
+  transferLeadership(
+    timeoutMs: number,
+    { staysUp = false } = {},
+  ): { successor: Promise<number | undefined>; ended: Promise<void> } {
     const transfer = { onLeaving: (_successor: number | undefined) => {}, onEnded: () => {} };
     const successor = new Promise<number | undefined>((resolve) => {
       transfer.onLeaving = resolve;
@@ -237,8 +250,9 @@ export class LeaderTerm implements Term {
       transfer.onEnded = resolve;
     });
     this.#transfer = transfer;
+    this.#isResigning = staysUp;
     if (!this.#canTransfer) this.endTransfer();
-    else this.#driver.input({ type: "transfer", timeoutMs });
+    else this.#driver.input({ type: "transfer", timeoutMs, staysUp });
     return { successor, ended };
   }
 
@@ -354,17 +368,25 @@ export class LeaderTerm implements Term {
         if (output.packet.type === QuorumPacketType.UPTODATE) this.#path?.learnerJoined();
         return this.#streams.perform(output);
       case "sendSnapshot":
-        // The learner would serve its copy, and later confirm the original with it. It connects again.
-        if (this.#digests.isUnconfirmed)
-          return this.#streams.close(output.to, "it needs a snapshot, but no quorum has confirmed this server's tree");
+        if (this.#digests.isUnconfirmed) return this.#refuseSnapshot(output.to);
         this.#digests.onSnapshotSend(output.to);
         return this.#streams.perform(output);
       case "stepDown":
         this.endTransfer();
-        return this.#peer.endTerm({ ...output, reload: false });
+        return this.#peer.endTerm({ ...output, ...(this.#isResigning && { reason: UNCONFIRMED }), reload: false });
       default:
         return this.#streams.perform(output);
     }
+  }
+
+  /**
+   * Disconnects a learner that needs a copy of an unconfirmed tree: it would serve that copy, and later confirm the
+   * original with it. A leader that may need the learner for its quorum lets the other voters elect another one.
+   */
+  #refuseSnapshot(link: Link): void {
+    const isNeeded = this.#server === null && this.#leader.learnerOn(link)?.isVoter === true;
+    this.#streams.close(link, `it needs a snapshot, but ${UNCONFIRMED}`);
+    if (isNeeded) this.#peer.endTerm({ reason: UNCONFIRMED, reload: false });
   }
 
   #forward(forwarded: Forwarded): void {

@@ -87,7 +87,7 @@ export class QuorumPeer implements RunningServer {
   #memberRepair: MemberRepair | null = null;
   #sessionSecret: SessionSecret | null = null;
   #memberIdentity: MemberIdentity | null = null;
-  /** True if this server abstained in the last election because the cluster refused it or its epoch is implausible. */
+  /** True if this server abstained in the last election because the cluster refused it, its epoch is implausible, or it could not lead. */
   #isExcluded = false;
   #audit = NO_AUDIT;
   /** The most recent log entries. Votes and new terms take their last zxid from here. */
@@ -341,8 +341,9 @@ export class QuorumPeer implements RunningServer {
    * Enters the LOOKING state.
    *
    * @param leader the next leader, if it is known without an election
+   * @param hasLed whether this server led the term that has just ended
    */
-  #lookForLeader(leader?: number): void {
+  #lookForLeader(leader?: number, hasLed = false): void {
     if (this.#isQuarantined) return void this.#leaveElections().catch(this.#termination.fault);
     this.#buffers.set(this.#committedLog.bytes);
     this.#stats.lookingCount++;
@@ -351,6 +352,7 @@ export class QuorumPeer implements RunningServer {
     const { tree, storage } = this.database;
     const basis = { zxid: this.#committedLog.last, peerEpoch: storage.epochs.currentEpoch };
     this.#isExcluded = !this.#repair.isActive && this.#identity.beginElection();
+    if (hasLed && leader === undefined && this.database.digestAlarm.state === "unconfirmed") this.#abstainBriefly();
     const abstains = this.#repair.isActive || this.#isExcluded;
     this.#isHandover = leader !== undefined && !abstains;
     if (abstains) return this.#election.lookForLeader({ ...basis, abstains });
@@ -360,6 +362,17 @@ export class QuorumPeer implements RunningServer {
     const mayServe = hasData && this.database.digestAlarm.state !== "unconfirmed";
     if (this.#options.config.readOnlyModeEnabled && mayServe) this.#readOnly = this.#startReadOnlyService();
     this.#election.lookForLeader(basis);
+  }
+
+  /** Lets the other voters elect a leader, because this server would win again and still be unable to lead. */
+  #abstainBriefly(): void {
+    const { environment, config } = this.#options;
+    const generation = this.#termGeneration;
+    this.#isExcluded = true;
+    const voteAgain = (): void => {
+      if (this.#termGeneration === generation && this.#stopping === null) this.#lookForLeader();
+    };
+    environment.clock.setTimer(ABSTENTION_TICKS * config.tickTimeMs, voteAgain, { background: true });
   }
 
   #onElected(state: Exclude<ServerState, 0>, vote: Vote): void {
@@ -502,7 +515,7 @@ export class QuorumPeer implements RunningServer {
     if (successor !== undefined) this.#port.listener.awaitSuccessor();
     this.#termCleanup = this.#cleanUpTerm(term, end)
       .then(() => {
-        if (this.#stopping === null) this.#lookForLeader(successor);
+        if (this.#stopping === null) this.#lookForLeader(successor, term instanceof LeaderTerm);
       })
       .catch((error: Error) =>
         this.#termination.fail("cannot drain the transaction log at the end of the term", error),
@@ -590,5 +603,8 @@ const NO_HISTORY = -1;
 
 /** The minimum interval between repeats of an alarm in the log. A refused server retries every second. */
 const ALARM_INTERVAL_MS = 60_000;
+
+/** How long a former leader whose tree is unconfirmed waits for the other voters to elect a leader without it. */
+const ABSTENTION_TICKS = 10;
 
 const STATE_NAMES = { 1: "following", 2: "leading", 3: "observing" } as const;

@@ -282,7 +282,7 @@ export class Leader {
       case "revalidated":
         return links.send(input.link, revalidation(input));
       case "transfer":
-        return this.#beginTransfer(input.timeoutMs);
+        return this.#beginTransfer(input.timeoutMs, input.staysUp);
       case "busy":
         return links.ping(this.#lastProposed);
       case "tick":
@@ -427,7 +427,7 @@ export class Leader {
     if (successor !== null) this.#leave(successor);
   }
 
-  #beginTransfer(timeoutMs: number): void {
+  #beginTransfer(timeoutMs: number, staysUp?: boolean): void {
     if (!this.isActive) return this.#stepDown(SHUTTING_DOWN);
     const links = this.#links;
     links.ping(this.#lastProposed);
@@ -439,6 +439,7 @@ export class Leader {
       proposals: this.#proposals,
       round: links.pings.round,
       deadlineMs: this.#nowMs + timeoutMs,
+      staysUp,
     });
   }
 

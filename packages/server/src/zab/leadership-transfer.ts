@@ -11,6 +11,8 @@ export interface LeadershipTransferOptions {
   /** The PING round that the leader sent when the transfer began. */
   readonly round: number;
   readonly deadlineMs: number;
+  /** True if the leader keeps running and follows its successor, so that it counts in the next quorum. */
+  readonly staysUp?: boolean | undefined;
 }
 
 /**
@@ -41,21 +43,23 @@ export class LeadershipTransfer {
 
   /** @returns the successor's ID; "wait" if it is too early to tell; "election" if there can be no successor */
   decide(nowMs: number): number | "wait" | "election" {
-    const { id, membership, links, proposals, deadlineMs } = this.#options;
+    const { id, membership, links, proposals, deadlineMs, staysUp = false } = this.#options;
     const followers = membership.voters.filter(
       (voter) =>
         voter !== id &&
         links.isResponsiveFollower(voter, nowMs) &&
         links.supports(voter, Capability.leadershipTransfer),
     );
-    if (!membership.hasQuorum((voter) => followers.includes(voter))) return "election";
+    const hasQuorumWith = (voters: readonly number[]): boolean =>
+      membership.hasQuorum((voter) => (voter === id ? staysUp : voters.includes(voter)));
+    if (!hasQuorumWith(followers)) return "election";
     const isOverdue = nowMs >= deadlineMs;
     const candidates = followers.filter((voter) => membership.weight(voter) > 0).sort((a, b) => a - b);
     const successor = (isOverdue ? candidates : candidates.slice(0, 1)).find(
       (voter) => this.isParticipating(voter) && !links.hasUnacknowledgedProposal(voter),
     );
     const isSettled = proposals.length === 0 && membership.proposed === null;
-    const hasQuorum = membership.hasQuorum((voter) => followers.includes(voter) && this.isParticipating(voter));
+    const hasQuorum = hasQuorumWith(followers.filter((voter) => this.isParticipating(voter)));
     if (successor !== undefined && isSettled && hasQuorum) return successor;
     return isOverdue ? "election" : "wait";
   }
