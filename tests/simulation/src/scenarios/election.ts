@@ -116,7 +116,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["testElectionFraud", "testLeaderElectionWithDisloyalVoter"],
     title: "an elected leader gets no followers",
     async run(rules) {
-      const cluster = new TestCluster({ rules });
+      const cluster = new TestCluster({ rules, config: () => ["initLimit=30000"] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.start(s1, s2, s3);
       await cluster.until("it is elected", () => cluster.countLogs(s3, "elected server=3 leader=3") > 0);
@@ -129,10 +129,10 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        bug: "it waits for followers forever",
-        file: "zab/leader.ts",
-        from: "this.#phaseDeadlineMs = waits ? this.#nowMs + initLimit * tickTimeMs : Number.POSITIVE_INFINITY;",
-        to: "this.#phaseDeadlineMs = Number.POSITIVE_INFINITY;",
+        bug: "it waits initLimit for followers",
+        file: "ensemble/quorum-peer.ts",
+        from: "this.#watchTerm(term, vote);",
+        to: "",
         fails: /it follows the others: not within/,
       },
     ],
