@@ -85,7 +85,7 @@ export class ElectionDriver {
   /** The members whose latest notification did not announce the protocol extensions. */
   readonly #withoutExtensions = new Set<number>();
   /** The members whose latest notification had no extension at all. They ignore a request for a reply. */
-  readonly #unpollable = new Set<number>();
+  readonly #ignoresPolls = new Set<number>();
   /** The voters whose next notification from this server asks for a reply. */
   readonly #polled = new Set<number>();
   #upgradePollTimer: Timer | null = null;
@@ -198,7 +198,7 @@ export class ElectionDriver {
 
   /** Whether a server responds to `poll`. True if it has sent no notification yet. */
   isPollable(serverId: number): boolean {
-    return !this.#unpollable.has(serverId);
+    return !this.#ignoresPolls.has(serverId);
   }
 
   /** Stops reporting the leader of the term that has ended. */
@@ -333,8 +333,8 @@ export class ElectionDriver {
     this.#reachability?.recordAnswer(from);
     if (hasCapability(notification.extension, Capability.protocolExtensions)) this.#withoutExtensions.delete(from);
     else if (this.#membership.members.has(from)) this.#withoutExtensions.add(from);
-    if (notification.extension) this.#unpollable.delete(from);
-    else if (this.#membership.members.has(from)) this.#unpollable.add(from);
+    if (notification.extension) this.#ignoresPolls.delete(from);
+    else if (this.#membership.members.has(from)) this.#ignoresPolls.add(from);
     this.#scheduleUpgradePoll();
     if (problem === null) this.#notified(from, screened.notification);
     this.#driver.input({ type: "notification", from, ...screened });

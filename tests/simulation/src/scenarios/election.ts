@@ -133,7 +133,7 @@ export const scenarios: readonly Scenario[] = [
         file: "ensemble/quorum-peer.ts",
         from: "this.#watchTerm(term, vote);",
         to: "",
-        fails: /it follows the others: not within/,
+        fails: /s1 and s2 serve: not within/,
       },
     ],
   },

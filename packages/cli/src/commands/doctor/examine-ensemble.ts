@@ -48,7 +48,10 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const { nonMembers, unidentified } = await queryNonMembers(members, options);
     const servers = [...members, ...nonMembers];
     const findings = serverChecks.flatMap((check) => check(servers));
-    if (config === undefined) findings.push(noQuorum(hosts, problems));
+    // Servers whose disks are stalled can have a quorum, and still be unable to create this command's session.
+    const isOnlyStalled =
+      servers.every(({ view }) => view.isServing) && findings.some(({ kind }) => kind === "stalled-disk");
+    if (config === undefined && !isOnlyStalled) findings.push(noQuorum(hosts, problems));
     findings.push(...sessionFindings(members, Date.now()));
     const refused = servers.filter((server) => server.refused.length > 0);
     const notes = refused.map(
