@@ -67,7 +67,6 @@ function dialOnce(options: DialLeaderOptions, timeoutMs: number): Promise<Packet
       attempt.cancel();
       finish(CANCELLED);
     };
-    signal?.addEventListener("abort", cancel);
     const attempt = dial({
       ...(handshake && { handshake }),
       ...(redialMs !== undefined && { redial: { clock, intervalMs: redialMs } }),
@@ -78,6 +77,7 @@ function dialOnce(options: DialLeaderOptions, timeoutMs: number): Promise<Packet
       onConnect: (connection) => finish(streamTo(connection, options)),
       onFail: (problem) => finish({ problem }),
     });
+    signal?.addEventListener("abort", cancel);
   });
 }
 
