@@ -132,7 +132,12 @@ export class QuorumPeer implements RunningServer {
     });
     this.#termination.watch(options.environment.ioThreads);
     const { disk, ...supervisedParts } = supervisedEnvironment(options.environment, this.#termination.fault);
-    this.#diskMonitor = new DiskMonitor({ config, logger, clock: supervisedParts.clock });
+    this.#diskMonitor = new DiskMonitor({
+      config,
+      logger,
+      clock: supervisedParts.clock,
+      onFault: this.#termination.fault,
+    });
     this.#directorySizes = this.#diskMonitor.directorySizes(() => this.#database?.storage);
     const environment = { ...supervisedParts, disk: this.#diskMonitor.monitored(disk) };
     const now = () => environment.clock.monotonicMs();

@@ -1,6 +1,7 @@
 import type { Clock, Disk, DiskFile, Logger, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import type { Storage } from "../storage/index.ts";
+import { supervised } from "./supervised-environment.ts";
 
 /** A disk is stalled while an operation has been pending for this time, or for syncLimit ticks if that is shorter. */
 const DISK_STALL_MS = 2000;
@@ -9,6 +10,8 @@ export interface DiskMonitorOptions {
   readonly config: ServerConfig;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Called for an internal error of the monitor, which must not become the result of a disk operation. */
+  readonly onFault: (error: Error) => void;
 }
 
 interface Operation {
@@ -28,15 +31,17 @@ export class DiskMonitor {
   /** The pending operations, oldest first. */
   readonly #pending = new Set<Operation>();
   readonly #stallListeners = new Set<() => void>();
+  readonly #onFault: DiskMonitorOptions["onFault"];
   #timer: Timer | null = null;
   /** When the first operation of the current stall began; null if the disk is not stalled. */
   #stalledSinceMs: number | null = null;
 
-  constructor({ config, clock, logger }: DiskMonitorOptions) {
+  constructor({ config, clock, logger, onFault }: DiskMonitorOptions) {
     const { isDistributed, syncLimit, tickTimeMs } = config;
     this.limitMs = isDistributed && syncLimit ? Math.min(DISK_STALL_MS, syncLimit * tickTimeMs) : DISK_STALL_MS;
     this.#clock = clock;
     this.#logger = logger;
+    this.#onFault = onFault;
   }
 
   get isStalled(): boolean {
@@ -81,11 +86,15 @@ export class DiskMonitor {
 
   /** Times an operation on `path` that has just begun, and returns `work` itself. */
   track<T>(path: string, work: Promise<T>): Promise<T> {
-    const operation = { path, startMs: this.#clock.monotonicMs() };
-    const end = (): void => this.#end(operation);
-    this.#pending.add(operation);
-    this.#schedule();
-    work.then(end, end);
+    try {
+      const operation = { path, startMs: this.#clock.monotonicMs() };
+      const end = supervised(() => this.#end(operation), this.#onFault);
+      this.#pending.add(operation);
+      work.then(end, end);
+      this.#schedule();
+    } catch (error) {
+      this.#onFault(error as Error);
+    }
     return work;
   }
 

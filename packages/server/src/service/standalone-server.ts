@@ -65,7 +65,7 @@ export class StandaloneServer implements RunningServer {
     });
     this.#termination.watch(options.environment.ioThreads);
     const environment = supervisedEnvironment(options.environment, this.#termination.fault);
-    this.#diskMonitor = new DiskMonitor({ ...options, clock: environment.clock });
+    this.#diskMonitor = new DiskMonitor({ ...options, clock: environment.clock, onFault: this.#termination.fault });
     this.#directorySizes = this.#diskMonitor.directorySizes(() => this.#database?.storage);
     this.#options = {
       ...options,
