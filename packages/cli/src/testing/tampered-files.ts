@@ -9,13 +9,18 @@ const RECORD_HEAD_BYTES = 12;
 /** The offsets of a snapshot's three checksums from its end. Each covers all bytes before it. */
 const CHECKSUM_OFFSETS_FROM_END = [67, 34, 13];
 
-/** Changes the digest of the first transaction in a log. */
-export async function tamperWithLogDigest(path: string): Promise<void> {
+/** Changes the digest of the first or the last transaction in a log. */
+export async function tamperWithLogDigest(path: string, which: "first" | "last"): Promise<void> {
   const bytes = await readFile(path);
-  const start = LOG_HEADER_BYTES + RECORD_HEAD_BYTES;
-  const end = start + bytes.readInt32BE(start - 4);
+  const lengthAt = (record: number) =>
+    record + RECORD_HEAD_BYTES > bytes.length ? 0 : bytes.readInt32BE(record + RECORD_HEAD_BYTES - 4);
+  const after = (record: number) => record + RECORD_HEAD_BYTES + lengthAt(record) + 1;
+  let record = LOG_HEADER_BYTES;
+  while (which === "last" && lengthAt(after(record)) > 0) record = after(record);
+  const start = record + RECORD_HEAD_BYTES;
+  const end = start + lengthAt(record);
   bytes.writeUInt8(bytes.readUInt8(end - 1) ^ 1, end - 1);
-  bytes.writeBigUInt64BE(BigInt(adler32(bytes.subarray(start, end))), LOG_HEADER_BYTES);
+  bytes.writeBigUInt64BE(BigInt(adler32(bytes.subarray(start, end))), record);
   await writeFile(path, bytes);
 }
 

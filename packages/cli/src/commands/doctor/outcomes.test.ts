@@ -71,8 +71,15 @@ const cases: readonly Case[] = [
     logs: HEALTHY,
   },
   {
-    about: "a wrong digest in a log with valid checksums",
-    inject: (path) => tamperWithLogDigest(path("log.21")),
+    about: "a wrong digest that a match follows in the same log",
+    inject: (path) => tamperWithLogDigest(path("log.21"), "first"),
+    doctor: [],
+    snapshots: HEALTHY,
+    logs: HEALTHY,
+  },
+  {
+    about: "a wrong digest that no match follows, in a log with valid checksums",
+    inject: (path) => tamperWithLogDigest(path("log.21"), "last"),
     doctor: ["digest-mismatch"],
     snapshots: HEALTHY,
     logs: DAMAGED,
