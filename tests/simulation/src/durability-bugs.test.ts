@@ -1,6 +1,5 @@
-// The simulator must find each of these injected bugs with the options of `npm run sim -- --servers 1,3,5`. The first
-// three revert fixes for real bugs that an earlier run of 100,000 seeds missed. The others show that restores are
-// checked.
+// The simulator must find each of these injected bugs with the options of `npm run sim -- --servers 1,3,5`. Most revert
+// fixes for real bugs that earlier runs of the simulator missed. The last two show that restores are checked.
 import assert from "node:assert/strict";
 import { register } from "node:module";
 import { test } from "node:test";
@@ -60,6 +59,77 @@ const bugs: readonly Bug[] = [
     from: 34,
     fails: /snapshot\./,
     isSuitable: ({ servers }) => servers > 1,
+  },
+  {
+    title: "a restart begins a log without a snapshot, so purging by count deletes a log that is needed",
+    edits: [
+      { file: "storage/storage.ts", from: "this.#needsCatchUp = recovered.replayed > 0;", to: "" },
+      { file: "service/database.ts", from: "?? 0) >= MIN_KEPT_LOGS &&", to: "?? 0) < 0 &&" },
+    ],
+    from: 1,
+    fails: /./,
+    isSuitable: ({ faults }) => faults.cronPurge !== undefined,
+  },
+  {
+    title: "a snapshot starts while a DIFF applies transactions that may be truncated",
+    edits: [{ file: "service/database.ts", from: "if (this.#areSnapshotsPaused || ", to: "if (" }],
+    from: 1,
+    fails: /a snapshot sees only transactions that are committed/,
+    isSuitable: ({ servers }) => servers > 1,
+  },
+  {
+    title: "a damaged member moves its files away before it has found a leader",
+    edits: [
+      {
+        file: "ensemble/member-repair.ts",
+        from: "epochsLost, error.file);",
+        to: "epochsLost, error.file); await this.start();",
+      },
+    ],
+    from: 1,
+    fails: /./,
+    isSuitable: ({ servers }) => servers > 1,
+  },
+  {
+    title: "healthy members quarantine themselves because Apache logged wrong digests",
+    edits: [
+      {
+        file: "service/digest-alarm.ts",
+        from: 'this.#store({ state: "unconfirmed", zxid: gapBefore });',
+        to: 'this.#store({ state: "quarantined", cause: "quorum", zxid: gapBefore });',
+      },
+    ],
+    from: 1,
+    fails: /./,
+    isSuitable: ({ servers, faults }) => servers > 1 && faults.apacheFiles !== undefined,
+  },
+  {
+    title: "one wrong digest opens an alarm although later digests match",
+    edits: [{ file: "tree/judge-mismatches.ts", from: "runs.filter((run) => !isWrongDigest(run));", to: "runs;" }],
+    from: 1,
+    fails: /./,
+    isSuitable: ({ faults }) => faults.apacheFiles !== undefined,
+  },
+  {
+    title: "servers that each ran standalone once refuse to form an ensemble",
+    edits: [{ file: "ensemble/unused-standalone-data.ts", from: "acceptedEpoch > 0)", to: "acceptedEpoch >= 0)" }],
+    from: 1,
+    fails: /./,
+    isSuitable: ({ beginning }) => beginning === "standaloneFirst",
+  },
+  {
+    title: "a leader without followers waits for all of initLimit although the others have moved on",
+    edits: [{ file: "ensemble/quorum-peer.ts", from: "this.#watchTerm(term, vote);", to: "" }],
+    from: 1,
+    fails: /./,
+    isSuitable: ({ servers }) => servers > 1,
+  },
+  {
+    title: "a leader whose disk hangs keeps leading",
+    edits: [{ file: "zab/leader.ts", from: "this.#ownLog.shouldStepDown(", to: "false && this.#ownLog.shouldStepDown(" }],
+    from: 1,
+    fails: /./,
+    isSuitable: ({ servers, hasLastingFaults }) => servers > 1 && hasLastingFaults,
   },
   {
     title: "a restore ignores the requested zxid and continues to the end of the backup",
