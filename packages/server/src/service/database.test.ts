@@ -44,18 +44,21 @@ async function overwrite(bed: TestBed, times: number): Promise<void> {
 }
 
 for (const method of ["", "snappy"]) {
-  test(`the log before a crash counts towards the next snapshot (compression "${method}")`, async () => {
+  test(`a large tree delays the next snapshot, and a start after a crash takes one (compression "${method}")`, async () => {
     const bed = await startWithData({ snapCount: 4, snapLogRatio: 0.5, "snapshot.compression.method": method });
     const snapshotZxid = () => bed.running.status().lastSnapshot?.zxid;
     const first = snapshotZxid();
     let rounds = 0;
     for (; snapshotZxid() === first && rounds < 20; rounds++) {
-      bed.kill();
-      await bed.start();
       await overwrite(bed, 10);
     }
     // A snapshot has 108 kB, so it is due after 54 to 65 kB of log. A round logs 10.6 kB.
     assert.ok(rounds === 6 || rounds === 7, `${rounds} rounds`);
+    await overwrite(bed, 1);
+    bed.kill();
+    await bed.start();
+    await bed.clock.run(10);
+    assert.equal(snapshotZxid(), bed.server.tree.lastProcessedZxid);
     await bed.stop();
   });
 }
@@ -68,9 +71,13 @@ test("a slow start logs the progress of the snapshot and of the log, and a fast 
   await bed.restart();
   await overwrite(bed, 100);
   const progress = (message: string) => bed.logs.records.filter((record) => record.message === message);
-  await bed.restart();
+  await bed.stop();
+  const files = bed.disk.contents();
+  await bed.start();
   assert.deepEqual([...progress("loading the snapshot"), ...progress("replaying the transaction log")], []);
   await bed.stop();
+  // Remove the snapshot that this start has written.
+  for (const path of bed.disk.contents().keys()) if (!files.has(path)) bed.disk.setContent(path, null);
   bed.disk.readDelayMs = 500;
   await bed.start();
   for (const [message, unit] of [

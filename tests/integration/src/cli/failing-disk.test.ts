@@ -69,7 +69,11 @@ test("a full disk exits with a code that systemd restarts, names the file and th
   ];
   const { script } = await startScript(t, lines, { isolated: true });
   const acknowledged = await assertFilledUp(script, "75", /version-2\/log\.1: .*ENOSPC.*Free some space/);
-  assert.equal(await script.printed(/exit ([0-9]+)\n/), "75", `a start while the disk is still full: ${script.err}`);
+  // The server starts although the disk is still full, and exits at the first write that does not fit.
+  const client = await script.client();
+  client.create("/more", new Uint8Array(100_000)).catch(() => {});
+  assert.equal(await script.printed(/exit ([0-9]+)\n/), "75", `a write while the disk is still full: ${script.err}`);
+  void client.close().catch(() => {});
   assert.equal(await script.printed(/purge ([0-9]+)\n/), "0", `the remedy must work on a full disk: ${script.err}`);
   const unit = readFileSync(new URL("../../../../deploy/vivarium.service", import.meta.url), "utf8");
   assert.doesNotMatch(unit, /^RestartPreventExitStatus=.*\b75\b/m);

@@ -73,10 +73,10 @@ test("purge --online purges a running server, unless it is under repair", async 
 test("purge deletes nothing from a directory whose data cannot be loaded", async (t) => {
   const { server, dataDir, snapshots, flipBit } = await startWithSnapshots(t);
   await server.stop();
-  await flipBit("log.1", 100);
+  await flipBit("log.7", 30);
   for (const options of [[], ["--online"]]) {
     const { code, err } = await purge(dataDir, ...options);
-    assert.match(`${code} ${err}`, /^10 .*log\.1/);
+    assert.match(`${code} ${err}`, /^10 .*log\.7/);
   }
   assert.equal((await snapshots()).length, 6);
 });
