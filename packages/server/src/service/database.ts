@@ -395,7 +395,7 @@ export class Database {
     else if (tree.exactness.isExact) await this.#writeDueSnapshot();
   }
 
-  /** A full disk is not an error for a catch-up snapshot, because the log may still have room. @throws StorageError */
+  /** A full disk is not an error for a catch-up snapshot, because the log may still have space. @throws StorageError */
   async #writeDueSnapshot(): Promise<void> {
     const isCatchUp = this.storage.needsCatchUpSnapshot;
     try {
@@ -403,7 +403,7 @@ export class Database {
     } catch (error) {
       if (!isCatchUp || !isDiskFull(error)) throw error;
       this.#options.logger.warn(
-        "the disk has no room for a snapshot; free some space, and do not delete logs by hand",
+        "the disk has no space for a snapshot; free some space, and do not delete logs by hand",
         {
           problem: (error as Error).message,
         },

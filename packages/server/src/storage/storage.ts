@@ -157,7 +157,7 @@ export class Storage {
   /**
    * Rebuilds the state from the files. Call it before the first append, and again after `truncate`.
    * @param mayPurge called when the files have been read and none has been changed. If it returns true, autopurge runs
-   *   at that point, so that a full disk has room for the writes that follow.
+   *   at that point, so that a full disk has space for the writes that follow.
    * @throws DamagedDataError, StorageError
    */
   async recover<State>(

@@ -64,7 +64,7 @@ async function openDirectories(disk: Disk, location: DataLocation, isOnline: boo
   try {
     return await DataDirectories.open({ disk, ...location, autoCreate: false, holder: "vivarium purge" });
   } catch (error) {
-    // On macOS the lock is a file, which a full disk may have no room for. A purge is the remedy for that.
+    // On macOS the lock is a file, which a full disk may have no space for. A purge is the remedy for that.
     if (isDiskFull(error)) return unlocked;
     throw error;
   }

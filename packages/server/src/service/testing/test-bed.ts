@@ -98,7 +98,8 @@ export class TestBed {
   }
 
   async stop(): Promise<void> {
-    await this.clock.runUntil(this.running.stop());
+    const stopping = this.running.stop();
+    await (this.#bedOptions.readsFiles ? this.until(stopping) : this.clock.runUntil(stopping));
     this.#running = null;
   }
 
