@@ -61,8 +61,13 @@ const bugs: readonly Bug[] = [
     isSuitable: ({ servers }) => servers > 1,
   },
   {
-    title: "a restart begins a log without a snapshot, so purging by count deletes a log that is needed",
+    title: "logs begin without a snapshot, so purging by count deletes a log that is needed",
     edits: [
+      {
+        file: "storage/storage.ts",
+        from: "this.#log.append(entry, zxid);",
+        to: "this.#log.append(entry, zxid); if (zxid % this.#config.snapCount === 0) this.#log.roll();",
+      },
       { file: "storage/storage.ts", from: "this.#needsCatchUp = recovered.replayed > 0;", to: "" },
       { file: "service/database.ts", from: "?? 0) >= MIN_KEPT_LOGS &&", to: "?? 0) < 0 &&" },
     ],
@@ -121,12 +126,14 @@ const bugs: readonly Bug[] = [
     title: "a leader without followers waits for all of initLimit although the others have moved on",
     edits: [{ file: "ensemble/quorum-peer.ts", from: "this.#watchTerm(term, vote);", to: "" }],
     from: 1,
-    fails: /./,
-    isSuitable: ({ servers }) => servers > 1,
+    fails: /serve without the others/,
+    isSuitable: ({ servers, hasLastingFaults }) => servers > 1 && hasLastingFaults,
   },
   {
     title: "a leader whose disk hangs keeps leading",
-    edits: [{ file: "zab/leader.ts", from: "this.#ownLog.shouldStepDown(", to: "false && this.#ownLog.shouldStepDown(" }],
+    edits: [
+      { file: "zab/leader.ts", from: "this.#ownLog.shouldStepDown(", to: "false && this.#ownLog.shouldStepDown(" },
+    ],
     from: 1,
     fails: /./,
     isSuitable: ({ servers, hasLastingFaults }) => servers > 1 && hasLastingFaults,

@@ -20,7 +20,6 @@ import {
   Termination,
   type ZooKeeperServer,
 } from "../service/index.ts";
-import { checkEpochFiles } from "../storage/index.ts";
 import { CommittedLog, type LogEntry, type Membership, TermWatch, type Vote } from "../zab/index.ts";
 import { checkAgainstData } from "./configured-membership.ts";
 import { ElectionBackoff } from "./election-backoff.ts";
@@ -276,10 +275,7 @@ export class QuorumPeer implements RunningServer {
       onFlushed: supervised((zxid) => this.#term?.flushed(zxid), this.#termination.fault),
       whileBusy: () => this.#term?.sendHeartbeat(),
       onFatal: (message, error) => this.#termination.fail(message, error),
-      checkBeforePurge: async (tree, directories) => {
-        checkAgainstData(config, tree);
-        await checkEpochFiles(environment.disk, directories, tree.lastProcessedZxid);
-      },
+      checkBeforePurge: async (tree) => checkAgainstData(config, tree),
     });
     this.#database = database;
     this.#memberRepair = new MemberRepair({
@@ -288,7 +284,10 @@ export class QuorumPeer implements RunningServer {
       hasLeader: () => this.#term !== null,
       isUnanimous: (leader) => this.#election.isUnanimous(leader),
     });
-    const { lastProcessedZxid, needsSnapshot } = await loadWithoutUnusedStandaloneData({ environment, logger, database }, () => this.#repair.open());
+    const { lastProcessedZxid, needsSnapshot } = await loadWithoutUnusedStandaloneData(
+      { environment, logger, database },
+      () => this.#repair.open(),
+    );
     checkAgainstData(config, database.tree);
     this.#hasNoTrustedData = lastProcessedZxid < 0;
     if (needsSnapshot && !this.#hasNoTrustedData) await database.takeSnapshot();

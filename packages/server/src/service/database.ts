@@ -19,6 +19,7 @@ import {
   type Crc32,
   DataTree,
   type DataTreeOptions,
+  type DigestEvidence,
   judgeMismatches,
   type Mismatch,
   type MismatchVerdict,
@@ -190,12 +191,14 @@ export class Database {
    * Runs a replay of this server's files into a tree from {@link loader}, and judges its digest mismatches. Pass the
    * verdict to `digestAlarm.replayed` if the tree is used. @throws StorageError, or what `run` throws
    */
-  async replay(run: () => Promise<Recovered<DataTree>>): Promise<Recovered<DataTree> & { verdict: MismatchVerdict }> {
+  async replay(
+    run: (evidence: DigestEvidence) => Promise<Recovered<DataTree>>,
+  ): Promise<Recovered<DataTree> & { verdict: MismatchVerdict }> {
     const { environment, logger } = this.#options;
     const evidence = await readDigestEvidence(environment.disk, this.storage.directories);
     this.#treeOptions.acceptedDigest = evidence.accepted;
     this.#isReplaying = true;
-    const recovered = await run().finally(() => {
+    const recovered = await run(evidence).finally(() => {
       this.#isReplaying = false;
     });
     const verdict = judgeMismatches(recovered.state.digests.mismatchRuns, evidence, recovered.unprovenBoundaries);
@@ -289,7 +292,7 @@ export class Database {
     let txnsMs = 0;
     this.discardTree();
     await this.digestAlarm.load();
-    const recovered = await this.replay(() =>
+    const recovered = await this.replay((evidence) =>
       this.storage.recover(
         {
           createEmpty: () => new DataTree(this.#treeOptions),
@@ -301,7 +304,7 @@ export class Database {
           },
         },
         this.#progressReporter(startMs),
-        (inspected) => this.#mayPurge(inspected),
+        (inspected) => this.#mayPurge(inspected.state, evidence),
       ),
     );
     this.#replayedLogs = recovered.replayedLogs;
@@ -329,11 +332,12 @@ export class Database {
   }
 
   /** Whether this is the start of a server that has no reason to refuse its data, or to need the older files. */
-  async #mayPurge({ state }: Recovered<DataTree>): Promise<boolean> {
+  async #mayPurge(tree: DataTree, evidence: DigestEvidence): Promise<boolean> {
     const { checkBeforePurge } = this.#options;
-    if (this.#replayedLogs !== null || state.digests.mismatchRuns.length > 0 || checkBeforePurge === undefined) return false;
+    if (this.#replayedLogs !== null || checkBeforePurge === undefined) return false;
+    if (judgeMismatches(tree.digests.mismatchRuns, evidence).unresolved !== null) return false;
     try {
-      await checkBeforePurge(state, this.storage.directories);
+      await checkBeforePurge(tree, this.storage.directories);
       return true;
     } catch (error) {
       if (isProgrammingError(error)) throw error;

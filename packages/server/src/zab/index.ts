@@ -24,7 +24,14 @@ export { canProposeEpoch, maxLeaderEpoch } from "./epoch-limits.ts";
 export { FastLeaderElection } from "./fast-leader-election.ts";
 export { FlowControl, type LearnerBacklog, THROTTLE_THRESHOLD } from "./flow-control.ts";
 export type { History } from "./foreign-history.ts";
-export { checksumOf, containsHistory, dependsOnForm, disputedZxid, forkConflict, identityConflict } from "./history-conflict.ts";
+export {
+  checksumOf,
+  containsHistory,
+  dependsOnForm,
+  disputedZxid,
+  forkConflict,
+  identityConflict,
+} from "./history-conflict.ts";
 export { Leader } from "./leader.ts";
 export type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 export { Learner } from "./learner.ts";
