@@ -1,7 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectLogs, VirtualClock } from "@vivarium/core/runtime";
-import { Archive, type ArchiveOptions, BackupFolder, endOf, findRestorePoint, loadBackup, originOf } from "./index.ts";
+import {
+  Archive,
+  type ArchiveOptions,
+  BackupFolder,
+  endOf,
+  findRestorePoint,
+  loadBackup,
+  originOf,
+  originOfServer,
+} from "./index.ts";
 import { newDisk, SmallServer, START_MS } from "./testing/small-server.ts";
 
 const HOUR_MS = 60 * 60 * 1000;
@@ -63,6 +72,30 @@ test("each run archives the new writes, and every point in time can be restored"
     assert.equal((await loadBackup(backup, through)).tree.digest(), server.digests.get(zxid));
   }
   await archive.close();
+});
+
+test("the archive can be restored after it copies a wrong digest that the server has never checked", async () => {
+  const bed = await startArchive({
+    origin: () =>
+      originOfServer(bed.disk, { dataDir: "/data" }, () => ({
+        server: { latestCommitted: async () => bed.server.zxid, tree: bed.server.tree },
+        serverState: "standalone",
+        lastSafe: bed.server.zxid,
+      })),
+  });
+  const { server } = bed;
+  await server.create(2);
+  await bed.run();
+  // Apache ZooKeeper logs the last transaction of a file, and this server starts from the snapshot that follows it.
+  server.wrongDigests.add(server.zxid + 1);
+  await server.create(1);
+  await server.storage.takeSnapshot(server.tree.snapshotSource());
+  await server.create(2);
+  await bed.run();
+  const [backup = assert.fail(), ...others] = await bed.backups();
+  assert.equal(others.length, 0);
+  assert.equal((await loadBackup(backup, server.zxid)).tree.digest(), server.tree.digest());
+  await bed.archive.close();
 });
 
 test("an unavailable folder is retried, and the failure is logged once", async () => {

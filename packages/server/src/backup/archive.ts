@@ -92,7 +92,7 @@ export class Archive {
       folder,
       origin,
       isFull: await this.#isFullBackupDue(folder, origin),
-      // The process has no memory for a second tree. The server has checked each transaction that it lets the archive copy.
+      // The process has no memory for a second tree. The manifest records the digest of the server's tree instead.
       canLoad: () => false,
       nowMs: () => clock.wallMs(),
       signal: this.#closing.signal,

@@ -67,7 +67,7 @@ export interface Manifest {
    * elsewhere. Empty in older manifests.
    */
   readonly logStarts: readonly Zxid[];
-  /** The latest tree with which the origin closed a digest alarm; null if there is none. */
+  /** The latest tree that the origin has accepted as right, despite any earlier mismatch; null if there is none. */
   readonly accepted: ZxidDigest | null;
   /** Hashes of the oldest znodes, which identify the ensemble (see `landmarkOf`). */
   readonly landmarks: readonly string[];

@@ -26,7 +26,7 @@ export interface Origin {
   through(): Promise<Zxid>;
   /** True if it is known not to be an ensemble member, even though it may have epoch files. */
   readonly isStandalone?: boolean;
-  /** A tree that it has accepted despite digest mismatches, without recording that in its files. */
+  /** A tree that it has served with no open digest alarm. That resolves the earlier mismatches in its log. */
   accepted?(): ZxidDigest | undefined;
   /** Requests the server's status. Returns null, or is omitted, if the server is stopped or unreachable. */
   status?(): Promise<OriginStatus | null>;
@@ -74,11 +74,15 @@ export function originOfServer(disk: Disk, location: DataLocation, getStatus: ()
     const latest = getStatus().server === server ? await server.latestCommitted() : null;
     return { committed: await through(), latest };
   };
-  // With digest.onMismatch=log, a mismatch opens no alarm: the operator accepts whatever the tree holds.
+  const { tree } = server;
+  const currentTree = () =>
+    tree?.digestEnabled ? { zxid: tree.lastProcessedZxid, treeDigest: tree.digest() } : undefined;
+  const firstTree = currentTree();
   const accepted = () => {
-    const { tree } = server;
-    if (getStatus().config?.digestOnMismatch !== "log" || !tree?.digests.mismatchRuns.length) return undefined;
-    return { zxid: tree.lastProcessedZxid, treeDigest: tree.digest() };
+    // With digest.onMismatch=log, a mismatch opens no alarm: the operator accepts whatever the tree holds.
+    if (getStatus().config?.digestOnMismatch === "log" && tree?.digests.mismatchRuns.length) return currentTree();
+    // The log before the snapshot from which the server started may have wrong digests, which it has never seen.
+    return firstTree !== undefined && firstTree.zxid <= committed ? firstTree : undefined;
   };
   return { ...originOf(disk, location), through, accepted, status };
 }

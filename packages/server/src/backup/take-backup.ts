@@ -178,8 +178,8 @@ async function continueBackup(
       // gap, the new backup fails too.
       return error instanceof LogGapError ? error.gap.reason : `${error.file}: ${error.problem}`;
     }
-    // The backup is damaged, or would have an unresolved digest mismatch. Start a new backup, so that writes are protected until the operator
-    // intervenes.
+    // The backup is damaged, or would have an unresolved digest mismatch. Start a new backup, so that writes are
+    // protected until the operator intervenes.
     if (error instanceof DamageError || error instanceof ConflictError) return error.problem;
     throw error;
   }
@@ -192,13 +192,15 @@ async function continueBackup(
  */
 async function commitRestorable(backup: Backup, parts: readonly LogPart[], run: Run, next: Manifest): Promise<void> {
   const { origin, canLoad = () => true } = run;
-  const originAccepted = origin.accepted?.() ?? (await readAcceptedDigest(origin.disk, origin.snapshots));
-  const isLater = originAccepted !== undefined && originAccepted.zxid >= (next.accepted?.zxid ?? next.snapshot.zxid);
+  let { accepted } = next;
+  for (const tree of [await readAcceptedDigest(origin.disk, origin.snapshots), origin.accepted?.()]) {
+    if (tree !== undefined && tree.zxid >= (accepted?.zxid ?? next.snapshot.zxid)) accepted = tree;
+  }
   const startsFile = ({ start }: LogPart) => start === logHeader().length;
   const manifest = {
     ...next,
     logStarts: [...next.logStarts, ...parts.filter(startsFile).map(({ first }) => first)],
-    accepted: isLater ? originAccepted : next.accepted,
+    accepted,
   };
   if (canLoad(manifest))
     await loadBackup(backup.withManifest(manifest), endOf(manifest), () => run.signal?.throwIfAborted());

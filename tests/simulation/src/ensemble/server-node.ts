@@ -20,9 +20,10 @@ import { violation } from "../checkers/violation.ts";
 import type { Process } from "../environment/event-loop.ts";
 import { Machine } from "../environment/machine.ts";
 import type { Simulation } from "../environment/simulation.ts";
-import { LOG_VOLUME } from "./zoo-cfg.ts";
+import { BOTH_VOLUMES, LOG_VOLUME } from "./zoo-cfg.ts";
 
 const FOLDER = "/data/version-2";
+const JOIN_SETTING = "joinExistingCluster=true";
 const ZOO_CFG = "/conf/zoo.cfg";
 
 // Load this module up front: an import takes real time, which the virtual clock does not wait for.
@@ -469,6 +470,13 @@ export class ServerNode {
   powerOff(): void {
     this.#markDown();
     this.machine.powerOff();
+  }
+
+  /** Turns the machine off and gives it an empty disk, with the setting that an operator adds for a replacement. */
+  replaceDisk(): void {
+    this.powerOff();
+    this.machine.disk.replaceFiles(BOTH_VOLUMES, new Map());
+    if (!this.configText.includes(JOIN_SETTING)) this.configText += `\n${JOIN_SETTING}`;
   }
 }
 

@@ -3,13 +3,10 @@ import { isDeepStrictEqual } from "node:util";
 import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/server/internal/storage";
 import { text } from "../checkers/committed-txn.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import { BOTH_VOLUMES } from "../ensemble/zoo-cfg.ts";
 import type { Files } from "../environment/offline-disk.ts";
 import type { Rng } from "../environment/rng.ts";
 import type { Simulation } from "../environment/simulation.ts";
 import { drawDamage, type FileDamage, isBeyondWatermark, logsOf, usedPart } from "./damage.ts";
-
-const JOIN_SETTING = "joinExistingCluster=true";
 
 interface InjectedDamage extends FileDamage {
   readonly original: Uint8Array;
@@ -86,9 +83,7 @@ export class StorageFaults {
   replaceDisk(): ServerNode {
     const server = this.#rng.pick([...this.#injected.keys()]);
     this.#sim.trace.add(server.name, "fault", "gets an empty disk");
-    server.powerOff();
-    server.machine.disk.replaceFiles(BOTH_VOLUMES, new Map());
-    if (!server.configText.includes(JOIN_SETTING)) server.configText += `\n${JOIN_SETTING}`;
+    server.replaceDisk();
     return server;
   }
 

@@ -48,6 +48,13 @@ export async function rollBackVolumes(options: PhaseOptions): Promise<Survivors>
   for (const server of servers) server.start();
   await time.advance(WATCH_MS, () => servers.some(({ isServing }) => isServing));
   if (!servers.some(({ isServing }) => isServing)) await acceptAll(options);
+  const hasSettled = (server: ServerNode): boolean => server.isServing || isAhead(server);
+  await time.until("every server serves after the rollback", LIMIT_MS, () => servers.every(hasSettled));
+  for (const server of servers.filter(isAhead)) {
+    sim.trace.add(server.name, "fault", "has later data than the leader, so the operator gives it an empty disk");
+    server.replaceDisk();
+    server.start();
+  }
   await time.until("every server serves after the rollback", LIMIT_MS, areServing);
   const probe = new ProbeClient(sim, 5, servers);
   probe.write(WRITES);
@@ -57,6 +64,12 @@ export async function rollBackVolumes(options: PhaseOptions): Promise<Survivors>
   for (const { name, running } of servers) checkTree(name, running.server.tree, committedHistory);
   time.throwIfViolated();
   return { servers, committedHistory };
+}
+
+/** Whether a server is refused because its snapshot is the latest, and it had no part in the election. */
+function isAhead(server: ServerNode): boolean {
+  const reason = server.isUp ? server.running.status().outOfService : undefined;
+  return reason?.includes("because it has committed transactions up to") === true;
 }
 
 async function takeSnapshots({ sim, time, servers, swarm }: PhaseOptions): Promise<VolumeSnapshot[]> {

@@ -34,6 +34,8 @@ export class SmallServer {
   readonly storage: Storage;
   /** The tree's digest after each transaction. */
   readonly digests = new Map<Zxid, bigint>();
+  /** The transactions that are logged with a wrong digest, as Apache ZooKeeper sometimes does. */
+  readonly wrongDigests = new Set<Zxid>();
   zxid: Zxid = 0x100000000;
   /** The current time. Each transaction advances it by one second. */
   nowMs = START_MS;
@@ -79,6 +81,6 @@ export class SmallServer {
     };
     this.tree.apply(readTxn(new Reader(entry(null))));
     this.digests.set(zxid, this.tree.digest());
-    this.storage.append(entry(digestFromBigInt(this.tree.digest())), zxid);
+    this.storage.append(entry(digestFromBigInt(this.wrongDigests.has(zxid) ? 1n : this.tree.digest())), zxid);
   }
 }
