@@ -34,9 +34,9 @@ function runSessions(ensemble: Ensemble, member: Member, requests: readonly Requ
 }
 
 function assertSetAside(member: Member, files: ReadonlyMap<string, Uint8Array>, message?: string): void {
-  // A member creates the epoch files when it loads its data.
-  const epochFiles = [...quarantinedFiles(member)].filter(([path]) => path.endsWith("Epoch"));
-  assertQuarantined(member, new Map([...files, ...epochFiles]), message);
+  // A member writes the epoch files and the watermark file when it loads its data.
+  const written = [...quarantinedFiles(member)].filter(([path]) => /(Epoch|\.watermark)$/.test(path));
+  assertQuarantined(member, new Map([...files, ...written]), message);
   assert.deepEqual(member.peer.status().ensemble?.repair, { state: "none", recentAttempts: 0 }, message);
 }
 
@@ -79,10 +79,7 @@ for (const { name, options, settings = {}, requests, ids, isApache } of unusedCa
     await ensemble.waitUntilServing();
     await write(ensemble, ["/new"]);
     await ensemble.assertConverged();
-    for (const [member, before] of files) {
-      if (isApache) before.set(`${VERSION_2}/vivarium.watermark`, new Uint8Array(0));
-      assertSetAside(member, before);
-    }
+    for (const [member, before] of files) assertSetAside(member, before);
     await ensemble.end();
   });
 }
