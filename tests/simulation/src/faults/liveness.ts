@@ -1,3 +1,4 @@
+import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Machine } from "../environment/machine.ts";
 import type { PhaseOptions } from "../operations/phase-options.ts";
@@ -80,14 +81,21 @@ export async function checkLiveness(options: LivenessOptions): Promise<void> {
   const probe = new ProbeClient(sim, 3, healthy);
   probe.write(WRITES);
   const limitMs = SYNC_LIMITS * swarm.syncLimit * swarm.tickTimeMs + FIXED_WAITS_MS + slowestMs;
-  await time.until(
-    `${healthy.map(({ name }) => name).join(", ")} serve without the others`,
-    limitMs,
-    () => probe.createdPaths.length === WRITES && healthy.every(({ isServing }) => isServing),
-  );
+  const areServing = (): boolean => probe.createdPaths.length === WRITES && healthy.every(({ isServing }) => isServing);
+  await time.advance(limitMs, areServing);
+  // A member that may have crossed a gap must wait for a quorum with the same tree, which may include a faulty server.
+  if (!areServing() && !healthy.some(isUnconfirmed)) {
+    const what = `${healthy.map(({ name }) => name).join(", ")} serve without the others`;
+    time.report(violation("the system makes progress", `${what}: not within ${limitMs} ms`));
+    time.throwIfViolated();
+  }
   probe.kill();
   sim.trace.add("-", "phase", "the remaining faults end");
   for (const end of endFaults) end();
+}
+
+function isUnconfirmed(server: ServerNode): boolean {
+  return server.isUp && server.running.status().digestAlarm === "unconfirmed";
 }
 
 /** Chooses the leader, a random server, or a server that is in the middle of a sync. */
