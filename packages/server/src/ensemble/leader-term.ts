@@ -109,6 +109,8 @@ export class LeaderTerm implements Term {
   readonly #sessionSecret: string | undefined;
   readonly #times: ProposalTimes;
   readonly #flushTimes: FlushTimes;
+  /** The learners that were refused a copy of an unconfirmed tree. */
+  readonly #refusedLearners = new Set<number>();
   #isEnded = false;
   #canTransfer = true;
   /** True if the leadership transfer is due to an unconfirmed tree rather than a shutdown. */
@@ -159,6 +161,7 @@ export class LeaderTerm implements Term {
       sessionSecret: this.#sessionSecret,
       membership: peer.membership,
       syncFromDisk: peer.syncFromDisk,
+      gapBefore: () => peer.database.digestAlarm.gapBefore,
       concurrentSyncs: peer.concurrentSyncs,
       maxEpochJump: config.maxEpochJump,
       identity: {
@@ -405,12 +408,22 @@ export class LeaderTerm implements Term {
 
   /**
    * Disconnects a learner that needs a copy of an unconfirmed tree: it would serve that copy, and later confirm the
-   * original with it. A leader that may need the learner for its quorum lets the other voters elect another one.
+   * original with it. A leader that has no quorum without such learners lets the other voters elect another one.
    */
   #refuseSnapshot(link: Link): void {
-    const isNeeded = this.#server === null && this.#leader.learnerOn(link)?.isVoter === true;
-    this.#streams.close(link, `it needs a snapshot, but ${UNCONFIRMED}`);
-    if (isNeeded) this.#peer.endTerm({ reason: UNCONFIRMED, reload: false });
+    const { environment, config, membership } = this.#peer;
+    const serverId = this.#leader.serverOf(link);
+    this.#streams.close(link, `it needs a snapshot or a DIFF across a possible gap, but ${UNCONFIRMED}`);
+    if (this.#server !== null || serverId === undefined || !membership.voters.includes(serverId)) return;
+    this.#refusedLearners.add(serverId);
+    const canSync = (id: number): boolean =>
+      id === this.leaderId || (this.hasLearner(id) && !this.#refusedLearners.has(id));
+    const resignIfAlone = (): void => {
+      if (this.#isEnded || this.#server !== null || membership.hasQuorum(canSync)) return;
+      this.#peer.endTerm({ reason: UNCONFIRMED, reload: false });
+    };
+    // The voters that can confirm the tree may connect a little later.
+    environment.clock.setTimer(config.tickTimeMs, resignIfAlone, { background: true });
   }
 
   #forward(forwarded: Forwarded): void {

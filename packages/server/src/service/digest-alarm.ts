@@ -57,6 +57,11 @@ export class DigestAlarm {
     return this.#record?.state ?? "closed";
   }
 
+  /** The first zxid after the possible gap while the tree is unconfirmed; otherwise undefined. */
+  get gapBefore(): Zxid | undefined {
+    return this.#record?.state === "unconfirmed" ? this.#record.zxid : undefined;
+  }
+
   /** Why this server must not serve clients, as a sentence without a final period; undefined if it may. */
   get outOfServiceReason(): string | undefined {
     const record = this.#record;
