@@ -1,7 +1,7 @@
 import { crc32 as zlibCrc32 } from "node:zlib";
 import { invariant, isProgrammingError } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
-import { type Txn, type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { Role, type Txn, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { isDiskFull, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { EventHistory, OutcomeHistory } from "../extensions/index.ts";
@@ -189,10 +189,13 @@ export class Database {
 
   /**
    * Runs a replay of this server's files into a tree from {@link loader}, and judges its digest mismatches. Pass the
-   * verdict to `digestAlarm.replayed` if the tree is used. @throws StorageError, or what `run` throws
+   * verdict to `digestAlarm.replayed` if the tree is used.
+   * @param canBeConfirmed whether other members can confirm the tree
+   * @throws StorageError, or what `run` throws
    */
   async replay(
     run: (evidence: DigestEvidence) => Promise<Recovered<DataTree>>,
+    canBeConfirmed = false,
   ): Promise<Recovered<DataTree> & { verdict: MismatchVerdict }> {
     const { environment, logger } = this.#options;
     const evidence = await readDigestEvidence(environment.disk, this.storage.directories);
@@ -201,7 +204,11 @@ export class Database {
     const recovered = await run(evidence).finally(() => {
       this.#isReplaying = false;
     });
-    const verdict = judgeMismatches(recovered.state.digests.mismatchRuns, evidence, recovered.unprovenBoundaries);
+    const verdict = judgeMismatches(
+      recovered.state.digests.mismatchRuns,
+      { ...evidence, canBeConfirmed },
+      recovered.unprovenBoundaries,
+    );
     if (verdict.unresolved !== null) this.#reportMismatches(verdict.unresolved, verdict.unresolvedCount);
     if (verdict.wrongDigestCount > 0) {
       logger.warn("the log has wrong digests, but later digests of the same leader match the tree", {
@@ -287,25 +294,30 @@ export class Database {
    * @throws StorageError
    */
   async load({ isOnlyCopy = false } = {}): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
-    const { environment, logger, stats } = this.#options;
+    const { config, environment, logger, stats } = this.#options;
+    const hasOtherVoter = config.membership.members.some(
+      ({ id, role }) => role === Role.participant && id !== config.id,
+    );
     const startMs = environment.clock.monotonicMs();
     let txnsMs = 0;
     this.discardTree();
     await this.digestAlarm.load();
-    const recovered = await this.replay((evidence) =>
-      this.storage.recover(
-        {
-          createEmpty: () => new DataTree(this.#treeOptions),
-          createSink: (zxid) => this.loader(zxid),
-          apply: (tree: DataTree, txn: Txn) => void tree.apply(txn),
-          fastPath: (tree) => {
-            txnsMs = environment.clock.monotonicMs();
-            return tree.replayFastPath();
+    const recovered = await this.replay(
+      (evidence) =>
+        this.storage.recover(
+          {
+            createEmpty: () => new DataTree(this.#treeOptions),
+            createSink: (zxid) => this.loader(zxid),
+            apply: (tree: DataTree, txn: Txn) => void tree.apply(txn),
+            fastPath: (tree) => {
+              txnsMs = environment.clock.monotonicMs();
+              return tree.replayFastPath();
+            },
           },
-        },
-        this.#progressReporter(startMs),
-        (inspected) => this.#mayPurge(inspected.state, evidence),
-      ),
+          this.#progressReporter(startMs),
+          (inspected) => this.#mayPurge(inspected.state, evidence),
+        ),
+      hasOtherVoter && !isOnlyCopy,
     );
     this.#replayedLogs = recovered.replayedLogs;
     const tookMs = environment.clock.monotonicMs() - startMs;

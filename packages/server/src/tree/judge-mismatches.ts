@@ -27,6 +27,8 @@ export interface DigestEvidence {
   readonly alarmZxid?: Zxid | undefined;
   /** The tree with which the last digest alarm was closed. Pass it to the tree as `acceptedDigest`. */
   readonly accepted?: ZxidDigest | undefined;
+  /** Whether other members can confirm the tree, so that a false suspicion of a gap ends without the operator. */
+  readonly canBeConfirmed?: boolean;
 }
 
 /** What the mismatches of a replay prove. */
@@ -53,14 +55,14 @@ export interface MismatchVerdict {
  *    `DigestHistory` drops them.
  * 3. Every other mismatch is unresolved. If the digests stop matching at the start of an epoch, the end of the previous
  *    epoch may be missing. That is not certain, because the new leader's tree may have been the wrong one. A single
- *    mismatch does not suggest a gap, because it may be one wrong digest.
+ *    mismatch may be one wrong digest, so it suggests a gap only if other members can confirm the tree.
  *
  * @param runs the mismatches of the replay: `tree.digests.mismatchRuns`
  * @param boundaries the first transactions of epochs for which nothing else shows that the previous epoch is complete
  */
 export function judgeMismatches(
   runs: readonly MismatchRun[],
-  { logStarts, alarmZxid = Number.POSITIVE_INFINITY }: DigestEvidence,
+  { logStarts, alarmZxid = Number.POSITIVE_INFINITY, canBeConfirmed = false }: DigestEvidence,
   boundaries: readonly { readonly next: Zxid }[] = [],
 ): MismatchVerdict {
   const isWrongDigest = ({ first, matchedAfter }: MismatchRun): boolean =>
@@ -70,7 +72,9 @@ export function judgeMismatches(
     !logStarts.some((start) => first.zxid < start && start <= matchedAfter);
   const unresolved = runs.filter((run) => !isWrongDigest(run));
   const followsGap = (next: Zxid): boolean =>
-    unresolved.some(({ first, count, matchedBefore }) => count > 1 && matchedBefore < next && next <= first.zxid);
+    unresolved.some(
+      ({ first, count, matchedBefore }) => (count > 1 || canBeConfirmed) && matchedBefore < next && next <= first.zxid,
+    );
   return {
     unresolved: unresolved[0]?.first ?? null,
     unresolvedCount: countOf(unresolved),
