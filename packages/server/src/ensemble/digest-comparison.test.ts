@@ -252,12 +252,17 @@ async function stopAll({ up }: Ensemble): Promise<void> {
 }
 
 /** Stops all members. The victim has only the files that Apache writes, and lacks /lost from the end of epoch 1. */
-async function loseEndOfEpoch(ensemble: Ensemble, victim: Member): Promise<void> {
+async function loseEndOfEpoch(
+  ensemble: Ensemble,
+  victim: Member,
+  inNextEpoch: () => Promise<unknown> = () => write(ensemble, "/next-epoch"),
+): Promise<void> {
   const before = dataFiles(victim);
+  const ids = ensemble.up.map(({ id }) => id);
   await write(ensemble, "/lost");
   await stopAll(ensemble);
-  await startAll(ensemble);
-  await write(ensemble, "/next-epoch");
+  await startAll(ensemble, ids);
+  await inNextEpoch();
   await stopAll(ensemble);
   for (const path of dataFiles(victim).keys()) {
     if (/snapshot\.|log\.1/.test(path)) victim.disk.setContent(path, before.get(path) ?? null);
@@ -396,4 +401,67 @@ test("a member that may have crossed a gap lets the others elect a leader if the
   await startAll(ensemble, [3, 2, 1]);
   assert.ok(ahead.logged("warn").includes("closed the connection of a learner"));
   assert.deepEqual(services(ensemble), [healthy, healthy, healthy]);
+});
+
+test("a leader that may have crossed a gap sends no DIFF across it", async (t) => {
+  const ensemble = await start(t, { settings: { snapshotSizeFactor: 1000 } });
+  const behind = ensemble.member(1);
+  await behind.stop();
+  await loseEndOfEpoch(ensemble, ensemble.member(3), async () => {
+    const client = await ensemble.client(ensemble.leader);
+    // More than the committed log holds, so that the leader can read a DIFF from its log on disk.
+    for (let count = 0; count < 600; count++) client.send(create(`/n${count}`));
+    await client.call(create("/last"));
+    await ensemble.settle();
+  });
+  await startAll(ensemble, [3, 1]);
+  assert.deepEqual(ensemble.up.map(alarmOf), ["closed", "unconfirmed"]);
+  await startAll(ensemble, [2]);
+  await ensemble.run(5 * INTERVAL_MS);
+  assert.deepEqual(services(ensemble), [healthy, healthy, quarantined]);
+  await assertServes(ensemble, behind, ["/lost"]);
+});
+
+test("two members that may have crossed a gap confirm each other although a third is behind it", async (t) => {
+  const ensemble = await start(t);
+  await ensemble.member(1).stop();
+  await write(ensemble, "/b");
+  await stopAll(ensemble);
+  await startAll(ensemble, [2, 3]);
+  await write(ensemble, "/c");
+  await stopAll(ensemble);
+  for (const id of [2, 3])
+    await ensemble.member(id).write(ALARM_FILE, "state=quarantined\nzxid=0x200000001\ncause=gap\n");
+  await startAll(ensemble, [1, 2, 3]);
+  assert.deepEqual(services(ensemble), [healthy, healthy, healthy]);
+});
+
+for (const [servers, expected] of [
+  [3, unconfirmed],
+  [1, [true, "mismatch"]],
+] as const) {
+  test(`a gap that one transaction follows leaves one of ${servers} voters in the state ${expected[1]}`, async (t) => {
+    const ensemble = await start(t, { servers, settings: { standaloneEnabled: false } });
+    await ensemble.run(5 * INTERVAL_MS);
+    // The only transaction of the next epoch expires the session that created /lost.
+    await loseEndOfEpoch(ensemble, ensemble.member(1), () => ensemble.settle());
+    await startAll(ensemble, [1]);
+    assert.deepEqual(services(ensemble), [expected]);
+  });
+}
+
+test("a follower that may have crossed a gap serves observers only once its tree is confirmed", async (t) => {
+  const ensemble = await start(t, { observers: 1, settings: { observerMasterPort: 2191 } });
+  const [follower, observer] = [ensemble.member(1), ensemble.member(4)];
+  await loseEndOfEpoch(ensemble, follower);
+  observer.wipe();
+  await startAll(ensemble, [1, 3, 4]);
+  assert.deepEqual([follower.role, alarmOf(follower)], ["follower", "unconfirmed"]);
+  assert.equal(observer.peer.status().server, null);
+
+  const other = ensemble.member(2);
+  await other.write(ALARM_FILE, "state=quarantined\nzxid=0x200000001\ncause=gap\n");
+  await startAll(ensemble, [2]);
+  await ensemble.until("the observer serves", () => observer.peer.status().server !== null);
+  await assertServes(ensemble, observer, ["/lost"]);
 });

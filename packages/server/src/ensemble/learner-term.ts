@@ -638,9 +638,10 @@ export class LearnerTerm implements Term {
     const { stats, environment } = this.#peer;
     const syncMs = environment.clock.monotonicMs() - this.#connectedMs;
     (this.name === "observer" ? stats.observerSync : stats.followerSync).add(syncMs);
-    this.#peer.serve(this.name, server, epoch);
+    this.#peer.serve(this.name, server, epoch, () => {
+      if (this.name === "follower") this.#serveObservers({ epoch, forwarding, sessions });
+    });
     if (!supportsDigestComparison && database.digestAlarm.state !== "closed") this.#requestLeaderDigest(forwarding);
-    if (this.name === "follower") this.#serveObservers({ epoch, forwarding, sessions });
   }
 
   /**

@@ -96,8 +96,11 @@ export interface PeerContext {
   readLog(from: Zxid, through: Zxid): Promise<LogEntry[] | null>;
   /** Creates the ZooKeeperServer for this term. The tree must contain the complete initial history of the epoch. */
   newServer(epoch: number, globalSessions: SessionPolicy, hasCapableLeader: boolean): ZooKeeperServer;
-  /** Starts accepting clients once the term is established. */
-  serve(role: Term["name"], server: ZooKeeperServer, epoch: number): void;
+  /**
+   * Starts accepting clients once the term is established.
+   * @param onServing called when clients are accepted, which an unconfirmed tree delays
+   */
+  serve(role: Term["name"], server: ZooKeeperServer, epoch: number, onServing?: () => void): void;
   /** Resolves when the membership known so far is on disk. */
   membershipStored(): Promise<void>;
   /** Announces a leadership handover, so that new client connections wait for the successor. */

@@ -489,8 +489,8 @@ export class QuorumPeer implements RunningServer {
         ),
       newServer: (epoch, globalSessions, hasCapableLeader) =>
         this.#factory.forTerm(epoch, globalSessions, { writeWindowBytes: limits.writeWindowBytes, hasCapableLeader }),
-      serve: (role, server, epoch) => {
-        if (isCurrent()) this.#serve(role, server, epoch);
+      serve: (role, server, epoch, onServing) => {
+        if (isCurrent()) this.#serve(role, server, epoch, onServing);
       },
       beginHandover: () => this.#port.listener.awaitSuccessor(),
       membershipStored: () => this.#membershipApplier.stored(),
@@ -525,7 +525,7 @@ export class QuorumPeer implements RunningServer {
     });
   }
 
-  #serve(role: Term["name"], server: ZooKeeperServer, epoch: number): void {
+  #serve(role: Term["name"], server: ZooKeeperServer, epoch: number, onServing?: () => void): void {
     // After a TRUNC the alarm file is read again, and counts as a quarantine if it has been damaged.
     if (this.#isQuarantined) return this.#endTerm({ reason: "it is quarantined", reload: false });
     invariant(!this.#repair.isActive, "a member under repair serves no clients");
@@ -544,11 +544,15 @@ export class QuorumPeer implements RunningServer {
     this.#unavailableSinceMs = null;
     this.#election.established(epoch);
     const { digestAlarm } = this.database;
-    if (digestAlarm.state !== "unconfirmed") return this.#acceptClients(role, server, epoch);
+    const accept = (): void => {
+      this.#acceptClients(role, server, epoch);
+      onServing?.();
+    };
+    if (digestAlarm.state !== "unconfirmed") return accept();
     this.#options.logger.warn("not serving clients until a quorum has confirmed this server's tree", { role, epoch });
     digestAlarm.onClosed = () => {
       digestAlarm.onClosed = () => {};
-      if (this.#term?.server === server && this.#stopping === null) this.#acceptClients(role, server, epoch);
+      if (this.#term?.server === server && this.#stopping === null) accept();
     };
   }
 
