@@ -87,7 +87,7 @@ export const storageSettings = {
     form: "property",
     kind: decimal({ min: 0, max: 100 }),
     default: "0.55",
-    doc: "Delays a snapshot until the transaction log since the last one is this fraction of the snapshot's uncompressed size, plus up to a fifth at random, or the last one is about an hour old. A lower value shortens restarts and writes more to disk. 0 schedules snapshots as Apache ZooKeeper does, and is the default if snapCount is set. Vivarium only.",
+    doc: "Delays a snapshot until the transaction log since the last one is this fraction of the snapshot's uncompressed size, plus up to a fifth at random, or the last one is about an hour old. A lower value shortens restarts and writes more to disk. 0 schedules snapshots as Apache ZooKeeper does, and is the default if snapCount is set. Ignored if txnLogSizeLimitInKb is set. Vivarium only.",
   }),
   txnLogSizeLimitBytes: withDefault("txnLogSizeLimitInKb", {
     form: "property",

@@ -16,6 +16,9 @@ const SETTINGS: [Settings, ratio: number, isStrict: boolean][] = [
   [{ "zookeeper.snapCount": 500 }, 0, false],
   [{ snapCount: 500, snapLogRatio: 2 }, 2, false],
   [{ snapSizeLimitInKb: 4_194_304 }, 0.55, true],
+  [{ txnLogSizeLimitInKb: 150 }, 0, false],
+  [{ txnLogSizeLimitInKb: 150, snapLogRatio: 2 }, 0, false],
+  [{ txnLogSizeLimitInKb: -1 }, 0.55, false],
 ];
 
 for (const [settings, ratio, isStrict] of SETTINGS) {

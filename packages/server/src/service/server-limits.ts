@@ -75,12 +75,14 @@ export function throttleOptions(config: ServerConfig): ConnectionThrottleOptions
 
 export function storageConfig(config: ServerConfig): StorageConfig {
   const { given } = config;
+  // Logs that roll by size while a snapshot is delayed would outnumber the files that a cleanup job keeps.
+  const rollsBySize = config.txnLogSizeLimitBytes > 0;
   return {
     preAllocSizeKb: config.preAllocBytes / KIB,
     snapCount: config.snapCount,
     snapSizeLimitInKb: Math.max(config.snapSizeLimitBytes, 0) / KIB,
     // An operator who sets one of Apache's limits gets Apache's behaviour for it.
-    snapLogRatio: given.has("snapCount") && !given.has("snapLogRatio") ? 0 : config.snapLogRatio,
+    snapLogRatio: (given.has("snapCount") && !given.has("snapLogRatio")) || rollsBySize ? 0 : config.snapLogRatio,
     isSnapSizeLimitStrict: given.has("snapSizeLimitInKb"),
     txnLogSizeLimitInKb: Math.max(config.txnLogSizeLimitBytes, 0) / KIB,
     forceSync: config.forceSync,
