@@ -67,6 +67,7 @@ export function countedDisk({ disk, clock, counts }: { disk: Disk; clock: Clock;
     unlink: (path) => disk.unlink(path),
     makeDirectory: (path) => disk.makeDirectory(path),
     removeDirectory: (path) => disk.removeDirectory(path),
+    freeBytes: (path) => disk.freeBytes(path),
     syncDirectory: (path) => disk.syncDirectory(path),
     lock: (directory, holder) => disk.lock(directory, holder),
   };

@@ -81,6 +81,10 @@ export class KillableDisk implements Disk {
     return this.#track(() => this.#disk.stat(path));
   }
 
+  freeBytes(directory: string): Promise<number> {
+    return this.#track(() => this.#disk.freeBytes(directory));
+  }
+
   rename(from: string, to: string): Promise<void> {
     return this.#track(() => this.#disk.rename(from, to));
   }

@@ -70,6 +70,8 @@ export interface Disk {
   readDirectory(path: string): Promise<string[]>;
   /** Returns null if `path` does not exist. */
   stat(path: string): Promise<FileInfo | null>;
+  /** The space that this process can still use on the file system of `directory`; infinite if it is unknown. */
+  freeBytes(directory: string): Promise<number>;
   /** Renames a file, replacing `to` if it exists. */
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;

@@ -193,6 +193,11 @@ export class MemoryDisk implements Disk {
     });
   }
 
+  /** Not subject to faults or delays. */
+  async freeBytes(): Promise<number> {
+    return Math.max(this.capacityBytes - this.usedBytes, 0);
+  }
+
   syncDirectory(path: string): Promise<void> {
     return this.perform("syncDirectory", path, () => {
       this.#directory(path).sync();

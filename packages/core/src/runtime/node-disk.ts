@@ -1,5 +1,5 @@
 import fs from "node:fs";
-import { mkdir, open, readdir, rmdir, stat, unlink } from "node:fs/promises";
+import { mkdir, open, readdir, rmdir, stat, statfs, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "./disk.ts";
 import { createExclusively, FileMode, ignoreMissing } from "./file-modes.ts";
@@ -34,6 +34,12 @@ export class NodeDisk implements Disk {
 
   readDirectory(path: string): Promise<string[]> {
     return readdir(path);
+  }
+
+  async freeBytes(directory: string): Promise<number> {
+    const space = await statfs(directory).catch(() => null);
+    // Some network and FUSE file systems report a size of zero.
+    return space === null || space.blocks === 0 ? Number.POSITIVE_INFINITY : space.bavail * space.bsize;
   }
 
   async stat(path: string): Promise<FileInfo | null> {

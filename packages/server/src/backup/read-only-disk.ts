@@ -51,6 +51,7 @@ export abstract class ReadOnlyDisk implements Disk {
   abstract readDirectory(path: string): Promise<string[]>;
 
   readonly stat = async (): Promise<FileInfo | null> => refuse();
+  readonly freeBytes = async (): Promise<number> => 0;
   readonly rename = async (): Promise<void> => refuse();
   readonly unlink = async (): Promise<void> => refuse();
   readonly makeDirectory = async (): Promise<void> => refuse();

@@ -66,6 +66,30 @@ for (const method of ["", "snappy"]) {
   });
 }
 
+for (const [method, freeBytes, isWritten] of [
+  ["", 100_000, false],
+  ["", 200_000, true],
+  ["snappy", 10_000, false],
+  ["snappy", 50_000, true],
+] as const) {
+  test(`a catch-up snapshot leaves space for the log if ${freeBytes} bytes are free (compression "${method}")`, async () => {
+    const bed = await startWithData({ preAllocSize: 1, "snapshot.compression.method": method });
+    await overwrite(bed, 1);
+    bed.kill();
+    bed.disk.capacityBytes = bed.disk.usedBytes + freeBytes;
+    let hasWritten = false;
+    bed.disk.fault = (operation, path) => {
+      hasWritten ||= operation === "write" && path.includes("/snapshot.");
+      return null;
+    };
+    await bed.start();
+    await overwrite(bed, 1);
+    await bed.stop();
+    const hasWarned = bed.logged("warn").some((message) => message.includes("no space for a snapshot"));
+    assert.deepEqual([hasWritten, hasWarned], [isWritten, !isWritten]);
+  });
+}
+
 test("a slow start logs the progress of the snapshot and of the log, and a fast start does not", async (t) => {
   setInternalSizes({ fileChunkBytes: 4096 });
   t.after(() => setInternalSizes({}));

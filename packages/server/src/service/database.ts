@@ -460,8 +460,9 @@ export class Database {
   /** A full disk is not an error for a catch-up snapshot, because the log may still have space. @throws StorageError */
   async #writeDueSnapshot(): Promise<void> {
     const isCatchUp = this.storage.needsCatchUpSnapshot;
+    const expectedBytes = isCatchUp ? this.tree.snapshotBytes : undefined;
     try {
-      await this.#timed(() => this.storage.takeSnapshot(this.tree.snapshotSource()));
+      await this.#timed(() => this.storage.takeSnapshot(this.tree.snapshotSource(), expectedBytes));
     } catch (error) {
       if (!isCatchUp || !isDiskFull(error)) throw error;
       this.#options.logger.warn(

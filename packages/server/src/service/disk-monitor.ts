@@ -61,6 +61,7 @@ export class DiskMonitor {
         this.track(path, disk.open(path, mode, options)).then((file) => this.#monitoredFile(file)),
       readDirectory: (path) => this.track(path, disk.readDirectory(path)),
       stat: (path) => this.track(path, disk.stat(path)),
+      freeBytes: (path) => this.track(path, disk.freeBytes(path)),
       rename: (from, to) => this.track(from, disk.rename(from, to)),
       unlink: (path) => this.track(path, disk.unlink(path)),
       makeDirectory: (path) => this.track(path, disk.makeDirectory(path)),

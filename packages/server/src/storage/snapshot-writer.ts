@@ -4,7 +4,7 @@ import { Writer } from "@vivarium/core/jute";
 import { DIGEST_VERSION, type SnapshotSource } from "@vivarium/core/protocol";
 import type { Clock, Disk, DiskFile } from "@vivarium/core/runtime";
 import { ADLER32_START, adler32OfView } from "./adler32.ts";
-import { type Compression, type SnapshotFile, snapshotPath } from "./file-names.ts";
+import { Compression, type SnapshotFile, snapshotPath } from "./file-names.ts";
 import { type Chunks, compress } from "./snapshot-compression.ts";
 import { EMPTY_SLICE_PAUSE_MS, writeContent } from "./snapshot-content-writer.ts";
 import { SNAPSHOT_MAGIC, SNAPSHOT_VERSION, writeSeal } from "./snapshot-format.ts";
@@ -24,6 +24,11 @@ export interface WriteSnapshotOptions {
   unfinishedSuffix: string;
   /** Discards the snapshot if aborted before `onComplete` is called. */
   signal: AbortSignal;
+  /**
+   * The uncompressed size of a snapshot that must not fill the disk, because the log needs the space. If it is set, the
+   * snapshot fails with ENOSPC as soon as it is known not to fit.
+   */
+  expectedBytes?: number | undefined;
   /** Called with the size of each write to the file, once the previous one has completed. */
   onWritten?(bytes: number): void;
   /** Called when the content is durable, just before the file is renamed. */
@@ -35,6 +40,9 @@ export interface WriteSnapshotOptions {
  * of the log.
  */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
+
+/** A snapshot with `expectedBytes` leaves a tenth of that size free for the log, but no more than this. */
+const MAX_RESERVE_BYTES = 16 * 1024 * 1024;
 
 /**
  * Writes a fuzzy snapshot while the state keeps changing. The state is serialized in slices short enough for one
@@ -73,11 +81,8 @@ export async function writeSnapshot(
 }
 
 /** Writes and syncs the file. One write and one sync may be in flight while the next chunks are serialized. */
-async function writeChunks(
-  file: DiskFile,
-  chunks: Chunks,
-  { clock, signal, onWritten }: Pick<WriteSnapshotOptions, "clock" | "signal" | "onWritten">,
-): Promise<void> {
+async function writeChunks(file: DiskFile, chunks: Chunks, options: WriteSnapshotOptions): Promise<void> {
+  const { clock, signal, onWritten, expectedBytes } = options;
   let [gathered, spare] = [new Writer(), new Writer()];
   const nextTurn = () => new Promise<void>((resolve) => clock.defer(resolve));
   let position = 0;
@@ -92,6 +97,7 @@ async function writeChunks(
         continue;
       }
       await writing;
+      if (expectedBytes !== undefined) await checkSpace(position, gathered.length, { ...options, expectedBytes });
       if (position - synced >= SYNC_EVERY_BYTES) {
         await syncing;
         syncing = awaitedLater(file.datasync());
@@ -108,8 +114,25 @@ async function writeChunks(
     await Promise.allSettled([writing, syncing]);
   }
   await Promise.all([writing, syncing]);
+  if (expectedBytes !== undefined) await checkSpace(position, gathered.length, { ...options, expectedBytes });
   await file.write(gathered.written(), position);
   await file.datasync();
+}
+
+/**
+ * Checks the free space before a write. The size of a compressed snapshot is unknown, so only its next write counts.
+ * @throws ENOSPC if the rest of the snapshot would leave too little for the log
+ */
+async function checkSpace(
+  position: number,
+  length: number,
+  { disk, directory, compression, expectedBytes }: WriteSnapshotOptions & { expectedBytes: number },
+): Promise<void> {
+  const remainingBytes = Math.max(length, compression === Compression.none ? expectedBytes - position : 0);
+  const neededBytes = remainingBytes + Math.min(Math.floor(expectedBytes / 10), MAX_RESERVE_BYTES);
+  const freeBytes = await disk.freeBytes(directory);
+  if (freeBytes >= neededBytes) return;
+  throw Object.assign(new Error(`${neededBytes} bytes are needed, but ${freeBytes} are free`), { code: "ENOSPC" });
 }
 
 /** Keeps a failure from being reported as an unhandled rejection before the caller awaits the operation. */

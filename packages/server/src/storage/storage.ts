@@ -281,10 +281,11 @@ export class Storage {
   /**
    * Writes a snapshot in the background. If one is already running, closes `source` and returns the running snapshot's
    * result. The next transaction after the snapshot begins a new log, unless it is a catch-up snapshot.
+   * @param expectedBytes the uncompressed size, if the snapshot must fail instead of filling the disk
    * @returns null if the snapshot was abandoned
    * @throws StorageError
    */
-  takeSnapshot(source: SnapshotSource): Promise<SnapshotFile | null> {
+  takeSnapshot(source: SnapshotSource, expectedBytes?: number): Promise<SnapshotFile | null> {
     invariant(!this.#isFrozen, "no snapshot is written beside damaged files");
     if (this.#snapshot !== null) {
       source.close();
@@ -301,6 +302,7 @@ export class Storage {
       lastProcessedZxid: this.#config.serializeLastProcessedZxid,
       unfinishedSuffix: this.#options.random.int(TWO_POW_32).toString(16),
       signal: controller.signal,
+      expectedBytes,
       onWritten: (bytes) => {
         this.#snapshotBytesWritten += bytes;
       },
