@@ -345,9 +345,10 @@ export class Database {
 
   /** Whether this is the start of a server that has no reason to refuse its data, or to need the older files. */
   async #mayPurge(tree: DataTree, evidence: DigestEvidence): Promise<boolean> {
-    const { checkBeforePurge } = this.#options;
+    const { config, checkBeforePurge } = this.#options;
     if (this.#replayedLogs !== null || checkBeforePurge === undefined) return false;
-    if (judgeMismatches(tree.digests.mismatchRuns, evidence).unresolved !== null) return false;
+    const { unresolved } = judgeMismatches(tree.digests.mismatchRuns, evidence);
+    if (unresolved !== null && config.digestOnMismatch === "compare") return false;
     try {
       await checkBeforePurge(tree, this.storage.directories);
       return true;

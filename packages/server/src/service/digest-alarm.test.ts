@@ -110,3 +110,23 @@ for (const [description, writeAlarmFile, reason] of quarantines) {
     await assert.rejects(bed.start(), reason);
   });
 }
+
+test("a start that has no space for the alarm says how to accept the data, which lets it purge", async () => {
+  const bed = await TestBed.start({ "autopurge.purgeInterval": 1, preAllocSize: 1 });
+  const client = await bed.client();
+  for (let count = 0; count < 12; count++) {
+    await client.call(create(`/n${count}`, { data: "x".repeat(1000) }));
+    await bed.clock.runUntil(bed.running.status().takeSnapshot());
+  }
+  await logWrongDigest(bed, client);
+  await bed.stop();
+  bed.disk.capacityBytes = bed.disk.usedBytes;
+  await bed.start().catch(() => {});
+  const errors = bed.logs.records.map(({ fields }) => String(fields["error"]));
+  assert.match(errors.join(), /digestAlarm.*Free some space.*digest\.onMismatch=log for one start/);
+  bed.kill();
+  bed.settings = { ...bed.settings, "digest.onMismatch": "log" };
+  await bed.start();
+  assert.equal(await (await bed.client()).outcome(create("/served")), "OK");
+  await bed.stop();
+});

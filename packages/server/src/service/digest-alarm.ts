@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { unreachable } from "@vivarium/core/base";
 import { type Zxid, type ZxidDigest, zxidHex } from "@vivarium/core/protocol";
-import type { Disk, Logger } from "@vivarium/core/runtime";
+import { type Disk, isDiskFull, type Logger } from "@vivarium/core/runtime";
 import {
   DIGEST_ALARM_FILE,
   type DigestAlarmRecord,
@@ -169,7 +169,21 @@ export class DigestAlarm {
     this.#saved = this.#saved
       // A state that was superseded while it waited is skipped, so an alarm that flaps cannot build up a backlog.
       .then(() => (this.#record === record ? writeDigestAlarm(disk, directory, record) : undefined))
-      .catch((error: Error) => onFatal("the digest alarm cannot be written", error));
+      .catch((error: Error) => {
+        // A quarantine is not to be accepted for the sake of space.
+        const isAcceptable = record !== null && record.state !== "quarantined";
+        const advice = `Free some space on this disk, but do not delete snapshots or logs: they are not purged while a mismatch is unresolved. ${ACCEPT_ADVICE}, which also allows purging.`;
+        const reported =
+          isAcceptable && isDiskFull(error)
+            ? new StorageError(
+                join(directory, DIGEST_ALARM_FILE),
+                `${digestAlarmText(record)}, and the disk has no space to record that`,
+                advice,
+                error,
+              )
+            : error;
+        onFatal("the digest alarm cannot be written", reported);
+      });
   }
 }
 
