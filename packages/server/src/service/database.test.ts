@@ -16,6 +16,9 @@ const SETTINGS: [Settings, ratio: number, isStrict: boolean][] = [
   [{ "zookeeper.snapCount": 500 }, 0, false],
   [{ snapCount: 500, snapLogRatio: 2 }, 2, false],
   [{ snapSizeLimitInKb: 4_194_304 }, 0.55, true],
+  [{ txnLogSizeLimitInKb: 150 }, 0, false],
+  [{ txnLogSizeLimitInKb: 150, snapLogRatio: 2 }, 0, false],
+  [{ txnLogSizeLimitInKb: -1 }, 0.55, false],
 ];
 
 for (const [settings, ratio, isStrict] of SETTINGS) {
@@ -60,6 +63,30 @@ for (const method of ["", "snappy"]) {
     await bed.clock.run(10);
     assert.equal(snapshotZxid(), bed.server.tree.lastProcessedZxid);
     await bed.stop();
+  });
+}
+
+for (const [method, freeBytes, isWritten] of [
+  ["", 100_000, false],
+  ["", 200_000, true],
+  ["snappy", 10_000, false],
+  ["snappy", 50_000, true],
+] as const) {
+  test(`a catch-up snapshot leaves space for the log if ${freeBytes} bytes are free (compression "${method}")`, async () => {
+    const bed = await startWithData({ preAllocSize: 1, "snapshot.compression.method": method });
+    await overwrite(bed, 1);
+    bed.kill();
+    bed.disk.capacityBytes = bed.disk.usedBytes + freeBytes;
+    let hasWritten = false;
+    bed.disk.fault = (operation, path) => {
+      hasWritten ||= operation === "write" && path.includes("/snapshot.");
+      return null;
+    };
+    await bed.start();
+    await overwrite(bed, 1);
+    await bed.stop();
+    const hasWarned = bed.logged("warn").some((message) => message.includes("no space for a snapshot"));
+    assert.deepEqual([hasWritten, hasWarned], [isWritten, !isWritten]);
   });
 }
 
