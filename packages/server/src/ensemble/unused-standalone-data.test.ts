@@ -34,9 +34,9 @@ function runSessions(ensemble: Ensemble, member: Member, requests: readonly Requ
 }
 
 function assertSetAside(member: Member, files: ReadonlyMap<string, Uint8Array>, message?: string): void {
-  // A member creates the epoch files when it loads its data.
-  const epochFiles = [...quarantinedFiles(member)].filter(([path]) => path.endsWith("Epoch"));
-  assertQuarantined(member, new Map([...files, ...epochFiles]), message);
+  // A member writes the epoch files and the watermark when it loads its data.
+  const written = [...quarantinedFiles(member)].filter(([path]) => /(Epoch|watermark)$/.test(path));
+  assertQuarantined(member, new Map([...files, ...written]), message);
   assert.deepEqual(member.peer.status().ensemble?.repair, { state: "none", recentAttempts: 0 }, message);
 }
 
@@ -49,6 +49,8 @@ interface UnusedCase {
   /** The servers that ran standalone. Default: all. */
   readonly ids?: readonly number[];
   readonly isApache?: boolean;
+  /** Whether the server is restarted, which writes a snapshot, and then loses its logs. */
+  readonly losesLogs?: boolean;
 }
 
 const unusedCases: readonly UnusedCase[] = [
@@ -58,13 +60,14 @@ const unusedCases: readonly UnusedCase[] = [
   { name: "sessions in the files of Apache ZooKeeper", isApache: true },
   { name: "sessions on two of the servers", ids: [1, 2] },
   { name: "sessions and snapshots", settings: SNAPSHOT_OFTEN, requests: FAILED_WRITES },
+  { name: "sessions in a snapshot without logs", losesLogs: true },
   { name: "sessions and a dataLogDir", settings: { dataLogDir: "/log" } },
   { name: "sessions and db.autocreate=false", options: { settings: { "db.autocreate": false } } },
   { name: "sessions and an observer", options: { observers: 1 } },
   { name: "sessions and a single voter", options: { servers: 1, settings: { standaloneEnabled: false } } },
 ];
 
-for (const { name, options, settings = {}, requests, ids, isApache } of unusedCases) {
+for (const { name, options, settings = {}, requests, ids, isApache, losesLogs } of unusedCases) {
   test(`standalone servers with only ${name} set their files aside and form an ensemble`, async () => {
     const ensemble = new Ensemble(options);
     const files = new Map<Member, Map<string, Uint8Array>>();
@@ -72,6 +75,10 @@ for (const { name, options, settings = {}, requests, ids, isApache } of unusedCa
       member.settings = settings;
       if (ids?.includes(member.id) === false) continue;
       await runSessions(ensemble, member, requests);
+      if (losesLogs) {
+        await runStandalone(ensemble, member, () => ensemble.run(1000));
+        remove(member, /^log\./);
+      }
       if (isApache) remove(member, VIVARIUM_FILES);
       files.set(member, dataFiles(member));
     }
@@ -80,7 +87,6 @@ for (const { name, options, settings = {}, requests, ids, isApache } of unusedCa
     await write(ensemble, ["/new"]);
     await ensemble.assertConverged();
     for (const [member, before] of files) {
-      if (isApache) before.set(`${VERSION_2}/vivarium.watermark`, new Uint8Array(0));
       assertSetAside(member, before);
     }
     await ensemble.end();
@@ -166,6 +172,7 @@ for (const hasSessions of [false, true]) {
       await ensemble.clock.runUntil(server.restore?.(chunks()) ?? assert.fail());
       await ensemble.client(member);
     });
+    await runStandalone(ensemble, member, () => ensemble.run(1000));
     await assertKeepsFiles(ensemble, member, lastZxid);
   });
 }

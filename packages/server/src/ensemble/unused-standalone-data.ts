@@ -68,9 +68,11 @@ async function isUnused({ environment: { disk }, database }: UnusedStandaloneDat
   const initial = new DataTree({ extendedTypes: false, emulate353Ttl: false, digest: tree.digestEnabled });
   if (tree.nodeCount !== initial.nodeCount || !isDeepStrictEqual(builtInNodes(tree), builtInNodes(initial)))
     return false;
+  const clusterId = await readClusterId(disk, storage.directories.snapshots);
+  // This comes first, because the watermark also records a replacement for a snapshot whose logs were removed.
+  if (clusterId?.startedEmpty) return true;
   // `vivarium restore` and `recover` record an origin. The admin command `restore` replaces the state with a snapshot,
   // which the watermark records. If that snapshot has zxid 0, only the ID that was derived from it shows the restore.
-  const clusterId = await readClusterId(disk, storage.directories.snapshots);
   const { watermark } = await readWatermark(disk, storage.directories);
   return clusterId?.origin == null && !watermark?.replacedAt.length && clusterId?.id !== clusterIdOf(initial);
 }

@@ -19,7 +19,8 @@ export async function loadStandaloneId(
   const epoch = zxidEpoch(database.tree.lastProcessedZxid);
   if (stored !== null || currentEpoch > 0) return clusterIdAt(stored, Math.max(currentEpoch, epoch));
   const clusterId = { id: formatClusterId(random.bytes(CLUSTER_ID_BYTES)), isConfirmed: true, origin: null };
-  await writeClusterId(disk, directory, { ...clusterId, epoch });
+  const startedEmpty = database.tree.lastProcessedZxid <= 0 || undefined;
+  await writeClusterId(disk, directory, { ...clusterId, epoch, startedEmpty });
   return clusterId;
 }
 

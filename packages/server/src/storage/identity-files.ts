@@ -21,6 +21,8 @@ export interface StoredClusterId extends ClusterId {
    * have replaced the data in a later epoch, so a member whose data is newer treats the ID as provisional.
    */
   readonly epoch: number;
+  /** Set if a standalone server created the ID while it was empty. Every restore drops it, also that of an older build. */
+  readonly startedEmpty?: true | undefined;
 }
 
 /**
@@ -40,8 +42,8 @@ export function clusterIdAt(stored: StoredClusterId | null, dataEpoch: number): 
 
 /** Replaces the file atomically and durably. @throws StorageError */
 export function writeClusterId(disk: Disk, directory: string, stored: StoredClusterId): Promise<void> {
-  const { id, isConfirmed, origin, epoch } = stored;
-  return writeChecked(disk, join(directory, CLUSTER_ID_FILE), { id, isConfirmed, origin, epoch });
+  const { id, isConfirmed, origin, epoch, startedEmpty } = stored;
+  return writeChecked(disk, join(directory, CLUSTER_ID_FILE), { id, isConfirmed, origin, epoch, startedEmpty });
 }
 
 /** Records that the cluster refused this member. It no longer applies once the member's zxid or epoch changes. */
