@@ -171,3 +171,31 @@ describe("damaged data is not accepted", () => {
     });
   }
 });
+
+test("the problem names the file that it is about", async () => {
+  const { ensemble, rollBack } = await twoEpochs();
+  const member = ensemble.member(1);
+  rollBack(
+    member,
+    older((path) => !isInLogDir(path)),
+  );
+  assert.match((await accept(ensemble, member, false)).problem, /^\/data\/version-2\/\w+Epoch: it says/);
+  await ensemble.end();
+});
+
+for (const directory of [VERSION_2, "/logs/version-2"]) {
+  test(`a missing ${directory} is not created, and the data is accepted once the operator has created it`, async () => {
+    const { ensemble, rollBack } = await twoEpochs();
+    const member = ensemble.member(1);
+    rollBack(member, (_, after) => new Map(only(after, (path) => !path.startsWith(directory) && !isData(path))));
+    await ensemble.clock.runUntil(member.disk.removeDirectory(directory));
+    await assert.rejects(accept(ensemble, member), {
+      file: directory,
+      message: /: it does not exist\. Check .* mounted.* on purpose, create it/,
+    });
+    assert.equal(await ensemble.clock.runUntil(member.disk.stat(directory)), null);
+    await ensemble.clock.runUntil(member.disk.makeDirectory(directory));
+    assert.equal((await accept(ensemble, member)).outcome, "accepted");
+    await ensemble.end();
+  });
+}

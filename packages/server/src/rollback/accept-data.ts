@@ -19,6 +19,7 @@ import {
   refuseUnfinishedRepair,
   removeCommitPoint,
   removeWatermark,
+  StorageError,
   tailText,
   watermarkPaths,
   writeClusterId,
@@ -73,6 +74,7 @@ export async function acceptData(options: AcceptDataOptions): Promise<Acceptance
   const { config } = options;
   const environment = createEnvironment(options.environment);
   const { disk } = environment;
+  await refuseMissingDirectory(disk, new DataDirectories(config));
   const directories = await DataDirectories.open({ ...config, disk, autoCreate: false, holder: "vivarium repair" });
   try {
     await refuseUnfinishedRepair(disk, directories);
@@ -98,6 +100,19 @@ export async function acceptData(options: AcceptDataOptions): Promise<Acceptance
   }
 }
 
+/** A missing directory usually means a volume that is not mounted, so it is never created here. */
+async function refuseMissingDirectory(disk: Disk, { snapshots, logs }: DataDirectories): Promise<void> {
+  for (const directory of [snapshots, logs]) {
+    // `DataDirectories.open` explains any other failure.
+    if ((await disk.stat(directory).catch(() => undefined)) !== null) continue;
+    throw new StorageError(
+      directory,
+      "it does not exist",
+      "Check first that its volume is mounted, and that dataDir and dataLogDir are correct. If it was deleted on purpose, create it as the server's user (mkdir -p), and run this command again.",
+    );
+  }
+}
+
 interface ServerFiles {
   readonly disk: Disk;
   readonly directories: DataDirectories;
@@ -117,7 +132,7 @@ async function startupProblem(files: ServerFiles): Promise<string | null> {
     await checkDataDirectory({ ...checkOptions(files), state, checksEpochs: config.isDistributed });
     return null;
   } catch (error) {
-    if (error instanceof DamagedDataError) return error.problem;
+    if (error instanceof DamagedDataError) return `${error.file}: ${error.problem}`;
     throw error;
   }
 }
