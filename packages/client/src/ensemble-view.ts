@@ -3,6 +3,7 @@
  * Ensemble status. The membership comes from /zookeeper/config, which requires a quorum. Each server's state comes from
  * the four-letter word `srvr`, which also works without a quorum.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 import type { TlsOptions } from "@vivarium/core/runtime";
 import { formatHost, parseConnectString } from "./connect-string.ts";
@@ -72,6 +73,8 @@ export interface EnsembleViewOptions {
 }
 
 type QueryTarget = Pick<ServerView, "id" | "role" | "client"> & { readonly isTls: boolean };
+/** `writtenAtMs` is when, by `performance.now()`, a write was committed that tests the servers' disks. */
+type QueryOptions = EnsembleViewOptions & { readonly writtenAtMs?: number | undefined };
 type QueryResult = Pick<ServerView, "state" | "version" | "zxid" | "responseTimeMs" | "problem">;
 
 const OPTION_TYPES: OptionTypes<EnsembleViewOptions> = {
@@ -88,11 +91,21 @@ const CLIENT = objectWith(["getConfig"], "a ZooKeeper client");
 const DEFAULT_TIMEOUT_MS = 5000;
 /** The line that a Vivarium server adds to `srvr` while its disk is stalled. */
 const DISK_STALL = /^Disk stalled: .*$/m;
+/** The line that it adds before that, once a disk operation has been pending for 250 ms. */
+const DISK_SLOW = /^Disk slow: /m;
+/** The time after a write from which a server whose disk hangs shows one of the two lines. */
+const DISK_SLOW_AFTER_MS = 350;
+/** The time after a write from which that server shows the stall, which takes at most 2 s. */
+const DISK_STALLED_AFTER_MS = 2500;
+const DISK_POLL_MS = 100;
 const SERVING_STATES: readonly string[] = ["leader", "follower", "observer", "standalone"];
 
 /**
  * Returns the ensemble's membership and the status of each member. Without a quorum it does not reject: it reports on
  * the servers in `hosts` and gives the reason in `problems`.
+ *
+ * If `zk` is still connecting, its new session is a write on every member. The call then waits 0.35 s, or up to 2.5 s for
+ * a slow disk, so that it also finds the stalled disk of an idle member.
  * @example
  * const { servers, problems } = await viewEnsemble(zk, { hosts: "zk1:2181,zk2:2181" });
  * for (const { id, state, lag } of servers) console.log(id, state, lag);
@@ -102,6 +115,7 @@ export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions):
   throwIfError(argumentError(VIEW_ENSEMBLE, "the first argument", zk, CLIENT));
   throwIfError(argumentError(VIEW_ENSEMBLE, "hosts", options?.hosts, STRING));
   const { hosts, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
+  const isConnecting = zk.state === "connecting";
   const config = await zk.getConfig({ timeoutMs, ...(signal && { signal }) }).catch((error: Error) => error);
   if (config instanceof AbortError) throw config;
   const members = config instanceof Error ? [] : config.members;
@@ -111,7 +125,9 @@ export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions):
     client: formatHost(host),
     isTls: true,
   }));
-  const servers = members.length > 0 ? await viewMembers(members, options) : await viewAll(seedTargets, options);
+  const writtenAtMs = isConnecting ? performance.now() : undefined;
+  const targets = members.length > 0 ? await targetsOf(members, options) : seedTargets;
+  const servers = await viewAll(targets, { ...options, writtenAtMs });
   if (!(config instanceof Error)) return { config, servers, problems: problemsOf(servers) };
   const stalled = servers.filter(({ problem }) => problem !== null && DISK_STALL.test(problem));
   const problems = [`Cannot read the membership without a quorum: ${config.message}.`, ...stalled.map(problemOf)];
@@ -130,16 +146,21 @@ export async function viewMembers(
   throwIfError(callError(VIEW_MEMBERS, arguments.length, options));
   throwIfError(argumentError(VIEW_MEMBERS, "the first argument", members, ARRAY));
   throwIfError(argumentError(VIEW_MEMBERS, "hosts", options?.hosts, STRING));
+  return viewAll(await targetsOf(members, options), options);
+}
+
+async function targetsOf(members: readonly EnsembleMember[], options: EnsembleViewOptions): Promise<QueryTarget[]> {
   const { hosts, tls, signal, timeoutMs = DEFAULT_TIMEOUT_MS, previous = [] } = options;
   const known = new Map(previous.map(({ id, client }) => [id, client]));
   const clients = await locateMembers(members, { hosts, tls, signal, timeoutMs, known });
-  const targets = members.map(({ id, role, client }, index) => {
+  return members.map(({ id, role, client }, index) => {
     return { id, role, client: clients[index] ?? null, isTls: client === undefined };
   });
-  return viewAll(targets, options);
 }
 
-async function viewAll(targets: readonly QueryTarget[], options: EnsembleViewOptions): Promise<ServerView[]> {
+async function viewAll(targets: readonly QueryTarget[], options: QueryOptions): Promise<ServerView[]> {
+  if (options.writtenAtMs !== undefined)
+    await sleep(Math.max(0, options.writtenAtMs + DISK_SLOW_AFTER_MS - performance.now()));
   const results = await Promise.all(targets.map((server) => queryServer(server, options)));
   const leaderZxid = results.find(({ state }) => state === "leader")?.zxid ?? null;
   const nowMs = Date.now();
@@ -163,10 +184,9 @@ async function viewAll(targets: readonly QueryTarget[], options: EnsembleViewOpt
   });
 }
 
-async function queryServer(
-  { client, isTls }: QueryTarget,
-  { timeoutMs = DEFAULT_TIMEOUT_MS, signal, tls }: EnsembleViewOptions,
-): Promise<QueryResult> {
+async function queryServer(target: QueryTarget, options: QueryOptions): Promise<QueryResult> {
+  const { client, isTls } = target;
+  const { timeoutMs = DEFAULT_TIMEOUT_MS, signal, tls, writtenAtMs } = options;
   const unreachable = { state: "no answer", version: null, zxid: null, responseTimeMs: null };
   if (client === null) {
     return { ...unreachable, state: "unknown", problem: "its configuration entry has no client port" };
@@ -174,6 +194,10 @@ async function queryServer(
   const startedMs = performance.now();
   try {
     const response = await fourLetterWord(client, "srvr", { timeoutMs, signal, tls: isTls ? tls : undefined });
+    if (writtenAtMs !== undefined && startedMs < writtenAtMs + DISK_STALLED_AFTER_MS && DISK_SLOW.test(response)) {
+      await sleep(DISK_POLL_MS);
+      return await queryServer(target, options);
+    }
     const responseTimeMs = Math.round(performance.now() - startedMs);
     const version = /^Zookeeper version: ([^,\s]+)/.exec(response)?.[1] ?? null;
     const mode = /^Mode: (.+)$/m.exec(response)?.[1];

@@ -12,7 +12,11 @@ test("a hanging disk is reported, and repeated checks block only one thread", {
   timeout: 30_000,
 }, async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-disk-check-"));
-  const check = new DiskCheck(directory, { stall: undefined, limitMs: 5, track: (_path, work) => work }, -1);
+  const check = new DiskCheck(
+    directory,
+    { stall: undefined, delay: undefined, limitMs: 5, track: (_path, work) => work },
+    -1,
+  );
   // Opening a FIFO for writing blocks until it has a reader.
   const pipe = join(directory, `.probe-${process.pid}`);
   execFileSync("mkfifo", [pipe]);

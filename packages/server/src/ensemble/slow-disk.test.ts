@@ -87,7 +87,9 @@ for (const [role, id] of [
     const early = await ensemble.connect(member);
     early.sendBytes("conf");
     assert.doesNotMatch(await ensemble.fourLetterWord(member, "srvr"), /Disk/);
-    await ensemble.run(2100);
+    await ensemble.run(300);
+    assert.match(await ensemble.fourLetterWord(member, "srvr"), /^Mode: .*^Disk slow: .* 0\.\d s\n$/ms);
+    await ensemble.run(1800);
     assert.match(early.text, /^dataDirSize=/m);
     assert.match(await ensemble.fourLetterWord(member, "conf"), /^dataDirSize=/m);
     assert.match(await ensemble.fourLetterWord(member, "srvr"), /^Mode: .*^Disk stalled: .* 2\.\d s$/ms);

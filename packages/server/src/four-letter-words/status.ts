@@ -29,13 +29,18 @@ export function serverStatus(context: FourLetterWordContext, options: { withClie
     `Mode: ${context.serverState}\n`,
     `Node count: ${server.tree.nodeCount}\n`,
     sizes === undefined ? "" : `Proposal sizes last/min/max: ${sizes}\n`,
-    diskStallLine(context),
+    diskStallLine(context) || (options.withClients ? "" : slowDiskLine(context)),
   ].join("");
 }
 
 /** An additional line for a stalled disk, which `vivarium doctor` and `vivarium member list` read; otherwise "". */
 export function diskStallLine({ diskMonitor: { stall } }: FourLetterWordContext): string {
   return stall === undefined ? "" : `Disk stalled: ${stall}\n`;
+}
+
+/** An additional line that tells those tools to ask again, because the disk may be about to stall; otherwise "". */
+function slowDiskLine({ diskMonitor: { delay } }: FourLetterWordContext): string {
+  return delay === undefined ? "" : `Disk slow: ${delay}\n`;
 }
 
 export function* connections(context: FourLetterWordContext): Generator<string, void, void> {

@@ -5,6 +5,8 @@ import { supervised } from "./supervised-environment.ts";
 
 /** A disk is stalled while an operation has been pending for this time, or for syncLimit ticks if that is shorter. */
 const DISK_STALL_MS = 2000;
+/** A disk is slow while an operation has been pending for this time. The client's `viewEnsemble` relies on both times. */
+const DISK_SLOW_MS = 250;
 
 export interface DiskMonitorOptions {
   readonly config: ServerConfig;
@@ -50,7 +52,15 @@ export class DiskMonitor {
 
   /** Describes the stall without naming a path, because any client may read it. Undefined if there is no stall. */
   get stall(): string | undefined {
-    if (!this.isStalled) return undefined;
+    return this.isStalled ? this.#longestWaitText : undefined;
+  }
+
+  /** Describes an operation that is late and may become a stall, or already is one. Undefined if there is none. */
+  get delay(): string | undefined {
+    return this.#longestWaitMs >= DISK_SLOW_MS ? this.#longestWaitText : undefined;
+  }
+
+  get #longestWaitText(): string {
     return `a disk operation has been pending for ${Math.round(this.#longestWaitMs / 100) / 10} s`;
   }
 

@@ -42,7 +42,7 @@ export interface ServerStatus {
   /** The last transaction that is both committed and durable on this server. Later log entries may be truncated. */
   readonly lastSafe: Zxid;
   /** Reports whether the disk is stalled. */
-  readonly diskMonitor: Pick<DiskMonitor, "stall" | "limitMs" | "track">;
+  readonly diskMonitor: Pick<DiskMonitor, "stall" | "delay" | "limitMs" | "track">;
   /** Measures the size of the snapshot and log directories. While the disk is stalled, returns the previous result. */
   directorySizes(): Promise<{ dataDirBytes: number; dataLogDirBytes: number }>;
   /** Writes a snapshot. Resolves to null if it was abandoned because the server's role changed. @throws StorageError */

@@ -250,3 +250,32 @@ test("doctor and member list report a stalled disk, whether or not the member st
     assert.match(terminal.errors, /^Server 1: .*Disk stalled: /s);
   }
 });
+
+test("doctor and member list find the stalled disk of an idle member at their first run", onLinux, async (t) => {
+  const start = await createServerStarter(t);
+  const disk = new SlowDisk();
+  let resume = (): void => {};
+  t.after(() => resume());
+  const settings = "syncLimit=60\n";
+  await Promise.all([start(2, settings), start(3, settings)]);
+  await (await connect(hosts[2] as string)).close();
+  const idle = await start(1, settings, { disk });
+  const seed = hosts[2] as string;
+  for (const [command, args] of [
+    ["doctor", [seed]],
+    ["member", ["list", "--server", seed]],
+  ] as const) {
+    await t.test(command, async () => {
+      await (await connect(hosts[0] as string)).close();
+      while (idle.status().diskMonitor.stall !== undefined) await sleep(20);
+      disk.gate = new Promise((resolve) => {
+        resume = resolve;
+      });
+      const terminal = new FakeTerminal();
+      const code = await cliCommand(command)({ args: [...args], terminal });
+      resume();
+      assert.match(terminal.printed + terminal.errors, /a disk operation has been pending/);
+      assert.equal(code, 1);
+    });
+  }
+});
