@@ -32,13 +32,13 @@ export class ElectionBackoff {
     this.#failures = 0;
   }
 
-  /** Waits before the next election, so that a repeatedly refused member does not flood the others with elections. */
-  async wait(): Promise<void> {
+  /** Delays the next election, so that a repeatedly refused member does not flood the others with elections. */
+  schedule(beginElection: () => void): void {
     const pauseMs = this.#failures === 0 ? 0 : Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** this.#failures);
     this.#failures++;
     const delayMs = pauseMs + this.#observerDelayMs;
-    if (delayMs === 0) return;
-    await new Promise<void>((resolve) => this.#options.clock.setTimer(delayMs, resolve, { background: true }));
+    if (delayMs === 0) beginElection();
+    else this.#options.clock.setTimer(delayMs, beginElection, { background: true });
   }
 
   get #observerDelayMs(): number {

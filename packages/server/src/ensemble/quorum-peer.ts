@@ -577,10 +577,12 @@ export class QuorumPeer implements RunningServer {
     this.#unavailableSinceMs ??= this.#options.environment.clock.monotonicMs();
     this.#port.listener.endService("this server has lost its quorum");
     if (successor !== undefined) this.#port.listener.awaitSuccessor();
+    const beginElection = (): void => {
+      if (this.#stopping === null) this.#lookForLeader(successor, term instanceof LeaderTerm);
+    };
+    // A shutdown waits for the cleanup, but not for the backoff, whose timer does not keep the process alive.
     this.#termCleanup = this.#cleanUpTerm(term, end)
-      .then(() => {
-        if (this.#stopping === null) this.#lookForLeader(successor, term instanceof LeaderTerm);
-      })
+      .then(() => this.#backoff.schedule(beginElection))
       .catch((error: Error) =>
         this.#termination.fail("cannot drain the transaction log at the end of the term", error),
       );
@@ -607,7 +609,6 @@ export class QuorumPeer implements RunningServer {
     else if (database.tree.lastProcessedZxid > 0 || repairedInEpoch !== undefined) this.#hasNoTrustedData = false;
     if (this.#hasNoTrustedData || this.#committedLog.last !== database.tree.lastProcessedZxid)
       await this.#loadCommittedLog();
-    if (this.#stopping === null) await this.#backoff.wait();
   }
 
   learnFrom(id: number): string | null {
