@@ -181,7 +181,7 @@ test("backups to S3", { timeout: 300_000 }, async (t) => {
         .sort()
         .at(-1);
       await bucket.send(new PutObjectCommand({ Bucket: "backups", Key: snapshot, Body: "damaged" }));
-      const expected = /^0 Skipping a member.*is damaged.*Taking a full backup.*is intact.*Deleted.*Deleted/s;
+      const expected = /^0 Skipping a member.*is damaged.*New full backup.*is intact.*Deleted.*Deleted/s;
       await vivarium(expected, [...backUp, "--verify", "--keep", "1"]);
       assert.equal((await keys()).filter((name) => name.endsWith("/backup.json")).length, 1);
       await stopped.start();

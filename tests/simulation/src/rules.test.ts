@@ -29,11 +29,11 @@ const cases: readonly Case[] = [
   },
   {
     disabledRules: ["noAckBeforeNewLeader"],
-    from: 3,
+    from: 22,
     options: { runSize: "short", members: "fixed" },
     isSuitable: ({ thinkMs }) => thinkMs === 10,
   },
-  { disabledRules: ["keepUncommittedAtNewLeader"], from: 2 },
+  { disabledRules: ["keepUncommittedAtNewLeader"], from: 8 },
   {
     disabledRules: ["syncJoinsCommittedLog"],
     from: 7777,

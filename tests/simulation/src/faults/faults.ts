@@ -53,7 +53,7 @@ export const FILE_FAULTS = [
 ] as const;
 
 /** Faults that are aimed at one phase or hit all members at once, and what operators do while other faults are active. */
-export const INCIDENTS = [
+const INCIDENTS = [
   /** A server fails right after LEADERINFO, NEWLEADER or TRUNC has been delivered. */
   "aimedFault",
   /** A disk temporarily completes no operation. */

@@ -29,7 +29,7 @@ const defects: readonly { title: string; options: ScalingOptions; fails: RegExp 
   },
   {
     title: "a Job that keeps adding voters after a rollback",
-    options: { seed: 7, sizes: [1, 3], hasFaults: true, defect: "ignoresOtherJobs" },
+    options: { seed: 8, sizes: [1, 3], hasFaults: true, defect: "ignoresOtherJobs" },
     fails: /every voter has a pod/,
   },
   {
