@@ -35,10 +35,17 @@ async function waitForCatchUp(members, port) {
 
 const isQuotaUsage = (path) => path.startsWith("/zookeeper/quota/") && path.endsWith("/zookeeper_stats");
 
+const hasApache = (members) => members.some(({ kind }) => kind === "apache");
+
 async function treeOf({ port }) {
   const tree = await dumpTree(port);
   const config = tree[configPath];
   if (config !== undefined) tree[configPath] = { ...config, stat: {} };
+  return tree;
+}
+
+/** Removes from `tree` what may differ between members when one of them runs Apache ZooKeeper. */
+function eraseKnownDifferences(tree) {
   // A server recounts the usage of a quota when it loads a snapshot. The result can differ from the count that the
   // other servers have kept.
   for (const [path, node] of Object.entries(tree))
@@ -46,7 +53,6 @@ async function treeOf({ port }) {
   // The servers decode these characters differently (`ill-formed-utf8` in docs/reference/compatibility.md).
   for (const entry of Object.values(tree).flatMap(({ acl }) => acl))
     entry.id = entry.id?.replaceAll(/[\u{10000}-\u{10ffff}\ufffd]+/gu, "\ufffd");
-  return tree;
 }
 
 /** Returns the digests that the `hash` command lists, by zxid. */
@@ -75,12 +81,12 @@ async function compareDigests(members, since) {
 const metricOf = (text, name) => new RegExp(`^${name}\\t(.*)$`, "m").exec(text)?.[1];
 
 /** Parses the owners and paths of the ephemeral nodes from `dump`. */
-function ephemeralsOf(text) {
+function ephemeralsOf(text, isMixed) {
   const [, part = ""] = /^Sessions with Ephemerals[^\n]*\n([\s\S]*?)^Connections dump/m.exec(text) ?? [];
   const byOwner = part.split(/^(?=0x)/m).map((entry) => entry.trim().split(/\s+/).sort().join(" "));
   // Apache also lists the sessions whose last ephemeral node was deleted.
   return byOwner
-    .filter((entry) => entry.includes("/"))
+    .filter((entry) => !isMixed || entry.includes("/"))
     .sort()
     .join("\n");
 }
@@ -93,7 +99,7 @@ async function compareSessions(members) {
     const values = mntr.map((text) => metricOf(text, name));
     if (new Set(values).size > 1) problems.push(`${name} of the members: ${values.join(", ")}`);
   }
-  const ephemerals = dumps.map(ephemeralsOf);
+  const ephemerals = dumps.map((text) => ephemeralsOf(text, hasApache(members)));
   for (const [at, text] of ephemerals.entries()) {
     if (text !== ephemerals[0])
       problems.push(`ephemeral nodes of member ${members[at].sid}: ${text}; of the first: ${ephemerals[0]}`);
@@ -124,6 +130,7 @@ export async function compareMembers(ensemble) {
   const since = await waitForCatchUp(members, leader.port);
   const sessions = await compareSessions(members);
   const trees = await Promise.all(members.map(treeOf));
+  if (hasApache(members)) for (const tree of trees) eraseKnownDifferences(tree);
   const differences = trees.flatMap((tree, at) =>
     compareTrees(trees[0], tree).map((line) => `member ${members[at].sid} (${members[at].kind}): ${line}`),
   );
