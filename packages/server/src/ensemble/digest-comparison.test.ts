@@ -88,6 +88,18 @@ for (const [description, options, pick] of victims) {
   });
 }
 
+for (const [description, options, pick] of victims.filter(([about]) => !about.startsWith("the leader"))) {
+  test(`under a leader that runs no comparisons, a later digest closes the alarm of ${description}`, async (t) => {
+    const ensemble = await start(t, { ...options, hidesExtension: true });
+    await sendOneWrongDigest(ensemble);
+    await ensemble.run(3 * INTERVAL_MS);
+    assert.equal(alarmOf(pick(ensemble)), "mismatch");
+    await write(ensemble, "/b");
+    await ensemble.run(3 * INTERVAL_MS);
+    assert.equal(alarmOf(pick(ensemble)), "closed");
+  });
+}
+
 test("one wrong digest from the leader stops no member, and the alarms close", async (t) => {
   const ensemble = await start(t);
   const { leader } = ensemble;

@@ -674,6 +674,7 @@ export class LearnerTerm implements Term {
     this.#observerPort = new ObserverPort({
       ...options,
       hasExtensions: this.#peer.config.extensionsEnabled && this.#hasCapableLeader,
+      hasDigestComparison: hasCapability(this.#machine.leaderExtension, Capability.digestComparison),
       listen,
       peer: this.#peer,
       work: this.#work,

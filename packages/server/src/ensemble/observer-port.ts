@@ -37,6 +37,8 @@ export interface ObserverPortOptions {
   readonly epoch: number;
   /** Whether both this server and its leader offer the protocol extensions. */
   readonly hasExtensions: boolean;
+  /** Whether the leader runs digest comparisons. If it does not, observers must not wait for one. */
+  readonly hasDigestComparison: boolean;
   readonly forwarding: Forwarding;
   readonly sessions: LearnerSessions;
   /** Handles a DIGEST packet from an observer. @throws ProtocolError */
@@ -95,11 +97,11 @@ export class ObserverPort {
   }
 
   #serve(listener: QuorumListener): Service {
-    const { peer, work, epoch } = this.#options;
+    const { peer, work, epoch, hasExtensions, hasDigestComparison } = this.#options;
     const { membership, syncFromDisk, concurrentSyncs } = peer;
     const machine = new ObserverMaster({
       ...machineOptions(peer),
-      capabilities: ownCapabilities(this.#options.hasExtensions),
+      capabilities: ownCapabilities(hasExtensions) & ~(hasDigestComparison ? 0 : Capability.digestComparison),
       epoch,
       membership,
       syncFromDisk,

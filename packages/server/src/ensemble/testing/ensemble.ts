@@ -27,6 +27,8 @@ export interface EnsembleOptions {
   readonly jaas?: string;
   /** The network latency, either constant or per pair of hosts. Default 0. */
   readonly latencyMs?: number | ((from: string, to: string) => number);
+  /** Whether leaders announce no capabilities, as Apache's do. Observer masters still announce theirs. */
+  readonly hidesExtension?: boolean;
   /** The ZAB safety rules to disable, set to false. */
   readonly rules?: Partial<Rules>;
 }
@@ -54,9 +56,8 @@ export class Ensemble {
       const lines = listed.map((id) => [`server.${id}`, `${hostOf(id)}:${QUORUM_PORT}:${ELECTION_PORT}${roleOf(id)}`]);
       return Object.fromEntries(lines) as Settings;
     };
-    this.members = ids.map(
-      (id) => new Member({ id, clock, network: this.network, settings: { ...linesFor(id), ...settings }, jaas, rules }),
-    );
+    const shared = { clock, network: this.network, jaas, rules, hidesExtension: options.hidesExtension };
+    this.members = ids.map((id) => new Member({ ...shared, id, settings: { ...linesFor(id), ...settings } }));
     this.#initialMembers = this.members.slice(0, initialMemberCount);
   }
 

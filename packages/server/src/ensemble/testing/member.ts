@@ -6,6 +6,7 @@ import {
   KillableClock,
   MemoryDisk,
   type MemoryNetwork,
+  type Network,
   SeededRandom,
   type VirtualClock,
 } from "@vivarium/core/runtime";
@@ -37,6 +38,8 @@ export interface MemberOptions {
   /** The settings shared by all members. */
   readonly settings: Settings;
   readonly rules?: Partial<Rules>;
+  /** Whether every leader takes this member for an Apache server, and so announces no capabilities to it. */
+  readonly hidesExtension?: boolean | undefined;
   /** The content of the JAAS file. */
   readonly jaas?: string | undefined;
 }
@@ -54,6 +57,21 @@ export function hostOf(id: number): string {
 /** Returns a server's address in the second network, which is only used if the `server.N` lines list it. */
 export function secondHostOf(id: number): string {
   return `10.1.0.${id}`;
+}
+
+/** Overwrites the marker of Vivarium's extension in everything that is sent to a leader's quorum port. */
+function withoutLearnerExtension(network: Network): Network {
+  return {
+    listen: (options, onConnection) => network.listen(options, onConnection),
+    connect(options) {
+      const connection = network.connect(options);
+      if (options.port !== QUORUM_PORT) return connection;
+      const write = connection.write.bind(connection);
+      connection.write = (bytes) =>
+        write(Buffer.from(Buffer.from(bytes).toString("latin1").replaceAll("VIVA", "NONE"), "latin1"));
+      return connection;
+    },
+  };
 }
 
 /**
@@ -144,12 +162,13 @@ export class Member {
 
   async start(): Promise<void> {
     assert.ok(this.#process === null, `server ${this.id} is already running`);
-    const { clock, network, rules = {} } = this.#options;
+    const { clock, network, rules = {}, hidesExtension } = this.#options;
     const config = await this.#configFrom(this.#effectiveSettings);
+    const host = network.host(this.host, secondHostOf(this.id));
     const serverProcess = {
       clock: new KillableClock(clock),
       network: new KillableNetwork(
-        network.host(this.host, secondHostOf(this.id)),
+        hidesExtension ? withoutLearnerExtension(host) : host,
         (host) => this.dns.get(host) ?? host,
       ),
     };
