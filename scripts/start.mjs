@@ -1,9 +1,9 @@
 // `npm start`: installs, builds, and runs a standalone server on 127.0.0.1:2181 with its data in ./data. The admin
 // server listens on 127.0.0.1:8080 and the console on 127.0.0.1:9998. Arguments after `npm start --` are passed to
 // `vivarium server`.
-import { spawn } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
+import { pathToFileURL } from "node:url";
 import { root, setup } from "./setup.mjs";
 
 setup();
@@ -21,8 +21,7 @@ const settings = [
 const defaults = isQuickStart ? settings.flatMap((setting) => ["--set", setting]) : [];
 
 const command = join(root, "packages", "cli", "bin", "vivarium.js");
-const server = spawn(process.execPath, [command, "server", ...defaults, ...args], { cwd: root, stdio: "inherit" });
-// On Windows, the console sends Ctrl-C to the server too, and forwarding it would kill the server.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1"])
-  process.on(signal, () => process.platform === "win32" || server.kill(signal));
-server.on("exit", (code, signal) => process.exit(code ?? (signal === null ? 1 : 0)));
+// The server runs in this process, so that no signal or exit code has to be passed on.
+process.chdir(root);
+process.argv = [process.execPath, command, "server", ...defaults, ...args];
+await import(pathToFileURL(command).href);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { copyFile, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -72,23 +72,41 @@ for (const { name, args, ready, report = /diagnostic report/ } of cases) {
   });
 }
 
-test("a server stops gracefully when its terminal closes", { ...options, skip: noPseudoTerminal }, async (t) => {
-  const directory = await directoryFor(t);
-  const log = join(directory, "log");
-  const status = join(directory, "status");
-  // The shell outlives the terminal to record the exit code, so the test passes SIGHUP on to the server.
-  const shell = ["sh", "-c", 'trap : HUP; "$@"; echo $? >"$0.new"; mv "$0.new" "$0"', status];
-  const terminal = new PseudoTerminal([...shell, process.execPath, bin, ...server(directory), "--log-file", log], {});
-  t.after(() => terminal.close());
-  await terminal.type("", /serves/);
-  const pid = (await serverPidFor(directory)) ?? assert.fail();
-  terminal.close();
-  await terminal.exitCode;
-  process.kill(pid, "SIGHUP");
-  while (!existsSync(status)) await setTimeout(POLL_INTERVAL_MS, undefined, { signal: t.signal });
-  assert.equal(await readFile(status, "utf8"), "0\n");
-  assert.match(await readFile(log, "utf8"), /stopping +signal=SIGHUP.*stopped/s);
-});
+/** Returns the arguments of `npm start`. It runs from a copy that does not build, because other tests use the build. */
+async function npmStart(directory: string): Promise<string[]> {
+  const root = fileURLToPath(new URL("../../../../", import.meta.url));
+  const [script, config] = [join(directory, "start.mjs"), join(directory, "zoo.cfg")];
+  await copyFile(join(root, "scripts", "start.mjs"), script);
+  await writeFile(join(directory, "setup.mjs"), `export const root = ${JSON.stringify(root)}, setup = () => {};`);
+  await writeFile(config, "");
+  return [script, config, ...server(directory).slice(1)];
+}
+
+for (const [name, command] of [
+  ["a server", (directory: string) => [bin, ...server(directory)]],
+  ["npm start", npmStart],
+] as const) {
+  test(`${name} stops gracefully when its terminal closes`, { ...options, skip: noPseudoTerminal }, async (t) => {
+    const directory = await directoryFor(t);
+    const log = join(directory, "log");
+    const status = join(directory, "status");
+    // The shell outlives the terminal to record the exit code, so the test passes SIGHUP on to the server.
+    const shell = ["sh", "-c", 'trap : HUP; "$@"; echo $? >"$0.new"; mv "$0.new" "$0"', status];
+    const terminal = new PseudoTerminal(
+      [...shell, process.execPath, ...(await command(directory)), "--log-file", log],
+      {},
+    );
+    t.after(() => terminal.close());
+    await terminal.type("", /serves/);
+    const pid = (await serverPidFor(directory)) ?? assert.fail();
+    terminal.close();
+    await terminal.exitCode;
+    process.kill(pid, "SIGHUP");
+    while (!existsSync(status)) await setTimeout(POLL_INTERVAL_MS, undefined, { signal: t.signal });
+    assert.equal(await readFile(status, "utf8"), "0\n");
+    assert.match(await readFile(log, "utf8"), /stopping +signal=SIGHUP.*stopped/s);
+  });
+}
 
 test("an embedded server installs no signal handler", async (t) => {
   const counts = () => SIGNALS.map((signal) => process.listenerCount(signal));

@@ -85,6 +85,9 @@ async function prepare(t: TestContext) {
       ...voters.map((voter) => `server.${voter}=${line(voter)}`),
       ...extra,
     ];
+    // Apache ZooKeeper needs the property, so `migrate --back` asks for it. `doctor` reads only zoo.cfg.
+    const flags = `SERVER_JVMFLAGS=-Djava.security.auth.login.config=${path("jaas.conf")}\n`;
+    await writeFile(join(servers.configFile(id), "..", "java.env"), flags);
     await writeFile(servers.configFile(id), `${settings.join("\n")}\n`);
   };
   const tls = ["--ca", cert, "--cert", cert, "--key", key];

@@ -117,7 +117,9 @@ export async function riskOf(change: Change, view: QueriedEnsemble): Promise<Ris
   const votesAfterwards = (id: number | null) =>
     after.some((member) => member.id === id && member.role === Role.participant);
   const unknown = servers.filter(({ id, state }) => state === "unknown" && votesAfterwards(id)).map(({ id }) => id);
-  const down = new Set([...servers.filter(isDown).map(({ id }) => id), ...unknown]);
+  // A server with a stalled disk serves, but acknowledges no write.
+  const unhealthy = servers.filter((server) => isDown(server) || (server.isServing && server.problem !== null));
+  const down = new Set([...unhealthy.map(({ id }) => id), ...unknown]);
   const votesBefore = votesOf(members, down);
   const votesAfter = votesOf(after, down);
   if (votesAfter.spare >= votesBefore.spare || votesAfter.spare > 0) return undefined;

@@ -16,6 +16,7 @@ import {
   type SystemProperty,
 } from "@vivarium/server/internal/config";
 import { type Environment, systemPropertiesIn, systemPropertiesOf } from "../environment/jvm-flags.ts";
+import { unprefixedSetting } from "./apache-properties.ts";
 
 const MAIN_CLASS = /^org\.apache\.zookeeper\.server\.(?:quorum\.QuorumPeerMain|ZooKeeperServerMain)$/;
 
@@ -66,16 +67,23 @@ export async function lostProperties(
     readonly systemProperties: readonly SystemProperty[];
   },
 ): Promise<LostProperty[]> {
-  // A line with the prefix does not override a property, and may be ignored.
-  const keysInFile = parseProperties(await readFile(next.file, "utf8"))
-    .map(({ key }) => key)
-    .filter((key) => !key.startsWith("zookeeper."));
+  const lines = parseProperties(await readFile(next.file, "utf8")).map(({ key, value }) => ({ name: key, value }));
+  // Apache ignores a line with the prefix, or with an unprefixed property. Such a line does not override a property.
+  const keysInFile = lines
+    .map(({ name }) => name)
+    .filter((key) => !key.startsWith("zookeeper.") && !unprefixedSetting(key));
   const stripPrefix = (name: string) => name.replace(/^zookeeper\./, "");
   const overriddenNames = new Set([...keysInFile, ...next.overrides.map(({ name }) => name)].map(stripPrefix));
-  const known = new Map(next.systemProperties.map(({ name, value }) => [name, value]));
+  const known = new Map(
+    [...lines.filter(({ name }) => unprefixedSetting(name)), ...next.systemProperties].map(({ name, value }) => [
+      name,
+      value.trim(),
+    ]),
+  );
   return [...new Map(running.map((property) => [property.name, property])).values()]
     .filter(
-      ({ name, value }) => hasEffect(name) && !overriddenNames.has(stripPrefix(name)) && known.get(name) !== value,
+      ({ name, value }) =>
+        hasEffect(name) && !overriddenNames.has(stripPrefix(name)) && known.get(name) !== value.trim(),
     )
     .map(({ name, source }) => ({
       message: `Apache's server has -D${name} from ${source}, and the new server would not. Add it to SERVER_JVMFLAGS in java.env beside ${next.file}, or give it with --set.`,

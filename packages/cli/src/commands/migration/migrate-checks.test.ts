@@ -20,6 +20,7 @@ const RESPONSES: Readonly<Record<string, string>> = {
   A: serving("3.9.6-abc"),
   N: serving("3.10.0-abc"),
   V: serving("3.9.5-vivarium-0.1.0"),
+  L: serving("3.9.5-vivarium-0.1.0").replace("0x1", "0x3"),
   6: serving("3.6.4--abc"),
   8: serving("3.8.4-abc"),
   "?": serving("unknown"),
@@ -73,7 +74,7 @@ async function start(t: TestContext) {
       `dataDir=${dataDir}\ntickTime=2000\ninitLimit=10\nsyncLimit=5\nsession.passwords=computed\n${servers.join("")}${lines}`,
     );
   };
-  return { dataDir, file, hosts, arrange };
+  return { dataDir, file, hosts, zk, arrange };
 }
 
 const ALL_CHECKS = "quorum members membership data data-settings settings environment certificates sessions";
@@ -81,6 +82,7 @@ const ignoring = (checks: string) => checks.replace(/\S+/g, "--ignore $&");
 const OLD = /Apache ZooKeeper 3\.\d\.4.* older than 3\.9/;
 const NO_QUORUM = /Without this server, .*--ignore quorum/s;
 const HARMLESS = "jaasLoginRenew=3600000\nforceSync=no\nsyncLimit=5\n4lw.commands.whitelist=srvr,nope\nskipACL=true\n";
+const LARGE_BUFFER = "jute.maxbuffer=4000000\n";
 
 /** A case without a refusal must pass the checks. */
 const cases: readonly (Members & { readonly options?: string; readonly refusal?: RegExp })[] = [
@@ -107,6 +109,11 @@ const cases: readonly (Members & { readonly options?: string; readonly refusal?:
   { members: "AAA", lines: "group.1=1:2:3\nweight.2=3\n" },
   { members: "AAA", lines: "enableEagerACLCheck=true\n", options: "--yes", refusal: /--ignore settings/ },
   { members: "AAA", lines: "enableEagerACLCheck=true\n", options: ignoring("settings") },
+  { members: "AAA", lines: LARGE_BUFFER, refusal: /jute\.maxbuffer: .*ignores.*--ignore settings/s },
+  { members: "VVV", lines: LARGE_BUFFER, options: "--back", refusal: /jute\.maxbuffer: .*ignores/ },
+  { members: "VVV", lines: LARGE_BUFFER, options: "--back --set jute.maxbuffer=4000000" },
+  { members: "VVV", lines: "readonlymode.enabled=true\n", options: "--back", refusal: /readonlymode.*ignores/ },
+  { members: "AAA", lines: "jute.maxbuffer=0xfffff\n" },
 ];
 
 test("migrate stops a server only if each check has passed, or is ignored by name", async (t) => {
@@ -127,6 +134,25 @@ test("migrate stops a server only if each check has passed, or is ignored by nam
       assert.deepEqual([code, await readFile(calls, "utf8")], [refusal === undefined ? 0 : 1, ""], terminal.errors);
       if (members.lines === HARMLESS) assert.match(terminal.printed, /^Note: .*jaasLoginRenew/m);
     });
+  }
+});
+
+test("migrate --back refuses data that exceeds the jute.maxbuffer of Apache ZooKeeper", async (t) => {
+  const { file, zk, arrange } = await start(t);
+  await zk.create("/large", Buffer.alloc(10_000));
+  // The transaction stays in the log.
+  await zk.delete("/large");
+  for (const [members, options, isRefused] of [
+    ["LVV", "--back --set jute.maxbuffer=4096", true],
+    ["LVV", "--back --set jute.maxbuffer=4096 --set jute.maxbuffer.extrasize=8192", false],
+    ["LVV", "--back --set jute.maxbuffer=8192", false],
+    ["LVV", "--back --set jute.maxbuffer=8192 --set jute.maxbuffer.extrasize=0", true],
+  ] as const) {
+    await arrange({ members });
+    const terminal = new FakeTerminal();
+    const args = [file, "--check", "--timeout", "60000", ...options.split(" ")];
+    assert.equal(await cliCommand("migrate")({ args, terminal }), isRefused ? 1 : 0, terminal.errors);
+    if (isRefused) assert.match(terminal.errors, /jute\.maxbuffer.*--ignore data-settings/s);
   }
 });
 
@@ -159,6 +185,8 @@ test("member --yes accepts the loss of fault tolerance, but not the loss of the 
     ["VVV", ["--ignore", "quorum"], /add --yes/],
     ["VV-", ["--yes"], /1 of 2 voters would be serving.*--ignore quorum/],
     ["VV-", ["--ignore", "quorum"], sent],
+    ["VVS", ["--yes"], /1 of 2 voters would be serving.*--ignore quorum/],
+    ["VSV", [], sent],
   ] as const) {
     await arrange({ members });
     const terminal = new FakeTerminal();

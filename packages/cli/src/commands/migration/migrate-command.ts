@@ -1,7 +1,8 @@
+import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { ClientOptions, ServerView } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
-import { formatProblem, isServerProperty, type ServerConfig } from "@vivarium/server/internal/config";
+import { formatProblem, isServerProperty, parseProperties, type ServerConfig } from "@vivarium/server/internal/config";
 import { DataDirectories } from "@vivarium/server/internal/storage";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
@@ -13,6 +14,7 @@ import { systemPropertiesIn } from "../environment/jvm-flags.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
 import { readSettings } from "../server/server-command.ts";
 import { describeFailure } from "../server/start-failure.ts";
+import { blockersFromIgnoredLines, blockersFromRecordSize } from "./apache-properties.ts";
 import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
 import { blockersFromCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
 import { runCommand } from "./run-command.ts";
@@ -129,12 +131,16 @@ async function migrate(
       `No Apache process with ${file} is visible, so its -D options were not compared. Check them yourself.\n`,
     );
   }
+  const lines = parseProperties(await readFile(file, "utf8"));
+  const sources = { file, lines, properties: [...(running ?? []), ...loaded.systemProperties, ...overrides] };
   const blockers = [
     ...blockersOf("environment", [
       ...lost.map(({ message }) => message),
       ...(plan.vivarium === undefined ? [] : blockersFromCommand(plan.vivarium, overrides)),
     ]),
     ...before.blockers,
+    ...blockersOf("settings", blockersFromIgnoredLines(sources)),
+    ...blockersOf("data-settings", isBack ? blockersFromRecordSize(sources, data.largestRecordBytes) : []),
     ...blockersOf(null, startsOwnProcess ? await blockersFromOwner(program, owner) : []),
   ];
   const notes = warnings.filter(({ isSameOnApache }) => isSameOnApache).map(formatProblem);

@@ -20,6 +20,8 @@ export interface VerifiedData {
   readonly zxid: Zxid;
   /** The first transaction with an unresolved digest mismatch, or null if the tree is right. */
   readonly differsAt: Zxid | null;
+  /** The size of the largest node's data in the snapshot, or of the largest transaction after it. */
+  readonly largestRecordBytes: number;
   readonly hasTtlNodes: boolean;
   /** The schemes used in the nodes' ACLs, sorted. */
   readonly aclSchemes: readonly string[];
@@ -56,6 +58,7 @@ export async function verifyData(config: VerifyConfig, through: Zxid): Promise<V
   }
   const tree = snapshot.state;
   const after = snapshot.file.zxid;
+  let largestRecordBytes = largestDataBytes(tree);
   if (through > after) {
     await readTxnLog({
       disk,
@@ -64,13 +67,28 @@ export async function verifyData(config: VerifyConfig, through: Zxid): Promise<V
       through,
       continuity,
       visit(entry) {
+        largestRecordBytes = Math.max(largestRecordBytes, entry.remaining);
         tree.apply(readTxn(entry));
         return true;
       },
     });
   }
   const differsAt = judgeMismatches(tree.digests.mismatchRuns, evidence).unresolved?.zxid ?? null;
-  return { znodes: tree.nodes.size, zxid: tree.lastProcessedZxid, differsAt, ...featuresOf(tree, config) };
+  return {
+    znodes: tree.nodes.size,
+    zxid: tree.lastProcessedZxid,
+    differsAt,
+    largestRecordBytes,
+    ...featuresOf(tree, config),
+  };
+}
+
+function largestDataBytes({ nodes }: DataTree): number {
+  let largest = 0;
+  const root = nodes.findPath("/");
+  for (let id = root; id !== NONE; id = nodes.nextInSubtree(id, root))
+    largest = Math.max(largest, nodes.dataLength(id));
+  return largest;
 }
 
 function featuresOf(tree: DataTree, config: VerifyConfig): Pick<VerifiedData, "hasTtlNodes" | "aclSchemes"> {
