@@ -34,11 +34,20 @@ export const behindLargeTransaction = [
     .flat(),
 ];
 
+/**
+ * The super user can overwrite the membership node. Each server writes the membership back at a time of its own, without
+ * a transaction, so the members then differ in an ensemble of Apache servers too.
+ */
+function overwritesMembership(step) {
+  const operations = (step.calls ?? [step]).flatMap(({ name, fields }) => fields?.ops ?? [{ op: name, ...fields }]);
+  return operations.some(({ op, path }) => op === "setData" && path === "/zookeeper/config");
+}
+
 /** Returns generated steps, without the invalid requests that end a connection before they reach another member. */
 const stepsOf = (seed, ops) =>
-  generate({ seed, ops, isReadable: true }).filter(
-    ({ kind, closes, xid }) => kind !== "bytes" && !closes && xid === undefined,
-  );
+  generate({ seed, ops, isReadable: true })
+    .filter(({ kind, closes, xid }) => kind !== "bytes" && !closes && xid === undefined)
+    .filter((step) => !overwritesMembership(step));
 
 /** One request of each type that can be pipelined. Every client begins with these, because some types are rare. */
 export const oneOfEach = [
