@@ -6,3 +6,4 @@ export { runLeaderKillTest } from "./crash/leader-kills.ts";
 export { runReconfigCrashTest } from "./crash/reconfig-crash.ts";
 export { runCrashTest } from "./crash/standalone-crash.ts";
 export { runFuzzTest, SUBJECTS } from "./fuzz/run-fuzz-test.ts";
+export { runLifeCycleTest } from "./life-cycle/run-life-cycle-test.ts";

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fourLetterWord } from "./four-letter-word.ts";
-import { freePort, ServerProcess } from "./server-process.ts";
+import { freePort, type ServerOptions, ServerProcess } from "./server-process.ts";
 
 export type Settings = Readonly<Record<string, string | number>>;
 
@@ -56,9 +56,10 @@ export class EnsembleProcesses {
     return this.members.map(({ id, process }) => `server ${id}:\n${relevantOutput(process?.output ?? "")}`).join("\n");
   }
 
-  start(member: Member, settings: Settings, limits: { openFiles?: number } = {}): void {
+  start(member: Member, settings: Settings, options: Pick<ServerOptions, "openFiles" | "preload"> = {}): ServerProcess {
     const { dataDir, port, configFile } = member;
-    member.process = new ServerProcess({ dataDir, port, configFile, settings, ...limits });
+    member.process = new ServerProcess({ dataDir, port, configFile, settings, ...options });
+    return member.process;
   }
 
   /** Kills the member with SIGKILL. */

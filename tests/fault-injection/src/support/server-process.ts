@@ -20,7 +20,7 @@ export interface ServerOptions {
   /** zoo.cfg settings and zookeeper.* properties, passed with `--set`. */
   readonly settings?: Readonly<Record<string, string | number>>;
   /** The file descriptor limit (`ulimit -n`). Default: inherited from this process. */
-  readonly openFiles?: number;
+  readonly openFiles?: number | undefined;
   /** A module that is loaded into the process before the server. */
   readonly preload?: URL;
 }
@@ -125,8 +125,8 @@ export class ServerProcess {
     }
   }
 
-  /** Pauses or resumes the process. */
-  signal(signal: "SIGSTOP" | "SIGCONT"): void {
+  /** Sends a signal that does not end the process. */
+  signal(signal: "SIGSTOP" | "SIGCONT" | "SIGUSR2"): void {
     this.#child.kill(signal);
   }
 
