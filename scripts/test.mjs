@@ -72,15 +72,14 @@ if (files.length === 0 || unmatched.length > 0) {
   process.exit(1);
 }
 
-// Poison freed buffers so that use-after-free fails the tests. See docs/internals/memory.md.
-const poison = pathToFileURL(join(root, "scripts", "poison-memory.mjs")).href;
+const preload = pathToFileURL(join(root, "scripts", "test-preload.mjs")).href;
 
 // The tests use only their own CAs. Loading extra CA certificates would add 0.1 s to each of hundreds of processes.
 delete process.env.NODE_EXTRA_CA_CERTS;
 
 const testArgs = [
   "--enable-source-maps",
-  `--import=${poison}`,
+  `--import=${preload}`,
   "--test",
   // Use the spec reporter even without a terminal. It prints the totals and the failures last.
   "--test-reporter=spec",

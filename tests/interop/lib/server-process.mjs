@@ -5,6 +5,7 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { checkServerOutput } from "../../support/dist/handshake-exceptions.js";
 import { fourLetterWord, freePort, until } from "./net.mjs";
 
 /**
@@ -78,6 +79,7 @@ export class ServerProcess {
       stream.setEncoding("utf8").on("data", (text) => {
         this.#output = (this.#output + text).slice(-200_000);
         if (this.#awaitedLine !== undefined && this.#output.includes(this.#awaitedLine)) this.#awaitedLine = undefined;
+        checkServerOutput(text);
         if (inheritOutput) process.stderr.write(text);
       });
     }

@@ -2,6 +2,7 @@ import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { checkServerOutput } from "@vivarium/test-support";
 import { AgentClient } from "./agent-client.ts";
 import type { Pod } from "./checks.ts";
 import type { Cluster, RunOptions } from "./cluster.ts";
@@ -165,7 +166,10 @@ export class Namespace {
       if (containerID === undefined || this.#followedContainers.has(containerID)) continue;
       this.#followedContainers.add(containerID);
       const logs = this.#spawn("logs", "--follow", "--timestamps", metadata.name, "--container", name);
-      createInterface({ input: logs.stdout }).on("line", (line) => this.log(metadata.name, line));
+      createInterface({ input: logs.stdout }).on("line", (line) => {
+        checkServerOutput(line);
+        this.log(metadata.name, line);
+      });
       logs.stderr.resume();
     }
   }

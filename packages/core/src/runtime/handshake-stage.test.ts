@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Handshake } from "./handshake.ts";
+import { InvariantError, invariant } from "../base/index.ts";
+import { continueHandshake, continueHandshakeAfter, handshakeExceptions } from "./confined-handshake.ts";
+import { type Handshake, handOver } from "./handshake.ts";
 import { DEFAULT_HANDSHAKE_LIMITS, type HandshakeLimits, HandshakeStage } from "./handshake-stage.ts";
 import { collectLogs, LogThrottle } from "./log/index.ts";
 import { MemoryNetwork } from "./memory-network.ts";
@@ -23,18 +25,21 @@ function exchange(connection: Connection, onReady: () => void): void {
   connection.write(Uint8Array.of(7));
   connection.onData = (chunk) => {
     if (chunk[0] !== 7) return connection.destroy(new Error(`unexpected byte ${chunk[0]}`));
-    onReady();
-    if (chunk.length > 1) connection.onData(chunk.subarray(1));
+    handOver(connection, onReady, { bytes: chunk.subarray(1) });
   };
 }
 
-async function setUp(overrides: Partial<HandshakeLimits> = {}, onReady?: (connection: Connection) => void) {
+async function setUp(
+  overrides: Partial<HandshakeLimits> = {},
+  onReady?: (connection: Connection) => void,
+  handshake = oneByteHandshake,
+) {
   const clock = new VirtualClock();
   const network = new MemoryNetwork({ clock });
   const { logger, records } = collectLogs();
   const metrics = { handshakesFailed: 0, handshakesRefused: 0 };
   const stage = new HandshakeStage({
-    handshake: oneByteHandshake,
+    handshake,
     limits: { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 3, handshakeTimeoutMs: 5000, ...overrides },
     clock,
     log: new LogThrottle({ logger, clock }),
@@ -62,7 +67,7 @@ async function setUp(overrides: Partial<HandshakeLimits> = {}, onReady?: (connec
     return end;
   };
   const problems = () => records.map(({ fields }) => fields?.["problem"]);
-  return { clock, network, stage, metrics, accepted, connect, problems };
+  return { clock, network, stage, metrics, accepted, connect, problems, records };
 }
 
 test("data after the handshake is delivered, even in the same chunk", async () => {
@@ -137,10 +142,113 @@ test("one address cannot exceed maxHandshakesPerAddress", async () => {
 test("a connection that its owner refuses after the handshake does not count as a failed handshake", async () => {
   const { clock, connect, metrics, problems } = await setUp({}, (connection) => connection.destroy());
   const client = await connect("10.0.0.9");
-  client.connection.write(Uint8Array.of(7));
+  client.connection.write(Uint8Array.of(7, 7, 8));
   await clock.run(0);
   assert.notEqual(client.error, undefined);
   assert.deepEqual([metrics.handshakesFailed, problems()], [0, []]);
+});
+
+test("leftover bytes are not delivered to an owner that has closed the connection", async () => {
+  const { clock, connect } = await setUp({}, (connection) => {
+    connection.onData = () => assert.fail("the connection is closed");
+    connection.destroy();
+  });
+  (await connect("10.0.0.9")).connection.write(Uint8Array.of(7, 1));
+  await clock.run(0);
+});
+
+/** A handshake that runs `step` for each chunk. */
+function onEachChunk(step: (connection: Connection, onReady: () => void) => void): Handshake["accept"] {
+  return (connection, onReady) => {
+    connection.onData = () => step(connection, onReady);
+  };
+}
+
+const later = (step: () => void) => void Promise.resolve().then(step);
+
+/** The places in a handshake from which `fail` can be called. */
+const positions: [string, (fail: () => void) => Handshake["accept"]][] = [
+  ["at its start", (fail) => fail],
+  ["on data", (fail) => onEachChunk(fail)],
+  ["at the end of the stream", (fail) => (connection) => void Object.assign(connection, { onEnd: fail })],
+  ["on close", (fail) => (connection) => void Object.assign(connection, { onClose: fail })],
+  ["after a promise", (fail) => (connection) => continueHandshakeAfter(connection, Promise.resolve(), fail)],
+  [
+    "in a promise",
+    (fail) => (connection) => continueHandshakeAfter(connection, Promise.resolve().then(fail), () => {}),
+  ],
+  ["after it has called onReady", (fail) => onEachChunk((_connection, onReady) => [onReady(), fail()])],
+];
+
+const throwBug = (): void => {
+  throw new RangeError("a bug");
+};
+
+for (const [position, handshakeWith] of [
+  ...positions,
+  ["in a queued step", (fail) => onEachChunk((connection) => later(() => continueHandshake(connection, fail)))],
+] satisfies typeof positions) {
+  test(`an exception in a handshake ${position} is logged, counted, and closes the connection`, async (t) => {
+    t.after(() => void Object.assign(handshakeExceptions, { count: 0 }));
+    const handshake = { ...oneByteHandshake, accept: handshakeWith(throwBug) };
+    const { clock, stage, accepted, connect, records } = await setUp({}, undefined, handshake);
+    const client = await connect("10.0.0.9");
+    client.connection.write(Uint8Array.of(7));
+    if (/end|close/.test(position)) client.connection.end();
+    await clock.run(1);
+    assert.notEqual(client.error, undefined);
+    assert.deepEqual([handshakeExceptions.count, accepted.length, stage.size], [1, 0, 0]);
+    const errors = records.filter(({ level }) => level === "error").map(({ fields }) => String(fields["error"]));
+    assert.deepEqual(errors, ["RangeError: a bug"]);
+  });
+}
+
+for (const [position, handshakeWith] of positions) {
+  test(`a failed invariant in a handshake ${position} is not confined`, async () => {
+    const handshake = { ...oneByteHandshake, accept: handshakeWith(() => invariant(false, "it holds")) };
+    const { clock, connect } = await setUp({}, undefined, handshake);
+    await assert.rejects(async () => {
+      const { connection } = await connect("10.0.0.9");
+      connection.write(Uint8Array.of(7));
+      if (/end|close/.test(position)) connection.end();
+      await clock.run(1);
+    }, InvariantError);
+    assert.equal(handshakeExceptions.count, 0);
+  });
+}
+
+const afterPromise = onEachChunk((connection, onReady) =>
+  continueHandshakeAfter(connection, Promise.resolve(), () =>
+    handOver(connection, onReady, { bytes: Uint8Array.of(1) }),
+  ),
+);
+
+for (const [about, accept] of [
+  ["a handshake", oneByteHandshake.accept],
+  ["an asynchronous handshake", afterPromise],
+] as const) {
+  for (const [position, onReady] of [
+    ["in onReady", throwBug],
+    ["on the leftover bytes", (connection: Connection) => void Object.assign(connection, { onData: throwBug })],
+  ] as const) {
+    test(`an exception ${position} after ${about} is not confined`, async () => {
+      const { clock, connect } = await setUp({}, onReady, { ...oneByteHandshake, accept });
+      (await connect("10.0.0.9")).connection.write(Uint8Array.of(7, 1));
+      await assert.rejects(clock.run(1), /a bug/);
+      assert.equal(handshakeExceptions.count, 0);
+    });
+  }
+}
+
+test("a connection that closes while its handshake waits never reaches its owner", async () => {
+  const accept: Handshake["accept"] = (connection, onReady) => {
+    continueHandshakeAfter(connection, Promise.resolve(), onReady);
+    connection.destroy();
+  };
+  const { clock, accepted, connect } = await setUp({}, undefined, { ...oneByteHandshake, accept });
+  await connect("10.0.0.9");
+  await clock.run(1);
+  assert.equal(accepted.length, 0);
 });
 
 test("close aborts the handshakes in progress without logging", async () => {

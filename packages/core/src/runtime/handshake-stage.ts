@@ -1,4 +1,5 @@
 import type { Clock, Timer } from "./clock.ts";
+import { reportHandshakeException, runConfinedHandshake } from "./confined-handshake.ts";
 import { FairPool } from "./fair-pool.ts";
 import type { Handshake } from "./handshake.ts";
 import type { LogThrottle } from "./log/index.ts";
@@ -56,6 +57,8 @@ interface PendingHandshake {
  * At the limit, it evicts a handshake that has taken too long, or else one from an address that holds more than its
  * share (see {@link FairPool}). Otherwise it refuses the new connection, so that a burst of reconnects is served in
  * order.
+ *
+ * An exception in a handshake closes only its connection; see {@link runConfinedHandshake}.
  */
 export class HandshakeStage implements Handshake {
   readonly #options: HandshakeStageOptions;
@@ -88,7 +91,8 @@ export class HandshakeStage implements Handshake {
       this.#end(connection);
       this.#recordFailure({ remoteAddress: peer }, error && problemOf(error));
     };
-    handshake.accept(connection, () => {
+    const start = (confined: Connection, onDone: () => void) => handshake.accept(confined, onDone);
+    this.#run(connection, start, () => {
       isFinished = true;
       this.#end(connection);
       // The owner may refuse the connection without installing callbacks, which is not a failed handshake.
@@ -102,7 +106,8 @@ export class HandshakeStage implements Handshake {
     const { handshake } = this.#options;
     let timer: Timer | null = null;
     let isReady = false;
-    handshake.dial(connection, host, () => {
+    const start = (confined: Connection, onDone: () => void) => handshake.dial(confined, host, onDone);
+    this.#run(connection, start, () => {
       isReady = true;
       timer?.cancel();
       onReady();
@@ -120,6 +125,12 @@ export class HandshakeStage implements Handshake {
     }
     this.#pending.clear();
     this.#perAddress.clear();
+  }
+
+  #run(connection: Connection, start: Handshake["accept"], onReady: () => void): void {
+    const { clock, log } = this.#options;
+    const onException = (error: Error) => reportHandshakeException(log, connection.remoteAddress, error);
+    runConfinedHandshake(connection, { clock, start, onReady, onException });
   }
 
   #startTimeout(connection: Connection): Timer {

@@ -8,10 +8,9 @@ import type { Connection } from "./network.ts";
 
 /**
  * A way to set up a connection. It calls `onReady`, possibly synchronously, when the protocol can start. `onReady` must
- * install the connection's callbacks, because protocol data that has already arrived is passed to `onData` right after
- * it.
+ * install the connection's callbacks or close it. A handshake that has read beyond its end calls {@link handOver}.
  *
- * On failure, the handshake destroys the connection with an error. It never sets `onClose`.
+ * On failure, the handshake destroys the connection with an error.
  */
 export interface Handshake {
   accept(connection: Connection, onReady: () => void): void;
@@ -21,6 +20,24 @@ export interface Handshake {
    * @param host the name or address that was connected to, which the peer's identity may have to match
    */
   dial(connection: Connection, host: string, onReady: () => void): void;
+}
+
+/** What a handshake has received beyond its own end. */
+export interface Leftover {
+  readonly bytes: Uint8Array;
+  /** Whether the peer has ended the stream after these bytes. Default false. */
+  readonly hasEnded?: boolean;
+}
+
+/**
+ * Passes a connection to its next owner: calls `onReady`, and then delivers the leftover to the callbacks that it has
+ * installed. If `onReady` closes the connection, nothing is delivered.
+ */
+export function handOver(connection: Connection, onReady: () => void, { bytes, hasEnded = false }: Leftover): void {
+  connection.onData = () => {};
+  onReady();
+  if (bytes.length > 0 && !connection.isClosed) connection.onData(bytes);
+  if (hasEnded && !connection.isClosed) connection.onEnd();
 }
 
 /** No handshake: the protocol starts immediately. */

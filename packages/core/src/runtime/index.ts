@@ -13,6 +13,15 @@ export {
   splitMemory,
 } from "../base/index.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
+export {
+  continueHandshake,
+  continueHandshakeAfter,
+  HANDSHAKE_EXCEPTION_MESSAGE,
+  handshakeExceptions,
+  reportHandshakeException,
+  runConfinedHandshake,
+} from "./confined-handshake.ts";
+export { ConnectionWrapper } from "./connection-wrapper.ts";
 export { type CpuTimes, cpuLimitCores, readCpuTimes, threadBusyMs } from "./cpu-gauge.ts";
 export { currentUser } from "./current-user.ts";
 export {
@@ -29,7 +38,7 @@ export { FairPool, IDLE_CONNECTION_MS } from "./fair-pool.ts";
 export { maxOpenFiles } from "./file-descriptors.ts";
 export { FileMode, replaceFile } from "./file-modes.ts";
 export { freeMemory } from "./free-memory.ts";
-export { type Handshake, type Handshakes, plainHandshake, plainHandshakes } from "./handshake.ts";
+export { type Handshake, type Handshakes, handOver, plainHandshake, plainHandshakes } from "./handshake.ts";
 export {
   DEFAULT_HANDSHAKE_LIMITS,
   type HandshakeLimits,

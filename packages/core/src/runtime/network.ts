@@ -57,9 +57,11 @@ export interface Connection {
   /** Whether `bufferedBytes` wait for an I/O thread, and not for the peer to read. */
   readonly isOutputInTransit?: boolean;
   /** The TLS version and peer certificate. Set by the connection's TLS handshake, if it had one. */
-  security?: Security;
+  security?: Security | undefined;
   /** True if the remote address did not come from resolving the peer's host name, so it does not identify the peer. */
   bypassesDns?: boolean;
+  /** True once the connection has been destroyed or has failed, which can be before `onClose` is called. */
+  readonly isClosed?: boolean;
   /** True if the peer is in this process and enforces its own limits. */
   readonly isInProcess?: boolean;
 

@@ -343,6 +343,10 @@ class NodeConnection implements Connection {
     this.localPort = socket.localPort ?? 0;
   }
 
+  get isClosed(): boolean {
+    return this.#socket?.destroyed ?? this.#isDestroyed;
+  }
+
   /**
    * The number of written bytes that are still buffered. A TLS socket lowers `writableLength` asynchronously, and emits
    * "drain" only if `write` returned false. So for TLS this is 0 unless a "drain" event will follow.

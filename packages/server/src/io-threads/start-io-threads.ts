@@ -5,8 +5,10 @@ import {
   type Handshakes,
   type Logger,
   type LogRecord,
+  LogThrottle,
   logLevels,
   plainHandshake,
+  reportHandshakeException,
   silentLogger,
   ThreadedNetwork,
   threadHandshake,
@@ -40,6 +42,7 @@ export async function startIoThreads(options: {
     (await openHandshakes({ config: tls, clock, logger: silentLogger })).close();
   }
   const count = supportedThreadCount(config.ioThreads, logger);
+  const log = new LogThrottle({ logger, clock });
   const logLevel = logLevels.findLast((level) => logger.enabled(level)) ?? "error";
   let reportFailure: (error: Error) => void = () => {};
   const failure = new Promise<Error>((resolve) => {
@@ -50,6 +53,7 @@ export async function startIoThreads(options: {
     entry: IO_THREAD_ENTRY,
     data: { tls, useNodeInternals: config.useNodeInternals, logLevel } satisfies IoThreadOptions,
     onFatal: (error) => reportFailure(error),
+    onHandshakeException: (peer, error) => reportHandshakeException(log, peer, error),
     onMessage: (record) => {
       const { level, message, fields } = record as LogRecord;
       logger[level](message, fields);

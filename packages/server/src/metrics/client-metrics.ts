@@ -1,4 +1,5 @@
 /** Metrics for client connections, sessions and packets. */
+import { handshakeExceptions } from "@vivarium/core/runtime";
 import { counter, fraction, gauge, type MetricDefinition, summary } from "./metric.ts";
 
 export const connectionMetrics: readonly MetricDefinition[] = [
@@ -85,6 +86,12 @@ export const connectionMetrics: readonly MetricDefinition[] = [
     "connections",
     "Connections refused by the limit on handshakes.",
     "handshakesRefused",
+  ),
+  counter(
+    "handshake_exceptions",
+    "connections",
+    "Connections on any port that were closed after an internal error in their handshake. Each one is a bug.",
+    () => handshakeExceptions.count,
   ),
   gauge(
     "non_mtls_remote_conn_count",

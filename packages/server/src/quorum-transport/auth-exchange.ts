@@ -1,5 +1,5 @@
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
-import type { Connection } from "@vivarium/core/runtime";
+import { type Connection, handOver } from "@vivarium/core/runtime";
 import { SaslError } from "@vivarium/core/sasl";
 import { ByteQueue } from "./byte-queue.ts";
 
@@ -38,16 +38,18 @@ export abstract class AuthExchange {
   /** Called once when the exchange ends, on success or failure. */
   protected abstract dispose(): void;
 
-  /** Ends the exchange and passes the connection to the protocol. */
-  protected handOver(): void {
+  /**
+   * Ends the exchange and passes the connection to the protocol.
+   * @param hasEnded whether the peer has closed its side already
+   */
+  protected complete({ hasEnded = false } = {}): void {
     if (this.#isFinished) return;
     const { connection } = this;
     const { bytes, offset, end } = this.#queue.reader;
     const rest = Uint8Array.prototype.slice.call(bytes, offset, end);
     this.#end();
     Object.assign(connection, this.#previousCallbacks);
-    this.#onReady();
-    if (rest.length > 0) connection.onData(rest);
+    handOver(connection, this.#onReady, { bytes: rest, hasEnded });
   }
 
   /** The packet to send before closing the connection on failure, if any. */

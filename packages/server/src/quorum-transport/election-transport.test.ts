@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeElectionGreeting, type Member } from "@vivarium/core/protocol";
-import type { Network } from "@vivarium/core/runtime";
+import { DEFAULT_HANDSHAKE_LIMITS, HandshakeStage, handshakeExceptions, type Network } from "@vivarium/core/runtime";
 import { ElectionTransport, type ElectionTransportOptions } from "./election-transport.ts";
 import { capturedElections, concatBytes, sentBy, splitIntoChunks } from "./testing/capture.ts";
 import { ELECTION_PORT, hostOf, member, type RawEndpoint, TransportFixture } from "./testing/transport-fixture.ts";
@@ -584,4 +584,49 @@ test("a closed transport does not send, receive or dial", async () => {
   assert.deepEqual(server1.received, ["3: before"]);
   assert.deepEqual(server3.received, []);
   assert.equal(server3.transport.isConnected(1), false);
+});
+
+test("a greeting that is followed by a login is refused once when too many logins are in progress", async () => {
+  const fixture = new ElectionFixture();
+  const { clock, log } = fixture;
+  const stalled = { accept: () => {}, dial: () => {} };
+  const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 1 };
+  await fixture.start(1, { login: new HandshakeStage({ handshake: stalled, limits, clock, log }) });
+  const peers = [2, 3].map((id) => {
+    const peer = fixture.dial(hostOf(2), 1, ELECTION_PORT);
+    peer.connection.write(concatBytes([greeting(id), payload("a login")]));
+    return peer;
+  });
+  await fixture.settle();
+  assert.deepEqual(
+    peers.map(({ isClosed }) => isClosed),
+    [false, true],
+  );
+  assert.deepEqual(fixture.problems, ["1 handshakes are already in progress"]);
+});
+
+test("an exception while a greeting is read closes only that connection", async (t) => {
+  t.after(() => void Object.assign(handshakeExceptions, { count: 0 }));
+  const fixture = new ElectionFixture();
+  const host = fixture.network.host(hostOf(1));
+  const network: Network = {
+    connect: (options) => host.connect(options),
+    listen: (options, onConnection) =>
+      host.listen(options, (connection) => {
+        onConnection(connection);
+        if (connection.remoteAddress === hostOf(2)) connection.onData(null as unknown as Uint8Array);
+      }),
+  };
+  const { received } = await fixture.start(1, { network });
+  const failed = fixture.dial(hostOf(2), 1, ELECTION_PORT);
+  fixture.dial(hostOf(3), 1, ELECTION_PORT).connection.write(concatBytes([greeting(3), framed("vote")]));
+  await fixture.settle();
+  assert.deepEqual([failed.isClosed, handshakeExceptions.count, received], [true, 1, ["3: vote"]]);
+});
+
+test("an exception caused by a message that arrives with the greeting is not confined", async () => {
+  const fixture = new ElectionFixture();
+  await fixture.start(1, { onMessage: () => assert.fail("a bug in the election") });
+  fixture.dial(hostOf(3), 1, ELECTION_PORT).connection.write(concatBytes([greeting(3), framed("vote")]));
+  await assert.rejects(fixture.settle(), /a bug in the election/);
 });

@@ -450,10 +450,10 @@ export class ElectionTransport {
       connection,
       clock,
       timeoutMs: greetingTimeoutMs,
-      onGreeting: (greeting, rest) => {
+      log: this.#options.log,
+      onGreeting: (greeting) => {
         this.#greetings.delete(awaitedGreeting);
         login.accept(connection, () => this.#onGreeting(connection, greeting));
-        if (rest.length > 0) connection.onData(rest);
       },
       onFail: (problem) => {
         this.#greetings.delete(awaitedGreeting);

@@ -1,5 +1,11 @@
 import type { Clock, LogThrottle } from "@vivarium/core/runtime";
-import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, maxOpenFiles } from "@vivarium/core/runtime";
+import {
+  DEFAULT_HANDSHAKE_LIMITS,
+  type Handshake,
+  HandshakeStage,
+  handOver,
+  maxOpenFiles,
+} from "@vivarium/core/runtime";
 
 /**
  * Connections that have not sent protocol data yet may use this fraction of all file descriptors, but at least
@@ -64,10 +70,8 @@ export function awaitFirstBytes(handshake: Handshake): Handshake {
     accept: (connection, onReady) =>
       handshake.accept(connection, () => {
         connection.onData = (chunk) => {
-          connection.onData = () => {};
           if (isTls(chunk)) return connection.destroy(new Error(TLS_REFUSED));
-          onReady();
-          connection.onData(chunk);
+          handOver(connection, onReady, { bytes: chunk });
         };
       }),
     dial: (connection, host, onReady) => handshake.dial(connection, host, onReady),

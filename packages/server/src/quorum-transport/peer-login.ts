@@ -6,7 +6,15 @@ import {
   QuorumAuthStatus,
   readQuorumAuth,
 } from "@vivarium/core/protocol";
-import type { Clock, Connection, Handshake, Random, Timer } from "@vivarium/core/runtime";
+import {
+  type Clock,
+  type Connection,
+  continueHandshake,
+  continueHandshakeAfter,
+  type Handshake,
+  type Random,
+  type Timer,
+} from "@vivarium/core/runtime";
 import {
   DigestMd5Client,
   FIPS_MODE_ADVICE,
@@ -140,7 +148,7 @@ class AcceptedLogin extends AuthExchange {
     super(connection, onReady);
     this.#loginOptions = loginOptions;
     const admitUnauthenticated = (): void => {
-      if (this.#login === undefined) this.handOver();
+      if (this.#login === undefined) continueHandshake(connection, () => this.complete());
     };
     this.#timer = loginOptions.optionalAuthClock?.setTimer(OPTIONAL_AUTH_WAIT_MS, admitUnauthenticated, {
       background: true,
@@ -152,7 +160,7 @@ class AcceptedLogin extends AuthExchange {
     if (isLogin === undefined) return false;
     if (!isLogin) {
       if (this.#loginOptions.optionalAuthClock === null) throw new SaslError(NO_LOGIN);
-      this.handOver();
+      this.complete();
       return false;
     }
     const packet = readQuorumAuth(reader, MAX_TOKEN_BYTES);
@@ -168,7 +176,7 @@ class AcceptedLogin extends AuthExchange {
     if (user !== undefined) this.#loginOptions.check(user);
     const status = user === undefined ? QuorumAuthStatus.inProgress : QuorumAuthStatus.success;
     this.connection.write(encodeQuorumAuth({ status, token: response }));
-    if (user !== undefined) this.handOver();
+    if (user !== undefined) this.complete();
   }
 
   protected override refusal(): Uint8Array {
@@ -181,8 +189,7 @@ class AcceptedLogin extends AuthExchange {
    */
   protected ended(): void {
     if (this.#loginOptions.optionalAuthClock !== null && this.#login === undefined) {
-      this.handOver();
-      this.connection.onEnd();
+      this.complete({ hasEnded: true });
     } else this.fail(new SaslError(`${NO_LOGIN}. ${FIPS_MODE_ADVICE}`));
   }
 
@@ -219,24 +226,29 @@ class DialledLogin extends AuthExchange {
   /** Responds asynchronously, because Kerberos may have to contact the KDC. */
   #handleToken(packet: QuorumAuthPacket): void {
     this.#isResponding = true;
-    this.#respond(packet).then(
-      () => {
-        this.#isResponding = false;
-        this.processInput();
-      },
-      (error: Error) => this.fail(error),
-    );
+    const outcome = this.#responseTo(packet).catch((error: unknown) => {
+      if (error instanceof SaslError) return error;
+      throw error;
+    });
+    continueHandshakeAfter(this.connection, outcome, (response) => {
+      if (response instanceof SaslError) return this.fail(response);
+      if (response === null) return this.complete();
+      this.connection.write(encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token: response }));
+      this.#isResponding = false;
+      this.processInput();
+    });
   }
 
-  async #respond({ status, token }: QuorumAuthPacket): Promise<void> {
+  /** Resolves with the next token to send, or with null if the login is complete. @throws SaslError */
+  async #responseTo({ status, token }: QuorumAuthPacket): Promise<Uint8Array | null> {
     const login = this.#login;
     if (status === QuorumAuthStatus.error)
       throw this.#refusalError("the peer refuses this server's SASL authentication");
     const response = login.isComplete ? null : await login.respond(token ?? EMPTY_TOKEN);
-    if (response === null && login.isComplete) return this.handOver();
+    if (response === null && login.isComplete) return null;
     if (response === null || status === QuorumAuthStatus.success)
       throw new SaslError("the peer ended the SASL exchange before it was complete");
-    this.connection.write(encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token: response }));
+    return response;
   }
 
   protected ended(): void {

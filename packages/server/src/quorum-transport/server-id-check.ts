@@ -2,6 +2,7 @@ import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { type Member, QuorumPacketType, readElectionGreeting } from "@vivarium/core/protocol";
 import {
   type Connection,
+  continueHandshakeAfter,
   type Handshake,
   isWildcardAddress,
   type LogThrottle,
@@ -87,13 +88,13 @@ class ServerIdVerification extends AuthExchange {
     const { offset } = reader;
     const serverId = ID_READERS[this.#options.port](reader);
     reader.offset = offset;
-    if (serverId !== undefined) void this.#verify(serverId);
+    if (serverId !== undefined) this.#verify(serverId);
     return false;
   }
 
-  async #verify(serverId: number): Promise<void> {
+  #verify(serverId: number): void {
     const { connection } = this;
-    const { ownId, members, allowsUnlisted, verifyServer, log } = this.#options;
+    const { ownId, members, allowsUnlisted, verifyServer } = this.#options;
     this.#isVerifying = true;
     connection.pause();
     if (serverId === ownId) {
@@ -106,18 +107,20 @@ class ServerIdVerification extends AuthExchange {
       const problem = `server ${serverId} is not in the membership with a host, and ssl.quorum.allowUnlistedServers is false`;
       return this.fail(new Error(problem));
     }
-    const problem = await verifyServer(hosts);
-    if (problem !== null) return this.fail(new Error(`it claims to be server ${serverId}, but ${problem}`));
-    if (hosts.length === 0) {
-      const fields = { serverId, peer: connection.remoteAddress, subject: connection.security?.certificate?.subject };
-      log.warn(
-        "accepted a server that is not in the membership; ssl.quorum.allowUnlistedServers=false refuses it",
-        fields,
-      );
-    }
-    connection.resume();
-    this.handOver();
-    if (this.#hasEnded) connection.onEnd();
+    continueHandshakeAfter(connection, verifyServer(hosts), (problem) => {
+      if (problem !== null) return this.fail(new Error(`it claims to be server ${serverId}, but ${problem}`));
+      if (hosts.length === 0) this.#warnOfUnlisted(serverId);
+      connection.resume();
+      this.complete({ hasEnded: this.#hasEnded });
+    });
+  }
+
+  #warnOfUnlisted(serverId: number): void {
+    const { remoteAddress: peer, security } = this.connection;
+    this.#options.log.warn(
+      "accepted a server that is not in the membership; ssl.quorum.allowUnlistedServers=false refuses it",
+      { serverId, peer, subject: security?.certificate?.subject },
+    );
   }
 
   /**

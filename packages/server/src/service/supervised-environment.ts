@@ -1,14 +1,12 @@
-import { Fifo, invariant } from "@vivarium/core/base";
+import { Fifo } from "@vivarium/core/base";
 import {
   type Clock,
   type Connection,
+  ConnectionWrapper,
   type ConnectOptions,
   type Listener,
   type ListenOptions,
   type Network,
-  type Security,
-  type StartTls,
-  startTls,
   type Timer,
   type TimerOptions,
 } from "@vivarium/core/runtime";
@@ -100,25 +98,10 @@ class SupervisedNetwork implements Network {
   }
 }
 
-const noop = (): void => {};
-
-class SupervisedConnection implements Connection {
-  onConnect: () => void = noop;
-  onData: (chunk: Uint8Array) => void = noop;
-  onDrain: () => void = noop;
-  onEnd: () => void = () => this.end();
-  onClose: (error: Error | null) => void = noop;
-  declare security?: Security;
-  readonly #connection: Connection;
-
+class SupervisedConnection extends ConnectionWrapper {
   constructor(connection: Connection, onFault: OnFault) {
-    this.#connection = connection;
-    if (connection.security !== undefined) this.security = connection.security;
-    connection.onConnect = supervised(() => {
-      // A handshake in an I/O thread records its result on the wrapped connection.
-      if (connection.security !== undefined) this.security = connection.security;
-      this.onConnect();
-    }, onFault) as () => void;
+    super(connection);
+    connection.onConnect = supervised(() => this.onConnect(), onFault) as () => void;
     // Without `supervised`, because each closure is a CPU cache miss per request when there are many connections.
     connection.onData = (chunk) => {
       try {
@@ -130,66 +113,5 @@ class SupervisedConnection implements Connection {
     connection.onDrain = supervised(() => this.onDrain(), onFault) as () => void;
     connection.onEnd = supervised(() => this.onEnd(), onFault) as () => void;
     connection.onClose = supervised((error) => this.onClose(error), onFault);
-  }
-
-  get isInProcess(): boolean {
-    return this.#connection.isInProcess === true;
-  }
-
-  get remoteAddress(): string {
-    return this.#connection.remoteAddress;
-  }
-
-  get remotePort(): number {
-    return this.#connection.remotePort;
-  }
-
-  get localAddress(): string {
-    return this.#connection.localAddress;
-  }
-
-  get localPort(): number {
-    return this.#connection.localPort;
-  }
-
-  get bufferedBytes(): number {
-    return this.#connection.bufferedBytes;
-  }
-
-  get heldBytes(): number {
-    return this.#connection.heldBytes ?? 0;
-  }
-
-  get isOutputInTransit(): boolean {
-    return this.#connection.isOutputInTransit === true;
-  }
-
-  write(bytes: Uint8Array): boolean {
-    return this.#connection.write(bytes);
-  }
-
-  pause(): void {
-    this.#connection.pause();
-  }
-
-  resume(): void {
-    this.#connection.resume();
-  }
-
-  startTls(start: StartTls): void {
-    startTls(this.#connection, start);
-  }
-
-  startHandshake(name: string): void {
-    invariant(this.#connection.startHandshake !== undefined, "only an I/O thread's connection has named handshakes");
-    this.#connection.startHandshake(name);
-  }
-
-  end(): void {
-    this.#connection.end();
-  }
-
-  destroy(reason?: Error): void {
-    this.#connection.destroy(reason);
   }
 }

@@ -4,10 +4,10 @@ import { createServer } from "node:http";
 import { type AddressInfo, connect as connectPlainly, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect } from "node:tls";
-import { collectLogs, NodeClock } from "@vivarium/core/runtime";
+import { collectLogs, handshakeExceptions, NodeClock } from "@vivarium/core/runtime";
 import { Https, type HttpsOptions } from "./https.ts";
 import { OcspResponder } from "./testing/ocsp-responder.ts";
-import { clientSettings, configOf, echoFrom, type Settings } from "./testing/secure-port.ts";
+import { breakNextVerification, clientSettings, configOf, echoFrom, type Settings } from "./testing/secure-port.ts";
 import { readTestdata, testdata } from "./testing/testdata.ts";
 
 /** Opens an HTTPS port with an echo server in place of the HTTP server. */
@@ -76,4 +76,11 @@ test("HTTPS refuses a certificate that OCSP reports as revoked", async (t) => {
 test("HTTPS closes a connection that never starts its handshake", { timeout: 20_000 }, async (t) => {
   const { address } = await openPort(t, { "ssl.handshakeDetectionTimeoutMillis": 10 });
   await once(connectPlainly(address).resume(), "close");
+});
+
+test("an exception while a certificate is verified closes only that HTTPS connection", async (t) => {
+  const { address, echoWithCertificate } = await openPort(t, {});
+  breakNextVerification(t, address.port);
+  assert.deepEqual([await echoWithCertificate("bob.pem"), await echoWithCertificate("bob.pem")], ["closed", "hello"]);
+  assert.equal(handshakeExceptions.count, 1);
 });

@@ -1,7 +1,14 @@
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { type Clock, DEFAULT_HANDSHAKE_LIMITS, type Logger, LogThrottle, type Security } from "@vivarium/core/runtime";
+import {
+  type Clock,
+  DEFAULT_HANDSHAKE_LIMITS,
+  type Logger,
+  LogThrottle,
+  reportHandshakeException,
+  type Security,
+} from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import { certificateOf, chainOf } from "./client-certificate.ts";
 import { HandshakeQueue } from "./handshake-queue.ts";
@@ -124,21 +131,36 @@ export class Https {
 
   #secure(socket: Socket, onReady: (secured: TLSSocket) => void, onError: (error: Error) => void): void {
     if (socket.destroyed) return;
-    this.#acceptor.accept(socket, (secured, error) => {
-      secured.on("error", onError);
-      if (error !== null) {
-        onError(error);
-        return void secured.destroy();
-      }
-      const { revocations } = this.#context;
-      const chain = revocations && chainOf(secured);
-      if (revocations === null || chain === null) return onReady(secured);
-      void revocations.problemOf(chain).then((revocationProblem) => {
-        if (secured.destroyed) return;
-        if (revocationProblem === null) onReady(secured);
-        else secured.destroy(new Error(revocationProblem));
+    const confine = (failed: Socket, thrown: unknown): void => {
+      reportHandshakeException(this.#log, socket.remoteAddress, thrown);
+      failed.destroy();
+    };
+    try {
+      this.#acceptor.accept(socket, (secured, error, verify) => {
+        secured.on("error", onError);
+        if (error !== null) {
+          onError(error);
+          return void secured.destroy();
+        }
+        const onVerified = (problem: string | null): void => {
+          if (secured.destroyed) return;
+          if (problem === null) onReady(secured);
+          else secured.destroy(new Error(problem));
+        };
+        this.#problemOf(secured, verify).then(onVerified, (thrown: unknown) => confine(secured, thrown));
       });
-    });
+    } catch (thrown) {
+      confine(socket, thrown);
+    }
+  }
+
+  /** Resolves with the reason to refuse the client's certificate, or with null. */
+  async #problemOf(secured: TLSSocket, verify: () => string | null): Promise<string | null> {
+    const { revocations } = this.#context;
+    const problem = verify();
+    if (problem !== null || revocations === null) return problem;
+    const chain = chainOf(secured);
+    return chain === null ? null : revocations.problemOf(chain);
   }
 }
 

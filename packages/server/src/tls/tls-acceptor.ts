@@ -18,8 +18,11 @@ export interface TlsAcceptorOptions {
 /**
  * Receives the outcome of a handshake. If `error` is set, the callback must destroy `secured`. It must not destroy the TCP
  * socket instead: the callback can run inside OpenSSL, and closing the socket under an active TLS session corrupts memory.
+ *
+ * Otherwise it must call `verify`, and destroy `secured` if that returns a problem with the client's certificate. The
+ * callback makes that call so that it can confine an exception.
  */
-export type HandshakeCallback = (secured: TLSSocket, error: Error | null) => void;
+type HandshakeCallback = (secured: TLSSocket, error: Error | null, verify: () => string | null) => void;
 
 interface PendingHandshake {
   readonly socket: Socket;
@@ -56,7 +59,7 @@ export class TlsAcceptor {
     this.#server = createServer({
       ...serverOptions(this.#context, nowMs),
       requestCert,
-      // `#finish` rejects untrusted certificates, so that the reason can be logged and a certificate can be optional.
+      // `#verify` rejects untrusted certificates, so that the reason can be logged and a certificate can be optional.
       rejectUnauthorized: false,
       handshakeTimeout: NO_TIMEOUT_MS,
     });
@@ -101,16 +104,15 @@ export class TlsAcceptor {
     }
     this.#pending.delete(key);
     secured.allowHalfOpen = pending.allowHalfOpen;
-    pending.callback(secured, handshakeError ?? this.#verify(secured, pending.context));
+    pending.callback(secured, handshakeError, () => this.#verify(secured, pending.context));
   }
 
-  #verify(secured: TLSSocket, { trusted, options }: TlsContext): Error | null {
+  #verify(secured: TLSSocket, { trusted, options }: TlsContext): string | null {
     const { requestCert, requiredBy } = this.#options;
     if (!requestCert) return null;
     // A CRL can only be checked against the issuer, so with CRLs a certificate is never trusted without its chain.
     const pinned = options.crl === undefined ? trusted : [];
-    const problem = clientCertificateProblem(secured, { requiredBy, pinned });
-    return problem === null ? null : new Error(problem);
+    return clientCertificateProblem(secured, { requiredBy, pinned });
   }
 }
 

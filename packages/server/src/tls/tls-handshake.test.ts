@@ -6,10 +6,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
-import type { Connection } from "@vivarium/core/runtime";
+import { type Connection, handshakeExceptions } from "@vivarium/core/runtime";
 import { dial as dialPeer } from "../quorum-transport/dial.ts";
 import { openHandshakes } from "./open-handshakes.ts";
-import { clientSettings, configOf, echoFrom, SecurePort, type Settings } from "./testing/secure-port.ts";
+import {
+  breakNextVerification,
+  clientSettings,
+  configOf,
+  echoFrom,
+  SecurePort,
+  type Settings,
+} from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";
 
 interface Case {
@@ -140,6 +147,14 @@ test("a plaintext client is rejected by the secure port and served by a unified 
   assert.equal(await unified.sendHello("bob.pem"), "hello");
   assert.deepEqual(unified.problems, []);
   await unified.close();
+});
+
+test("an exception while a certificate is verified closes only that connection", async (t) => {
+  const port = await SecurePort.open({ ...clientSettings, ioThreads: 0 });
+  t.after(() => port.close());
+  breakNextVerification(t, port.port);
+  assert.deepEqual([await port.sendHello("bob.pem"), await port.sendHello("bob.pem")], ["closed", "hello"]);
+  assert.deepEqual([handshakeExceptions.count, port.accepted.length], [1, 1]);
 });
 
 test("a client cannot renegotiate", async () => {

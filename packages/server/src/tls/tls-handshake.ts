@@ -1,13 +1,22 @@
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
-import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/core/runtime";
+import {
+  type Connection,
+  continueHandshake,
+  continueHandshakeAfter,
+  type Handshake,
+  handOver,
+  plainHandshake,
+  type StartTls,
+  startTls,
+} from "@vivarium/core/runtime";
 import type { TlsSettings } from "../config/index.ts";
 import { certificateOf, chainOf, serverCertificateProblem } from "./client-certificate.ts";
 import type { HandshakeQueue } from "./handshake-queue.ts";
 import { HostCheck } from "./host-check.ts";
 import type { HostResolver } from "./host-resolver.ts";
 import type { ReloadingContext } from "./reloading-context.ts";
-import type { HandshakeCallback, TlsAcceptor } from "./tls-acceptor.ts";
+import type { TlsAcceptor } from "./tls-acceptor.ts";
 
 /**
  * The first byte of a TLS handshake record. No ZooKeeper request, HTTP request, election message or four-letter word
@@ -24,12 +33,23 @@ export const HANDSHAKE_RECORD = 0x16;
  */
 type HostRule = "dialledHost" | "address" | "claimedServer" | "none";
 
+interface TlsResult {
+  readonly secured: TLSSocket;
+  /** Returns the reason to refuse the peer's certificate chain, or null. */
+  verify(): string | null;
+}
+
 /** The client or server side of a handshake. */
 interface HandshakeSide {
   /** The bytes of the handshake that have already been read. */
   readonly received?: Uint8Array;
-  /** Like `StartTls.wrap`, but reports the TLS socket when the handshake completes. */
-  start(socket: Socket, onHandshake: (secured: TLSSocket) => void, attach: HandshakeCallback): TLSSocket | null;
+  /** Like `StartTls.wrap`, but calls `onHandshake` when the handshake completes. */
+  start(
+    socket: Socket,
+    onHandshake: (result: TlsResult) => void,
+    attach: Parameters<StartTls["wrap"]>[2],
+  ): TLSSocket | null;
+  /** Called when the peer's certificate chain has been verified. */
   onSecure(secured: TLSSocket): void;
 }
 
@@ -65,8 +85,7 @@ export class TlsHandshake implements Handshake {
     connection.onData = (chunk) => {
       if (chunk[0] === HANDSHAKE_RECORD) return this.#acceptSoon(connection, chunk.slice(), onReady);
       if (!this.#options.allowsPlain) return connection.destroy(new Error(PLAIN_REFUSED));
-      onReady();
-      connection.onData(chunk);
+      handOver(connection, onReady, { bytes: chunk });
     };
   }
 
@@ -83,23 +102,22 @@ export class TlsHandshake implements Handshake {
     this.#secure(connection, {
       start: (socket, onHandshake) => {
         const secured = connect({ ...options, socket });
-        return secured.once("secureConnect", () => onHandshake(secured));
+        const verify = () => serverCertificateProblem(secured, tls);
+        return secured.once("secureConnect", () => onHandshake({ secured, verify }));
       },
-      onSecure: (secured) => {
-        const problem = serverCertificateProblem(secured, tls);
-        if (problem !== null) return connection.destroy(new Error(problem));
-        this.#identify(connection, { secured, rule: hostRules.dialled, host, onReady });
-      },
+      onSecure: (secured) => this.#identify(connection, { secured, rule: hostRules.dialled, host, onReady }),
     });
   }
 
   /** Queues the handshake. Data that arrives in the meantime stays in the socket. */
   #acceptSoon(connection: Connection, received: Uint8Array, onReady: () => void): void {
     connection.pause();
-    this.#options.queue.push(() => {
-      connection.resume();
-      this.#acceptTls(connection, received, onReady);
-    });
+    this.#options.queue.push(() =>
+      continueHandshake(connection, () => {
+        connection.resume();
+        this.#acceptTls(connection, received, onReady);
+      }),
+    );
   }
 
   #acceptTls(connection: Connection, received: Uint8Array, onReady: () => void): void {
@@ -107,9 +125,9 @@ export class TlsHandshake implements Handshake {
     this.#secure(connection, {
       received,
       start: (socket, onHandshake, attach) => {
-        acceptor.accept(socket, (secured, error) => {
+        acceptor.accept(socket, (secured, error, verify) => {
           attach(secured, error);
-          if (error === null) onHandshake(secured);
+          if (error === null) onHandshake({ secured, verify });
         });
         return null;
       },
@@ -120,17 +138,20 @@ export class TlsHandshake implements Handshake {
 
   /** Starts TLS. The result passes through `connection.onConnect`, so that wrappers of the connection can delay it. */
   #secure(connection: Connection, { received, start, onSecure }: HandshakeSide): void {
-    let secured: TLSSocket | null = null;
+    let completed: TlsResult | null = null;
     connection.onData = () => {};
     connection.onConnect = () => {
       connection.onConnect = () => {};
-      if (secured !== null) onSecure(secured);
+      if (completed === null) return;
+      const problem = completed.verify();
+      if (problem === null) onSecure(completed.secured);
+      else connection.destroy(new Error(problem));
     };
     startTls(connection, {
       ...(received && { received }),
       wrap: (socket, reportSecure, attach) => {
-        const onHandshake = (result: TLSSocket): void => {
-          secured = result;
+        const onHandshake = (result: TlsResult): void => {
+          completed = result;
           reportSecure();
         };
         return start(socket, onHandshake, attach);
@@ -171,13 +192,10 @@ export class TlsHandshake implements Handshake {
       return (await revocations?.problemOf(chain)) ?? null;
     };
     connection.pause();
-    void findProblem().then((problem) => {
-      // If the connection closed during the checks, the protocol would miss the close event and count the connection
-      // forever.
-      if (secured.destroyed) return;
+    continueHandshakeAfter(connection, findProblem(), (problem) => {
       if (problem !== null) return connection.destroy(new Error(problem));
-      onReady();
       connection.resume();
+      onReady();
     });
   }
 }

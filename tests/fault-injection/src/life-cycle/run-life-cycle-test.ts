@@ -2,8 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { isDeepStrictEqual } from "node:util";
-import { SeededRandom } from "@vivarium/core/runtime";
+import { handshakeExceptions, SeededRandom } from "@vivarium/core/runtime";
 import { certificates } from "../fuzz/certificates.ts";
 import { join, pick } from "../fuzz/mutations.ts";
 import { WellBehavedClient } from "../fuzz/well-behaved.ts";
@@ -51,9 +50,9 @@ const DEADLINE_MS = 60_000;
 const ATTACKER_ADDRESSES = ["127.0.0.2", "127.0.0.3", "127.0.0.4"];
 /** A peer's certificate must match its address. */
 const PEER_ADDRESSES = ["127.0.0.1", "127.0.0.1", "127.0.0.1", "127.0.0.2"];
-/** The metrics that must return to their starting values. */
+/** The metrics that must return to their starting values, or below. */
 const RESOURCES =
-  /^zk_(num_alive_connections|outstanding_tls_handshake|learners|global_sessions|open_file_descriptor_count|memory_budget_(admin|gateway)_bytes)\t.*/gm;
+  /^zk_(num_alive_connections|outstanding_tls_handshake|handshake_exceptions|learners|global_sessions|open_file_descriptor_count|memory_budget_(?:admin|gateway)_bytes)\t(\d+)/gm;
 
 /**
  * The life-cycle fuzzer. It starts an ensemble with small limits, and interrupts valid handshakes on all of its ports.
@@ -139,6 +138,12 @@ class LifeCycleRun {
       await process.waitUntilServing();
       await process.waitForOutput("gateway: listening");
     }
+    for (const { member } of this.#servers) {
+      // One connection is the gateway's, and one asks for the metric.
+      const isGatewayConnected = async () =>
+        /^zk_num_alive_connections\t2$/m.test(await fourLetterWord(member.port, "mntr"));
+      await this.#until("the gateway to connect to its server", isGatewayConnected);
+    }
   }
 
   async fuzz(connections: number): Promise<LifeCycleReport> {
@@ -202,6 +207,7 @@ class LifeCycleRun {
   #checkRunning(): void {
     const ended = this.#servers.find(({ process }) => process.ended);
     if (ended !== undefined) throw new Error(`server ${ended.member.id} has ended`);
+    if (handshakeExceptions.count > 0) throw new Error("a server has logged an exception in a handshake");
   }
 
   /** Runs `attack` while a session must see no error, and while new clients must be admitted by every server. */
@@ -240,19 +246,26 @@ class LifeCycleRun {
     });
   }
 
-  /** Returns the lines of `mntr` about connections and their memory, for each server. */
-  async #resources(): Promise<string[][]> {
-    const texts = await Promise.all(this.#servers.map(({ member }) => fourLetterWord(member.port, "mntr")));
-    return texts.map((text) => text.match(RESOURCES) ?? []);
+  /** Returns the metrics about connections and their memory, by server and name. */
+  async #resources(): Promise<Map<string, number>> {
+    const resources = new Map<string, number>();
+    for (const { member } of this.#servers) {
+      const metrics = (await fourLetterWord(member.port, "mntr")).matchAll(RESOURCES);
+      for (const [, name, value] of metrics) resources.set(`${name} of server ${member.id}`, Number(value));
+    }
+    return resources;
   }
 
-  async #awaitResources(expected: string[][]): Promise<void> {
-    let actual: string[][] = [];
+  async #awaitResources(atStart: ReadonlyMap<string, number>): Promise<void> {
+    let excess: string[] = [];
     await this.#until(
-      () => `the starting values ${JSON.stringify(expected)}; the last were ${JSON.stringify(actual)}`,
+      () => `the starting values: ${excess.join(", ")}`,
       async () => {
-        actual = await this.#resources();
-        return isDeepStrictEqual(actual, expected);
+        const current = await this.#resources();
+        excess = [...atStart]
+          .filter(([name, value]) => (current.get(name) ?? Number.POSITIVE_INFINITY) > value)
+          .map(([name, value]) => `${name} was ${value} and is ${current.get(name)}`);
+        return excess.length === 0;
       },
     );
   }

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { TEST_IO_THREADS } from "@vivarium/test-support";
+import { checkServerOutput, TEST_IO_THREADS } from "@vivarium/test-support";
 import { CheckingClient } from "./checking-client.ts";
 
 /** The entry point of the `vivarium` command. */
@@ -51,6 +51,7 @@ export class ServerProcess {
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream?.setEncoding("utf8").on("data", (text: string) => {
         this.#output = (this.#output + text).slice(-KEPT_OUTPUT);
+        checkServerOutput(text);
         this.#lines += text.split("\n").length - 1;
       });
     }

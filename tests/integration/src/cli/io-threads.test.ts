@@ -81,6 +81,19 @@ async function rawSession(t: TestContext, port: number): Promise<RawClient> {
   return client;
 }
 
+for (const ioThreads of [0, 1]) {
+  test(
+    `with ${ioThreads} I/O threads, a unified port refuses a plaintext client above maxClientCnxns`,
+    options,
+    async (t) => {
+      const { port } = await serve(t, { ...tlsSettings, "client.portUnification": true, maxClientCnxns: 1, ioThreads });
+      const admitted = await clientOf(t, port);
+      assert.equal(await fourLetterWord(`127.0.0.1:${port}`, "ruok").catch(() => ""), "");
+      assert.deepEqual(await admitted.getChildren("/"), ["zookeeper"]);
+    },
+  );
+}
+
 test("an I/O thread authenticates TLS clients on both ports, and its log reaches the server's", options, async (t) => {
   const { port, securePort, logged } = await serve(t, { ...tlsSettings, "client.portUnification": true });
   const identities = async (to: number, clientOptions?: ClientOptions) =>

@@ -1,6 +1,6 @@
 import { errorMessage } from "@vivarium/core/base";
 import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
-import { createLogger, type LogRecord, unlimitedMemory } from "@vivarium/core/runtime";
+import { createLogger, HANDSHAKE_EXCEPTION_MESSAGE, type LogRecord, unlimitedMemory } from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 import {
   loadConfig,
@@ -404,6 +404,7 @@ export class ServerNode {
   }
 
   #explains(errorMessage: string): boolean {
+    if (errorMessage === HANDSHAKE_EXCEPTION_MESSAGE) return false;
     if (this.#errorsAllowed || this.isDamaged || this.alarmCauses.has("other history")) return true;
     return this.alarmCauses.has("wrong digest") && errorMessage.includes("digest");
   }

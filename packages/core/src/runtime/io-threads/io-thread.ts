@@ -25,6 +25,7 @@ export interface IoThreadOptions {
   readonly hangTimeoutMs: number;
   /** Called once if the thread crashes, exits or hangs, before its connections are closed. */
   onFailure(error: Error): void;
+  onHandshakeException(peer: string, error: Error): void;
   onMessage(message: unknown): void;
 }
 
@@ -138,6 +139,8 @@ export class IoThread {
         return this.#acceptors.get(message.listenerId)?.options.onError?.(errorFrom(message.error));
       case "ready":
         return this.#connections.get(message.id)?.receiveReady(message.security);
+      case "handshakeException":
+        return this.#options.onHandshakeException(message.peer, errorFrom(message.error));
       case "blocked":
         return this.#connections.get(message.id)?.receiveBlocked();
       case "ended":

@@ -41,6 +41,7 @@ export type ToMainThread =
   | { readonly type: "accepted"; readonly listenerId: number; readonly id: number; readonly addresses: Addresses }
   | { readonly type: "acceptFailed"; readonly listenerId: number; readonly error: ErrorFields }
   | { readonly type: "ready"; readonly id: number; readonly security: Security | undefined }
+  | { readonly type: "handshakeException"; readonly peer: string; readonly error: ErrorFields }
   /** The socket did not take all output. The next confirmation ends that state. */
   | { readonly type: "blocked"; readonly id: number }
   | { readonly type: "ended"; readonly id: number }

@@ -67,6 +67,10 @@ export class ProxyConnection implements Connection {
     this.#onGone = onGone;
   }
 
+  get isClosed(): boolean {
+    return !this.#isReceiving;
+  }
+
   get bufferedBytes(): number {
     return this.#needsDrain ? this.#unconfirmedOutputBytes : 0;
   }

@@ -1,3 +1,4 @@
+import { runConfinedHandshake } from "../confined-handshake.ts";
 import type { Handshake } from "../handshake.ts";
 import type { Connection } from "../network.ts";
 import type { BatchChannel } from "./batch-channel.ts";
@@ -65,9 +66,19 @@ export class SocketRelay {
       connection.onData = onData;
       return;
     }
-    handshake.accept(connection, () => {
-      connection.onData = onData;
-      this.#channel.sendMessage({ type: "ready", id: this.#id, security: connection.security });
+    runConfinedHandshake(connection, {
+      clock: { defer: setImmediate },
+      start: (confined, onReady) => handshake.accept(confined, onReady),
+      onReady: () => {
+        connection.onData = onData;
+        this.#channel.sendMessage({ type: "ready", id: this.#id, security: connection.security });
+      },
+      onException: (error) =>
+        this.#channel.sendMessage({
+          type: "handshakeException",
+          peer: connection.remoteAddress,
+          error: fieldsOf(error),
+        }),
     });
   }
 

@@ -225,6 +225,20 @@ test("a handshake runs in the thread, and reports its security or its error", as
   assert.deepEqual([subjects, good.events, bad.events], [["CN=bob"], ["request"], []]);
 });
 
+test("an exception in a handshake is reported with its stack, and closes only that connection", async (t) => {
+  const stacks: unknown[] = [];
+  const { connect, pollUntil } = await start(t, {
+    onHandshakeException: (_peer, { stack }) => void stacks.push(stack),
+  });
+  const shake = (server: Connection) => threadHandshake("password").accept(server, () => {});
+  const [good, bad] = [await connect(shake), await connect(shake)];
+  bad.client.write("\x03");
+  await bad.closed;
+  assert.match(String(stacks), /^TypeError: a bug in the handshake\n\s+at .*io-thread-main/);
+  good.client.write("\x01request");
+  await pollUntil(() => good.events.length > 0);
+});
+
 test("onClose receives the reason given to destroy, or the socket's error", async (t) => {
   const { connect, poll } = await start(t);
   const reason = new Error("over budget");

@@ -17,6 +17,8 @@ export interface ThreadedNetworkOptions {
    * closed, and the owner should close the network.
    */
   onFatal(error: Error): void;
+  /** Receives an exception of a handshake, whose connection the thread has closed. Default: `onFatal`. */
+  onHandshakeException?(peer: string, error: Error): void;
   /** Receives what an entry module passes to `post`. */
   onMessage?(message: unknown): void;
 }
@@ -52,9 +54,12 @@ export class ThreadedNetwork implements Network {
     requireSupported(threads);
     const network = new ThreadedNetwork();
     const onFailure = (error: Error): void => network.#onFailure(error);
+    const { onHandshakeException = (_peer, error) => onFailure(error) } = options;
     try {
       for (let index = 0; index < threads; index++) {
-        network.#threads.push(new IoThread({ index, entry, data, hangTimeoutMs, onFailure, onMessage }));
+        network.#threads.push(
+          new IoThread({ index, entry, data, hangTimeoutMs, onFailure, onHandshakeException, onMessage }),
+        );
       }
       await Promise.all(network.#threads.map((thread) => thread.call({ name: "setUp" })));
       if (network.#failure !== null) throw network.#failure;

@@ -15,7 +15,7 @@ export type LineFormat = (record: LogRecord) => string;
 export interface TextFormatOptions {
   /** Colours the level, for a terminal. Default false. */
   readonly colour?: boolean;
-  /** Includes the stack traces of errors. Default false. */
+  /** Includes the stack traces of errors at every level, and not only at level error. Default false. */
   readonly stacks?: boolean;
 }
 
@@ -36,7 +36,7 @@ export function textFormat(options: TextFormatOptions = {}): LineFormat {
       if (value === undefined) continue;
       line += `${gap}${name}=${textValue(value)}`;
       gap = " ";
-      if (stacks && value instanceof Error) line += ` at=${quoteIfNeeded(framesOf(value))}`;
+      if ((stacks || level === "error") && value instanceof Error) line += ` at=${quoteIfNeeded(framesOf(value))}`;
     }
     return `${line}\n`;
   };

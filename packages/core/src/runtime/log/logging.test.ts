@@ -69,6 +69,10 @@ test("the stacks option adds an error's stack on the same line", () => {
   assert.match(line, /error=broken at=".*logging\.test.* < .*"\n$/);
 });
 
+test("a line at level error always has the stack", () => {
+  assert.match(textFormat()({ ...record({ error: new Error("broken") }), level: "error" }), / at=".*logging\.test/);
+});
+
 test("no value can break a line or reach the terminal as a control sequence", () => {
   const maliciousText = "a\nb\u001b[31m\u0085\u2028\u202e";
   for (const format of [textFormat(), jsonFormat]) {

@@ -1,10 +1,12 @@
-import { connect, type TLSSocket } from "node:tls";
+import type { TestContext } from "node:test";
+import { connect, TLSSocket } from "node:tls";
 import {
   type Connection,
   collectLogs,
   DEFAULT_HANDSHAKE_LIMITS,
   HandshakeStage,
   type Handshakes,
+  handshakeExceptions,
   LogThrottle,
   type Network,
   NodeClock,
@@ -132,5 +134,22 @@ export function echoFrom(socket: NodeJS.ReadWriteStream & { destroy(): unknown }
       socket.destroy();
     });
     socket.write("hello");
+  });
+}
+
+/** Makes Node.js throw once when the server on `port` reads a client's certificate, and excuses that exception. */
+export function breakNextVerification(t: TestContext, port: number): void {
+  const { getPeerCertificate } = TLSSocket.prototype;
+  const method = t.mock.method(
+    TLSSocket.prototype,
+    "getPeerCertificate",
+    function (this: TLSSocket, detailed: boolean) {
+      if (this.localPort !== port) return getPeerCertificate.call(this, detailed);
+      method.mock.restore();
+      throw new TypeError("a bug");
+    },
+  );
+  t.after(() => {
+    handshakeExceptions.count = 0;
   });
 }

@@ -1,15 +1,15 @@
 /** The entry module of the I/O threads in tests. */
-import type { Handshake } from "../../handshake.ts";
+import { type Handshake, handOver } from "../../handshake.ts";
 import { runIoThread } from "../run-io-thread.ts";
 
-/** Reads one byte. It accepts 1 and reports a certificate, and refuses any other value. */
+/** Reads one byte. It accepts 1 and reports a certificate, throws on 3, and refuses any other value. */
 const password: Handshake = {
   accept(connection, onReady) {
     connection.onData = (chunk) => {
+      if (chunk[0] === 3) throw new TypeError("a bug in the handshake");
       if (chunk[0] !== 1) return connection.destroy(Object.assign(new Error("wrong password"), { code: "EAUTH" }));
       connection.security = { protocol: "test", certificate: { subject: "CN=bob", alternativeNames: [] } };
-      onReady();
-      if (chunk.length > 1) connection.onData(chunk.subarray(1));
+      handOver(connection, onReady, { bytes: chunk.subarray(1) });
     };
   },
   dial: (connection) => connection.destroy(),
