@@ -159,9 +159,19 @@ export class Release {
     if (loseVolume !== undefined)
       await this.#namespace.kubectl("delete", "pvc", "--wait=false", ...names.map((it) => `${loseVolume}-${it}`));
     for (const pod of pods) await (await this.nodeAgent(pod.name)).call("killContainer", pod.containerId ?? "");
-    await this.#namespace.kubectl("delete", "pod", "--grace-period=1", "--wait=false", ...names);
+    await this.#delete(pods, "--grace-period=1");
+  }
+
+  /** Deletes pods, which the StatefulSet then creates again. Resolves when the old pods are gone. */
+  deletePods(names: readonly string[]): Promise<void> {
+    return this.#delete(names.map((name) => this.pod(name)));
+  }
+
+  async #delete(pods: readonly Pod[], ...options: string[]): Promise<void> {
+    // kubectl itself can miss the deletion of a pod that is created again under the same name, and then waits forever.
+    await this.#namespace.kubectl("delete", "pod", "--wait=false", ...options, ...pods.map(({ name }) => name));
     const isGone = () => !this.#namespace.servers.some(({ uid }) => pods.some((pod) => pod.uid === uid));
-    await waitFor("the killed pods to be deleted", isGone);
+    await waitFor("the pods to be deleted", isGone);
   }
 
   /** Returns the name of the PersistentVolume of a pod. */

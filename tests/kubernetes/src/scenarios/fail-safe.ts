@@ -37,7 +37,7 @@ export const quorumLost: Scenario = {
 
     testbed.progress(`Recover from ${survivor}`);
     await release.upgrade({ maintenance: { pods: ["all"] } }, { wait: false });
-    await namespace.kubectl("delete", "pod", "--selector=vivarium.io/member=true");
+    await release.deletePods([0, 1, 2].map((ordinal) => release.podName(ordinal)));
     await release.waitForPrepareLog(survivor, /held for maintenance/);
     const recover = ["vivarium", "recover", "/data/conf/zoo.cfg", "--yes"];
     await namespace.kubectl("exec", survivor, "--container=prepare", "--", ...recover);
@@ -60,7 +60,7 @@ export const oldVolume: Scenario = {
     const shell = (script: string) => namespace.kubectl("exec", pod, "--container=prepare", "--", "sh", "-ec", script);
     const hold = async (...pods: string[]) => {
       await release.upgrade({ maintenance: { pods: ["all"] } }, { wait: false });
-      await namespace.kubectl("delete", "pod", ...pods);
+      await release.deletePods(pods);
       for (const name of pods) await release.waitForPrepareLog(name, /held for maintenance/);
     };
     await testbed.install(1);
@@ -82,7 +82,7 @@ export const oldVolume: Scenario = {
       release.endMaintenance(),
       release.waitForPrepareLog(pod, /out of date.*delete PersistentVolumeClaim/).then(async () => {
         await namespace.kubectl("delete", "pvc", `data-${pod}`, "--wait=false");
-        await namespace.kubectl("delete", "pod", pod);
+        await release.deletePods([pod]);
       }),
     ]);
     await release.waitForPods(3);
@@ -194,7 +194,7 @@ export const maintenance: Scenario = {
       voters: 3,
       run: async () => {
         await release.upgrade({ maintenance: { pods: [pod] } });
-        await namespace.kubectl("delete", "pod", pod);
+        await release.deletePods([pod]);
         await release.waitForPrepareLog(pod, /held for maintenance/);
         await namespace.kubectl(
           "exec",
