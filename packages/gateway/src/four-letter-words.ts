@@ -52,7 +52,8 @@ export interface Dump {
 }
 
 export function parseDump(output: string): Dump {
-  const [sessions = "", owned = ""] = output.split(/^(?:Connections dump|ephemeral nodes dump):$/m);
+  // Not ^ and $ with the m flag: they also match at U+2028, which a path may contain.
+  const [sessions = "", owned = ""] = output.split(/(?<![^\n])(?:Connections dump|ephemeral nodes dump):\n/);
   return {
     sessions: [...sessions.matchAll(/^\s*(0x[0-9a-f]+)(?:\t\d+ms)?$/gm)].map(([, id = ""]) => id),
     ephemerals: parsePathsBySession(owned),
@@ -61,16 +62,18 @@ export function parseDump(output: string): Dump {
 
 /** Parses session IDs that are each followed by indented paths, as in `wchc` and in part of `dump`. */
 export function parsePathsBySession(output: string): Map<string, string[]> {
-  const blocks = output.matchAll(/^(0x[0-9a-f]+):?\n((?:\t.*\n)*)/gm);
-  return new Map(
-    [...blocks].map(([, session = "", lines = ""]) => [
-      session,
-      lines
-        .split("\n")
-        .slice(0, -1)
-        .map((line) => line.slice(1)),
-    ]),
-  );
+  const pathsBySession = new Map<string, string[]>();
+  let paths: string[] | undefined;
+  for (const line of output.split("\n").slice(0, -1)) {
+    if (line.startsWith("\t")) {
+      paths?.push(line.slice(1));
+      continue;
+    }
+    const session = /^(0x[0-9a-f]+):?$/.exec(line)?.[1];
+    paths = [];
+    if (session !== undefined) pathsBySession.set(session, paths);
+  }
+  return pathsBySession;
 }
 
 /** Parses `mntr`, converting numeric values to numbers. */

@@ -284,6 +284,8 @@ function readMultiTxn(reader: Reader): MultiTxn {
   const txns: TxnBody[] = [];
   for (let left = reader.count(); left > 0; left--) {
     const type = reader.int();
+    // No server writes this. Reading it would take stack for each level.
+    if (type === OpCode.multi) throw new ProtocolError("a multi transaction contains another multi");
     const size = reader.size();
     const outerEnd = reader.end;
     reader.end = reader.offset + Math.max(size, 0);

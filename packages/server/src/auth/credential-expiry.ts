@@ -53,7 +53,7 @@ export class CredentialExpiry<Connection extends object> {
   #scheduleExpiry(connection: Connection, expiry: ConnectionExpiry): void {
     const { clock, onExpired } = this.#options;
     expiry.timer?.cancel();
-    const leftMs = Math.min(...expiry.untilMs.values()) - clock.wallMs();
+    const leftMs = [...expiry.untilMs.values()].reduce((a, b) => Math.min(a, b), Infinity) - clock.wallMs();
     if (leftMs <= 0) return onExpired(connection);
     const waitMs = Math.min(leftMs, MAX_TIMER_MS);
     expiry.timer = clock.setTimer(waitMs, () => this.#scheduleExpiry(connection, expiry), { background: true });

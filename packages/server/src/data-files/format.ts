@@ -39,11 +39,11 @@ export function quoted(text: string): string {
 }
 
 /** Quotes a path only if it contains whitespace, quotes or control characters. */
-export const pathText = (path: string): string => (PLAIN_PATH.test(path) ? path : quoted(path));
+export const pathText = (path: string): string => (path === "" || NEEDS_QUOTES.test(path) ? quoted(path) : path);
 
 /** The fast path: printable ASCII that needs no escaping. */
 const HARMLESS = /^[ !#-[\]-~]*$/;
-const PLAIN_PATH = /^[^\p{C}\p{Z}"]+$/u;
+const NEEDS_QUOTES = /[\p{C}\p{Z}"]/u;
 const CONTROL_CHARACTER = /[\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/;
 const ALL_CONTROL_CHARACTERS = new RegExp(CONTROL_CHARACTER, "g");
 const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;

@@ -66,7 +66,7 @@ function escapeValue(text: string): string {
   return text
     .replace(/[,=+<>#;"\\]/g, "\\$&")
     .replaceAll("\0", "\\00")
-    .replace(/^ +| +$/g, (spaces) => "\\ ".repeat(spaces.length));
+    .replace(/^ +|(?<! ) +$/g, (spaces) => "\\ ".repeat(spaces.length));
 }
 
 function alternativeNames(fields: readonly AsnType[]): PeerCertificate["alternativeNames"] {

@@ -46,7 +46,8 @@ export function hierarchical(
   weights: ReadonlyMap<number, number>,
   version = 0,
 ): QuorumVerifier {
-  const weight = (id: number): number => (voters.includes(id) ? (weights.get(id) ?? 1) : 0);
+  const voterIds = new Set(voters);
+  const weight = (id: number): number => (voterIds.has(id) ? (weights.get(id) ?? 1) : 0);
   const sum = (ids: readonly number[]): number => ids.reduce((total, id) => total + weight(id), 0);
   // Groups with a total weight of 0, such as groups of observers, do not count.
   const weightedGroups = [...groups.values()].map((ids) => ({ ids, total: sum(ids) })).filter(({ total }) => total > 0);

@@ -112,8 +112,8 @@ function changed(request: ReconfigRequest, context: ReconfigurationContext): Req
     // A server can set its client port in its own zoo.cfg, but the other servers need to know it too.
     if (member.client === undefined) throw badArguments();
     members.set(member.id, member);
-    checkDuplicateAddresses([...members.values()]);
   }
+  if (joiners.length > 0) checkDuplicateAddresses([...members.values()]);
   const changed = { ...lastSeen, members: [...members.values()].sort((a, b) => a.id - b.id), version };
   return leader === undefined ? changed : { ...changed, leader: idOf(leader) };
 }
@@ -126,7 +126,7 @@ function parseBulk(text: string, context: ReconfigurationContext): VersionedMemb
     .filter((line) => line !== "" && !/^[#!]/.test(line));
   for (const line of lines) if (!/^(server\.|group|weight|version\s*=)/.test(line)) throw badArguments();
   for (const line of lines) {
-    const [, kind, id = "", value = ""] = /^(\w+)\.?([^=]*)=(.*)$/.exec(line) ?? [];
+    const [, kind, id = "", value = ""] = /^(\w+)\b\.?([^=]*)=(.*)$/.exec(line) ?? [];
     if (kind === "server") memberOf(idOf(id.trim()), value, context);
     else if (kind === "version") idOf(`${Number.parseInt(value, 16)}`);
     else for (const number of [id, ...value.split(":")]) idOf(number.trim());
@@ -191,9 +191,10 @@ function checkRoles(membership: VersionedMembership, { standaloneEnabled }: Reco
 function checkGroups(membership: VersionedMembership): void {
   const { groups, weights } = membership;
   const grouped = [...groups.values()].flat();
-  if (new Set(grouped).size < grouped.length) throw badArguments();
+  const groupedIds = new Set(grouped);
+  if (groupedIds.size < grouped.length) throw badArguments();
   const isHierarchical = groups.size > 0 || weights.size > 0;
-  if (isHierarchical && votersOf(membership).some(({ id }) => !grouped.includes(id))) throw badArguments();
+  if (isHierarchical && votersOf(membership).some(({ id }) => !groupedIds.has(id))) throw badArguments();
 }
 
 /**

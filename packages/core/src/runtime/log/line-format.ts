@@ -63,7 +63,9 @@ function framesOf(error: Error): string {
 
 // Spaces, quotes and = would make the end of an unquoted field ambiguous.
 function quoteIfNeeded(text: string): string {
-  return /^[^\s"=\p{C}]+$/u.test(text) ? text : JSON.stringify(text).replace(unprintable, escapeCharacter);
+  // Search for one character. With the u flag, a repetition overflows the stack on a text of several megabytes.
+  const isPlain = text !== "" && !/[\s"=\p{C}]/u.test(text);
+  return isPlain ? text : JSON.stringify(text).replace(unprintable, escapeCharacter);
 }
 
 const unprintable = /[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029]/gu;

@@ -58,10 +58,13 @@ export class Roles {
     let branches = [this.#top];
     for (const name of namesOf(path)) {
       if (branches.length === 0) break;
-      for (const { below } of branches) matches.push(...below);
+      for (const { below } of branches) for (const rule of below) matches.push(rule);
       branches = branches.flatMap((branch) => matchingBranches(branch, name));
     }
-    for (const { below, here } of branches) matches.push(...below, ...here);
+    for (const { below, here } of branches) {
+      for (const rule of below) matches.push(rule);
+      for (const rule of here) matches.push(rule);
+    }
     return matches;
   }
 
