@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { type ClientOptions, ZooKeeper } from "@vivarium/client";
+import { type ClientOptions, NoAuthError, ZooKeeper } from "@vivarium/client";
 import { type CallerOrigin, clientKeyOf, type InProcessNetwork } from "@vivarium/core/runtime";
 import { type FeedPool, Feeds } from "./events/feeds.ts";
 import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
@@ -181,6 +181,17 @@ export class Accounts {
     this.#accountsByKey.clear();
     await Promise.all(accounts.map(({ zk }) => zk.close()));
   }
+}
+
+/**
+ * Checks that the servers accept a session's credentials. A server that requires authentication grants a session to any
+ * client, and refuses only its first request.
+ * @throws ZooKeeperError
+ */
+export async function checkAdmitted(zk: ZooKeeper): Promise<void> {
+  await zk.exists("/").catch((error: unknown) => {
+    if (!(error instanceof NoAuthError)) throw error;
+  });
 }
 
 /** Credentials for a ZooKeeper authentication scheme. */

@@ -19,7 +19,12 @@ export interface WindowRequest {
   readonly from: string;
   /** The number of names that the caller needs. The window has fewer only at the end, or if the names are very long. */
   readonly count: number;
+  /** Charges the window to the request while it is being read, and releases it again. Throws to abort the read. */
+  readonly reserveMemory: (bytes: number) => void;
 }
+
+/** The estimated memory of one name besides its characters: the string's header and its slot in an array. */
+export const NAME_OVERHEAD_BYTES = 24;
 
 /** The window of a znode with at least this many children is cached for the next request. */
 export const LARGE_LIST_SIZE = 5000;
@@ -49,14 +54,21 @@ export async function readWindow(zk: ZooKeeper, path: string, request: WindowReq
   // Validate the entry with getData, which needs the same permission as a listing on every server version.
   if (entry !== undefined && entry.pzxid === (await zk.getData(path)).stat.pzxid) return entry.window;
 
-  const { from, count } = request;
+  const { from, count, reserveMemory } = request;
   const smallest = new SmallestNames(from, Math.max(count, MIN_WINDOW_NAMES), MAX_WINDOW_CHARACTERS);
   let pzxid: number | undefined;
   let numChildren = 0;
-  for await (const { children, stat } of zk.listChildren(path).pages()) {
-    pzxid ??= stat.pzxid;
-    numChildren = stat.numChildren;
-    smallest.add(children);
+  let reservedBytes = 0;
+  try {
+    for await (const { children, stat } of zk.listChildren(path).pages()) {
+      pzxid ??= stat.pzxid;
+      numChildren = stat.numChildren;
+      smallest.add(children);
+      reserveMemory(smallest.sizeBytes - reservedBytes);
+      reservedBytes = smallest.sizeBytes;
+    }
+  } finally {
+    reserveMemory(-reservedBytes);
   }
   const window = { names: smallest.names, isLast: smallest.isComplete, numChildren };
   if (numChildren >= LARGE_LIST_SIZE && pzxid !== undefined) {
@@ -90,6 +102,11 @@ export class SmallestNames {
     this.#from = from;
     this.#maxNames = maxNames;
     this.#maxCharacters = maxCharacters;
+  }
+
+  /** The estimated memory of the names. */
+  get sizeBytes(): number {
+    return this.names.length * NAME_OVERHEAD_BYTES + this.#characters;
   }
 
   /** Whether no name was dropped. */

@@ -1,4 +1,5 @@
 /** Converts between znode paths and URL paths. */
+import type { Exchange } from "./http/exchange.ts";
 import { Problem } from "./problem.ts";
 
 /** Returns the URL path of a znode, percent-encoding each name. */
@@ -25,6 +26,23 @@ export function pathOf(rest: string): string {
       "The URL has invalid percent-encoding: write % as %25, and encode other characters as UTF-8.",
     );
   }
+}
+
+/** The maximum depth of a path whose missing parents the gateway creates. */
+const MAX_CREATED_DEPTH = 128;
+
+/**
+ * Charges the creation of a path's parents to the request. Each level takes a ZooKeeper request with the whole path, so
+ * the cost is quadratic in the depth.
+ * @throws Problem 400 if the path is too deep, or 503
+ */
+export function reserveForParents(path: string, exchange: Pick<Exchange, "reserveMemory">): void {
+  const depth = path.split("/").length - 1;
+  if (depth > MAX_CREATED_DEPTH) {
+    const detail = `The path has ${depth} levels, and a request that creates missing parents may have ${MAX_CREATED_DEPTH}. Use a shorter path, or create the nodes one at a time.`;
+    throw new Problem(400, detail);
+  }
+  exchange.reserveMemory(2 * depth * path.length);
 }
 
 const nameCharacter = "\\u0020-\\u002d\\u0030-\\u007e\\u00a0-\\ud7ff\\uf900-\\uffef";

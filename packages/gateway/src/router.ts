@@ -1,6 +1,5 @@
 import { type Context, Hono } from "hono";
-import type { z } from "zod";
-import type { Accounts } from "./accounts.ts";
+import { type Accounts, checkAdmitted } from "./accounts.ts";
 import type { AdminServer } from "./admin-server.ts";
 import { type ConsoleOptions, consoleHandler } from "./console.ts";
 import { contribRouter } from "./contrib/router.ts";
@@ -26,9 +25,15 @@ import { signInRoutes } from "./routes/sign-ins.ts";
 import type { Servers } from "./servers.ts";
 import { type Sessions, sessionExpired } from "./sessions.ts";
 import type { SignIns } from "./sign-ins.ts";
+import { parseBody, validate } from "./validation.ts";
 import type { WalkLimiter } from "./walk-limiter.ts";
 
 const CHALLENGE = 'Basic realm="ZooKeeper", charset="UTF-8"';
+/**
+ * A larger JSON body is parsed only once the servers have accepted the caller's credentials. Smaller ones are not worth
+ * the round trip, and include the sign-in of a caller that has no credentials yet.
+ */
+const LARGE_BODY_BYTES = 16 << 10;
 
 type RequestContext = Context<Env>;
 
@@ -97,8 +102,8 @@ export function createRouter(options: RouterOptions): Hono<Env> {
 }
 
 /**
- * Creates the handler of a route. It validates the request, then runs the route in the session named by
- * `Zookeeper-Session`, or else in the caller's shared session.
+ * Creates the handler of a route. It selects the session named by `Zookeeper-Session`, or else the caller's shared
+ * session, and only then parses the body and runs the route.
  */
 function handlerOf(
   route: AnyRoute,
@@ -111,7 +116,7 @@ function handlerOf(
     if (!isAllowedForConsole) rejectConsoleWrite(headers);
     const path = route.takesNodePath === true ? pathOf(c.req.path.slice(route.address.length)) : "/";
     const query = url.includes("?") ? validate(route.query, c.req.query(), "The query") : defaults;
-    const body = route.body === undefined ? undefined : bodyOf(route.body, await exchange.body());
+    const bytes = route.body === undefined ? undefined : await exchange.body();
     const { cookie: cookies } = headers;
     const { header } = exchange;
     const authorization = headers.authorization ?? signIns.find(cookies)?.authorization;
@@ -123,6 +128,11 @@ function handlerOf(
     const parameter = (name: string) => c.req.param(name) ?? "";
     account.activeRequests++;
     try {
+      let body: unknown = bytes;
+      if (bytes !== undefined && typeof route.body === "object") {
+        if (bytes.length > LARGE_BODY_BYTES) await checkAdmitted(zk);
+        body = parseBody(route.body, bytes, (size) => exchange.reserveMemory(size));
+      }
       return await route.run({
         zk,
         path,
@@ -152,28 +162,6 @@ function handlerOf(
       account.activeRequests--;
     }
   };
-}
-
-function bodyOf(schema: z.ZodType | "bytes", bytes: Buffer): unknown {
-  if (schema === "bytes") return bytes;
-  let value: unknown;
-  try {
-    value = JSON.parse(bytes.toString("utf8"));
-  } catch (error) {
-    throw new Problem(400, `The body is not JSON: ${(error as Error).message}`);
-  }
-  return validate(schema, value, "The body");
-}
-
-/** The maximum number of validation errors in one response. */
-const MAX_ISSUES = 10;
-
-function validate(schema: z.ZodType | undefined, value: unknown, subject: string): unknown {
-  const result = schema?.safeParse(value);
-  if (result === undefined || result.success) return result?.data;
-  const issues = result.error.issues.slice(0, MAX_ISSUES).map(({ path, message }) => ({ at: path.join("."), message }));
-  const sentences = issues.map(({ at, message }) => (at === "" ? message : `${at}: ${message}`));
-  throw new Problem(400, `${subject} is invalid. ${sentences.join("; ")}`, { members: { issues } });
 }
 
 function noRouteProblem(c: RequestContext): Problem {

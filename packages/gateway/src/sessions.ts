@@ -3,10 +3,9 @@
  * Its ID is a bearer secret.
  */
 import { randomUUID } from "node:crypto";
-import { NoAuthError } from "@vivarium/client";
 import type { Timer } from "@vivarium/core/runtime";
 import type { LockHandle } from "@vivarium/recipes";
-import type { Account } from "./accounts.ts";
+import { type Account, checkAdmitted } from "./accounts.ts";
 import { FairPool } from "./fair-pool.ts";
 import { Problem } from "./problem.ts";
 
@@ -77,10 +76,7 @@ export class Sessions {
     this.#pool.add(client, session);
     try {
       await account.zk.connected();
-      // A server that requires authentication grants a session to any client, and refuses only its first request.
-      await account.zk.exists("/").catch((error: unknown) => {
-        if (!(error instanceof NoAuthError)) throw error;
-      });
+      await checkAdmitted(account.zk);
     } catch (error) {
       void this.close(id);
       throw error;

@@ -8,20 +8,9 @@ import { BATCH_SIZE } from "./walk.ts";
 export async function visiblePaths(zk: ZooKeeper, paths: readonly string[]): Promise<string[]> {
   const listable = new Map<string, Promise<boolean>>();
   const mayList = (path: string): Promise<boolean> => {
-    const result = listable.get(path) ?? check(path);
+    const result = listable.get(path) ?? mayListNearest(zk, path);
     listable.set(path, result);
     return result;
-  };
-  const check = async (path: string): Promise<boolean> => {
-    try {
-      // `getData` needs the same permission as listing on every version of Apache ZooKeeper, unlike `exists`.
-      await zk.getData(path);
-      return true;
-    } catch (error) {
-      if (error instanceof NoNodeError) return path !== "/" && mayList(parentOf(path));
-      if (error instanceof NoAuthError) return false;
-      throw error;
-    }
   };
   const visible: string[] = [];
   for (let at = 0; at < paths.length; at += BATCH_SIZE) {
@@ -32,4 +21,26 @@ export async function visiblePaths(zk: ZooKeeper, paths: readonly string[]): Pro
   return visible;
 }
 
-export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/")) || "/";
+/**
+ * Whether the session may list a znode, or else its nearest existing ancestor. That is found by binary search, because
+ * a client can watch a missing path that is thousands of levels deep.
+ */
+async function mayListNearest(zk: ZooKeeper, path: string): Promise<boolean> {
+  const names = path === "/" ? [] : path.slice(1).split("/");
+  let isAllowed = false;
+  // The nodes above the depth `low` exist, and those below the depth `high` do not.
+  for (let low = 0, high = names.length, depth = high; low <= high; depth = (low + high) >>> 1) {
+    try {
+      // `getData` needs the same permission as listing on every version of Apache ZooKeeper, unlike `exists`.
+      await zk.getData(`/${names.slice(0, depth).join("/")}`);
+      [isAllowed, low] = [true, depth + 1];
+    } catch (error) {
+      if (error instanceof NoNodeError) high = depth - 1;
+      else if (error instanceof NoAuthError) [isAllowed, low] = [false, depth + 1];
+      else throw error;
+    }
+  }
+  return isAllowed;
+}
+
+const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/")) || "/";

@@ -1,6 +1,13 @@
 /** Lists one page of a subtree in order of name. It reads the child lists on that page, not the whole subtree. */
 import { NoAuthError, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
-import { indexFrom, LARGE_LIST_SIZE, type NameWindow, readWindow, type WindowRequest } from "./name-window.ts";
+import {
+  indexFrom,
+  LARGE_LIST_SIZE,
+  NAME_OVERHEAD_BYTES,
+  type NameWindow,
+  readWindow,
+  type WindowRequest,
+} from "./name-window.ts";
 import { childOf } from "./node-url.ts";
 
 export interface WalkOptions {
@@ -15,9 +22,6 @@ export interface WalkOptions {
 /** The number of znodes whose children are requested concurrently. */
 export const BATCH_SIZE = 64;
 const NO_CHILDREN: NameWindow = { names: [], isLast: true, numChildren: 0 };
-
-/** The estimated memory of one name besides its characters: the string's header and its slot in an array. */
-const NAME_OVERHEAD_BYTES = 24;
 
 export function bytesOfNames(names: readonly string[]): number {
   return names.reduce((sum, name) => sum + NAME_OVERHEAD_BYTES + name.length, 0);
@@ -40,9 +44,12 @@ export async function namesBelow(
     const [from = "", ...remainingCursor] = cursor;
     const path = prefix === "" ? top : childOf(top, prefix.slice(0, -1));
     const descends = recursive && !(await areLeaves(zk, path, window.numChildren));
-    if (descends) reserveMemory(bytesOfNames(window.names));
-    const childrenOf = (name: string) =>
-      visibleChildren(zk, childOf(path, name), { from: name === from ? (remainingCursor[0] ?? "") : "", count });
+    const childrenOf = async (name: string) => {
+      const request = { from: name === from ? (remainingCursor[0] ?? "") : "", count, reserveMemory };
+      const below = await visibleChildren(zk, childOf(path, name), request);
+      reserveMemory(bytesOfNames(below.names));
+      return below;
+    };
     for (let at = indexFrom(window.names, from); at < window.names.length && names.length <= limit; at += BATCH_SIZE) {
       const batch = window.names.slice(at, at + BATCH_SIZE);
       const windows = descends ? await Promise.all(batch.map(childrenOf)) : [];
@@ -61,7 +68,9 @@ export async function namesBelow(
     // The next window is left to the next page, which bounds the memory of this one.
     isFull = !window.isLast;
   };
-  await visitWindow("", await readWindow(zk, top, { from: walk.after[0] ?? "", count }), walk.after);
+  const topWindow = await readWindow(zk, top, { from: walk.after[0] ?? "", count, reserveMemory });
+  if (recursive) reserveMemory(bytesOfNames(topWindow.names));
+  await visitWindow("", topWindow, walk.after);
   return { names: names.slice(0, limit), isLastPage: names.length <= limit && !isFull };
 }
 

@@ -53,7 +53,13 @@ export type { HealthCheckOptions } from "./leadership/health-gate.ts";
 export { LeaderLatch } from "./leadership/leader-latch.ts";
 export { type LeaderOptions, LeaderSelector, type LeaderTask } from "./leadership/leader-selector.ts";
 export type { AcquireOptions, FairLock } from "./locks/fair-lock.ts";
-export { type DeadlockParticipant, type InspectedLock, inspectLocks, type LockReport } from "./locks/inspect-locks.ts";
+export {
+  type DeadlockParticipant,
+  type InspectedLock,
+  type InspectLocksOptions,
+  inspectLocks,
+  type LockReport,
+} from "./locks/inspect-locks.ts";
 export type { Lock } from "./locks/lock.ts";
 export { MultiLock, type MultiLockHandle } from "./locks/multi-lock.ts";
 export { Mutex } from "./locks/mutex.ts";

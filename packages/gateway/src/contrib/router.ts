@@ -9,6 +9,7 @@ import { childOf, nodeUrl as nodeAddress, pathOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import type { Reply } from "../reply.ts";
 import type { Sessions } from "../sessions.ts";
+import { bytesOfNames } from "../walk.ts";
 import { contentTypeOf, type Fields, type Format, negotiateFormat, serialize } from "./formats.ts";
 
 const ZNODES = "/znodes/v1";
@@ -62,10 +63,14 @@ export function contribRouter({
 
   router.get(
     `${ZNODES}/*`,
-    withClient(async (c, { zk, path }) => {
+    withClient(async (c, { zk, path, exchange }) => {
       if (c.req.method === "HEAD") return headReply(c, await zk.exists(path));
       if (c.req.query("view") === "children") {
-        const { children } = await zk.listChildren(path).all();
+        const children: string[] = [];
+        for await (const page of zk.listChildren(path).pages()) {
+          exchange.reserveMemory(bytesOfNames(page.children));
+          for (const name of page.children) children.push(name);
+        }
         const uri = requestUrl(c);
         const template = `${uri.replace(/\/$/, "")}/{child}`;
         return formatReply(c, "child", { path, uri, child_uri_template: template, children });

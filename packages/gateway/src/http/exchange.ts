@@ -58,11 +58,12 @@ export class Exchange {
   }
 
   /**
-   * Charges memory to the request until it ends.
+   * Charges memory to the request until it ends. A negative number releases memory earlier.
    * @throws Problem 503
    */
   reserveMemory(bytes: number): void {
-    if (!this.#tryReserveMemory(bytes)) throw buffersFull();
+    if (bytes <= 0) this.#lease?.release(-bytes);
+    else if (!this.#tryReserveMemory(bytes)) throw buffersFull();
   }
 
   /**

@@ -5,6 +5,7 @@ import { z } from "zod";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { consistencyOf, consistencyParameters, route } from "../route.ts";
+import { stoppingEarly } from "../validation.ts";
 
 const address = "/v1/acl";
 const LETTERS = "rwcda";
@@ -17,7 +18,8 @@ export const Entry = z.strictObject({
     .regex(/^[rwcda]*$/)
     .describe("Any of r (read), w (write), c (create), d (delete) and a (admin)."),
 });
-const List = z.strictObject({ acl: z.array(Entry).min(1) });
+export const Entries = stoppingEarly(z.array(Entry).min(1));
+const List = z.strictObject({ acl: Entries });
 
 export const aclOf = (entries: readonly z.output<typeof Entry>[]) =>
   entries.map(({ scheme, id, perms }) => acl(scheme, id, perms));

@@ -107,22 +107,23 @@ const clients = route({
       }),
     },
   },
-  async run({ zk, servers, walks, exchange, query: { search, limit } }) {
-    const { clients: all, isKnown, problems } = await servers.clients(zk);
-    // Searching in paths that the caller may not list would reveal them letter by letter.
-    const matching =
-      search === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals?.filter((path) => path.includes(search)) ?? []);
-    const visible = new Set(matching.length === 0 ? [] : await walks.run(exchange, () => visiblePaths(zk, matching)));
-    const matched = all.filter(
-      ({ session, address: from, ephemerals }) =>
-        session.includes(search) || from?.includes(search) === true || ephemerals?.some((path) => visible.has(path)),
-    );
-    matched.sort((a, b) => (b.ephemerals?.length ?? 0) - (a.ephemerals?.length ?? 0));
-    const page = matched
-      .slice(0, limit)
-      .map((client) => ({ ...client, ephemerals: client.ephemerals?.length ?? null }));
-    return jsonReply({ total: isKnown ? matched.length : null, clients: page, problems });
-  },
+  run: ({ zk, servers, walks, exchange, query: { search, limit } }) =>
+    walks.run(exchange, async () => {
+      const { clients: all, isKnown, problems } = await servers.clients(zk);
+      // Searching in paths that the caller may not list would reveal them letter by letter.
+      const matching =
+        search === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals?.filter((path) => path.includes(search)) ?? []);
+      const visible = new Set(await visiblePaths(zk, matching));
+      const matched = all.filter(
+        ({ session, address: from, ephemerals }) =>
+          session.includes(search) || from?.includes(search) === true || ephemerals?.some((path) => visible.has(path)),
+      );
+      matched.sort((a, b) => (b.ephemerals?.length ?? 0) - (a.ephemerals?.length ?? 0));
+      const page = matched
+        .slice(0, limit)
+        .map((client) => ({ ...client, ephemerals: client.ephemerals?.length ?? null }));
+      return jsonReply({ total: isKnown ? matched.length : null, clients: page, problems });
+    }),
 });
 
 const MAX_PATHS = 1000;
@@ -142,20 +143,21 @@ const client = route({
       }),
     },
   },
-  async run({ zk, servers, parameter }) {
-    const id = parameter("session");
-    const [{ clients: all, problems }, watched] = await Promise.all([servers.clients(zk), servers.watches(zk)]);
-    const matched = all.find(({ session }) => session === id);
-    if (matched === undefined) throw new Problem(404, `Session ${id} does not exist. ${problems.join(" ")}`.trim());
-    const watches = servers.toClientPaths([...watched.results.values()].flatMap((paths) => paths.get(id) ?? []));
-    return jsonReply({
-      ...matched,
-      ephemerals: matched.ephemerals && (await visiblePaths(zk, matched.ephemerals.slice(0, MAX_PATHS))),
-      watches:
-        watched.results.size === 0 ? null : await visiblePaths(zk, [...new Set(watches)].sort().slice(0, MAX_PATHS)),
-      problems: [...problems, ...watched.problems],
-    });
-  },
+  run: ({ zk, servers, parameter, walks, exchange }) =>
+    walks.run(exchange, async () => {
+      const id = parameter("session");
+      const [{ clients: all, problems }, watched] = await Promise.all([servers.clients(zk), servers.watches(zk)]);
+      const matched = all.find(({ session }) => session === id);
+      if (matched === undefined) throw new Problem(404, `Session ${id} does not exist. ${problems.join(" ")}`.trim());
+      const watches = servers.toClientPaths([...watched.results.values()].flatMap((paths) => paths.get(id) ?? []));
+      return jsonReply({
+        ...matched,
+        ephemerals: matched.ephemerals && (await visiblePaths(zk, matched.ephemerals.slice(0, MAX_PATHS))),
+        watches:
+          watched.results.size === 0 ? null : await visiblePaths(zk, [...new Set(watches)].sort().slice(0, MAX_PATHS)),
+        problems: [...problems, ...watched.problems],
+      });
+    }),
 });
 
 const closeSession = route({

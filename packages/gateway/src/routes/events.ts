@@ -16,6 +16,7 @@ import { Replay } from "../events/replay.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { flag, integerParameter, type RouteContext, route } from "../route.ts";
+import { recordOf, stoppingEarly } from "../validation.ts";
 
 const MAX_WAIT_S = 300;
 /** The maximum number of paths in one stream, which is more than the console displays at a time. */
@@ -140,9 +141,8 @@ const eventsOfMany = route({
   isSafe: true,
   summary: "Watch several nodes in one stream",
   body: z.strictObject({
-    paths: z.array(z.string().startsWith("/")).min(1).max(MAX_PATHS),
-    since: z
-      .record(z.string(), z.int().min(0))
+    paths: stoppingEarly(z.array(z.string().startsWith("/")).min(1).max(MAX_PATHS)),
+    since: recordOf(z.int().min(0))
       .default({})
       .describe(
         "For each path, the Zookeeper-Zxid at which it was read. Later changes are replayed, or reported as a gap.",

@@ -1,16 +1,23 @@
 /** Routes that acquire, release and inspect distributed locks, with deadlock detection. */
 
-import { RequestTimeoutError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
 import { pathProblem } from "@vivarium/core/protocol";
-import { ForeignNodeError, inspectLocks, type LockHandle, type LockReport, Mutex } from "@vivarium/recipes";
+import {
+  ForeignNodeError,
+  type InspectLocksOptions,
+  inspectLocks,
+  type LockHandle,
+  type LockReport,
+  Mutex,
+} from "@vivarium/recipes";
 import { z } from "zod";
+import type { Exchange } from "../http/exchange.ts";
 import { sessionText } from "../node-json.ts";
-import { childOf } from "../node-url.ts";
+import { childOf, reserveForParents } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
 import type { GatewaySession } from "../sessions.ts";
-import { parentOf } from "../visible-paths.ts";
 import { areLeaves, BATCH_SIZE, bytesOfNames, visibleChildren } from "../walk.ts";
 
 const address = "/v1/locks";
@@ -30,7 +37,7 @@ const Report = z.object({
   locks: z.array(z.object({ path: z.string(), holders: z.array(Contender), waiting: z.array(Contender) })),
   deadlocks: z
     .array(z.array(z.object({ session: z.string(), holder: z.string(), waitsFor: z.string() })))
-    .describe("Cycles in which each session waits for a lock that the next one holds."),
+    .describe("Cycles in which each session waits for a lock that the next one holds. No participant is listed twice."),
 });
 const AcquiredLock = z.object({
   path: z.string().describe("The holder's lock node."),
@@ -55,11 +62,11 @@ const read = route({
     walks.run(exchange, async () => {
       checkPath(path);
       await syncIfRequested(zk, path, query);
-      const limit = { timeoutMs: accounts.requestTimeoutMs };
+      const options = chargedTo(exchange, accounts.requestTimeoutMs);
       if (!query.recursive)
-        return jsonReply({ ...reportJson(await inspectLocks(zk, [path], limit)), isComplete: true });
+        return jsonReply({ ...reportJson(await inspectLocks(zk, [path], options)), isComplete: true });
       const { paths, isComplete } = await locksBelow(zk, path, (bytes) => exchange.reserveMemory(bytes));
-      return jsonReply({ ...reportJson(await inspectAll(zk, new Set(paths), limit)), isComplete });
+      return jsonReply({ ...reportJson(await inspectAll(zk, paths, options)), isComplete });
     }),
 });
 
@@ -90,6 +97,7 @@ const acquire = route({
     const limit = { timeoutMs: accounts.requestTimeoutMs };
     // A lock that was lost during a disconnection may still have its node, which would block this acquisition.
     await held?.release(limit);
+    reserveForParents(path, exchange);
     const mutex = new Mutex(zk, path, { holder: query.holder ?? `${caller.address} via HTTP` });
     const disconnected = new AbortController();
     exchange.onFinished(() => disconnected.abort());
@@ -97,7 +105,8 @@ const acquire = route({
       ? mutex.tryAcquire(limit)
       : acquireWithin(mutex, query.wait * 1000, disconnected.signal));
     if (handle === null) {
-      const [first] = await mutex.contenders(limit);
+      const report = await inspectLocks(zk, [path], chargedTo(exchange, accounts.requestTimeoutMs));
+      const first = report.locks[0]?.holders[0];
       throw new Problem(409, `The lock is held by ${first?.holder ?? "another client"}.`, {
         members: { code: "LOCKED", path },
       });
@@ -148,14 +157,34 @@ function checkPath(path: string): void {
   if (problem !== undefined) throw new Problem(400, `The lock's path is invalid: ${problem}.`);
 }
 
+/** The estimated memory of a contender in the report, and in the search for deadlocks. */
+const CONTENDER_BYTES = 512;
+/** The estimated memory for each character of its path and holder name, which the response contains as JSON again. */
+const CHARACTER_BYTES = 4;
+
+/** Returns the options that charge a lock report to the request. Any client can make a holder name a megabyte long. */
+function chargedTo(exchange: Pick<Exchange, "reserveMemory">, timeoutMs: number | undefined): InspectLocksOptions {
+  return {
+    timeoutMs,
+    onContender: ({ path, holder }) =>
+      exchange.reserveMemory(CONTENDER_BYTES + CHARACTER_BYTES * (path.length + holder.length)),
+  };
+}
+
 /** Inspects the candidate paths, dropping those whose sequential children turn out not to be lock nodes. */
-async function inspectAll(zk: ZooKeeper, paths: Set<string>, limit: WaitOptions): Promise<LockReport> {
-  for (;;) {
-    try {
-      return await inspectLocks(zk, [...paths], limit);
-    } catch (error) {
-      if (!(error instanceof ForeignNodeError) || !paths.delete(parentOf(error.path))) throw error;
-    }
+async function inspectAll(zk: ZooKeeper, paths: readonly string[], options: InspectLocksOptions): Promise<LockReport> {
+  const inspect = (some: readonly string[]) =>
+    inspectLocks(zk, some, options).catch((error) => {
+      if (error instanceof ForeignNodeError) return undefined;
+      throw error;
+    });
+  for (let candidates = paths; ; ) {
+    const report = await inspect(candidates);
+    if (report !== undefined) return report;
+    // Find all such paths in one pass. Starting over after each one would be quadratic.
+    const locks: string[] = [];
+    for (const path of candidates) if ((await inspect([path])) !== undefined) locks.push(path);
+    candidates = locks;
   }
 }
 
@@ -171,15 +200,23 @@ async function locksBelow(
   const searchResult = { paths: [] as string[], isComplete: true };
   const queue = [top];
   const scan = async (path: string) => {
-    const { names, numChildren } = await visibleChildren(zk, path, { from: "", count: MAX_SCANNED_NODES });
+    const { names, numChildren } = await visibleChildren(zk, path, {
+      from: "",
+      count: MAX_SCANNED_NODES,
+      reserveMemory,
+    });
     const sequential = names.filter((name) => /\d{10}$/.test(name));
+    const namesBytes = bytesOfNames(names);
+    reserveMemory(namesBytes);
     if (await mayBeLockNodes(zk, path, sequential)) searchResult.paths.push(path);
-    if (await areLeaves(zk, path, numChildren)) return;
+    const hasOnlyLeaves = await areLeaves(zk, path, numChildren);
+    reserveMemory(-namesBytes);
+    if (hasOnlyLeaves) return;
     if (queue.length + numChildren > MAX_SCANNED_NODES) {
       searchResult.isComplete = false;
       return;
     }
-    reserveMemory(bytesOfNames(names) + names.length * path.length);
+    reserveMemory(namesBytes + names.length * path.length);
     for (const name of names) queue.push(childOf(path, name));
   };
   for (let at = 0; at < queue.length; ) {

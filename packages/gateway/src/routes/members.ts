@@ -1,17 +1,23 @@
 /** The route for dynamic reconfiguration. The leader validates and authorizes it like any other `reconfig`. */
+
 import { BadArgumentsError, ConnectionLossError, UnimplementedError } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
+import { stoppingEarly } from "../validation.ts";
 
 const change = route({
   method: "POST",
   address: "/v1/ensemble/members",
   summary: "Add or remove servers, or transfer leadership",
   body: z.strictObject({
-    joining: z.array(z.string()).default([]).describe("Server specifications, such as server.4=host:2888:3888;2181."),
-    leaving: z.array(z.int().min(0)).default([]).describe("The IDs of the servers to remove."),
+    joining: stoppingEarly(z.array(z.string()))
+      .default([])
+      .describe("Server specifications, such as server.4=host:2888:3888;2181."),
+    leaving: stoppingEarly(z.array(z.int().min(0)))
+      .default([])
+      .describe("The IDs of the servers to remove."),
     leader: z.int().min(0).optional().describe("The ID of the new leader. Not supported by Apache ZooKeeper."),
     version: z.int().min(0).optional().describe("The expected config version. A mismatch fails with 412."),
   }),

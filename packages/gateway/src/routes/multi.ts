@@ -7,7 +7,8 @@ import { NODE_PATH } from "../node-url.ts";
 import { Problem, problemOf } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
-import { aclOf, Entry } from "./acls.ts";
+import { stoppingEarly } from "../validation.ts";
+import { aclOf, Entries } from "./acls.ts";
 import { kind, modeOf, ttlMs } from "./node-modes.ts";
 
 /** The largest znode version, which is a signed 32-bit integer. */
@@ -24,7 +25,7 @@ const Operation = z.discriminatedUnion("op", [
     ttlMs,
     ...dataShape,
     sequential: z.boolean().default(false).describe("Append a sequence number to the name."),
-    acl: z.array(Entry).min(1).optional(),
+    acl: Entries.optional(),
   }),
   z.strictObject({ op: z.literal("set"), path, version, ...dataShape }),
   z.strictObject({ op: z.literal("delete"), path, version }),
@@ -35,7 +36,7 @@ const run = route({
   method: "POST",
   address: "/v1/multi",
   summary: "Apply several operations atomically",
-  body: z.strictObject({ operations: z.array(Operation).min(1).max(MAX_OPERATIONS) }),
+  body: z.strictObject({ operations: stoppingEarly(z.array(Operation).min(1).max(MAX_OPERATIONS)) }),
   responses: {
     200: {
       doc: "All operations were applied. On failure none is applied, and `index` identifies the failed one.",

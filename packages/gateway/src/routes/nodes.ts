@@ -4,7 +4,7 @@ import { type CreateResult, NoNodeError } from "@vivarium/client";
 import { z } from "zod";
 import { ifAbsent, ifMatches, isCreateOnly, matchesEtag } from "../conditions.ts";
 import { dataJson, etagOf, statHeaders, statJson, statText } from "../node-json.ts";
-import { childOf, NODE_PATH, nodeUrl } from "../node-url.ts";
+import { childOf, NODE_PATH, nodeUrl, reserveForParents } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import type { Reply } from "../reply.ts";
 import { bytesRoute, consistencyOf, consistencyParameters, flag, integerParameter, route } from "../route.ts";
@@ -68,12 +68,13 @@ const write = bytesRoute({
     "If-None-Match": { doc: "With *, only create the node. If it exists, the status is 412.", pattern: "^\\*$" },
   },
   responses: { 201: { doc: "Created." }, 204: { doc: "Updated." } },
-  async run({ zk, path, query, body, header, session }) {
+  async run({ zk, path, query, body, header, session, exchange }) {
     const ifMatch = header("if-match");
     if (ifMatch !== undefined) {
       const stat = await ifMatches({ zk, path, ifMatch }, (version) => zk.setData(path, body, { version }));
       return { status: 204, headers: statHeaders(stat) };
     }
+    if (query.parents) reserveForParents(path, exchange);
     const options = {
       ...modeOf(query.kind, { ...query, inSession: session !== undefined }),
       makeParents: query.parents,
@@ -107,12 +108,14 @@ const append = bytesRoute({
     ...createParameters,
   }),
   responses: { 201: { doc: "Created. The Location header has the node's URL." } },
-  async run({ zk, path, query, body, session }) {
+  async run({ zk, path, query, body, session, exchange }) {
+    const pathPrefix = childOf(path, query.prefix);
+    if (query.parents) reserveForParents(pathPrefix, exchange);
     const options = {
       ...modeOf(query.kind, { ...query, inSession: session !== undefined, isSequential: true }),
       makeParents: query.parents,
     };
-    return createdReply(await zk.create(childOf(path, query.prefix), body, options));
+    return createdReply(await zk.create(pathPrefix, body, options));
   },
 });
 

@@ -24,25 +24,37 @@ export interface Contender<Kind extends string = string> {
 /** The default holder id, which lets an operator find the process. */
 export const DEFAULT_HOLDER = `${hostname()}/${process.pid}`;
 
+/** The number of nodes that are read concurrently. It bounds memory, because each read can return a megabyte. */
+const MAX_CONCURRENT_READS = 32;
+
 /** Returns all contenders in queue order, omitting those that leave while they are being read. */
 export function contendersOf<Kind extends string>(
   queue: WaitQueue<Kind>,
   deadline: Deadline,
+  onContender?: (contender: Contender<Kind>) => void,
 ): Promise<Contender<Kind>[]> {
   return deadline.retry(async () => {
     await deadline.untilConnected();
-    return readContenders(queue);
+    return readContenders(queue, onContender);
   });
 }
 
-async function readContenders<Kind extends string>(queue: WaitQueue<Kind>): Promise<Contender<Kind>[]> {
+async function readContenders<Kind extends string>(
+  queue: WaitQueue<Kind>,
+  onContender: ((contender: Contender<Kind>) => void) | undefined,
+): Promise<Contender<Kind>[]> {
   const members = (await queue.members()).sort(compareSequence);
-  const contenders = await Promise.all(
-    members.map(async (member) => {
-      const node = await retryIgnoringNoNode(() => queue.zk.getData(queue.pathOf(member), NO_TIMEOUT));
-      return node === null ? [] : [contenderAt(queue, member, node)];
-    }),
-  );
+  const read = async (member: Member<Kind>) => {
+    const node = await retryIgnoringNoNode(() => queue.zk.getData(queue.pathOf(member), NO_TIMEOUT));
+    if (node === null) return [];
+    const contender = contenderAt(queue, member, node);
+    onContender?.(contender);
+    return [contender];
+  };
+  const contenders: Contender<Kind>[][] = [];
+  for (let at = 0; at < members.length; at += MAX_CONCURRENT_READS) {
+    contenders.push((await Promise.all(members.slice(at, at + MAX_CONCURRENT_READS).map(read))).flat());
+  }
   return contenders.flat();
 }
 

@@ -1,5 +1,5 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { withDeadline } from "@vivarium/client/internal";
+import { type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type Contender, contendersOf } from "../core/contender.ts";
 import { NodeNames } from "../core/node-names.ts";
@@ -34,9 +34,23 @@ export interface DeadlockParticipant {
 export interface LockReport {
   /** One entry for each inspected path. */
   readonly locks: readonly InspectedLock[];
-  /** The cycles in the wait-for graph, each listed once. */
+  /**
+   * Cycles in the wait-for graph. No participant is listed twice: a cycle that shares a participant with a listed one
+   * is omitted.
+   */
   readonly deadlocks: readonly (readonly DeadlockParticipant[])[];
 }
+
+/** The options of {@link inspectLocks}. */
+export interface InspectLocksOptions extends WaitOptions {
+  /**
+   * Called for each holder and waiter as it is read, and again if a connection loss repeats the read. An error that it
+   * throws ends the inspection, so it can limit the memory of a report on locks that other clients control.
+   */
+  readonly onContender?: ((contender: Contender) => void) | undefined;
+}
+
+const OPTIONS: OptionNames<InspectLocksOptions> = { ...WAIT_OPTIONS, onContender: true };
 
 /**
  * Returns the holders and waiters of each lock, in any format, and the deadlocks among them.
@@ -53,7 +67,7 @@ export interface LockReport {
 export async function inspectLocks(
   zk: ZooKeeper,
   paths: readonly string[],
-  options: WaitOptions = {},
+  options: InspectLocksOptions = {},
 ): Promise<LockReport> {
   const op = "inspectLocks";
   if (!Array.isArray(paths)) {
@@ -63,10 +77,10 @@ export async function inspectLocks(
   }
   const [firstPath = "/"] = paths;
   for (const path of [firstPath, ...paths]) checkRecipeArguments(op, zk, path);
-  return withDeadline(zk, options, { op, path: firstPath }, async (deadline) => {
+  return withDeadline(zk, options, { op, path: firstPath, optionNames: OPTIONS }, async (deadline) => {
     const locks: InspectedLock[] = [];
     for (const path of paths) {
-      const contenders = await contendersOf(new WaitQueue(zk, path, { names: NAMES }), deadline);
+      const contenders = await contendersOf(new WaitQueue(zk, path, { names: NAMES }), deadline, options.onContender);
       locks.push(inspect(path, contenders));
     }
     return { locks, deadlocks: findCycles(locks) };
@@ -81,36 +95,71 @@ function inspect(path: string, contenders: readonly Contender[]): InspectedLock 
 
 const ownerOf = ({ sessionId, holder }: Pick<Contender, "sessionId" | "holder">): string => `${sessionId} ${holder}`;
 
-interface Wait {
-  readonly owner: DeadlockParticipant;
-  /** The holders of the awaited lock. */
-  readonly on: readonly string[];
+/** A vertex of the wait-for graph. */
+interface Participant {
+  /** The waits that the search has yet to follow, last first. All waiters of a lock share its list of holders. */
+  readonly waits: { readonly waiter: DeadlockParticipant; readonly holders: Participant[] }[];
+  /** "done" means that it is in a reported cycle, or in no other cycle. */
+  state: "new" | "on trail" | "done";
 }
 
+/**
+ * Finds cycles that share no participant, by depth-first search. Time and output are linear in the number of
+ * contenders, although the graph has an edge from each waiter of a lock to each of its holders. The search keeps its
+ * own stack, because a chain of waits can be longer than the call stack.
+ */
 function findCycles(locks: readonly InspectedLock[]): DeadlockParticipant[][] {
-  const waits = new Map<string, Wait[]>();
-  for (const { path, holders, waiting } of locks) {
-    for (const { sessionId, holder } of waiting) {
-      // A persistent node has no session that could wait.
-      if (sessionId === 0n) continue;
-      const key = ownerOf({ sessionId, holder });
-      const on = [...new Set(holders.map(ownerOf))].filter((other) => other !== key);
-      const wait = { owner: { sessionId, holder, waitsFor: path }, on };
-      waits.set(key, [...(waits.get(key) ?? []), wait]);
+  const cycles: DeadlockParticipant[][] = [];
+  for (const start of participantsOf(locks)) {
+    const trail = start.state === "new" ? [start] : [];
+    for (let current = trail.at(-1); current !== undefined; current = trail.at(-1)) {
+      current.state = "on trail";
+      const next = nextAwaited(current);
+      if (next?.state === "new") {
+        trail.push(next);
+        continue;
+      }
+      const finished = trail.splice(trail.lastIndexOf(next ?? current));
+      for (const participant of finished) participant.state = "done";
+      if (next !== undefined) cycles.push(finished.flatMap(({ waits }) => waits.at(-1)?.waiter ?? []));
     }
   }
-  const cycles: DeadlockParticipant[][] = [];
-  const done = new Set<string>();
-  const follow = (key: string, trail: { key: string; owner: DeadlockParticipant }[]): void => {
-    const from = trail.findIndex((step) => step.key === key);
-    if (from !== -1) {
-      cycles.push(trail.slice(from).map(({ owner }) => owner));
-      return;
-    }
-    if (done.has(key)) return;
-    for (const { owner, on } of waits.get(key) ?? []) for (const next of on) follow(next, [...trail, { key, owner }]);
-    done.add(key);
-  };
-  for (const key of waits.keys()) follow(key, []);
   return cycles;
+}
+
+function participantsOf(locks: readonly InspectedLock[]): Iterable<Participant> {
+  const participants = new Map<string, Participant>();
+  const participantOf = (contender: Contender): Participant => {
+    const key = ownerOf(contender);
+    const participant = participants.get(key) ?? { waits: [], state: "new" };
+    participants.set(key, participant);
+    return participant;
+  };
+  for (const lock of locks) {
+    const holders = [...new Set(lock.holders.map(participantOf))].reverse();
+    for (const contender of lock.waiting) {
+      const { sessionId, holder } = contender;
+      // A persistent node has no session that could wait.
+      if (sessionId === 0n) continue;
+      participantOf(contender).waits.push({ waiter: { sessionId, holder, waitsFor: lock.path }, holders });
+    }
+  }
+  return participants.values();
+}
+
+/**
+ * Returns another participant that this one waits for and that is not done. It removes the waits and holders that it
+ * passes, so that the search looks at each only once.
+ */
+function nextAwaited(participant: Participant): Participant | undefined {
+  const { waits } = participant;
+  for (let wait = waits.at(-1); wait !== undefined; wait = waits.at(-1)) {
+    const { holders } = wait;
+    const at = holders.length - (holders.at(-1) === participant ? 2 : 1);
+    const holder = holders[at];
+    if (holder === undefined) waits.pop();
+    else if (holder.state === "done") holders.splice(at, 1);
+    else return holder;
+  }
+  return undefined;
 }
