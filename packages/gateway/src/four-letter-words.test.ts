@@ -67,3 +67,9 @@ test("wchc output, mntr output and whitelist errors are parsed", () => {
   });
   assert.ok(isRefusal("cons is not executed because it is not in the whitelist.\n"));
 });
+
+test("a session may have millions of paths, and a path may contain a Unicode line separator", () => {
+  assert.equal(parsePathsBySession(`0x1\n${"\t/\n".repeat(4_000_000)}`).get("0x1")?.length, 4_000_000);
+  const path = "/a\u2028ephemeral nodes dump:\u2028";
+  assert.deepEqual(parseDump(`ephemeral nodes dump:\n0x1:\n\t${path}\n`).ephemerals, new Map([["0x1", [path]]]));
+});

@@ -73,13 +73,22 @@ const requests: [title: string, method: string, address: string, body?: string][
   ["a request body", "PUT", "/v1/nodes/new", "x".repeat(200_000)],
   ["a response", "GET", "/v1/nodes/large/a"],
   ["a recursive listing", "GET", "/v1/children/deep?recursive=true"],
+  ["a parsed body", "POST", "/v1/ensemble/members", `{"leaving":[${"1,".repeat(5000)}1]}`],
+  ["a short page of a long list", "GET", "/v1/children/wide?limit=1"],
+  ["a lock report", "GET", "/v1/locks/lock"],
   ["a search for locks", "GET", "/v1/locks/deep?recursive=true"],
 ];
 for (const [title, method, address, body] of requests) {
   test(`${title} that exceeds the budget loses its connection, and other requests are served`, async (t) => {
     const budget = new MemoryBudget(100_000);
     const { send, server, loggedErrors } = await startGateway(t, { budget });
-    await server.seed({ "/large/a": "x".repeat(200_000), [DEEP]: "" });
+    await server.seed({
+      "/large/a": "x".repeat(200_000),
+      [DEEP]: "",
+      "/lock/lock-0000000001": "x".repeat(200_000),
+      "/wide/a": "",
+      [`/wide/${"x".repeat(200_000)}`]: "",
+    });
     await assert.rejects(send(method, address, body === undefined ? {} : { body }));
     assert.deepEqual([(await send("GET", "/v1/nodes/")).status, budget.usedBytes, loggedErrors()], [200, 0, []]);
   });

@@ -143,6 +143,13 @@ test("a create of ZooKeeper 3.3 has no parentCVersion", () => {
   assert.deepEqual(body, { type: 1, path: "/a", data: null, acl: [], ephemeral: false, parentCVersion: -1 });
 });
 
+test("a multi transaction inside a multi is malformed", () => {
+  const writer = new Writer();
+  const body: Txn["body"] = { type: OpCode.multi, txns: [{ type: OpCode.multi, txns: [] }] };
+  writeTxn(writer, { header: { ...header, type: OpCode.multi }, body, digest });
+  assert.throws(() => readTxn(new Reader(writer.copy())), ProtocolError);
+});
+
 test("a multi transaction nests its parts", () => {
   const txn: Txn = {
     header: { ...header, type: OpCode.multi },

@@ -84,3 +84,45 @@ recipeTest("persistent sequential nodes are not a deadlock", async ({ zk }) => {
   for (const data of ["y", "x"]) await zk.create("/b/to-", data, options);
   assert.deepEqual((await inspectLocks(zk, ["/a", "/b"])).deadlocks, []);
 });
+
+/** Each lock is a list of contenders: "rNAME" for a reader, or "wNAME" for a writer. */
+const graphs: [title: string, locks: string[][], cycleLengths: number[]][] = [
+  [
+    "two separate cycles are both reported",
+    [
+      ["wa", "wb"],
+      ["wb", "wa"],
+      ["wc", "wd"],
+      ["wd", "wc"],
+    ],
+    [2, 2],
+  ],
+  [
+    "a participant in two cycles is reported once",
+    [
+      ["wa", "wb", "wc"],
+      ["rb", "rc", "wa"],
+    ],
+    [2],
+  ],
+  ["two readers that both wait to write are a deadlock", [["ra", "rb", "wa", "wb"]], [2]],
+  ["a participant that waits for a cycle is not part of it", [["wa", "wx", "wb"], ["wx"], ["wb", "wa"]], [2]],
+  ["a long cycle is reported", Array.from({ length: 300 }, (_, at) => [`w${at}`, `w${(at + 1) % 300}`]), [300]],
+];
+for (const [title, locks, cycleLengths] of graphs) {
+  recipeTest(title, async ({ zk }) => {
+    const transaction = zk.multi();
+    for (const [index, contenders] of locks.entries()) {
+      transaction.create(`/${index}`, null);
+      for (const contender of contenders) {
+        const prefix = `/${index}/${contender.startsWith("r") ? "__READ__" : "__WRIT__"}`;
+        transaction.create(prefix, contender.slice(1), { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
+      }
+    }
+    await transaction.commit();
+    let count = 0;
+    const paths = locks.map((_, index) => `/${index}`);
+    const { deadlocks } = await inspectLocks(zk, paths, { onContender: () => void count++ });
+    assert.deepEqual([deadlocks.map(({ length }) => length), count], [cycleLengths, locks.flat().length]);
+  });
+}

@@ -131,3 +131,8 @@ test("a throttle tracks a bounded number of messages", () => {
   for (let i = 0; i < 100; i++) throttle.warn(`kind ${i}`);
   assert.equal(records.length, 4);
 });
+
+test("a field of many megabytes is formatted without overflowing the stack", () => {
+  const path = "я".repeat(10 << 20);
+  assert.ok(textFormat()(record({ path })).endsWith(`path=${path}\n`));
+});

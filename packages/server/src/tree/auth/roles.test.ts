@@ -83,3 +83,9 @@ for (const [text, expectedError] of invalidDefinitions) {
     );
   });
 }
+
+test("a path may match more rules than a function can take arguments", () => {
+  const role = '{"members":[],"paths":{"/**":"r"}}';
+  const text = `{${Array.from({ length: 150_000 }, (_, index) => `"r${index}":${role}`).join(",")}}`;
+  assert.equal(Roles.parse(Buffer.from(text)).rulesFor("/a").length, 150_000);
+});

@@ -92,3 +92,13 @@ test("authentication fails without a certificate", () => {
   assert.equal(provider.authenticate(NO_DATA, { remoteAddress: "10.0.0.9" }), undefined);
   assert.equal(provider.authenticate(NO_DATA, { remoteAddress: "10.0.0.9", certificate: null }), undefined);
 });
+
+test("a name of many megabytes is validated without overflowing the stack", () => {
+  const long = "a".repeat(10 << 20);
+  const names = [`CN=${long}`, `CN="${long}"`, `CN=#${long}${long}`];
+  assert.deepEqual(names.map(isDistinguishedName), [true, true, true]);
+  assert.deepEqual(
+    names.map((name) => isDistinguishedName(`${name}<`)),
+    [false, false, false],
+  );
+});
