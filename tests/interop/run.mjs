@@ -48,6 +48,7 @@ const suites = [
   { name: "audit", file: "audit", needs: "vivarium" },
   { name: "sasl", file: "sasl/sasl" },
   { name: "fips", file: "sasl/fips", needs: "vivarium" },
+  { name: "unresponsive", file: "unresponsive/unresponsive", needs: "vivarium" },
   { name: "regex", file: "java-regex", needs: "vivarium" },
   { name: "shell", file: "shell/shell" },
   { name: "tls", file: "tls/tls" },

@@ -9,8 +9,8 @@ import { freePort, until } from "../lib/net.mjs";
 
 export const REALM = "VIVARIUM.TEST";
 
-/** @returns {Promise<{env: NodeJS.ProcessEnv, config: string, keyTab: (principal: string, name?: string) => Promise<string>, stop: () => void}>} */
-export async function startKdc(dir) {
+/** @returns {Promise<{env: NodeJS.ProcessEnv, config: string, keyTab: (principal: string, name?: string) => Promise<string>, freeze: () => void, stop: () => void}>} */
+export async function startKdc(dir, { lifetime = "1h" } = {}) {
   await needPrograms(["krb5kdc", "kdb5_util", "kadmin.local", "kinit"], ["krb5-kdc", "krb5-admin-server", "krb5-user"]);
   const port = await freePort();
   const config = join(dir, "krb5.conf");
@@ -41,7 +41,7 @@ export async function startKdc(dir) {
   database_name = ${join(dir, "principals")}
   key_stash_file = ${join(dir, "stash")}
   acl_file = ${join(dir, "acl")}
-  max_life = 1h
+  max_life = ${lifetime}
  }
 [logging]
  kdc = FILE:${join(dir, "kdc.log")}
@@ -68,9 +68,11 @@ export async function startKdc(dir) {
       await must("kadmin.local", ["-q", `ktadd -k ${file} ${principal}`], { env });
       return file;
     },
+    /** Suspends the KDC, which then accepts connections and never responds. */
+    freeze: () => child.kill("SIGSTOP"),
     stop() {
       process.off("exit", killOnExit);
-      child.kill();
+      child.kill("SIGKILL");
     },
   };
 }

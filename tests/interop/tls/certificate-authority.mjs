@@ -67,7 +67,9 @@ export class CertificateAuthority {
    * be bound to loopback only.
    */
   async startResponder() {
+    let isFrozen = false;
     const server = createServer(async (request, response) => {
+      if (isFrozen) return;
       // Java sends short requests in the URL of a GET.
       const fromUrl = () => Buffer.from(decodeURIComponent(request.url.slice(1)), "base64");
       const ocspRequest = request.method === "GET" ? fromUrl() : Buffer.concat(await request.toArray());
@@ -78,6 +80,10 @@ export class CertificateAuthority {
       response.setHeader("content-type", "application/ocsp-response").end(readFileSync(file));
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
-    return { url: `http://127.0.0.1:${server.address().port}/`, stop: () => server.close().closeAllConnections() };
+    return {
+      url: `http://127.0.0.1:${server.address().port}/`,
+      freeze: () => (isFrozen = true),
+      stop: () => server.close().closeAllConnections(),
+    };
   }
 }

@@ -49,6 +49,7 @@ export * from "./log/index.ts";
 export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from "./memory-disk.ts";
 export { type MemoryGauge, NodeMemoryGauge, unlimitedMemory } from "./memory-gauge.ts";
 export { MemoryNetwork, type MemoryNetworkOptions } from "./memory-network.ts";
+export { NameLookup, nameLookup, sharedLookup } from "./name-lookup.ts";
 export {
   type Connection,
   type ConnectOptions,

@@ -46,3 +46,10 @@ test("only one query per name is in flight", async () => {
   for (let i = 0; i < 3; i++) assert.deepEqual(await names.addresses("zk1"), resolvedTo("10.0.0.1"));
   assert.deepEqual(queries, ["zk1", "zk1"]);
 });
+
+test("an outage does not bring back the address of a name that no longer exists", async () => {
+  const { names } = lookupReturning(resolvedTo("10.0.0.1"), failure("ENOTFOUND"), failure("EAI_AGAIN"));
+  await names.addresses("zk1");
+  await assert.rejects(names.addresses("zk1"), /ENOTFOUND/);
+  await assert.rejects(names.addresses("zk1"), /EAI_AGAIN/);
+});

@@ -1,13 +1,15 @@
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
 import { lookup } from "node:dns/promises";
+import type { LookupFunction } from "node:net";
 
 const DEFAULT_TIMEOUT_MS = 1000;
 /** The error code for a name that does not exist. All other errors may be temporary. */
 const NO_SUCH_NAME = "ENOTFOUND";
+/** Above this number of names, the result that was confirmed longest ago is forgotten. */
+const MAX_RESULTS = 1000;
 
-export interface NameLookupOptions {
-  /** The resolver. Default: the operating system's. */
-  readonly resolver?: (host: string) => Promise<LookupAddress[]>;
+export interface NameLookupOptions<Address> {
+  readonly resolver: (host: string) => Promise<Address[]>;
   /** How long to wait for a query before using the last result. Default 1000. */
   readonly timeoutMs?: number;
 }
@@ -21,17 +23,13 @@ export interface NameLookupOptions {
  *
  * If DNS reports that a name does not exist, the lookup fails, because its old address may now belong to another host.
  */
-export class NameLookup {
-  readonly #resolver: (host: string) => Promise<LookupAddress[]>;
+export class NameLookup<Address> {
+  readonly #resolver: (host: string) => Promise<Address[]>;
   readonly #timeoutMs: number;
-  readonly #inFlight = new Map<string, Promise<LookupAddress[]>>();
-  readonly #lastResults = new Map<string, LookupAddress[]>();
+  readonly #inFlight = new Map<string, Query<Address>>();
+  readonly #lastResults = new Map<string, { readonly addresses: Address[]; exists: boolean }>();
 
-  /** Like `net.connect`, the default resolver queries only the address families that this machine has. */
-  constructor({
-    resolver = (host) => lookup(host, { all: true, hints: ADDRCONFIG }),
-    timeoutMs = DEFAULT_TIMEOUT_MS,
-  }: NameLookupOptions = {}) {
+  constructor({ resolver, timeoutMs = DEFAULT_TIMEOUT_MS }: NameLookupOptions<Address>) {
     this.#resolver = resolver;
     this.#timeoutMs = timeoutMs;
   }
@@ -41,46 +39,85 @@ export class NameLookup {
    *
    * @throws the resolver's error
    */
-  async addresses(host: string): Promise<LookupAddress[]> {
-    const result = this.#query(host);
-    const lastResult = this.#lastResults.get(host);
-    if (lastResult === undefined) return result;
-    let timer: NodeJS.Timeout | undefined;
-    const fallback = new Promise<LookupAddress[]>((resolve) => {
-      timer = setTimeout(() => resolve(lastResult), this.#timeoutMs);
+  async addresses(host: string): Promise<Address[]> {
+    const last = this.#lastResults.get(host);
+    if (!last?.exists) return this.#query(host).result;
+    return this.#resultOr(host, last.addresses).catch((error: NodeJS.ErrnoException) => {
+      if (error.code === NO_SUCH_NAME) throw error;
+      return last.addresses;
     });
-    try {
-      return await Promise.race([result, fallback]);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === NO_SUCH_NAME) throw error;
-      return lastResult;
-    } finally {
-      clearTimeout(timer);
-    }
   }
 
   /**
    * Like {@link addresses}, for a name of this machine. It uses the last result even if the name no longer exists. That
    * is safe, because listening fails if the address no longer belongs to this machine.
    */
-  async ownAddresses(host: string): Promise<LookupAddress[]> {
-    const lastResult = this.#lastResults.get(host);
-    return this.addresses(host).catch((error: Error) => {
-      if (lastResult === undefined) throw error;
-      return lastResult;
-    });
+  async ownAddresses(host: string): Promise<Address[]> {
+    const last = this.#lastResults.get(host);
+    if (last === undefined) return this.#query(host).result;
+    return this.#resultOr(host, last.addresses).catch(() => last.addresses);
   }
 
-  #query(host: string): Promise<LookupAddress[]> {
+  /** The timeout starts with the query, so the later steps of one handshake do not each wait for it again. */
+  #resultOr(host: string, fallback: Address[]): Promise<Address[]> {
+    const { result, timeout } = this.#query(host);
+    return Promise.race([result, timeout.then(() => fallback)]);
+  }
+
+  #query(host: string): Query<Address> {
     const inFlight = this.#inFlight.get(host);
     if (inFlight !== undefined) return inFlight;
+    let timer: NodeJS.Timeout | undefined;
+    const timeout = new Promise<void>((resolve) => {
+      timer = setTimeout(resolve, this.#timeoutMs);
+    });
     const result = this.#resolver(host)
-      .then((addresses) => {
-        this.#lastResults.set(host, addresses);
-        return addresses;
-      })
-      .finally(() => this.#inFlight.delete(host));
-    this.#inFlight.set(host, result);
-    return result;
+      .then(
+        (addresses) => this.#remember(host, addresses),
+        (error: NodeJS.ErrnoException) => {
+          const last = this.#lastResults.get(host);
+          if (last !== undefined && error.code === NO_SUCH_NAME) last.exists = false;
+          throw error;
+        },
+      )
+      .finally(() => {
+        clearTimeout(timer);
+        this.#inFlight.delete(host);
+      });
+    this.#inFlight.set(host, { result, timeout });
+    return { result, timeout };
+  }
+
+  #remember(host: string, addresses: Address[]): Address[] {
+    this.#lastResults.delete(host);
+    this.#lastResults.set(host, { addresses, exists: true });
+    const [oldest] = this.#lastResults.keys();
+    if (oldest !== undefined && this.#lastResults.size > MAX_RESULTS) this.#lastResults.delete(oldest);
+    return addresses;
   }
 }
+
+interface Query<Address> {
+  readonly result: Promise<Address[]>;
+  readonly timeout: Promise<void>;
+}
+
+/**
+ * The process-wide DNS resolver. There is only one, because all lookups compete for the same thread pool. Like
+ * `net.connect`, it queries only the address families that this machine has.
+ */
+export const nameLookup = new NameLookup<LookupAddress>({
+  resolver: (host) => lookup(host, { all: true, hints: ADDRCONFIG }),
+});
+
+/** The `lookup` option of `net.connect`, which requests either all addresses, to try in turn, or only the first. */
+export const sharedLookup: LookupFunction = (host, { all = false }, callback) => {
+  nameLookup.addresses(host).then(
+    (addresses) => {
+      const [first] = addresses;
+      if (all) callback(null, addresses);
+      else callback(null, first?.address ?? "", first?.family);
+    },
+    (error: NodeJS.ErrnoException) => callback(error, ""),
+  );
+};

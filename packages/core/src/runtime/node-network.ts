@@ -5,7 +5,7 @@ import type tls from "node:tls";
 import { acceptPriority } from "./accept-priority.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
-import { NameLookup } from "./name-lookup.ts";
+import { sharedLookup as lookup, nameLookup } from "./name-lookup.ts";
 import {
   type Connection,
   type ConnectOptions,
@@ -19,19 +19,6 @@ import { reopenWithOnread } from "./node-internals.ts";
 
 const IPV4_IN_IPV6 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i;
 const noop = (): void => {};
-/** The process-wide DNS resolver. There is only one, because all lookups compete for the same thread pool. */
-const nameLookup = new NameLookup();
-/** The `lookup` option of `net.connect`, which requests either all addresses, to try in turn, or only the first. */
-const lookup: net.LookupFunction = (host, { all = false }, callback) => {
-  nameLookup.addresses(host).then(
-    (addresses) => {
-      const [first] = addresses;
-      if (all) callback(null, addresses);
-      else callback(null, first?.address ?? "", first?.family);
-    },
-    (error: NodeJS.ErrnoException) => callback(error, ""),
-  );
-};
 
 /** Whether several listeners can share a port with `reusePort`, which needs Linux and Node.js 22.12 or later. */
 export function canSharePort(): boolean {

@@ -7,7 +7,14 @@ import { ErrorCode, errorName } from "@vivarium/core/protocol";
 import { redactUrl } from "@vivarium/core/runtime";
 import { VIVARIUM_VERSION } from "../service/index.ts";
 import type { RequestSpan, Traffic } from "../traffic/index.ts";
-import { FINAL_EXPORT_TIMEOUT_MS, type OtlpExport, type OtlpOptions, resourceOf, TIMEOUT_MS } from "./otlp.ts";
+import {
+  agentOptions,
+  FINAL_EXPORT_TIMEOUT_MS,
+  type OtlpExport,
+  type OtlpOptions,
+  resourceOf,
+  TIMEOUT_MS,
+} from "./otlp.ts";
 
 type Options = Omit<OtlpOptions, "intervalMs">;
 
@@ -37,6 +44,7 @@ function exporterTo({ endpoint, logger }: Options): SpanExporter {
   const exporter = new OTLPTraceExporter({
     url: `${endpoint.replace(/\/$/, "")}/v1/traces`,
     timeoutMillis: TIMEOUT_MS,
+    ...agentOptions(),
   });
   let isFailing = false;
   return {

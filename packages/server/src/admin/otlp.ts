@@ -5,7 +5,7 @@ import { ExportResultCode, millisToHrTime } from "@opentelemetry/core";
 import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-http";
 import { resourceFromAttributes } from "@opentelemetry/resources";
 import { AggregationTemporality, DataPointType, type MetricData } from "@opentelemetry/sdk-metrics";
-import { type Logger, redactUrl } from "@vivarium/core/runtime";
+import { type Logger, redactUrl, sharedLookup } from "@vivarium/core/runtime";
 import { collectMetrics, type Metric, type Sample, type ServerStatus, VIVARIUM_VERSION } from "../service/index.ts";
 
 export const TIMEOUT_MS = 5000;
@@ -13,6 +13,15 @@ export const TIMEOUT_MS = 5000;
 export const FINAL_EXPORT_TIMEOUT_MS = 1000;
 /** The histogram bucket boundaries, used for every unit. */
 const BOUNDARIES = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 60_000];
+
+/**
+ * With `sharedLookup`, retries during a DNS outage do not queue up lookups in front of those of other members. The exporter
+ * would then ignore the certificates that its environment variables name, so it keeps its own agent if there are any.
+ */
+export function agentOptions() {
+  const hasCertificates = Object.keys(process.env).some((name) => /^OTEL_EXPORTER_OTLP_\w*CERTIFICATE$/.test(name));
+  return hasCertificates ? {} : { httpAgentOptions: { keepAlive: true, lookup: sharedLookup } };
+}
 
 export interface OtlpOptions {
   /** The collector's URL, such as http://127.0.0.1:4318. */
@@ -35,6 +44,7 @@ export function exportByOtlp({ endpoint, intervalMs, logger, status }: OtlpOptio
   const exporter = new OTLPMetricExporter({
     url: `${endpoint.replace(/\/$/, "")}/v1/metrics`,
     timeoutMillis: TIMEOUT_MS,
+    ...agentOptions(),
   });
   const startTime = millisToHrTime(Date.now());
   let isFailing = false;

@@ -1,4 +1,10 @@
-import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, type LogThrottle } from "@vivarium/core/runtime";
+import {
+  DEFAULT_HANDSHAKE_LIMITS,
+  type Handshake,
+  HandshakeStage,
+  isWildcardAddress,
+  type LogThrottle,
+} from "@vivarium/core/runtime";
 import { KerberosMissingError, SaslError } from "@vivarium/core/sasl";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import { chainHandshakes, PeerLogin, peerHandshakeStage, serverIdCheck } from "../quorum-transport/index.ts";
@@ -79,10 +85,11 @@ export class PeerHandshakes {
 
   close(): void {
     for (const stage of this.#stages) stage.close();
+    this.#login?.close();
   }
 }
 
-function createLogin({ config, environment, membership }: PeerHandshakesOptions): PeerLogin | undefined {
+function createLogin({ config, environment, membership, log }: PeerHandshakesOptions): PeerLogin | undefined {
   const { quorumLogin, quorumServerRequiresSasl, quorumLearnerRequiresSasl, quorumServicePrincipal } = config;
   if (quorumLogin === undefined) return undefined;
   return new PeerLogin({
@@ -95,5 +102,10 @@ function createLogin({ config, environment, membership }: PeerHandshakesOptions)
     // Evaluated on each call, because the membership may change.
     isMemberHost: (name) =>
       [...membership.members.values()].some(({ addresses }) => addresses.some(({ host }) => host === name)),
+    peerHosts: () =>
+      [...membership.members.values()]
+        .flatMap(({ id, addresses }) => (id === membership.id ? [] : addresses.map(({ host }) => host)))
+        .filter((host) => !isWildcardAddress(host)),
+    log,
   });
 }

@@ -20,6 +20,8 @@ async function loginOf({ clock }: TransportFixture, options: Partial<PeerLoginOp
     ...authenticationRequired,
     servicePrincipal: "zkquorum/_HOST",
     isMemberHost: () => true,
+    peerHosts: () => [],
+    log: { warn: () => {} },
     ...(password("zk", "secret") as Pick<PeerLoginOptions, "dials">),
     ...options,
   });

@@ -6,7 +6,7 @@ import {
   QuorumAuthStatus,
   readQuorumAuth,
 } from "@vivarium/core/protocol";
-import type { Clock, Connection, Handshake, Random, Timer } from "@vivarium/core/runtime";
+import type { Clock, Connection, Handshake, LogThrottle, Random, Timer } from "@vivarium/core/runtime";
 import {
   DigestMd5Client,
   FIPS_MODE_ADVICE,
@@ -19,6 +19,7 @@ import {
   SaslServerFactory,
 } from "@vivarium/core/sasl";
 import { AuthExchange } from "./auth-exchange.ts";
+import { PeerTickets } from "./peer-tickets.ts";
 
 export interface PeerLoginOptions {
   readonly random: Random;
@@ -38,6 +39,9 @@ export interface PeerLoginOptions {
   readonly clock: Clock;
   /** Whether an ensemble member runs on this host. A Kerberos realm also contains principals that are not members. */
   isMemberHost(host: string): boolean;
+  /** Returns the hosts of the other members, for which Kerberos tickets are kept. */
+  peerHosts(): readonly string[];
+  readonly log: Pick<LogThrottle, "warn">;
 }
 
 /** The SASL service and host names that Apache servers use. */
@@ -63,7 +67,7 @@ export function isMemberPrincipal(principal: string, isMemberHost: (host: string
 export class PeerLogin implements Handshake {
   readonly #options: PeerLoginOptions;
   #acceptor: SaslServerFactory | null = null;
-  #kerberos: Kerberos | null = null;
+  #tickets: PeerTickets | null = null;
 
   constructor(options: PeerLoginOptions) {
     this.#options = options;
@@ -74,9 +78,23 @@ export class PeerLogin implements Handshake {
    * @throws KerberosMissingError, SaslError
    */
   async open(): Promise<void> {
-    const { accepts, dials, random } = this.#options;
+    const { accepts, dials, random, logsIn, clock, log, peerHosts } = this.#options;
     this.#acceptor = await SaslServerFactory.open({ ...accepts, random, service: SERVICE, host: HOST });
-    if (dials.kerberos !== undefined) this.#kerberos = await Kerberos.load();
+    const login = dials.kerberos;
+    if (login === undefined) return;
+    const kerberos = await Kerberos.load();
+    if (!logsIn) return;
+    this.#tickets = new PeerTickets({
+      clock,
+      log,
+      services: () => peerHosts().map((host) => this.#serviceAt(host)),
+      fetch: (service) => kerberos.fetchTicket(login, service),
+    });
+  }
+
+  /** Stops renewing Kerberos tickets. */
+  close(): void {
+    this.#tickets?.close();
   }
 
   accept(connection: Connection, onReady: () => void): void {
@@ -107,11 +125,13 @@ export class PeerLogin implements Handshake {
     if (!isMemberPrincipal(user, isMemberHost)) throw new SaslError(`${user} is not a member of this ensemble`);
   }
 
+  #serviceAt(host: string): string {
+    return this.#options.servicePrincipal.replace(/\/_HOST$/, `/${host.toLowerCase()}`);
+  }
+
   #loginTo(host: string): SaslClient {
-    const { dials, random, servicePrincipal } = this.#options;
-    if (dials.kerberos !== undefined && this.#kerberos !== null) {
-      return this.#kerberos.client(dials.kerberos, servicePrincipal.replace(/\/_HOST$/, `/${host.toLowerCase()}`));
-    }
+    const { dials, random } = this.#options;
+    if (this.#tickets !== null) return this.#tickets.client(this.#serviceAt(host));
     const { user, password } = dials.own ?? { user: "", password: "" };
     return new DigestMd5Client({ user, password, random, service: SERVICE, host: HOST });
   }

@@ -56,7 +56,10 @@ function decodingProblem(secured: TLSSocket): string | null {
   }
 }
 
-/** Returns the peer's certificate chain, or null if it presented no certificate. */
+/**
+ * Returns the peer's certificate chain, or null if it presented no certificate. Node.js links each certificate to the first
+ * one that has its issuer's name, and verifies nothing, so this may not be the path that OpenSSL verified.
+ */
 export function chainOf(secured: TLSSocket): Chain | null {
   const links = new Set<DetailedPeerCertificate>();
   // A root CA is its own issuer.

@@ -1,4 +1,5 @@
 import { lookup, lookupService, reverse } from "node:dns/promises";
+import { NameLookup, nameLookup } from "@vivarium/core/runtime";
 
 /** The DNS lookups of host name verification. A lookup that fails returns an empty list. */
 export interface HostResolver {
@@ -14,15 +15,33 @@ export const systemResolver: HostResolver = {
     return results.map(({ address }) => address);
   },
 
-  /**
-   * Combines two lookups, because each misses some names. `lookupService` returns only the canonical name. `reverse`
-   * returns every PTR record, but omits the canonical name of a line in /etc/hosts that has aliases.
-   */
-  async namesOf(address) {
-    const results = await Promise.allSettled([
-      lookupService(address, 0).then(({ hostname }) => [hostname]),
-      reverse(address),
-    ]);
-    return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
-  },
+  namesOf: (address) => reverseNames(address).catch(() => []),
 };
+
+const reverseLookup = new NameLookup({ resolver: reverseNames });
+
+/**
+ * Like `systemResolver`, but uses the last answer while DNS is unavailable, so that an election does not wait for DNS. It
+ * shares the answers with the code that dials other members.
+ */
+export const memberResolver: HostResolver = {
+  async addressesOf(name) {
+    const results = await nameLookup.addresses(name).catch(() => []);
+    return results.map(({ address }) => address);
+  },
+
+  namesOf: (address) => reverseLookup.addresses(address).catch(() => []),
+};
+
+/**
+ * Combines two lookups, because each misses some names. `lookupService` returns only the canonical name. `reverse`
+ * returns every PTR record, but omits the canonical name of a line in /etc/hosts that has aliases.
+ *
+ * @throws the error of `lookupService` if neither finds a name
+ */
+async function reverseNames(address: string): Promise<string[]> {
+  const canonical = lookupService(address, 0).then(({ hostname }) => [hostname]);
+  const results = await Promise.allSettled([canonical, reverse(address)]);
+  const names = results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+  return names.length > 0 ? names : canonical;
+}

@@ -110,7 +110,7 @@ test("an issuer is identified by both its name and its key", async (t) => {
   const { revocations } = await setUp(t, [forgedCa.certificate, ca.certificate]);
   assert.equal(await revocations.problemOf([leaf.certificate]), null);
   const renamed = issue("leaf", { issuer: { name: "other", key: ca.key } });
-  assert.match(String(await revocations.problemOf([renamed.certificate])), /CN=other is missing/);
+  assert.match(String(await revocations.problemOf([renamed.certificate])), /no valid path/);
 });
 
 test("a chain of more than eight certificates is refused", async (t) => {

@@ -37,6 +37,11 @@ export class OcspError extends Error {
   override readonly name = "OcspError";
 }
 
+/** The responder has signed that it does not know the certificate. */
+class UnknownCertificateError extends OcspError {
+  readonly isUnknownCertificate = true;
+}
+
 /** The CertID uses SHA-1 because all responders support it. It only identifies the issuer. */
 const SHA1 = "1.3.14.3.2.26";
 /** The extended key usage of a delegated responder. */
@@ -138,7 +143,7 @@ function statusOf({ tbsResponseData }: BasicOCSPResponse, query: OcspQuery, nowM
   }
   const isRevoked = hasTag(certStatus, CertStatus.revoked);
   if (!isRevoked && !hasTag(certStatus, CertStatus.good)) {
-    throw new OcspError("the OCSP responder does not know the certificate");
+    throw new UnknownCertificateError("the OCSP responder does not know the certificate");
   }
   return { isRevoked, untilMs };
 }

@@ -1,7 +1,7 @@
 import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/core/runtime";
 import type { ServerConfig, TlsSettings } from "../config/index.ts";
 import { HandshakeQueue } from "./handshake-queue.ts";
-import { type HostResolver, systemResolver } from "./host-resolver.ts";
+import { type HostResolver, memberResolver, systemResolver } from "./host-resolver.ts";
 import { ReloadingContext } from "./reloading-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
 import { TlsHandshake } from "./tls-handshake.ts";
@@ -38,7 +38,14 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
   const { file, clientTls, peerTls, clientPortUnification, sslQuorum, portUnification } = config;
   const contexts: ReloadingContext[] = [];
   const open = async (settings: TlsSettings, prefix: string, reload: boolean): Promise<ReloadingContext> => {
-    const current = await ReloadingContext.open({ files: { settings, prefix, file }, reload, clock, logger });
+    const isForMembers = prefix === "ssl.quorum.";
+    const current = await ReloadingContext.open({
+      files: { settings, prefix, file },
+      reload,
+      isForMembers,
+      clock,
+      logger,
+    });
     contexts.push(current);
     return current;
   };
@@ -73,7 +80,14 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
         accepted: verifiesCallers(peerTls) ? "claimedServer" : "none",
       } as const;
       const acceptor = acceptorFor(current, peerTls);
-      const common = { current, acceptor, queue, resolver, settings: peerTls, hostRules };
+      const common = {
+        current,
+        acceptor,
+        queue,
+        resolver: options.resolver ?? memberResolver,
+        settings: peerTls,
+        hostRules,
+      };
       handshakes.peers = new TlsHandshake({ ...common, allowsPlain: portUnification, dialsTls: sslQuorum });
     }
     return handshakes;

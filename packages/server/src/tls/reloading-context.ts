@@ -1,6 +1,7 @@
 import { stat } from "node:fs/promises";
 import { errorMessage } from "@vivarium/core/base";
 import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
+import { MemberStatuses } from "./member-statuses.ts";
 import { RevocationChecker } from "./revocation-checker.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
 
@@ -13,6 +14,8 @@ const POLL_INTERVAL_MS = 2000;
 export interface ReloadingContextOptions {
   readonly files: TlsFiles;
   readonly reload: boolean;
+  /** Whether the peers are ensemble members, whose OCSP statuses are refreshed in the background. */
+  readonly isForMembers?: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -27,6 +30,7 @@ export class ReloadingContext {
   /** Null if OCSP is disabled. */
   readonly revocations: RevocationChecker | null;
   readonly #options: ReloadingContextOptions;
+  readonly #members: MemberStatuses | undefined;
   #filesVersion: string;
   #timer: Timer | null = null;
   #isClosed = false;
@@ -37,7 +41,13 @@ export class ReloadingContext {
     this.#filesVersion = filesVersion;
     const { settings } = options.files;
     const trusted = () => this.#current.trusted;
-    const ocspOptions = { responderUrl: settings.ocspResponderUrl, clock: options.clock, trusted };
+    this.#members = settings.ocsp && options.isForMembers ? new MemberStatuses(options) : undefined;
+    const ocspOptions = {
+      responderUrl: settings.ocspResponderUrl,
+      clock: options.clock,
+      trusted,
+      members: this.#members,
+    };
     this.revocations = settings.ocsp ? new RevocationChecker(ocspOptions) : null;
     if (options.reload) this.#schedulePoll();
   }
@@ -60,6 +70,7 @@ export class ReloadingContext {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
+    this.#members?.close();
   }
 
   #reselect(nowMs: number): void {

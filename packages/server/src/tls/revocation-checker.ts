@@ -1,15 +1,22 @@
-import type { X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import type { IncomingMessage } from "node:http";
+import { rootCertificates } from "node:tls";
 import { errorMessage } from "@vivarium/core/base";
-import type { Clock } from "@vivarium/core/runtime";
+import { type Clock, sharedLookup } from "@vivarium/core/runtime";
+import { verifiedPaths } from "./certificate-path.ts";
 import type { Chain } from "./client-certificate.ts";
+import type { MemberStatuses } from "./member-statuses.ts";
 import type { OcspQuery, OcspStatus } from "./ocsp.ts";
 
 export interface RevocationCheckerOptions {
   /** If undefined, the responder URL in each certificate is used. */
   readonly responderUrl: string | undefined;
   readonly clock: Pick<Clock, "wallMs">;
-  /** Returns the current certificates of the trust store. */
+  /** Returns the current certificates of the trust store, or none if the public CAs are trusted instead. */
   trusted(): readonly X509Certificate[];
+  /** On the quorum and election ports, the statuses that are refreshed in the background. */
+  readonly members?: MemberStatuses | undefined;
 }
 
 /** The timeout of an OCSP request, during which the handshake waits. */
@@ -26,8 +33,6 @@ const MAX_RESPONSE_BYTES = 16 * 1024;
  */
 const MAX_CACHE_AGE_MS = 5 * 60 * 1000;
 const MAX_CACHE_ENTRIES = 10_000;
-/** The maximum number of certificates in a chain. No legitimate chain is that long. */
-const MAX_CHAIN = 8;
 
 interface CacheEntry {
   untilMs: number;
@@ -37,11 +42,11 @@ interface CacheEntry {
 /**
  * Checks certificates for revocation with OCSP, and caches the results. The check fails closed: otherwise an attacker
  * would only need to block the responder. As in Java, it covers the peer's certificate and every intermediate CA below
- * the trust anchor.
+ * the trust anchor. A cross-signed CA has several paths to the trust store, and all of them are checked.
  */
 export class RevocationChecker {
   readonly #options: RevocationCheckerOptions;
-  /** Statuses by certificate fingerprint, oldest first. */
+  /** Statuses by the fingerprints of the certificate and its issuer, oldest first. */
   readonly #cache = new Map<string, CacheEntry>();
 
   constructor(options: RevocationCheckerOptions) {
@@ -49,19 +54,20 @@ export class RevocationChecker {
   }
 
   /** Returns the reason to reject the chain, or null if no certificate in it is revoked. */
-  async problemOf([leaf, ...presented]: Chain): Promise<string | null> {
+  async problemOf(chain: Chain): Promise<string | null> {
     try {
       const trusted = this.#options.trusted();
-      const isTrusted = (candidate: X509Certificate) =>
-        isIssuedBy(candidate, candidate) ||
-        trusted.some(({ fingerprint256 }) => fingerprint256 === candidate.fingerprint256);
-      let certificate = leaf;
-      for (let length = 0; !isTrusted(certificate); length++) {
-        if (length === MAX_CHAIN) throw new Error(`its chain has more than ${MAX_CHAIN} certificates`);
-        const issuer = issuerOf(certificate, [...trusted, ...presented]);
-        if (await this.#isRevoked({ certificate, issuer }))
-          return `its certificate was revoked (${certificate.subject})`;
-        certificate = issuer;
+      const anchors = trusted.length > 0 ? trusted : await publicAuthorities();
+      const queries = new Map<string, OcspQuery>();
+      for (const path of verifiedPaths(chain, { anchors, nowMs: this.#options.clock.wallMs() })) {
+        // From the anchor downwards, so that no request goes to a URL that a revoked CA has signed.
+        path.reduceRight((issuer, certificate) => {
+          queries.set(`${certificate.fingerprint256} ${issuer.fingerprint256}`, { certificate, issuer });
+          return certificate;
+        });
+      }
+      for (const [name, query] of queries) {
+        if (await this.#isRevoked(name, query)) return `its certificate was revoked (${query.certificate.subject})`;
       }
       return null;
     } catch (error) {
@@ -70,8 +76,9 @@ export class RevocationChecker {
     }
   }
 
-  #isRevoked(query: OcspQuery): Promise<boolean> {
-    const { fingerprint256: name } = query.certificate;
+  #isRevoked(name: string, query: OcspQuery): boolean | Promise<boolean> {
+    const { members } = this.#options;
+    if (members !== undefined) return members.isRevoked(name, query.certificate, () => this.#fetchStatus(query));
     const cached = this.#cache.get(name);
     if (cached !== undefined && cached.untilMs > this.#options.clock.wallMs()) return cached.isRevoked;
     this.#cache.delete(name);
@@ -99,14 +106,16 @@ export class RevocationChecker {
   }
 }
 
-function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
-  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
-}
+let publicCertificates: Promise<X509Certificate[]> | undefined;
 
-function issuerOf(certificate: X509Certificate, candidates: readonly X509Certificate[]): X509Certificate {
-  const issuer = candidates.find((candidate) => isIssuedBy(certificate, candidate));
-  if (issuer === undefined) throw new Error(`the certificate of ${certificate.issuer} is missing`);
-  return issuer;
+/** Returns the CAs that Node.js trusts by default: its own list, and those of NODE_EXTRA_CA_CERTS. */
+function publicAuthorities(): Promise<X509Certificate[]> {
+  // Like Node.js, this continues without a file that cannot be read.
+  publicCertificates ??= readFile(process.env["NODE_EXTRA_CA_CERTS"] ?? "", "latin1")
+    .catch(() => "")
+    .then((text) => text.match(/-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs) ?? [])
+    .then((extra) => [...rootCertificates, ...extra].map((pem) => new X509Certificate(pem)));
+  return publicCertificates;
 }
 
 function responderIn({ infoAccess }: X509Certificate): string {
@@ -115,18 +124,29 @@ function responderIn({ infoAccess }: X509Certificate): string {
   return url;
 }
 
+/**
+ * Sends a request, and follows no redirect. `fetch` is avoided because it starts a DNS lookup for each request. Node.js runs
+ * only two at a time, so during a DNS outage they would queue up in front of the lookups of other members.
+ */
 async function post(url: string, query: Uint8Array): Promise<Uint8Array> {
+  const { request } = url.toLowerCase().startsWith("https:") ? await import("node:https") : await import("node:http");
   const headers = { "content-type": "application/ocsp-request" };
-  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
-  const response = await fetch(url, { method: "POST", body: query, headers, signal, redirect: "error" }).catch(
-    (error: Error) => {
-      throw new Error(`${url} did not respond (${(error.cause instanceof Error ? error.cause : error).message})`);
-    },
-  );
-  if (!response.ok || response.body === null) throw new Error(`${url} responded with HTTP status ${response.status}`);
+  const options = { method: "POST", headers, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS), lookup: sharedLookup };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    // A new connection for each request, because the responder may close an idle one just as it is used again.
+    request(url, { ...options, agent: false }, resolve)
+      .on("error", (error) => reject(new Error(`${url} did not respond (${errorMessage(error.cause ?? error)})`)))
+      .end(query);
+  });
+  const { statusCode = 0 } = response;
+  if (statusCode >= 300) {
+    response.destroy();
+    const hint = statusCode < 400 ? ", and redirects are not followed" : "";
+    throw new Error(`${url} responded with HTTP status ${statusCode}${hint}`);
+  }
   const chunks: Uint8Array[] = [];
   let size = 0;
-  for await (const chunk of response.body) {
+  for await (const chunk of response) {
     size += chunk.length;
     if (size > MAX_RESPONSE_BYTES) throw new Error(`the response is larger than ${MAX_RESPONSE_BYTES} bytes (${url})`);
     chunks.push(chunk);

@@ -1,4 +1,5 @@
-import { SaslError } from "../exchange.ts";
+import { randomUUID } from "node:crypto";
+import { type SaslClient, SaslError } from "../exchange.ts";
 import { type Library, loadLibrary } from "./library.ts";
 import { GssapiClient, GssapiServer, type GssContext, type GssStep } from "./mechanism.ts";
 
@@ -16,8 +17,19 @@ export interface KerberosLogin {
   readonly ticketCache: string | undefined;
 }
 
+/** A ticket for one service. Logins with it do not contact the KDC. */
+export interface ServiceTicket {
+  /** The remaining lifetime at the time when the ticket was fetched. */
+  readonly lifetimeMs: number;
+  /** Creates a client that presents this ticket. The ticket must be neither expired nor released. */
+  client(): SaslClient;
+  /** Frees the ticket as soon as its clients have finished. */
+  release(): void;
+}
+
 const bytesOf = (elements: readonly number[]) => ({ length: elements.length, elements: Buffer.from(elements) });
 const KRB5 = bytesOf([0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 1, 2, 2]);
+const ONLY_KRB5 = { count: 1, elements: KRB5 };
 const PRINCIPAL = bytesOf([0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 1, 2, 2, 1]);
 const SERVICE_AT_HOST = bytesOf([0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 1, 2, 1, 4]);
 
@@ -30,6 +42,9 @@ const FLAGS = 2 | 4 | 8 | 32;
 /** The bits of a major status that indicate an error. */
 const ERRORS = 0xffff0000;
 const [GSS_CODE, MECH_CODE] = [1, 2];
+
+/** With a key, the library would renew a ticket during a login, once half of its lifetime has passed. */
+const EMPTY_KEYTAB = "MEMORY:vivarium-empty";
 
 let sharedInstance: Kerberos | undefined;
 
@@ -74,15 +89,58 @@ export class Kerberos {
    * Creates a client for a service such as "zookeeper@host". It does not contact the KDC before the first `respond`.
    */
   client(login: KerberosLogin, service: string): GssapiClient {
-    const { principal, keyTab, ticketCache } = login;
-    const cache = ticketCache ?? (keyTab === undefined ? undefined : `MEMORY:vivarium-${principal ?? ""}`);
-    const settings = {
-      ...(keyTab === undefined ? {} : { client_keytab: keyTab }),
-      ...(cache === undefined ? {} : { ccache: cache }),
-    };
-    const target = { name: service, type: service.includes("/") ? PRINCIPAL : SERVICE_AT_HOST };
-    return new GssapiClient(new Initiator(this.#library, { principal, settings, target }));
+    const { principal } = login;
+    const settings = settingsOf(login, `MEMORY:vivarium-${principal ?? ""}`);
+    return new GssapiClient(new Initiator(this.#library, { principal, settings, service }));
   }
+
+  /**
+   * Fetches a new ticket for a service, and keeps it in a cache of its own. If the KDC does not respond, this occupies a
+   * thread of libuv's pool until the library gives up.
+   *
+   * @throws SaslError
+   */
+  async fetchTicket(login: KerberosLogin, service: string): Promise<ServiceTicket> {
+    const library = this.#library;
+    const { principal } = login;
+    const cache = `MEMORY:vivarium-${randomUUID()}`;
+    const source = settingsOf(login, cache);
+    const options = { principal, service, settings: { ccache: cache, client_keytab: EMPTY_KEYTAB } };
+    let holderCount = 1;
+    const release = (): void => {
+      if (--holderCount === 0) library.destroyCache(cache);
+    };
+    const [grantor, first] = [
+      new Initiator(library, { ...options, settings: source }),
+      new Initiator(library, options),
+    ];
+    try {
+      await grantor.acquire();
+      // The ticket-granting ticket is copied, because kinit can empty its cache at any time.
+      if (source["ccache"] !== cache) await grantor.copyTo(cache);
+      await first.step(new Uint8Array(0));
+    } catch (error) {
+      release();
+      throw error;
+    } finally {
+      grantor.release();
+      first.release();
+    }
+    const client = (): SaslClient => {
+      holderCount++;
+      return new GssapiClient(new Initiator(library, { ...options, onRelease: release }));
+    };
+    return { lifetimeMs: first.lifetimeMs, client, release };
+  }
+}
+
+/** Returns where a client finds its credentials. `memoryCache` holds the tickets of a keytab without a ticket cache. */
+function settingsOf({ keyTab, ticketCache }: KerberosLogin, memoryCache: string): Settings {
+  const cache = ticketCache ?? (keyTab === undefined ? undefined : memoryCache);
+  return {
+    ...(keyTab === undefined ? {} : { client_keytab: keyTab }),
+    ...(cache === undefined ? {} : { ccache: cache }),
+  };
 }
 
 function nameOf(library: Library, text: string, type: typeof PRINCIPAL): Handle {
@@ -224,7 +282,8 @@ class Acceptor extends Context implements GssContext<GssStep> {
 interface InitiatorOptions {
   readonly principal: string | undefined;
   readonly settings: Settings;
-  readonly target: { readonly name: string; readonly type: typeof PRINCIPAL };
+  readonly service: string;
+  readonly onRelease?: () => void;
 }
 
 /** The client's context. Calls that may contact the KDC run on a worker thread. */
@@ -232,15 +291,21 @@ class Initiator extends Context implements GssContext<Promise<GssStep>> {
   readonly #options: InitiatorOptions;
   readonly #credential: Handle[] = [null];
   readonly #names: Handle[] = [];
+  readonly #lifetimeSeconds: [number] = [0];
 
   constructor(library: Library, options: InitiatorOptions) {
     super(library);
     this.#options = options;
   }
 
+  /** The remaining lifetime of the service ticket at the last step. */
+  get lifetimeMs(): number {
+    return this.#lifetimeSeconds[0] * 1000;
+  }
+
   async step(token: Uint8Array): Promise<GssStep> {
     const { library, handle } = this;
-    if (this.#credential[0] === null) await this.#acquire();
+    if (this.#credential[0] === null) await this.acquire();
     const [credential, target, inputToken, outputToken] = [this.#credential[0], this.#names[0], input(token), [{}]];
     const major = await checkAsync(library, library.initiate, [
       credential,
@@ -254,26 +319,33 @@ class Initiator extends Context implements GssContext<Promise<GssStep>> {
       null,
       outputToken,
       null,
-      null,
+      this.#lifetimeSeconds,
     ]);
     return { token: copyAndRelease(library, outputToken), isEstablished: major !== CONTINUE_NEEDED };
   }
 
-  async #acquire(): Promise<void> {
+  /** Copies the acquired tickets into another cache. */
+  async copyTo(cache: string): Promise<void> {
+    const values = [this.#credential[0], INITIATE, KRB5, 1, 0, storeOf({ ccache: cache }), null, null];
+    await checkAsync(this.library, this.library.store, values);
+  }
+
+  /** Obtains the ticket-granting ticket. The library does that at once only if it is asked for the lifetime. */
+  async acquire(): Promise<void> {
     const { library } = this;
-    const { principal, settings, target } = this.#options;
-    this.#names.push(nameOf(library, target.name, target.type));
+    const { principal, settings, service } = this.#options;
+    this.#names.push(nameOf(library, service, service.includes("/") ? PRINCIPAL : SERVICE_AT_HOST));
     if (principal !== undefined) this.#names.push(nameOf(library, principal, PRINCIPAL));
     const [clientName = null, store] = [this.#names[1], storeOf(settings)];
     await checkAsync(library, library.acquire, [
       clientName,
       INDEFINITE,
-      null,
+      ONLY_KRB5,
       INITIATE,
       store,
       this.#credential,
       null,
-      null,
+      [0],
     ]);
   }
 
@@ -285,5 +357,6 @@ class Initiator extends Context implements GssContext<Promise<GssStep>> {
     this.releaseContext();
     if (this.#credential[0] !== null) this.library.releaseCredential([0], this.#credential);
     for (const name of this.#names) this.library.releaseName([0], [name]);
+    this.#options.onRelease?.();
   }
 }

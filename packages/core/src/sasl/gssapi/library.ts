@@ -47,6 +47,7 @@ export async function loadLibrary() {
   const library = open(ffi, LIBRARIES[process.platform] ?? []);
   const Bytes = struct({ length: "size_t", value: "void *" });
   const Oid = struct({ length: "uint32_t", elements: "void *" });
+  const OidSet = struct({ count: "size_t", elements: pointer(Oid) });
   const Setting = struct({ key: "const char *", value: "const char *" });
   const Settings = struct({ count: "uint32_t", elements: pointer(Setting) });
   const [bytes, oid, handle] = [pointer(Bytes), pointer(Oid), "void *"];
@@ -64,13 +65,14 @@ export async function loadLibrary() {
       "gss_acquire_cred_from",
       handle,
       "uint32_t",
-      handle,
+      pointer(OidSet),
       "int",
       pointer(Settings),
       newHandle,
       handle,
-      handle,
+      number,
     ),
+    store: call("gss_store_cred_into", handle, "int", oid, "uint32_t", "uint32_t", pointer(Settings), handle, handle),
     initiate: call(
       "gss_init_sec_context",
       handle,
@@ -84,7 +86,7 @@ export async function loadLibrary() {
       handle,
       newBytes,
       handle,
-      handle,
+      number,
     ),
     accept: call(
       "gss_accept_sec_context",
@@ -105,6 +107,7 @@ export async function loadLibrary() {
     releaseName: call("gss_release_name", inOutHandle),
     releaseCredential: call("gss_release_cred", inOutHandle),
     releaseContext: call("gss_delete_sec_context", inOutHandle, handle),
+    destroyCache: bindDestroyCache(ffi, library),
     defaultRealm: () => readDefaultRealm(ffi),
   };
 }
@@ -124,6 +127,20 @@ function open(ffi: Koffi, names: readonly string[]): koffi.LibraryHandle {
       ? `Kerberos is not supported on ${process.platform}: run this on Linux or macOS`
       : `the system has no ${names[0]}: install MIT Kerberos (apt-get install libgssapi-krb5-2, or brew install krb5)`,
   );
+}
+
+/** Returns a function that frees a ticket cache. GSS-API has none, so it calls libkrb5, which `library` is linked with. */
+function bindDestroyCache({ out, pointer }: Koffi, library: koffi.LibraryHandle): (name: string) => void {
+  const initContext = library.func("krb5_init_context", "int", [out(pointer("void *"))]);
+  const resolve = library.func("krb5_cc_resolve", "int", ["void *", "const char *", out(pointer("void *"))]);
+  const destroy = library.func("krb5_cc_destroy", "int", ["void *", "void *"]);
+  const freeContext = library.func("krb5_free_context", "void", ["void *"]);
+  return (name) => {
+    const [context, cache] = [[null], [null]];
+    if (initContext(context) !== 0) return;
+    if (resolve(context[0], name, cache) === 0) destroy(context[0], cache[0]);
+    freeContext(context[0]);
+  };
 }
 
 /** Returns the default realm from krb5.conf, or "" if there is none. */

@@ -15,6 +15,8 @@ export interface IssueOptions {
   readonly hosts?: readonly (string | Uint8Array)[];
   readonly isCa?: boolean;
   readonly signsOcsp?: boolean;
+  /** The URL of the OCSP responder. */
+  readonly responderUrl?: string;
   /** Additional critical extensions: the OID and the DER value, both in hexadecimal. */
   readonly critical?: Readonly<Record<string, string>>;
   /** The pathLenConstraint of a CA, up to 127. */
@@ -37,6 +39,8 @@ const nameOf = (name: string) =>
 const startOf = (year: number) => writeDer(0x18, Buffer.from(`${year}0101000000Z`));
 const extension = (oid: string, ...values: Uint8Array[]) =>
   sequence(hex(Tag.oid, oid), writeDer(Tag.octets, sequence(...values)));
+const responderExtension = (url: string) =>
+  extension("2b06010505070101", sequence(hex(Tag.oid, "2b06010505073001"), writeDer(0x86, Buffer.from(url))));
 const ECDSA_SHA256 = sequence(hex(Tag.oid, "2a8648ce3d040302"));
 const ECDSA_SHA1 = sequence(hex(Tag.oid, "2a8648ce3d0401"));
 
@@ -65,6 +69,7 @@ export function issue(name: string, options: IssueOptions = {}): IssuedCertifica
     extension("551d13", ...(isCa ? [hex(0x01, "ff"), ...pathLength] : [])),
     ...(names.length > 0 ? [extension("551d11", ...names)] : []),
     ...(signsOcsp ? [extension("551d25", hex(Tag.oid, "2b06010505070309"))] : []),
+    ...(options.responderUrl === undefined ? [] : [responderExtension(options.responderUrl)]),
     ...Object.entries(options.critical ?? {}).map(([oid, value]) =>
       sequence(hex(Tag.oid, oid), hex(0x01, "ff"), hex(Tag.octets, value)),
     ),
@@ -81,4 +86,14 @@ export function issue(name: string, options: IssueOptions = {}): IssuedCertifica
   );
   const signature = writeDer(0x03, Uint8Array.of(0), sign(signsWithSha1 ? "sha1" : "sha256", content, issuer.key));
   return { name, key, certificate: new X509Certificate(sequence(content, algorithm, signature)) };
+}
+
+/** Returns the PEM of a certificate revocation list. The issuer must have a P-256 key. */
+export function revocationListOf(issuer: IssuedCertificate, revoked: readonly IssuedCertificate[]): string {
+  const entries = revoked.map(({ certificate }) => sequence(hex(Tag.integer, certificate.serialNumber), startOf(2020)));
+  const list = entries.length === 0 ? [] : [sequence(...entries)];
+  const content = sequence(ECDSA_SHA256, nameOf(issuer.name), startOf(2020), startOf(2120), ...list);
+  const signature = writeDer(0x03, Uint8Array.of(0), sign("sha256", content, issuer.key));
+  const lines = Buffer.from(sequence(content, ECDSA_SHA256, signature)).toString("base64");
+  return `-----BEGIN X509 CRL-----\n${lines.replace(/.{1,64}/g, "$&\n")}-----END X509 CRL-----\n`;
 }

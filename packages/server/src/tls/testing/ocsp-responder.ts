@@ -26,6 +26,7 @@ export interface ResponseOptions {
   /** Default: the key of the CA, and no certificate. */
   readonly signer?: { readonly key: KeyObject; readonly certificate?: X509Certificate };
   readonly isUnknown?: boolean;
+  readonly isRevoked?: boolean;
   readonly signsWithSha1?: boolean;
 }
 
@@ -35,7 +36,7 @@ export function responseFor(ocspRequest: Uint8Array, options: ResponseOptions = 
   let id = decode(ocspRequest);
   for (let depth = 0; depth < 4; depth++) id = elementsOf(id)[0] ?? id;
   const serial = elementsOf(id)[3];
-  const isBad = serial !== undefined && badSerial.equals(contentsOf(serial));
+  const isBad = options.isRevoked ?? (serial !== undefined && badSerial.equals(contentsOf(serial)));
   const end = hasNextUpdate ? [writeDer(Tag.context0, timeAt(now + DAY_MS))] : [];
   const state = isBad ? writeDer(0xa1, timeAt(now - DAY_MS)) : writeDer(isUnknown ? 0x82 : 0x80);
   const singleResponse = writeDer(Tag.sequence, id.valueBeforeDecodeView, state, timeAt(now), ...end);
