@@ -46,9 +46,9 @@ export class CertificateAuthority {
     return join(this.#dir, "ca.pem");
   }
 
-  /** Issues a certificate for localhost. Returns the path of a PEM file with the key and the certificate. */
-  async issue(name, { responderUrl, isExpired = false, digest = "sha256" } = {}) {
-    const hosts = ["-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1"];
+  /** Issues a certificate, by default for localhost. Returns the path of a PEM file with the key and the certificate. */
+  async issue(name, { responderUrl, isExpired = false, digest = "sha256", names = "DNS:localhost,IP:127.0.0.1" } = {}) {
+    const hosts = ["-addext", `subjectAltName=${names}`];
     const responder = responderUrl === undefined ? [] : ["-addext", `authorityInfoAccess=OCSP;URI:${responderUrl}`];
     const dates = isExpired ? ["-startdate", "20200101000000Z", "-enddate", "20210101000000Z"] : [];
     await this.#openssl(`req ${NEW_KEY} -subj /CN=${name} -keyout ${name}.pem -out request`, ...hosts, ...responder);

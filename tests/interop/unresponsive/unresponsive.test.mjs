@@ -46,6 +46,17 @@ async function ocsp(t, dir) {
   return { config, freeze: responder.freeze };
 }
 
+/** The members are listed by address and the certificate has a name, so host name verification needs reverse DNS. */
+async function reverseNames(_, dir) {
+  const authority = await CertificateAuthority.create(dir, "ca");
+  const config = {
+    sslQuorum: true,
+    "ssl.quorum.keyStore.location": await authority.issue("member", { names: "DNS:member.test" }),
+    "ssl.quorum.trustStore.location": authority.certificate,
+  };
+  return { config, listsAddresses: true };
+}
+
 async function collector(t) {
   const server = createServer((socket) => socket.on("error", () => {}).resume());
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -63,14 +74,21 @@ function tokenKeys(_, dir) {
   async function freeze(ensemble) {
     await must("mkfifo", [join(dir, "pipe")]);
     renameSync(join(dir, "pipe"), file);
-    const logins = ensemble.members.flatMap(({ port }) =>
-      Array.from({ length: 8 }, () => connect(`127.0.0.1:${port}`, { auth: [{ scheme: "token", auth: good }], connectTimeoutMs: 2000 })),
-    );
-    const admitted = (await Promise.allSettled(logins)).flatMap(({ value }) => value ?? []);
-    await Promise.all(admitted.map((zk) => zk.close()));
-    if (admitted.length > 0) throw new Error("a login did not wait for the key file");
+    // Each server gets more logins than its pool has threads.
+    const logins = ensemble.members.flatMap(({ port }) => Array.from({ length: 8 }, () => isAdmitted(port, good)));
+    if ((await Promise.all(logins)).includes(true)) throw new Error("a login did not wait for the key file");
   }
   return { propertiesOf: () => settings, freeze };
+}
+
+/** Whether a request that follows a token login is answered within two seconds. */
+async function isAdmitted(port, token) {
+  const zk = await connect(`127.0.0.1:${port}`, { auth: [{ scheme: "token", auth: token }] });
+  const answer = zk.exists("/").then(
+    () => true,
+    () => false,
+  );
+  return Promise.race([answer, sleep(2000).then(() => false)]).finally(() => zk.close());
 }
 
 /** Each member has its own principal, so it needs one ticket for each other member. */
@@ -110,6 +128,7 @@ const kdcWithKinit = (t, dir) => kerberos(t, dir, { usesKinit: true });
 
 const scenarios = {
   DNS: { frozen: [dns], others: [ocsp, collector] },
+  "reverse DNS": { frozen: [dns], others: [reverseNames] },
   "the OCSP responder": { frozen: [ocsp], others: [dns] },
   "the collector": { frozen: [collector], others: [dns] },
   "the token key file": { frozen: [tokenKeys], others: [dns] },
@@ -135,7 +154,8 @@ for (const [title, { frozen, others }] of Object.entries(scenarios)) {
       `server.${at + 1}`,
       line.replace("127.0.0.1", hostOf(at + 1)),
     ]);
-    const config = { ...Object.fromEntries(lines), ...merged((service) => service.config) };
+    const namedMembers = services.some(({ listsAddresses }) => listsAddresses) ? {} : Object.fromEntries(lines);
+    const config = { ...namedMembers, ...merged((service) => service.config) };
     for (const member of ensemble.members) {
       await member.start({ wait: false, config, properties: merged(({ propertiesOf }) => propertiesOf?.(member.sid)) });
     }
