@@ -18,7 +18,8 @@ export const systemResolver: HostResolver = {
   namesOf: (address) => reverseNames(address).catch(() => []),
 };
 
-const reverseLookup = new NameLookup({ resolver: reverseNames });
+/** The timeout is short because a forward lookup follows, at both ends of a connection. */
+const reverseLookup = new NameLookup({ resolver: reverseNames, timeoutMs: 250 });
 
 /**
  * Like `systemResolver`, but uses the last answer while DNS is unavailable, so that an election does not wait for DNS. It

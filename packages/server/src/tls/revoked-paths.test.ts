@@ -85,6 +85,8 @@ const constrained = copyOf(goodCa, root, { critical: { "551d1e": "3007a005300382
 const untrustedCopy = copyOf(goodCa, untrustedRoot);
 const renewals = (ca: IssuedCertificate, issuer: IssuedCertificate, length: number) =>
   Array.from({ length }, () => copyOf(ca, issuer));
+const bareNamesake = signed(root.name, root, { bareVersion: 3 });
+const wrongPurpose = signed("leaf", goodCa, { isCa: false, signsOcsp: true });
 const lowerCa = signed("lower CA", goodCa);
 
 const paths: readonly (readonly [title: string, Chain, problem: RegExp, queried: IssuedCertificate[]])[] = [
@@ -99,6 +101,8 @@ const paths: readonly (readonly [title: string, Chain, problem: RegExp, queried:
   ["a forged signature of the root", [honest, copyOf(goodCa, issue("root", { isCa: true }))], /no valid path/, []],
   ["a CA that a trusted leaf signed", [honest, goodCa, copyOf(root, pinned)], /^null/, [goodCa, honest]],
   ["a CA that a leaf signed", [honest, copyOf(goodCa, forged), forged, revokedCa], /no valid path/, []],
+  ["a leaf that has the name of its CA", [honest, copyOf(goodCa, bareNamesake), bareNamesake], /no valid path/, []],
+  ["a decoy, and a leaf for neither role", [wrongPurpose, copyOf(goodCa, goodCa, PAST), goodCa], /no valid path/, []],
   ["two good paths", [honest, goodCa, goodCross], /^null/, [goodCa, honest, goodCross, honest]],
   ["a revoked second path", [honest, goodCa, revokedCross], /revoked/, [goodCa, honest, revokedCross]],
   ["a revoked first path", [honest, revokedCross, goodCa], /revoked/, [goodCa, honest, revokedCross]],
