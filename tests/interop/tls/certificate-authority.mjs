@@ -46,9 +46,9 @@ export class CertificateAuthority {
     return join(this.#dir, "ca.pem");
   }
 
-  /** Issues a certificate for localhost. Returns the path of a PEM file with the key and the certificate. */
-  async issue(name, { responderUrl, isExpired = false, digest = "sha256" } = {}) {
-    const hosts = ["-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1"];
+  /** Issues a certificate, by default for localhost. Returns the path of a PEM file with the key and the certificate. */
+  async issue(name, { responderUrl, isExpired = false, digest = "sha256", names = "DNS:localhost,IP:127.0.0.1" } = {}) {
+    const hosts = ["-addext", `subjectAltName=${names}`];
     const responder = responderUrl === undefined ? [] : ["-addext", `authorityInfoAccess=OCSP;URI:${responderUrl}`];
     const dates = isExpired ? ["-startdate", "20200101000000Z", "-enddate", "20210101000000Z"] : [];
     await this.#openssl(`req ${NEW_KEY} -subj /CN=${name} -keyout ${name}.pem -out request`, ...hosts, ...responder);
@@ -67,7 +67,9 @@ export class CertificateAuthority {
    * be bound to loopback only.
    */
   async startResponder() {
+    let isFrozen = false;
     const server = createServer(async (request, response) => {
+      if (isFrozen) return;
       // Java sends short requests in the URL of a GET.
       const fromUrl = () => Buffer.from(decodeURIComponent(request.url.slice(1)), "base64");
       const ocspRequest = request.method === "GET" ? fromUrl() : Buffer.concat(await request.toArray());
@@ -78,6 +80,10 @@ export class CertificateAuthority {
       response.setHeader("content-type", "application/ocsp-response").end(readFileSync(file));
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
-    return { url: `http://127.0.0.1:${server.address().port}/`, stop: () => server.close().closeAllConnections() };
+    return {
+      url: `http://127.0.0.1:${server.address().port}/`,
+      freeze: () => (isFrozen = true),
+      stop: () => server.close().closeAllConnections(),
+    };
   }
 }
