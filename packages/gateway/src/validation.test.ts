@@ -39,8 +39,8 @@ test("a request that would be expensive is refused with a short response", async
 });
 
 test("credentials are checked before a large body is parsed", async (t) => {
-  const config = { "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" };
-  const { send } = await startGateway(t, {}, { config });
+  const settings = { "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" };
+  const { send } = await startGateway(t, {}, { settings });
   const statusWith = async (headers: Record<string, string>) =>
     (await send("POST", "/v1/multi", { body: "?".repeat(100_000), headers })).status;
   assert.equal(await statusWith({}), 401);

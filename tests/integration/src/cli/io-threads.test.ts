@@ -89,7 +89,7 @@ for (const ioThreads of [0, 1]) {
       const { port } = await serve(t, { ...tlsSettings, "client.portUnification": true, maxClientCnxns: 1, ioThreads });
       const admitted = await clientOf(t, port);
       assert.equal(await fourLetterWord(`127.0.0.1:${port}`, "ruok").catch(() => ""), "");
-      assert.deepEqual(await admitted.getChildren("/"), ["zookeeper"]);
+      assert.deepEqual((await admitted.getChildren("/")).children, ["zookeeper"]);
     },
   );
 }
