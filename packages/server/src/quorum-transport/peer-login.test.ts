@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeQuorumAuth, QuorumAuthStatus } from "@vivarium/core/protocol";
-import { type Connection, SeededRandom } from "@vivarium/core/runtime";
+import { type Connection, DEFAULT_HANDSHAKE_LIMITS, HandshakeStage, SeededRandom } from "@vivarium/core/runtime";
 import { isMemberPrincipal, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
 import { RawEndpoint, TransportFixture } from "./testing/transport-fixture.ts";
 
@@ -77,6 +77,22 @@ test("a wrong or missing password is rejected, and both sides get an error", asy
     assert.match(dialerProblem, dialling);
     assert.ok(!received.includes("a word of some length"));
   }
+});
+
+// A server that is asked to dial back closes the connection as soon as the login is complete.
+test("a login succeeds although the peer ends the stream right after its last token", async () => {
+  const fixture = new TransportFixture();
+  const { clock, log, network } = fixture;
+  const login = await loginOf(fixture);
+  const stage = new HandshakeStage({ handshake: login, limits: DEFAULT_HANDSHAKE_LIMITS, clock, log });
+  await network.host("10.0.0.1").listen({ port: 1 }, (accepted) => login.accept(accepted, () => accepted.end()));
+  const events: string[] = [];
+  const connection = network.host("10.0.0.2").connect({ host: "10.0.0.1", port: 1 });
+  connection.onEnd = () => events.push("end");
+  connection.onClose = (error) => events.push(`${error?.message}`);
+  connection.onConnect = () => stage.dial(connection, "zk1", () => events.push("ready"));
+  await clock.run(100);
+  assert.deepEqual(events, ["ready", "end"]);
 });
 
 /** Sends raw bytes to a server on which authentication is optional or required. */

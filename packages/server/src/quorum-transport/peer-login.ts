@@ -230,6 +230,7 @@ class DialledLogin extends AuthExchange {
    */
   #isResponding = false;
   #hasChallenge = false;
+  #hasEnded = false;
 
   constructor(connection: Connection, onReady: () => void, login: SaslClient) {
     super(connection, onReady);
@@ -253,10 +254,11 @@ class DialledLogin extends AuthExchange {
     });
     continueHandshakeAfter(this.connection, outcome, (response) => {
       if (response instanceof SaslError) return this.fail(response);
-      if (response === null) return this.complete();
+      if (response === null) return this.complete({ hasEnded: this.#hasEnded });
       this.connection.write(encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token: response }));
       this.#isResponding = false;
       this.processInput();
+      if (this.#hasEnded) this.ended();
     });
   }
 
@@ -272,7 +274,10 @@ class DialledLogin extends AuthExchange {
     return response;
   }
 
+  /** A peer that is asked to dial back closes its side right after its last token, which may still be being checked. */
   protected ended(): void {
+    this.#hasEnded = true;
+    if (this.#isResponding && this.#hasChallenge) return;
     this.fail(this.#refusalError("the peer closed the connection during SASL authentication"));
   }
 

@@ -6,17 +6,22 @@ import { PeerTickets } from "./peer-tickets.ts";
 
 const LIFETIME_MS = 100_000;
 
-/** The KDC issues numbered tickets. A client's token is the number of its ticket. */
+/** The KDC issues numbered tickets. A client's token is the number of its ticket. A login with a stale one fails. */
 async function setUp(services = ["zk2", "zk3"]) {
   const clock = new VirtualClock();
-  const kdc = { state: "up" as "up" | "down" | "frozen", requests: [] as string[], held: new Set<number>() };
+  const kdc = {
+    state: "up" as "up" | "down" | "frozen",
+    requests: [] as string[],
+    held: new Set<number>(),
+    stale: new Set<number>(),
+  };
   const warnings: string[] = [];
   const fetch = async (service: string): Promise<ServiceTicket> => {
     const id = kdc.requests.push(service);
     if (kdc.state === "frozen") await new Promise(() => {});
     if (kdc.state === "down") throw new SaslError("cannot contact any KDC");
     kdc.held.add(id);
-    const client = () => ({ mechanism: "GSSAPI", isComplete: false, respond: () => Uint8Array.of(id) });
+    const client = () => ({ mechanism: "GSSAPI", isComplete: !kdc.stale.has(id), respond: () => Uint8Array.of(id) });
     return { lifetimeMs: LIFETIME_MS, client, release: () => assert.ok(kdc.held.delete(id)) };
   };
   const log = { warn: (message: string) => void warnings.push(message) };
@@ -24,7 +29,8 @@ async function setUp(services = ["zk2", "zk3"]) {
   await clock.run(1);
   /** Returns the number of the ticket that a login presents, or why it presents none. */
   async function login(service: string): Promise<unknown> {
-    const token = Promise.resolve(tickets.client(service).respond(new Uint8Array(0)));
+    const client = tickets.client(service);
+    const token = Promise.resolve(client.respond(new Uint8Array(0))).finally(() => client.dispose?.());
     const waits = new Promise((resolve) => setImmediate(resolve, "waits"));
     return Promise.race([token.then((bytes) => bytes?.[0]).catch(({ message }) => message), waits]);
   }
@@ -52,6 +58,21 @@ test("a ticket is replaced after half of its lifetime, and a failed renewal is l
   kdc.state = "up";
   await clock.run(LIFETIME_MS * 0.3);
   assert.equal(await login("zk2"), 4);
+});
+
+test("a ticket that a member rejects, as after a change of its key, is replaced but kept until then", async () => {
+  const { clock, kdc, login } = await setUp(["zk2"]);
+  await clock.run(10_000);
+  kdc.stale.add(1).add(2);
+  assert.equal(await login("zk2"), 1);
+  await clock.run(1000);
+  assert.equal(await login("zk2"), 2);
+  // Repeated failures do not flood the KDC.
+  await clock.run(2000);
+  assert.equal(await login("zk2"), 2);
+  kdc.state = "frozen";
+  await clock.run(5000);
+  assert.deepEqual([await login("zk2"), kdc.requests.length], [2, 3]);
 });
 
 test("an unresponsive KDC receives one request, and only a limited number of logins wait for it", async () => {

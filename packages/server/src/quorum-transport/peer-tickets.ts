@@ -14,6 +14,8 @@ export interface PeerTicketsOptions {
 const CHECK_INTERVAL_MS = 1000;
 /** The longest pause after a failed request. */
 const RETRY_MS = 30_000;
+/** The shortest pause before a ticket is requested again because a login with it has failed. */
+const REPLACE_AFTER_MS = 5000;
 /** A ticket is not used this close to its end, because the library would ask the KDC for another during the login. */
 const EXPIRY_MARGIN_MS = 2000;
 /** Limits the requests that logins can queue while the KDC does not respond. */
@@ -21,7 +23,8 @@ const MAX_REQUESTS = 256;
 
 interface Entry {
   ticket: ServiceTicket | null;
-  /** Both are wall-clock times, like those of Kerberos. */
+  /** All three are wall-clock times, like those of Kerberos. */
+  lastRequestMs: number;
   usableUntilMs: number;
   renewAtMs: number;
   request: Promise<ServiceTicket> | null;
@@ -48,8 +51,8 @@ export class PeerTickets {
   /** Creates a client for a service. It waits for the KDC only if there is no valid ticket. */
   client(service: string): SaslClient {
     const entry = this.#entries.get(service);
-    if (entry?.ticket && this.#options.clock.wallMs() < entry.usableUntilMs) return entry.ticket.client();
-    return new WaitingClient(() => this.#request(service));
+    const ticket = entry && this.#options.clock.wallMs() < entry.usableUntilMs ? entry.ticket : null;
+    return new TicketClient(ticket, { request: () => this.#request(service), onFail: () => this.#renewSoon(service) });
   }
 
   close(): void {
@@ -57,6 +60,12 @@ export class PeerTickets {
     this.#timer?.cancel();
     for (const { ticket } of this.#entries.values()) ticket?.release();
     this.#entries.clear();
+  }
+
+  /** A member rejects a valid ticket once its key has been replaced, and does not say why. */
+  #renewSoon(service: string): void {
+    const entry = this.#entries.get(service);
+    if (entry !== undefined) entry.renewAtMs = Math.min(entry.renewAtMs, entry.lastRequestMs + REPLACE_AFTER_MS);
   }
 
   #renew(): void {
@@ -86,7 +95,7 @@ export class PeerTickets {
     let entry = this.#entries.get(service);
     if (entry === undefined) {
       if (this.#entries.size >= MAX_REQUESTS) throw new SaslError("too many logins are waiting for the KDC");
-      entry = { ticket: null, usableUntilMs: 0, renewAtMs: 0, request: null };
+      entry = { ticket: null, lastRequestMs: 0, usableUntilMs: 0, renewAtMs: 0, request: null };
       this.#entries.set(service, entry);
     }
     if (entry.request === null) {
@@ -117,19 +126,27 @@ export class PeerTickets {
       throw error;
     } finally {
       entry.request = null;
+      entry.lastRequestMs = clock.wallMs();
     }
   }
 }
 
-/** A client that has to get its ticket first. */
-class WaitingClient implements SaslClient {
+interface TicketClientOptions {
+  request(): Promise<ServiceTicket>;
+  /** Called if a login that had a ticket ends before it is complete. */
+  onFail(): void;
+}
+
+/** A client that requests a ticket first if it is given none. */
+class TicketClient implements SaslClient {
   readonly mechanism = "GSSAPI";
-  readonly #request: () => Promise<ServiceTicket>;
+  readonly #options: TicketClientOptions;
   #client: SaslClient | undefined;
   #isDisposed = false;
 
-  constructor(request: () => Promise<ServiceTicket>) {
-    this.#request = request;
+  constructor(ticket: ServiceTicket | null, options: TicketClientOptions) {
+    this.#options = options;
+    this.#client = ticket?.client();
   }
 
   get isComplete(): boolean {
@@ -138,7 +155,7 @@ class WaitingClient implements SaslClient {
 
   async respond(token: Uint8Array): Promise<Uint8Array | null> {
     if (this.#client === undefined) {
-      const ticket = await this.#request();
+      const ticket = await this.#options.request();
       if (this.#isDisposed) throw new SaslError("the connection closed before the KDC responded");
       this.#client = ticket.client();
     }
@@ -147,6 +164,7 @@ class WaitingClient implements SaslClient {
 
   dispose(): void {
     this.#isDisposed = true;
+    if (this.#client?.isComplete === false) this.#options.onFail();
     this.#client?.dispose?.();
   }
 }
