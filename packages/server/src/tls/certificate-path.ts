@@ -111,7 +111,12 @@ function signedPaths(chain: Certificates, anchors: readonly X509Certificate[]): 
 
 /** Whether the path already has a certificate with this name and key (RFC 4158, section 2.4.2). */
 function formsLoop(ca: X509Certificate, path: Certificates): boolean {
-  return path.some((other) => other.subject === ca.subject && other.publicKey.equals(ca.publicKey));
+  return path.some((other) => isSameAuthority(ca, other));
+}
+
+/** Whether two certificates have the same name and key. */
+export function isSameAuthority(one: X509Certificate, other: X509Certificate): boolean {
+  return one.subject === other.subject && one.publicKey.equals(other.publicKey);
 }
 
 /** Whether a certificate is marked as a CA, or is an old root CA that has no such mark. A trusted leaf is neither. */

@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { rootCertificates } from "node:tls";
 import { errorMessage } from "@vivarium/core/base";
 import { type Clock, sharedLookup } from "@vivarium/core/runtime";
-import { verifiedPaths } from "./certificate-path.ts";
+import { isSameAuthority, verifiedPaths } from "./certificate-path.ts";
 import type { Chain } from "./client-certificate.ts";
 import type { MemberStatuses } from "./member-statuses.ts";
 import type { OcspQuery, OcspStatus } from "./ocsp.ts";
@@ -59,9 +59,15 @@ export class RevocationChecker {
       const trusted = this.#options.trusted();
       const anchors = trusted.length > 0 ? trusted : await publicAuthorities();
       const queries = new Map<string, OcspQuery>();
-      for (const path of verifiedPaths(chain, { anchors, nowMs: this.#options.clock.wallMs() })) {
+      const paths = verifiedPaths(chain, { anchors, nowMs: this.#options.clock.wallMs() });
+      const usedAnchors = paths.flatMap((path) => path.slice(-1));
+      // A cross-signed root often names no responder. It needs none if the root is an anchor itself.
+      const isExempt = (ca: X509Certificate) =>
+        this.#responderOf(ca) === undefined && usedAnchors.some((anchor) => isSameAuthority(ca, anchor));
+      for (const path of paths) {
         // From the anchor downwards, so that no request goes to a URL that a revoked CA has signed.
         path.reduceRight((issuer, certificate) => {
+          if (certificate !== path[0] && isExempt(certificate)) return certificate;
           queries.set(`${certificate.fingerprint256} ${issuer.fingerprint256}`, { certificate, issuer });
           return certificate;
         });
@@ -99,10 +105,15 @@ export class RevocationChecker {
   }
 
   async #fetchStatus(query: OcspQuery): Promise<OcspStatus> {
-    const { clock, responderUrl } = this.#options;
-    const url = responderUrl ?? responderIn(query.certificate);
+    const { clock } = this.#options;
+    const url = this.#responderOf(query.certificate);
+    if (url === undefined) throw new Error("the certificate has no responder URL; set ssl.ocsp.responderUrl");
     const { encodeOcspRequest, verifyOcspResponse } = await import("./ocsp.ts");
     return verifyOcspResponse(await post(url, encodeOcspRequest(query)), query, clock.wallMs());
+  }
+
+  #responderOf({ infoAccess }: X509Certificate): string | undefined {
+    return this.#options.responderUrl ?? /^OCSP - URI:"?(https?:[^\s"]+)/m.exec(infoAccess ?? "")?.[1];
   }
 }
 
@@ -116,12 +127,6 @@ function publicAuthorities(): Promise<X509Certificate[]> {
     .then((text) => text.match(/-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs) ?? [])
     .then((extra) => [...rootCertificates, ...extra].map((pem) => new X509Certificate(pem)));
   return publicCertificates;
-}
-
-function responderIn({ infoAccess }: X509Certificate): string {
-  const url = /^OCSP - URI:"?(https?:[^\s"]+)/m.exec(infoAccess ?? "")?.[1];
-  if (url === undefined) throw new Error("the certificate has no responder URL; set ssl.ocsp.responderUrl");
-  return url;
 }
 
 /**

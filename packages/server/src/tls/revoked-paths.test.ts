@@ -81,6 +81,8 @@ function problemOf([leaf, ...others]: Chain, anchors = trusted): Promise<string 
 
 const expiredTwin = copyOf(revokedCa, revokedCa, PAST);
 const expiredPredecessor = copyOf(revokedCa, root, PAST);
+const crossWithoutUrl = issue(root.name, { issuer: otherRoot, isCa: true, key: root.key });
+const caWithoutUrl = issue(goodCa.name, { issuer: root, isCa: true, key: goodCa.key });
 const constrained = copyOf(goodCa, root, { critical: { "551d1e": "3007a0053003820161" } });
 const untrustedCopy = copyOf(goodCa, untrustedRoot);
 const renewals = (ca: IssuedCertificate, issuer: IssuedCertificate, length: number) =>
@@ -108,6 +110,8 @@ const paths: readonly (readonly [title: string, Chain, problem: RegExp, queried:
   ["a revoked first path", [honest, revokedCross, goodCa], /revoked/, [goodCa, honest, revokedCross]],
   ["a revoked cross-signed root", [honest, goodCa, revokedRootCross], /revoked/, [goodCa, honest, revokedRootCross]],
   ["an expired cross-signed root", [honest, goodCa, copyOf(root, otherRoot, PAST)], /^null/, [goodCa, honest]],
+  ["a cross-signed root without a responder", [honest, goodCa, crossWithoutUrl], /^null/, [goodCa, honest]],
+  ["a CA without a responder", [honest, caWithoutUrl], /no responder URL/, []],
   ["a loop", [honest, goodCa, copyOf(root, goodCa)], /^null/, [goodCa, honest]],
   ["name constraints that OpenSSL evaluated", [honest, constrained], /^null/, [constrained, honest]],
   [
