@@ -95,7 +95,7 @@ class ConfinedConnection extends ConnectionWrapper {
   }
 
   runAfter<T>(promise: Promise<T>, step: (value: T) => void): void {
-    // The clock's owner handles the exceptions that are not confined. In a promise, nobody would.
+    // The clock's owner handles the exceptions that are not confined. In a promise, no caller would.
     const { clock } = this.#options;
     promise.then(
       (value) => clock.defer(() => this.run(() => step(value))),

@@ -180,7 +180,7 @@ export function startTls(connection: Connection, start: StartTls): void {
  * Such an address is valid for listening but not for connecting.
  */
 export function isWildcardAddress(host: string): boolean {
-  return /^(0+(\.0+){0,3}|[0:]*::?[0:]*)$/.test(host);
+  return /^(0+(\.0+){0,3}|0*:[0:]*)$/.test(host);
 }
 
 /**

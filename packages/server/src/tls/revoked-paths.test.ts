@@ -142,13 +142,13 @@ test("without a trust store, a root that the peer presents is no anchor", async 
   assert.deepEqual(queried, []);
 });
 
-const crls = [root, otherRoot, goodCa, revokedCa].map((ca) =>
+const revocationLists = [root, otherRoot, goodCa, revokedCa].map((ca) =>
   revocationListOf(
     ca,
     revoked.filter((certificate) => issuers.get(certificate) === ca),
   ),
 );
-const methods = { OCSP: { ocsp: true }, CRLs: { crl: true, "crl.location": fileWith(crls.join("")) } };
+const methods = { OCSP: { ocsp: true }, CRLs: { crl: true, "crl.location": fileWith(revocationLists.join("")) } };
 type Method = (typeof methods)[keyof typeof methods];
 
 /** The TLS settings of the client and quorum ports. */

@@ -110,7 +110,9 @@ function usesTls(transport: Transport, random: SeededRandom): boolean {
 
 function secure(socket: Duplex, random: SeededRandom): Socket {
   const secured = connectTls({ socket, secureContext: pick(random, contexts), servername: "localhost" });
-  return secured.on("error", () => secured.destroy());
+  // After the server's FIN, the TLS socket would shut down the TCP socket. A reset then fails and leaks the descriptor.
+  const destroy = () => secured.destroy();
+  return secured.on("error", destroy).on("end", destroy);
 }
 
 /** Closes a connection with a reset, which also frees its port at once, or with a FIN first. */

@@ -218,7 +218,7 @@ class LifeCycleRun {
       await WellBehavedClient.connect("/good-by-tls", { port: ports.secure, tls: certificates("bob") }),
     ];
     let isAttacking = true;
-    const admitNewcomers = async (): Promise<void> => {
+    const admitNewClients = async (): Promise<void> => {
       while (isAttacking && !this.#isClosed) {
         for (const server of this.#servers) await this.#openSession(server.ports.secure);
         await delay(200);
@@ -229,7 +229,7 @@ class LifeCycleRun {
       isAttacking = false;
       for (const client of clients) client.stop();
     };
-    await Promise.all([attackAndStop(), admitNewcomers(), ...clients.map((client) => client.run())]);
+    await Promise.all([attackAndStop(), admitNewClients(), ...clients.map((client) => client.run())]);
     for (const { answered } of clients) this.#served += answered;
   }
 
