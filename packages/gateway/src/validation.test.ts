@@ -38,12 +38,16 @@ test("a request that would be expensive is refused with a short response", async
   assert.deepEqual(loggedErrors(), []);
 });
 
-test("credentials are checked before a large body is parsed", async (t) => {
-  const settings = { "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" };
-  const { send } = await startGateway(t, {}, { settings });
-  const statusWith = async (headers: Record<string, string>) =>
-    (await send("POST", "/v1/multi", { body: "?".repeat(100_000), headers })).status;
-  assert.equal(await statusWith({}), 401);
-  assert.equal(await statusWith({ authorization: "unsupported" }), 401);
-  assert.equal(await statusWith({ authorization: `Basic ${btoa("bob:secret")}` }), 400);
-});
+const admissions: [caller: string, requiresSasl: boolean, authorization: string | undefined, status: number][] = [
+  ["an anonymous caller that the servers refuse", true, undefined, 401],
+  ["a caller with an unsupported header", false, "unsupported", 401],
+  ["a caller with an invalid token", false, "Bearer x", 401],
+  ["a caller that the servers admit", false, `Basic ${btoa("bob:secret")}`, 400],
+];
+for (const [caller, requiresSasl, authorization, status] of admissions) {
+  test(`credentials are checked before a large body is parsed: ${caller} gets ${status}`, async (t) => {
+    const { send } = await startGateway(t, {}, { settings: { sessionRequireClientSASLAuth: requiresSasl } });
+    const headers = authorization === undefined ? {} : { authorization };
+    assert.equal((await send("POST", "/v1/multi", { body: "?".repeat(100_000), headers })).status, status);
+  });
+}

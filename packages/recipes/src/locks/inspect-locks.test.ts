@@ -124,5 +124,6 @@ for (const [title, locks, cycleLengths] of graphs) {
     const paths = locks.map((_, index) => `/${index}`);
     const { deadlocks } = await inspectLocks(zk, paths, { onContender: () => void count++ });
     assert.deepEqual([deadlocks.map(({ length }) => length), count], [cycleLengths, locks.flat().length]);
+    await zk.close();
   });
 }

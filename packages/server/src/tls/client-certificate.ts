@@ -48,8 +48,9 @@ export function certificateOf(secured: TLSSocket): PeerCertificate | null {
 
 /** Returns the reason why `certificateOf` fails for this socket, or null if it succeeds. */
 function decodingProblem(secured: TLSSocket): string | null {
+  const raw = rawCertificateOf(secured);
   try {
-    certificateOf(secured);
+    if (raw !== undefined) namesBySocket.set(secured, certificateNames(raw));
     return null;
   } catch (error) {
     return `its certificate cannot be decoded: ${errorMessage(error)}`;
