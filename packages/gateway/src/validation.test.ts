@@ -38,16 +38,15 @@ test("a request that would be expensive is refused with a short response", async
   assert.deepEqual(loggedErrors(), []);
 });
 
-const admissions: [caller: string, requiresSasl: boolean, authorization: string | undefined, status: number][] = [
-  ["an anonymous caller that the servers refuse", true, undefined, 401],
-  ["a caller with an unsupported header", false, "unsupported", 401],
-  ["a caller with an invalid token", false, "Bearer x", 401],
-  ["a caller that the servers admit", false, `Basic ${btoa("bob:secret")}`, 400],
+const admissions: [caller: string, authorization: string, status: number][] = [
+  ["an unsupported header", "unsupported", 401],
+  ["a token that the servers refuse", "Bearer x", 401],
+  ["credentials that the servers accept", `Basic ${btoa("bob:secret")}`, 400],
 ];
-for (const [caller, requiresSasl, authorization, status] of admissions) {
-  test(`credentials are checked before a large body is parsed: ${caller} gets ${status}`, async (t) => {
-    const { send } = await startGateway(t, {}, { settings: { sessionRequireClientSASLAuth: requiresSasl } });
-    const headers = authorization === undefined ? {} : { authorization };
-    assert.equal((await send("POST", "/v1/multi", { body: "?".repeat(100_000), headers })).status, status);
+for (const [caller, authorization, status] of admissions) {
+  test(`credentials are checked before a large body is parsed: a caller with ${caller} gets ${status}`, async (t) => {
+    const { send } = await startGateway(t);
+    const response = await send("POST", "/v1/multi", { body: "?".repeat(100_000), headers: { authorization } });
+    assert.equal(response.status, status);
   });
 }

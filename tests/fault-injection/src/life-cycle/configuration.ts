@@ -44,7 +44,7 @@ export function drawConfiguration(seed: number, random: SeededRandom): Configura
     maxCnxns: pick(random, [0, 12, 20]),
     maxHandshakes: pick(random, [6, 40]),
     maxHttpConnections: pick(random, [6, 20]),
-    openFiles: cycle(1, [512, undefined, 512, 1024, undefined, undefined, 512]),
+    openFiles: cycle(1, [512, undefined, 512, undefined, 1024, undefined, 512]),
   };
 }
 

@@ -57,23 +57,27 @@ export class ConnectionFuzzer {
     return isAnswered;
   }
 
-  /** Opens many connections that each send `bytes` and then wait, so that they exceed the limit of a later stage. */
+  /**
+   * Opens many connections that then all send `bytes` at once, so that they exceed the limit of a later stage on a machine
+   * of any speed. Every second one sends its first byte early, so that they wait in two stages, each with its own limit.
+   */
   async burst(port: Port, { count, random, bytes }: BurstOptions): Promise<void> {
-    const sockets: Socket[] = [];
-    const sendSome = async (): Promise<void> => {
-      while (sockets.length < count) {
+    const waiting: { socket: Socket; stream: Socket; rest: Uint8Array }[] = [];
+    const openSome = async (): Promise<void> => {
+      while (waiting.length < count) {
         const socket = open({ ...port, sources: port.sources.slice(0, 1) }, random);
-        sockets.push(socket);
         const stream = port.transport === "tls" ? secure(socket, random) : socket;
-        stream.write(bytes());
-        await new Promise<void>((resolve) => {
-          stream.on("data", resolve).on("end", resolve).on("close", resolve).setTimeout(RESPONSE_WAIT_MS, resolve);
-        });
+        const [message, earlyBytes] = [bytes(), waiting.length % 2];
+        waiting.push({ socket, stream, rest: message.subarray(earlyBytes) });
+        stream.write(message.subarray(0, earlyBytes));
+        await eventOrStall(stream, stream === socket ? "connect" : "secureConnect");
       }
     };
     // More connections at once would overflow the port's backlog.
-    await Promise.all(Array.from({ length: 200 }, sendSome));
-    for (const socket of sockets) cut(socket, random);
+    await Promise.all(Array.from({ length: 50 }, openSome));
+    for (const { stream, rest } of waiting) stream.write(rest);
+    await Promise.all(waiting.map(({ stream }) => eventOrStall(stream, "data")));
+    for (const { socket } of waiting) cut(socket, random);
   }
 
   closeAll(): void {
@@ -100,6 +104,16 @@ interface BurstOptions {
 function open({ number: port, sources }: Port, random: SeededRandom): Socket {
   const socket = connect({ host: "127.0.0.1", port, localAddress: pick(random, sources), noDelay: true });
   return socket.on("error", () => {});
+}
+
+/** Resolves when the stream emits `event` or closes, or after `RESPONSE_WAIT_MS`. */
+async function eventOrStall(stream: Socket, event: string): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  await new Promise((resolve) => {
+    timer = setTimeout(resolve, RESPONSE_WAIT_MS);
+    stream.once(event, resolve).once("close", resolve);
+  });
+  clearTimeout(timer);
 }
 
 /** One connection in 16 uses the wrong transport. */

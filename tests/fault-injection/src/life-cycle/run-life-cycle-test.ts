@@ -40,7 +40,7 @@ export interface LifeCycleReport {
 
 const CONCURRENT_CONNECTIONS = 48;
 /** More than the largest limit on the concurrent logins of peers. */
-const BURST_CONNECTIONS = 1300;
+const BURST_CONNECTIONS = 1500;
 /** The share of the connections after which the servers have loaded and compiled most of their code. */
 const WARM_UP_SHARE = 1 / 4;
 /** Allows for compiled code and the bounded histories of transactions. One leaked socket holds several kilobytes. */
@@ -198,8 +198,11 @@ class LifeCycleRun {
       random,
       ports.filter(({ name }) => name === "election"),
     );
-    const bytes = () =>
-      join(electionGreeting(random), ...(configuration.quorumSasl === "off" ? [] : [FIRST_LOGIN_PACKET]));
+    const bytes = () => {
+      const greeting = electionGreeting(random);
+      if (random.int(8) === 0) return join(greeting, greeting);
+      return configuration.quorumSasl === "off" ? greeting : join(greeting, FIRST_LOGIN_PACKET);
+    };
     await this.#fuzzer.burst(port, { count: BURST_CONNECTIONS, random, bytes });
     this.#checkRunning();
   }
