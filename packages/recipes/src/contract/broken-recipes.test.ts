@@ -85,6 +85,7 @@ function entryWith(overrides: Overrides): AnyEntry {
   return defineEntry<Register>({
     name: "Register",
     create: (zk, path, options) => new Variant(zk, path, options),
+    busy: {},
     methods: {
       set: (register) => (options) => register.set(options),
       clear: cleanUp((register) => (options) => register.clear(options)),

@@ -11,6 +11,11 @@ test("every recipe has an entry that lists its asynchronous methods and those of
   assert.equal(omissions.length, 0, `add these to src/contract/entries:\n${omissions.join("\n")}`);
 });
 
+test("every entry has a busy task for the fault sweep", () => {
+  const idle = ENTRIES.filter(({ busy }) => Object.keys(busy).length === 0).map(({ name }) => name);
+  assert.deepEqual(idle, []);
+});
+
 test("a recipe or function without an entry is detected", () => {
   for (const name of ["Semaphore", "transact"]) {
     const entries = ENTRIES.filter((entry) => !entry.name.startsWith(name));

@@ -1,6 +1,7 @@
 /** Describes a recipe to the contract suite. See README.md in this folder. */
 import type { ACL, ZooKeeper } from "@vivarium/client";
 import type { TestServer } from "@vivarium/testkit";
+import type { BusyContext } from "./sweep/busy-context.ts";
 
 /** What an entry's functions can use. The suite advances virtual time while they run. */
 export interface Context<Recipe> {
@@ -43,6 +44,12 @@ export interface Method<Recipe> {
  */
 export type CallbackTrigger<Recipe> = (recipe: Recipe, callback: () => never, context: Context<Recipe>) => unknown;
 
+/**
+ * Keeps both clients busy with the recipe, as its page in docs/recipes shows, and registers its safety properties. It
+ * returns once the activities have started. It must not wait for the client under test, or for time to pass.
+ */
+export type BusyTask<Recipe> = (context: BusyContext<Recipe>) => void | Promise<void>;
+
 export interface Entry<Recipe> {
   /** The name of the exported class or function. A variant follows after a space, as in "Queue (kazoo)". */
   readonly name: string;
@@ -63,6 +70,8 @@ export interface Entry<Recipe> {
   use(recipe: Recipe, context: Context<Recipe>): Promise<void>;
   /** Asserts the lasting effect of exactly `uses` uses, such as the value of a counter. */
   assertEffect?(context: Context<Recipe>, uses: number): void | Promise<void>;
+  /** The tasks of the fault sweep, by name. There must be at least one. */
+  readonly busy: Readonly<Record<string, BusyTask<Recipe>>>;
   /** The callbacks that may be asynchronous. */
   readonly callbacks?: Readonly<Record<string, CallbackTrigger<Recipe>>>;
   /** The callbacks whose result is used immediately, so that they cannot be asynchronous. */

@@ -36,7 +36,7 @@ export class ObservedClient {
   }
 
   async connect(server: TestServer, options: ClientOptions): Promise<void> {
-    const { clock, network } = server.clientOptions;
+    const { clock, network } = { ...server.clientOptions, ...options };
     const ignore = (): void => undefined;
     const zk = await server.connect({
       ...options,

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { Barrier, CountdownLatch, DoubleBarrier } from "../../index.ts";
 import { type AnyEntry, cleanUp, defineEntry } from "../entry.ts";
+import { Outcome } from "../scenario.ts";
+import { countIncrements } from "../sweep/requirements.ts";
 
 const barrier = defineEntry<Barrier>({
   name: "Barrier",
@@ -25,6 +27,23 @@ const barrier = defineEntry<Barrier>({
   async assertEffect({ other, path }) {
     assert.equal(await other.exists(path), null);
   },
+  busy: {
+    "set and wait"(context) {
+      const { self, peer, signal, require } = context;
+      let [setter, waiter] = [self, peer];
+      peer.repeat("write", () => context.plain(peer.zk.create(`${context.path}-sibling`, "", { orSet: true })));
+      self.repeat("set, wait and remove", async () => {
+        await setter.recipe.set({ signal });
+        const waiting = new Outcome(() => waiter.recipe.wait({ signal }));
+        await setter.sleep();
+        require(waiting.state !== "resolved" || context.hasReplacedSubtree, "wait has passed a barrier that is set");
+        await setter.recipe.remove({ signal });
+        await waiting.settled;
+        if (waiting.state === "rejected") throw waiting.error;
+        [setter, waiter] = [waiter, setter];
+      });
+    },
+  },
   invalidCalls: { "the root as the path": (_, { zk }) => new Barrier(zk, "/") },
 });
 
@@ -43,6 +62,14 @@ const countdownLatch = defineEntry<CountdownLatch>({
   },
   async assertEffect({ create, other }, uses) {
     assert.equal(await create({}, other).remaining(), COUNT - uses);
+  },
+  busy: {
+    countDown(context) {
+      const count = countIncrements(context, async () => COUNT - (await context.peer.recipe.remaining()));
+      for (const worker of context.workers) {
+        worker.repeat("countDown", () => count(worker.recipe.countDown(context.wait)));
+      }
+    },
   },
   invalidCalls: {
     "a count of 0": (_, { create }) => create({ count: 0 }),
@@ -68,6 +95,22 @@ const doubleBarrier = defineEntry<DoubleBarrier>({
   async use(barrier, { wait }) {
     const membership = await barrier.enter(wait);
     await membership.leave(wait);
+  },
+  busy: {
+    run({ workers, create, signal, require }) {
+      const arrivals = [0, 0];
+      for (const [index, worker] of workers.entries()) {
+        const barrier = create({ members: 2 }, worker.zk);
+        const work = (): Promise<void> => {
+          require(arrivals[1 - index] !== 0, "a member has entered alone");
+          return worker.sleep();
+        };
+        worker.repeat("run", () => {
+          arrivals[index] = 1;
+          return barrier.run(work, { signal });
+        });
+      }
+    },
   },
   callbacks: { work: (barrier, work) => barrier.run(work) },
   invalidCalls: { "no members": (_, { create }) => create({ members: undefined }) },

@@ -1,6 +1,7 @@
 import { json } from "@vivarium/client";
 import { Configuration, FeatureFlags } from "../../index.ts";
 import { type AnyEntry, defineEntry, drain, loop } from "../entry.ts";
+import { followTree } from "../sweep/requirements.ts";
 import { cacheMethods } from "./caches.ts";
 
 const configuration = defineEntry<Configuration<number>>({
@@ -17,6 +18,21 @@ const configuration = defineEntry<Configuration<number>>({
     await config.start(wait);
     await config.set(written, wait);
     for await (const value of config.values(wait)) if (value === written) break;
+  },
+  busy: {
+    set(context) {
+      const { self, workers, path, wait, write, dataOf } = context;
+      const numberOf = (token: string): number => Number(token.slice(1, -1));
+      followTree(context, self.recipe, { view: () => self.recipe.value, tree: () => Number(dataOf(path)) });
+      for (const worker of workers) {
+        worker.repeat("set", () =>
+          write(
+            (token) => worker.recipe.set(numberOf(token), wait),
+            (token) => Number(dataOf(path)) === numberOf(token),
+          ),
+        );
+      }
+    },
   },
   callbacks: {
     subscribe: async (config, listener) => {
@@ -44,6 +60,24 @@ const featureFlags = defineEntry<FeatureFlags<"dark">>({
     await flags.start(wait);
     await flags.set("dark", { on: [user] }, wait);
     for await (const isOn of flags.select(() => flags.isOn("dark", user)).values(wait)) if (isOn) break;
+  },
+  busy: {
+    set(context) {
+      const { self, workers, path, wait, write, dataOf } = context;
+      const users: string[] = [];
+      const isListed = (user: string): boolean => dataOf(`${path}/dark`).includes(user);
+      followTree(context, self.recipe, {
+        view: () => users.filter((user) => self.recipe.isOn("dark", user)),
+        tree: () => users.filter(isListed),
+      });
+      for (const worker of workers) {
+        const turnOn = (user: string): Promise<void> => {
+          users.push(user);
+          return worker.recipe.set("dark", { on: [user] }, wait);
+        };
+        worker.repeat("set", () => write(turnOn, isListed));
+      }
+    },
   },
   invalidCalls: {
     "no defaults": (_, { zk, path }) => new FeatureFlags(zk, path, undefined as never),

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { json } from "@vivarium/client";
 import { AtomicLong, AtomicValue, IdBlocks, RateLimiter, SharedCount } from "../../index.ts";
 import { type AnyEntry, defineEntry, drain, type Entry, loop } from "../entry.ts";
+import { countIncrements } from "../sweep/requirements.ts";
 
 /** The parts of an entry that AtomicValue shares with its subclasses. */
 const atomicValue = {
@@ -21,6 +22,19 @@ const atomicValue = {
   },
   async assertEffect({ create, other }, uses) {
     assert.equal(await create({}, other).get(), uses);
+  },
+  busy: {
+    update(context) {
+      const { self, peer, workers, signal, wait } = context;
+      const count = countIncrements(context, () => peer.recipe.get());
+      for (const worker of workers) {
+        worker.repeat("update", () => count(worker.recipe.update((current) => current + 1, wait)));
+      }
+      const received = self.progress("values");
+      self.keepRunning("values", async () => {
+        for await (const _ of self.recipe.values({ signal })) received();
+      });
+    },
   },
   synchronousCallbacks: { change: (value, change) => value.update(change) },
 } satisfies Omit<Entry<AtomicValue<number>>, "name" | "create">;
@@ -68,6 +82,18 @@ export const COUNTERS: readonly AnyEntry[] = [
     async assertEffect({ other, path }, uses) {
       assert.equal(await new AtomicLong(other, path).get(), uses);
     },
+    busy: {
+      next(context) {
+        const ids = new Set<number>();
+        for (const worker of context.workers) {
+          worker.repeat("next", async () => {
+            const id = await worker.recipe.next(context.wait);
+            context.require(!ids.has(id) || context.hasReplacedSubtree, `the id ${id} was returned twice`);
+            ids.add(id);
+          });
+        }
+      },
+    },
     invalidCalls: { "a size of 0": (_, { create }) => create({ size: 0 }) },
   }),
   defineEntry<RateLimiter>({
@@ -82,6 +108,21 @@ export const COUNTERS: readonly AnyEntry[] = [
       },
     },
     use: (limiter, { wait }) => limiter.acquire(1, wait),
+    busy: {
+      acquire(context) {
+        const { clock } = context.server.clientOptions;
+        const startMs = clock.monotonicMs();
+        let permits = 0;
+        for (const worker of context.workers) {
+          const limiter = context.create({ limit: 1, perMs: 1000 }, worker.zk);
+          worker.repeat("acquire", async () => {
+            await limiter.acquire(1, context.wait);
+            const allowed = 1 + Math.ceil((clock.monotonicMs() - startMs) / 1000);
+            context.require(++permits <= allowed || context.hasReplacedSubtree, "the rate was exceeded");
+          });
+        }
+      },
+    },
     invalidCalls: {
       "a limit that is a string": (_, { create }) => create({ limit: "10" }),
       "options in place of permits": (limiter) => limiter.acquire({ timeoutMs: 100 } as never),

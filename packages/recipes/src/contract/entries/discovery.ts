@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { ServiceDiscovery, type ServiceProvider } from "../../index.ts";
+import { NoInstanceError, ServiceDiscovery, type ServiceProvider } from "../../index.ts";
 import { type AnyEntry, type Context, cleanUp, defineEntry, type Entry } from "../entry.ts";
+import { followTree } from "../sweep/requirements.ts";
 
 const discoveryEntry = (name: string, serviceType: "DYNAMIC" | "STATIC", rest: Partial<Entry<ServiceDiscovery>>) =>
   defineEntry<ServiceDiscovery>({
@@ -22,6 +23,24 @@ const discoveryEntry = (name: string, serviceType: "DYNAMIC" | "STATIC", rest: P
     async use(discovery, { wait, own }) {
       const registration = own(await discovery.register({ name: "api", serviceType }, wait));
       await registration.update({ port: 1 }, wait);
+    },
+    busy: {
+      register(context) {
+        const { workers, path, server, wait, write, dataOf } = context;
+        for (const worker of workers) {
+          const node = `${path}/api/${worker.name}`;
+          const register = () => worker.recipe.register({ name: "api", id: worker.name, serviceType });
+          context.eventually(`${node} exists`, () => server.node(node) !== undefined);
+          worker.keepOpen("the registration", register, (registration) =>
+            worker.repeat("update", () =>
+              write(
+                (token) => registration.update({ payload: { token } }, wait),
+                (token) => dataOf(node).includes(token),
+              ),
+            ),
+          );
+        }
+      },
     },
     async assertEffect({ create, other }) {
       assert.deepEqual(await create({}, other).instances("api"), []);
@@ -83,6 +102,26 @@ const serviceProvider = defineEntry<ServiceProvider<unknown>>({
     await provider.start(context.wait);
     await context.until(() => provider.names.includes(id));
     assert.equal(await provider.run((instance) => instance.id, context.wait), id);
+  },
+  busy: {
+    run(context) {
+      const { self, peer, path, server, signal, wait } = context;
+      const [basePath, name] = splitPath(path);
+      const discovery = new ServiceDiscovery(peer.zk, basePath);
+      followTree(context, self.recipe, { view: () => self.recipe.names, tree: () => server.node(path)?.children ?? [] });
+      peer.keepOpen("the registration", () => discovery.register({ name, id: "stable" }));
+      peer.repeat("register", async () => {
+        const registration = await discovery.register({ name, id: context.nextToken() }, wait);
+        await peer.sleep(signal, 500);
+        await registration.close();
+      });
+      const served = self.progress("work");
+      self.repeat("run", () =>
+        self.recipe.run(served, wait).catch((error) => {
+          if (!(error instanceof NoInstanceError)) throw error;
+        }),
+      );
+    },
   },
   callbacks: {
     work: async (provider, work, context) => {

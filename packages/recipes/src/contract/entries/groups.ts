@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { Group, PersistentNode, SetPartitioner, TtlNode } from "../../index.ts";
+import { Group, type PartitionTask, PersistentNode, SetPartitioner, TtlNode } from "../../index.ts";
 import { type AnyEntry, cleanUp, defineEntry, loop } from "../entry.ts";
+import { Exclusion, followTree } from "../sweep/requirements.ts";
 
 const persistentNode = defineEntry<PersistentNode>({
   name: "PersistentNode",
@@ -25,6 +26,25 @@ const persistentNode = defineEntry<PersistentNode>({
     await node.set(String(nextNumber()), wait);
     assert.ok(node.exists);
   },
+  busy: {
+    set(context) {
+      const { self, peer, path, server, wait, plain, write, dataOf } = context;
+      const isOwned = (): boolean => server.node(path)?.stat.ephemeralOwner === self.zk.session.id;
+      context.always(() => context.require(!self.recipe.exists || isOwned(), "exists is true without a node"));
+      context.eventually("the node exists", () => self.recipe.exists);
+      self.keepOpen("the node", () => self.recipe.start());
+      self.repeat("set", () =>
+        write(
+          (token) => self.recipe.set(token, wait),
+          (token) => dataOf(path) === token,
+        ),
+      );
+      peer.repeat("delete", async () => {
+        await peer.sleep(undefined, 1500);
+        await plain(peer.zk.delete(path, { ifExists: true }));
+      });
+    },
+  },
   invalidCalls: {
     "data that is an object": (node) => node.set({} as never),
     "options in place of the data": (_, { zk, path }) => new PersistentNode(zk, path, { acl: [] } as never),
@@ -48,6 +68,14 @@ const ttlNode = defineEntry<TtlNode>({
   },
   async assertEffect({ other, path }) {
     assert.equal(await other.exists(path), null);
+  },
+  busy: {
+    refresh({ self, peer, path, server, create, eventually, plain, nextToken }) {
+      const touchedMs = (): number => Number(server.node(`${path}/touch`)?.stat.mtime ?? 0);
+      eventually("the node was just refreshed", () => server.clientOptions.clock.wallMs() - touchedMs() < 500);
+      self.keepOpen("the node", () => create({ ttlMs: 3000 }).start());
+      peer.repeat("write", () => plain(peer.zk.setData(path, nextToken())));
+    },
   },
   invalidCalls: {
     "no options": (_, { zk, path }) => new TtlNode(zk, path, "data", undefined as never),
@@ -74,6 +102,23 @@ const groupEntry = (name: string, format: "curator" | "kazoo"): AnyEntry =>
       await group.start(wait);
       await until(() => group.members.has("member"));
     },
+    busy: {
+      join(context) {
+        const { self, peer, path, server, signal, wait, dataOf } = context;
+        const nameOf = (child: string): string => (format === "kazoo" ? dataOf(`${path}/${child}`) : child);
+        followTree(context, self.recipe, {
+          view: () => new Set(self.recipe.members.keys()),
+          tree: () => new Set(server.node(path)?.children.map(nameOf)),
+        });
+        context.eventually("the member is listed", () => self.recipe.members.has("self"));
+        self.keepOpen("the membership", () => self.recipe.join("self"));
+        peer.repeat("join", async () => {
+          const membership = await peer.recipe.join("peer", "", wait);
+          await peer.sleep(signal, 500);
+          await membership.close();
+        });
+      },
+    },
     callbacks: {
       onChange: async (group, listener, { own }) => {
         group.onChange(listener);
@@ -97,6 +142,24 @@ const setPartitioner = defineEntry<SetPartitioner>({
     const controller = new AbortController();
     await partitioner.run(() => controller.abort(), { ...wait, signal: controller.signal });
     assert.equal(partitioner.held.size, 0);
+  },
+  busy: {
+    run(context) {
+      const { workers, path, signal } = context;
+      const exclusions = new Map(["a", "b"].map((item) => [item, new Exclusion(context)]));
+      for (const worker of workers) {
+        const partitioner = new SetPartitioner(worker.zk, path, [...exclusions.keys()], { name: worker.name });
+        const worked = worker.progress("the task");
+        const task: PartitionTask = async (item, lock, stop) => {
+          while (!stop.aborted) {
+            await exclusions.get(item)?.work(worker, lock, { stop });
+            worked();
+          }
+        };
+        context.eventually(`${worker.name} holds one item`, () => partitioner.held.size === 1);
+        worker.keepRunning("run", () => partitioner.run(task, { signal }));
+      }
+    },
   },
   callbacks: { work: (partitioner, work, { wait }) => partitioner.run(work, wait) },
   invalidCalls: {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { ClusterJob, LeaderLatch, LeaderSelector } from "../../index.ts";
+import { ClusterJob, LeaderLatch, LeaderSelector, type LeaderTask } from "../../index.ts";
 import { type AnyEntry, cleanUp, defineEntry, drain, loop } from "../entry.ts";
+import { Exclusion } from "../sweep/requirements.ts";
 
 const leaderLatch = defineEntry<LeaderLatch>({
   name: "LeaderLatch",
@@ -25,6 +26,21 @@ const leaderLatch = defineEntry<LeaderLatch>({
   async use(latch, { wait }) {
     await latch.waitForLeadership(wait);
     assert.ok(latch.isLeader);
+  },
+  busy: {
+    // A term ends only when the leader notices the request for a handover, so it must keep watching its node.
+    lead(context) {
+      const exclusion = new Exclusion(context);
+      for (const worker of context.workers) {
+        const latch = worker.recipe;
+        worker.keepOpen("the latch", () => latch.start(), () =>
+          worker.repeat("lead", async () => {
+            await exclusion.work(worker, await latch.waitForLeadership(context.wait));
+            await latch.election.requestHandOver(context.wait);
+          }),
+        );
+      }
+    },
   },
   callbacks: {
     onChange: (latch, listener) => {
@@ -61,6 +77,21 @@ const leaderSelector = defineEntry<LeaderSelector>({
     const controller = new AbortController();
     await selector.run(() => controller.abort(), { ...wait, signal: controller.signal });
   },
+  busy: {
+    run(context) {
+      const { self, workers, signal } = context;
+      const exclusion = new Exclusion(context);
+      for (const worker of workers) {
+        const worked = worker.progress("the task");
+        const task: LeaderTask = (leadership, stop) => exclusion.work(worker, leadership, { stop }).then(worked);
+        worker.keepRunning("run", () => worker.recipe.run(task, { signal }));
+      }
+      const received = self.progress("leaders");
+      self.keepRunning("leaders", async () => {
+        for await (const _ of self.recipe.leaders({ signal })) received();
+      });
+    },
+  },
   callbacks: { work: (selector, work, { wait }) => selector.run(work, wait) },
 });
 
@@ -71,6 +102,24 @@ const clusterJob = defineEntry<ClusterJob>({
   async use(job, { wait }) {
     const controller = new AbortController();
     await job.run(() => controller.abort(), { ...wait, signal: controller.signal });
+  },
+  busy: {
+    run(context) {
+      const { workers, signal, create, plain, writeReceipt } = context;
+      const ticks = new Set<number>();
+      for (const worker of workers) {
+        const worked = worker.progress("the job");
+        const job = async (tick: Date): Promise<void> => {
+          context.require(!ticks.has(Number(tick)) || context.hasReplacedSubtree, "a tick has run twice");
+          ticks.add(Number(tick));
+          await writeReceipt((receipt) => plain(worker.zk.create(receipt)));
+          worked();
+          // The job outlasts the interval, so that the other process gets the next tick.
+          await worker.sleep(signal, 1500);
+        };
+        worker.keepRunning("run", () => create({ everyMs: 1000 }, worker.zk).run(job, { signal }));
+      }
+    },
   },
   callbacks: {
     job: (job, callback, { wait }) => job.run(callback, wait),

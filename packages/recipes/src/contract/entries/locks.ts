@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { type FairLock, inspectLocks, MultiLock, Mutex, ReadWriteLock, Semaphore } from "../../index.ts";
 import { type AnyEntry, cleanUp, defineEntry, type Entry } from "../entry.ts";
+import { Exclusion } from "../sweep/requirements.ts";
 
 interface Acquirable {
   acquire(options?: WaitOptions): Promise<AsyncDisposable>;
@@ -41,6 +42,14 @@ const mutex = defineEntry<Mutex>({
   async use(mutex, { wait }) {
     await mutex.run((lock) => assert.ok(lock.isHeld), wait);
   },
+  busy: {
+    run(context) {
+      const exclusion = new Exclusion(context);
+      for (const worker of context.workers) {
+        worker.repeat("run", () => worker.recipe.run((lock) => exclusion.work(worker, lock), context.wait));
+      }
+    },
+  },
   callbacks: { work: (mutex, work) => mutex.run(work) },
   synchronousCallbacks: { build: (mutex, build) => mutex.run((lock) => lock.guard(build)) },
   invalidCalls: {
@@ -69,6 +78,23 @@ const readWriteLock = defineEntry<ReadWriteLock>({
     const reader = await lock.downgrade(await lock.write.acquire(wait), wait);
     await reader.release(wait);
   },
+  busy: {
+    downgrade(context) {
+      const { self, peer, wait } = context;
+      const exclusion = new Exclusion(context, 2);
+      self.repeat("write and read", async () => {
+        const writer = await self.recipe.write.acquire(wait);
+        try {
+          await exclusion.work(self, writer);
+          const reader = await self.recipe.downgrade(writer, wait);
+          await exclusion.work(self, reader, { weight: 1 }).finally(() => reader.release());
+        } finally {
+          await writer.release();
+        }
+      });
+      peer.repeat("write", () => peer.recipe.write.run((lock) => exclusion.work(peer, lock), wait));
+    },
+  },
   invalidCalls: {
     "an unsupported format": (_, { create }) => create({ format: "go" }),
     "a downgrade without a handle": (lock) => lock.downgrade(undefined as never),
@@ -87,6 +113,17 @@ const semaphore = defineEntry<Semaphore>({
     holders: (semaphore) => (options) => semaphore.holders(options),
   },
   use: (semaphore, { wait }) => semaphore.run(() => undefined, wait),
+  busy: {
+    run(context) {
+      const exclusion = new Exclusion(context, 2);
+      for (const [index, worker] of context.workers.entries()) {
+        const leases = index + 1;
+        worker.repeat("run", () =>
+          worker.recipe.run((lease) => exclusion.work(worker, lease, { weight: leases }), { leases, ...context.wait }),
+        );
+      }
+    },
+  },
   invalidCalls: {
     "a missing limit": (_, { create }) => create({ limit: undefined }),
     "an unsupported format": (_, { create }) => create({ format: "kazoo" }),
@@ -110,6 +147,14 @@ const multiLock = defineEntry<MultiLock>({
     }),
   },
   use: (multiLock, { wait }) => multiLock.run(({ signal }) => signal.throwIfAborted(), wait),
+  busy: {
+    run(context) {
+      const exclusion = new Exclusion(context);
+      for (const worker of context.workers) {
+        worker.repeat("run", () => worker.recipe.run((locks) => exclusion.work(worker, locks), context.wait));
+      }
+    },
+  },
   invalidCalls: {
     "no paths": (_, { zk }) => new MultiLock(zk, []),
     "a path instead of an array": (_, { zk, path }) => new MultiLock(zk, path as never),
@@ -128,6 +173,15 @@ const inspection = defineEntry<{ zk: ZooKeeper; path: string; options: object }>
   async use({ zk, path, options }, { wait }) {
     const { locks } = await inspectLocks(zk, [path], { ...wait, ...options });
     assert.deepEqual(locks, [{ path, holders: [], waiting: [] }]);
+  },
+  busy: {
+    inspect({ self, peer, path, wait, require }) {
+      peer.repeat("run", () => new Mutex(peer.zk, path).run(() => peer.sleep(), wait));
+      self.repeat("inspectLocks", async () => {
+        const { locks, deadlocks } = await inspectLocks(self.zk, [path], wait);
+        require(locks.every(({ holders }) => holders.length <= 1) && deadlocks.length === 0, "the report is wrong");
+      });
+    },
   },
   invalidCalls: { "a path instead of an array": ({ zk, path }) => inspectLocks(zk, path as never) },
   notApplicable: { acl: "it creates no nodes" },

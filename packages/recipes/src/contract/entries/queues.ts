@@ -3,12 +3,33 @@ import { text, type WaitOptions } from "@vivarium/client";
 import { DelayQueue, PriorityQueue, Queue, ShardedQueue } from "../../index.ts";
 import type { BaseQueue } from "../../queues/base-queue.ts";
 import { type AnyEntry, type Context, cleanUp, defineEntry, type Entry, loop } from "../entry.ts";
+import { PARENT } from "../scenario.ts";
+import type { BusyContext } from "../sweep/busy-context.ts";
 
 const codec = text;
 
+type Put<Recipe> = (queue: Recipe, options?: WaitOptions, value?: string) => Promise<void>;
+
+/**
+ * Makes both clients add items. In the end, each item that was added must be in `delivered` or still be stored, and
+ * no other item may be.
+ */
+function keepProducing<Recipe>(context: BusyContext<Recipe>, put: Put<Recipe>, delivered: ReadonlySet<string>): void {
+  const { workers, server, wait, write, atEnd, require } = context;
+  const exists = (value: string): boolean =>
+    delivered.has(value) || Object.values(server.dump(PARENT)).some((data) => String(data).includes(value));
+  for (const worker of workers) {
+    const add = async (value: string): Promise<void> => {
+      await put(worker.recipe, wait, value);
+      atEnd(() => require(exists(value) || context.hasReplacedSubtree, `the item ${value} was lost`));
+    };
+    worker.repeat("put", () => write(add, exists));
+  }
+}
+
 /** Describes a queue by its constructor and its `put`, because the queues share all other methods. */
 function queueEntry<Recipe extends BaseQueue<string>>(
-  put: (queue: Recipe, options?: WaitOptions) => Promise<void>,
+  put: Put<Recipe>,
   entry: Pick<Entry<Recipe>, "name" | "create" | "invalidCalls"> & Partial<Pick<Entry<Recipe>, "methods">>,
 ): AnyEntry {
   const createDeadLetter = async ({ create }: Context<Recipe>): Promise<string> => {
@@ -52,6 +73,43 @@ function queueEntry<Recipe extends BaseQueue<string>>(
     async assertEffect({ create, other }) {
       assert.equal(await create({}, other).size(), 0);
     },
+    busy: {
+      run(context) {
+        const { signal, plain, writeReceipt } = context;
+        const delivered = new Set<string>();
+        keepProducing(context, put, delivered);
+        for (const worker of context.workers) {
+          const worked = worker.progress("the job");
+          const job = async (value: string): Promise<void> => {
+            delivered.add(value);
+            await writeReceipt((receipt) => plain(worker.zk.create(receipt)));
+            await worker.sleep();
+            worked();
+          };
+          worker.keepRunning("run", () => worker.recipe.run(job, { signal }));
+        }
+      },
+      take(context) {
+        const { wait, writeReceipt, require, atEnd, server } = context;
+        const delivered = new Set<string>();
+        const receipts: { value: string; receipt: string }[] = [];
+        keepProducing(context, put, delivered);
+        for (const worker of context.workers) {
+          worker.repeat("take", async () => {
+            const item = await worker.recipe.take(wait);
+            delivered.add(item.value);
+            await writeReceipt((receipt) => {
+              receipts.push({ value: item.value, receipt });
+              return item.done((tx) => tx.create(receipt), wait);
+            }).finally(() => item.release());
+          });
+        }
+        atEnd(() => {
+          const done = receipts.filter(({ receipt }) => server.node(receipt)).map(({ value }) => value);
+          require(new Set(done).size === done.length, `an item was done twice: ${done.join(", ")}`);
+        });
+      },
+    },
     callbacks: {
       async work(queue, work, { wait }) {
         await put(queue);
@@ -70,7 +128,7 @@ async function takeItem(queue: Queue<string>, { own }: Context<Queue<string>>) {
   return own(await queue.take());
 }
 
-const queue = queueEntry<Queue<string>>((queue, options) => queue.put("job", options), {
+const queue = queueEntry<Queue<string>>((queue, options, value = "job") => queue.put(value, options), {
   name: "Queue",
   create: (zk, path, options) => new Queue(zk, path, { codec, ...options }),
   methods: {
@@ -114,7 +172,7 @@ const queue = queueEntry<Queue<string>>((queue, options) => queue.put("job", opt
 });
 
 const priorityQueue = queueEntry<PriorityQueue<string>>(
-  (queue, options = {}) => queue.put("job", { priority: 1, ...options }),
+  (queue, options = {}, value = "job") => queue.put(value, { priority: 1, ...options }),
   {
     name: "PriorityQueue (kazoo)",
     create: (zk, path, options) => new PriorityQueue(zk, path, { codec, format: "kazoo", ...options }),
@@ -126,7 +184,7 @@ const priorityQueue = queueEntry<PriorityQueue<string>>(
 );
 
 const delayQueue = queueEntry<DelayQueue<string>>(
-  (queue, options = {}) => queue.put("job", { delayMs: 0, ...options }),
+  (queue, options = {}, value = "job") => queue.put(value, { delayMs: 0, ...options }),
   {
     name: "DelayQueue",
     create: (zk, path, options) => new DelayQueue(zk, path, { codec, ...options }),
@@ -138,7 +196,7 @@ const delayQueue = queueEntry<DelayQueue<string>>(
   },
 );
 
-const shardedQueue = queueEntry<ShardedQueue<string>>((queue, options) => queue.put("job", options), {
+const shardedQueue = queueEntry<ShardedQueue<string>>((queue, options, value = "job") => queue.put(value, options), {
   name: "ShardedQueue",
   create: (zk, path, options) => new ShardedQueue(zk, path, { codec, ...options }),
   invalidCalls: { "empty shards": (_, { create }) => create({ shardItems: 0 }) },

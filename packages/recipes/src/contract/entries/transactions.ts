@@ -3,6 +3,7 @@ import { json, type WaitOptions, worldAcl, type ZooKeeper } from "@vivarium/clie
 import { parentOf } from "../../core/parents.ts";
 import { type OptimisticTransaction, type TransactOptions, TwoPhaseCommit, transact } from "../../index.ts";
 import { type AnyEntry, type Context, defineEntry } from "../entry.ts";
+import { countIncrements } from "../sweep/requirements.ts";
 
 interface TransactArguments {
   readonly zk: ZooKeeper;
@@ -35,6 +36,15 @@ const transactEntry = defineEntry<TransactArguments>({
   use: (args, { wait }) => transact(args.zk, (tx) => increment(tx, args.path), merge(args, wait)),
   async assertEffect({ other, path }, uses) {
     assert.equal((await other.getData(path, { codec })).data, uses);
+  },
+  busy: {
+    increment(context) {
+      const { workers, path, wait, dataOf } = context;
+      const count = countIncrements(context, async () => Number(dataOf(path)));
+      for (const worker of workers) {
+        worker.repeat("transact", () => count(transact(worker.zk, (tx) => increment(tx, path), wait)));
+      }
+    },
   },
   callbacks: { work: ({ zk }, work) => transact(zk, work) },
   invalidCalls: {
@@ -80,6 +90,26 @@ const twoPhaseCommit = defineEntry<TwoPhaseCommit>({
   },
   async assertEffect({ other, path }) {
     assert.equal(await other.exists(path), null);
+  },
+  busy: {
+    commit(context) {
+      const { self, peer, path, wait, plain, nextToken, require } = context;
+      peer.repeat("write", () => plain(peer.zk.create(path, nextToken(), { orSet: true })));
+      self.repeat("commit", async () => {
+        const node = `${path}/${nextToken()}`;
+        const coordinator = new TwoPhaseCommit(self.zk, node);
+        const votes = context.workers.map(async ({ zk, name }) => {
+          const site = new TwoPhaseCommit(zk, node);
+          await site.proposal(wait);
+          return site.vote(name, wait);
+        });
+        const results = await Promise.allSettled([coordinator.propose(["self", "peer"], null, wait), ...votes]);
+        const decisions = new Set(results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : [])));
+        require(decisions.size <= 1, "the participants have different decisions");
+        for (const result of results) if (result.status === "rejected") throw result.reason;
+        await coordinator.forget(wait);
+      });
+    },
   },
   invalidCalls: {
     "sites that are a string": (commit) => commit.propose("billing" as never, null),
