@@ -27,13 +27,14 @@ async function write({ other, nextNumber }: Context<unknown>, path: string): Pro
 }
 
 /** Creates a subtree, and makes the second client update, create and delete nodes in it. */
-async function keepWriting({ peer, path, server, plain, nextToken }: BusyContext<unknown>): Promise<void> {
+async function keepWriting({ peer, path, plain, nextToken }: BusyContext<unknown>): Promise<void> {
   const { zk } = peer;
   await zk.multi().create(path, "0").create(`${path}/a`, "0").create(`${path}/a/b`, "0").commit();
   peer.repeat("write", async () => {
     await peer.sleep(undefined, 100);
+    const hasChild = (await plain(zk.exists(`${path}/c`))) !== null;
     const tx = zk.multi().setData(path, nextToken()).setData(`${path}/a/b`, nextToken());
-    await plain<unknown>((server.node(`${path}/c`) ? tx.delete(`${path}/c`) : tx.create(`${path}/c`, nextToken())).commit());
+    await plain<unknown>((hasChild ? tx.delete(`${path}/c`) : tx.create(`${path}/c`, nextToken())).commit());
   });
 }
 
@@ -74,6 +75,8 @@ function cacheEntry<Recipe extends Cache<string>>(
         const isCached = (node: string): boolean => levels.includes(node.slice(path.length).split("/").length - 1);
         const read = (node: string) => ({ path: node, data: dataOf(node), mzxid: server.node(node)?.stat.mzxid });
         await keepWriting(context);
+        // The cache sends requests only while it is not current. These reads let a fault begin while it is.
+        self.repeat("read", () => self.sleep(undefined, 50).then(() => context.plain(self.zk.exists(path))));
         self.recipe.onChange(self.progress("onChange"));
         followTree(context, self.recipe, {
           view: () => describeNodes(nodesOf(self.recipe)),
@@ -99,15 +102,33 @@ function cacheEntry<Recipe extends Cache<string>>(
   });
 }
 
-const nodeCache = cacheEntry(NodeCache<string>, "", (cache) => cache.value, {
-  values: loop((cache) => (options) => drain(cache.values(options))),
-}, { levels: [0], nodesOf: (cache) => [cache.node] });
+const nodeCache = cacheEntry(
+  NodeCache<string>,
+  "",
+  (cache) => cache.value,
+  {
+    values: loop((cache) => (options) => drain(cache.values(options))),
+  },
+  { levels: [0], nodesOf: (cache) => [cache.node] },
+);
 
-const childrenCache = cacheEntry(ChildrenCache<string>, "/child", (cache) => cache.get("child")?.data, {}, { levels: [1], nodesOf: (cache) => cache.names.map((name) => cache.get(name)) });
+const childrenCache = cacheEntry(
+  ChildrenCache<string>,
+  "/child",
+  (cache) => cache.get("child")?.data,
+  {},
+  { levels: [1], nodesOf: (cache) => cache.names.map((name) => cache.get(name)) },
+);
 
-const treeCache = cacheEntry(TreeCache<string>, "/child", (cache) => cache.get(`${cache.path}/child`)?.data, {
-  "CacheSelection.values": loop((cache) => (options) => drain(cache.select(({ size }) => size).values(options))),
-}, { levels: [0, 1, 2], nodesOf: (cache) => [...cache.nodes()] });
+const treeCache = cacheEntry(
+  TreeCache<string>,
+  "/child",
+  (cache) => cache.get(`${cache.path}/child`)?.data,
+  {
+    "CacheSelection.values": loop((cache) => (options) => drain(cache.select(({ size }) => size).values(options))),
+  },
+  { levels: [0, 1, 2], nodesOf: (cache) => [...cache.nodes()] },
+);
 
 const changeStream = defineEntry<{ zk: ZooKeeper; path: string }>({
   name: "changes",

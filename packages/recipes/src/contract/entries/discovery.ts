@@ -108,7 +108,10 @@ const serviceProvider = defineEntry<ServiceProvider<unknown>>({
       const { self, peer, path, server, signal, wait } = context;
       const [basePath, name] = splitPath(path);
       const discovery = new ServiceDiscovery(peer.zk, basePath);
-      followTree(context, self.recipe, { view: () => self.recipe.names, tree: () => server.node(path)?.children ?? [] });
+      followTree(context, self.recipe, {
+        view: () => self.recipe.names,
+        tree: () => server.node(path)?.children ?? [],
+      });
       peer.keepOpen("the registration", () => discovery.register({ name, id: "stable" }));
       peer.repeat("register", async () => {
         const registration = await discovery.register({ name, id: context.nextToken() }, wait);

@@ -33,11 +33,14 @@ const leaderLatch = defineEntry<LeaderLatch>({
       const exclusion = new Exclusion(context);
       for (const worker of context.workers) {
         const latch = worker.recipe;
-        worker.keepOpen("the latch", () => latch.start(), () =>
-          worker.repeat("lead", async () => {
-            await exclusion.work(worker, await latch.waitForLeadership(context.wait));
-            await latch.election.requestHandOver(context.wait);
-          }),
+        worker.keepOpen(
+          "the latch",
+          () => latch.start(),
+          () =>
+            worker.repeat("lead", async () => {
+              await exclusion.work(worker, await latch.waitForLeadership(context.wait));
+              await latch.election.requestHandOver(context.wait);
+            }),
         );
       }
     },

@@ -1,6 +1,5 @@
 /** The faults that the sweep injects at each request in turn. */
 import { ErrorCode, RequestError, type ZooKeeper } from "@vivarium/client";
-import { ExtendedOp, OpCode } from "@vivarium/core/protocol";
 import type { TestServer } from "@vivarium/testkit";
 import { PATH } from "../scenario.ts";
 import { CALL_TIMEOUT_MS, PLAIN_WRITES } from "./busy-context.ts";
@@ -40,7 +39,7 @@ export interface Fault {
 }
 
 const isWrite = (request: SentRequest): boolean => request.isWrite;
-const canExceedQuota = ({ isWrite, op }: SentRequest): boolean => isWrite && op !== OpCode.delete;
+const canExceedQuota = ({ isWrite, op }: SentRequest): boolean => isWrite && op !== "delete";
 
 /** Refuses the first matching request. It stops waiting for one after a session timeout. */
 function refuseOnce({ refuse, sleep }: FaultTarget, code: Refusal, matches: (request: SentRequest) => boolean) {
@@ -77,7 +76,7 @@ async function lose(what: "request" | "reply", target: FaultTarget, beforeClose?
 /** Also refuses the request with which the client asks for the outcomes of its writes. */
 async function loseWithoutResolution(what: "request" | "reply", target: FaultTarget): Promise<void> {
   await lose(what, target);
-  await refuseOnce(target, ErrorCode.THROTTLEDOP, ({ op }) => op === ExtendedOp.openStream);
+  await refuseOnce(target, ErrorCode.THROTTLEDOP, ({ op }) => op === "openStream");
 }
 
 async function pause({ process, sleep, pipelineWrites }: FaultTarget, ms: number): Promise<void> {
@@ -156,8 +155,11 @@ export const FAULTS: readonly Fault[] = [
     name: "pause, then partition",
     async inject(target) {
       const { process, sleep } = target;
+      const { link } = process;
       process.isPartitioned = true;
+      link.loseReplies();
       await pause(target, CERTAIN_EXPIRY_MS);
+      link.close();
       await sleep(1500);
       process.isPartitioned = false;
     },

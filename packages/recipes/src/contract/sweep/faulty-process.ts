@@ -1,12 +1,12 @@
-import { type ClientOptions, type Clock, type ErrorCode } from "@vivarium/client";
-import { ExtendedOp, OpCode } from "@vivarium/core/protocol";
+import type { ClientOptions, Clock, ErrorCode } from "@vivarium/client";
 
 type Network = NonNullable<ClientOptions["network"]>;
 type Connection = ReturnType<Network["connect"]>;
 
 /** A request of the client, other than a ping or a packet that sets up a connection. */
 export interface SentRequest {
-  readonly op: number;
+  /** The name of the operation in the protocol. */
+  readonly op: string;
   /** The operation and the first path, such as "create /app/recipe". */
   readonly description: string;
   readonly isWrite: boolean;
@@ -15,10 +15,34 @@ export interface SentRequest {
 /** The error codes with which a server refuses a request that it may accept later. */
 export type Refusal = typeof ErrorCode.THROTTLEDOP | typeof ErrorCode.QUOTAEXCEEDED;
 
-const OP_NAMES = new Map<number, string>(
-  Object.entries({ ...OpCode, ...ExtendedOp }).map(([name, code]) => [code, name]),
-);
-const WRITE_NAMES = /^(create|delete|set|multi$|remove(?!Watches)|tryRemove)/;
+const WRITES: Readonly<Record<number, string>> = {
+  1: "create",
+  2: "delete",
+  5: "setData",
+  7: "setACL",
+  14: "multi",
+  15: "create2",
+  19: "createContainer",
+  21: "createTTL",
+  502: "createIfNotExists",
+  503: "removeRecursive",
+  505: "tryRemove",
+};
+const OTHER_OPS: Readonly<Record<number, string>> = {
+  3: "exists",
+  4: "getData",
+  6: "getACL",
+  8: "getChildren",
+  9: "sync",
+  12: "getChildren2",
+  18: "removeWatches",
+  22: "multiRead",
+  106: "addWatch",
+  601: "openStream",
+  602: "getEvents",
+  603: "listChildren",
+};
+const EXISTS = 3;
 /** A port on which no server listens. */
 const CLOSED_PORT = 1;
 /** The offsets in a packet, which starts with its length. */
@@ -205,14 +229,14 @@ function packetsOf(bytes: Uint8Array): Buffer[] {
 
 /** Returns the request `exists("/")`. It replaces a refused request, so that the refusal arrives in order. */
 function placeholder(xid: number): Buffer {
-  const packet = Buffer.from([0, 0, 0, 14, 0, 0, 0, 0, 0, 0, 0, OpCode.exists, 0, 0, 0, 1, "/".charCodeAt(0), 0]);
+  const packet = Buffer.from([0, 0, 0, 14, 0, 0, 0, 0, 0, 0, 0, EXISTS, 0, 0, 0, 1, "/".charCodeAt(0), 0]);
   packet.writeInt32BE(xid, XID_AT);
   return packet;
 }
 
 function describe(packet: Buffer): SentRequest {
-  const op = packet.readInt32BE(OP_AT);
-  const name = OP_NAMES.get(op) ?? String(op);
+  const code = packet.readInt32BE(OP_AT);
+  const op = WRITES[code] ?? OTHER_OPS[code] ?? `opcode ${code}`;
   const path = /\/[a-z][\w/.|-]*/.exec(packet.toString("latin1", OP_AT))?.[0];
-  return { op, description: path === undefined ? name : `${name} ${path}`, isWrite: WRITE_NAMES.test(name) };
+  return { op, description: path === undefined ? op : `${op} ${path}`, isWrite: code in WRITES };
 }

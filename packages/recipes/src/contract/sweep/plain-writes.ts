@@ -33,7 +33,7 @@ export const PLAIN_CLIENT = defineEntry<null>({
     "guaranteed delete"({ self, peer, path, plain, nextToken, require, atEnd, server }) {
       self.repeat("delete", async () => {
         const node = `${path}-${nextToken()}`;
-await plain(peer.zk.create(node));
+        await plain(peer.zk.create(node));
         const check = () => atEnd(() => require(server.node(node) === undefined, `${node} was never deleted`));
         await plain(self.zk.delete(node, { guaranteed: true })).then(check, (error) => {
           if (error.mayHaveHappened) check();
