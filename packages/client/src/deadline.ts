@@ -1,23 +1,14 @@
 import { setMaxListeners } from "node:events";
 import { ErrorCode } from "@vivarium/core/protocol";
-import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { Timer } from "@vivarium/core/runtime";
 import type { CallOptions } from "./call-options.ts";
-import {
-  abortError,
-  ConnectionLossError,
-  markMayHaveHappened,
-  RequestError,
-  RequestTimeoutError,
-  SessionExpiredError,
-} from "./errors.ts";
+import { abortError, markMayHaveHappened, RequestError, RequestTimeoutError } from "./errors.ts";
 import { checkOptions, type OptionNames } from "./known-options.ts";
-import { isClientTerminated, isSessionReplaced, SEND_ONCE } from "./retry.ts";
-import type { SessionEvent, SessionState } from "./session-event.ts";
+import { isClientTerminated, type RetryClient, type RetryOptions, retry, SEND_ONCE } from "./retry.ts";
+import type { SessionEvent } from "./session-event.ts";
 
 /** The parts of a client that a deadline uses. */
-export interface DeadlineClient {
-  readonly state: SessionState;
-  readonly environment: { readonly clock: Clock };
+export interface DeadlineClient extends RetryClient {
   onSessionEvent(listener: (event: SessionEvent) => void): () => void;
 }
 
@@ -132,31 +123,29 @@ export class Deadline {
   }
 
   /**
-   * Runs idempotent requests, retrying after a connection loss or a session renewal. `call` must pass `limits` to each
-   * request, so that a request that is still queued at the deadline is never sent. If the deadline or the end of the
-   * session leaves the outcome of a write unknown, the error has `mayHaveHappened`.
+   * Runs idempotent requests in the retry loop, until the deadline. `call` must pass `limits` to each request, so that a
+   * request that is still queued at the deadline is never sent. If the outcome of a write remains unknown, the error has
+   * `mayHaveHappened`.
    */
-  async retry<T>(call: (limits: CallOptions) => Promise<T>): Promise<T> {
+  retry<T>(call: (limits: CallOptions) => Promise<T>, options: Omit<RetryOptions, "deadline"> = {}): Promise<T> {
     const { signal } = this;
     const limits = signal === undefined ? SEND_ONCE : { signal, ...SEND_ONCE };
-    let mayHaveHappened = false;
-    const noteFailure = (error: unknown): void => {
-      mayHaveHappened ||= error instanceof RequestError && error.mayHaveHappened;
-    };
+    return retry(this.#zk, () => this.#attempt(call, limits), { ...options, deadline: this });
+  }
+
+  async #attempt<T>(call: (limits: CallOptions) => Promise<T>, limits: CallOptions): Promise<T> {
     this.check();
-    for (;;) {
-      try {
-        this.check();
-        const attempt = call(limits);
-        attempt.catch(noteFailure);
-        return await this.wait(attempt);
-      } catch (error) {
-        if (error instanceof ConnectionLossError || isSessionReplaced(this.#zk, error)) continue;
-        if (error !== this.#error && !(error instanceof SessionExpiredError)) throw error;
-        // The deadline has just cancelled the pending request. Its error arrives later, and says whether it was sent.
-        if (error === this.#error) await new Promise<void>((resolve) => this.#zk.environment.clock.defer(resolve));
-        throw mayHaveHappened ? markMayHaveHappened(error as RequestError) : error;
-      }
+    const attempt = call(limits);
+    try {
+      return await this.wait(attempt);
+    } catch (error) {
+      if (error !== this.#error) throw error;
+      // The deadline has just cancelled the pending request. Its error arrives later, and says whether it was sent.
+      attempt.catch((reason) => {
+        if (reason instanceof RequestError && reason.mayHaveHappened) markMayHaveHappened(error as RequestError);
+      });
+      await new Promise<void>((resolve) => this.#zk.environment.clock.defer(resolve));
+      throw error;
     }
   }
 

@@ -12,13 +12,15 @@ export {
 export { markMayHaveHappened } from "./errors.ts";
 export { checkOptions, type OptionNames } from "./known-options.ts";
 export {
+  ignoring,
   isClientTerminated,
   isSessionReplaced,
+  isTransient,
   NO_TIMEOUT,
-  retryIgnoring,
+  REPORT_QUOTA,
+  retry,
   retryIgnoringNoNode,
-  retryOnConnectionLoss,
+  retryInSession,
   SEND_ONCE,
-  untilConnected,
 } from "./retry.ts";
 export { canSendNow } from "./zookeeper.ts";

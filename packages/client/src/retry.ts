@@ -1,12 +1,32 @@
-/** Helpers that retry a call across connection losses. They stop when the session ends. */
-import type { CallOptions } from "./call-options.ts";
-import { ClosedError, ConnectionLossError, NoNodeError, type RequestError, SessionExpiredError } from "./errors.ts";
+/**
+ * The one retry loop. It serves recipes, clean-ups and the writes that ask for it, such as `{ idempotent: true }`. A
+ * plain write is never repeated here, because only its caller knows whether that is safe.
+ */
+import process from "node:process";
+import type { Clock, Random } from "@vivarium/core/runtime";
+import { Backoff } from "./backoff.ts";
+import {
+  ClosedError,
+  ConnectionLossError,
+  markMayHaveHappened,
+  NoNodeError,
+  NotReadOnlyError,
+  QuotaExceededError,
+  RequestError,
+  SessionExpiredError,
+  SessionMovedError,
+  ThrottledOpError,
+} from "./errors.ts";
+import type { ClientLogger } from "./logger.ts";
 import type { SessionState } from "./session-event.ts";
 
-/** The part of a client that tells whether it has terminated. */
-interface HasState {
+/** The parts of a client that the retry loop uses. */
+export interface RetryClient {
   readonly state: SessionState;
+  readonly environment: { readonly clock: Clock; readonly random: Random; readonly logger: ClientLogger | undefined };
 }
+
+type ErrorClasses = readonly (typeof RequestError)[];
 
 /** Call options that disable the timeout, so that the call waits for a connection indefinitely. */
 export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY } as const;
@@ -20,45 +40,119 @@ export const sendOnce: unique symbol = Symbol("sendOnce");
  */
 export const SEND_ONCE = { ...NO_TIMEOUT, [sendOnce]: true } as const;
 
-/** Retries `call` on `ConnectionLossError`, without limit. `call` must be idempotent. */
-export async function retryOnConnectionLoss<T>(call: () => Promise<T>): Promise<T> {
-  for (;;) {
+export interface RetryOptions {
+  /** Ends the retries, but does not interrupt an attempt. Default: they end only when the client terminates. */
+  readonly deadline?: { sleep(ms: number): Promise<void> } | undefined;
+  /** Transient errors that are thrown, because the caller handles them. */
+  readonly except?: ErrorClasses;
+  /** Further errors that are retried, because the attempt reads again: conflicts with the writes of other clients. */
+  readonly conflicts?: ErrorClasses;
+  /**
+   * What to do after an error with `mayHaveHappened`.
+   * - "repeat" (default): the attempt is idempotent. If the loop fails later, its error has `mayHaveHappened`.
+   * - "throw": the attempt is not idempotent.
+   * - "ignore": the write only prepares the caller's own, as the creation of a parent does, so its outcome is irrelevant.
+   */
+  readonly onUnknownOutcome?: "repeat" | "throw" | "ignore";
+}
+
+/** For writes of a caller's data. A quota may be exceeded for good, and the caller can react to that. */
+export const REPORT_QUOTA = { except: [QuotaExceededError] } as const satisfies RetryOptions;
+
+/** The errors of a request that cannot be served at present: there is no quorum or no room, or either side is overloaded. */
+const REFUSALS: ErrorClasses = [NotReadOnlyError, QuotaExceededError, SessionMovedError, ThrottledOpError];
+
+/** A few conflicts in a row are normal, and a request waits for a connection anyway, so these retries are not delayed. */
+const IMMEDIATE_RETRIES = 4;
+const BACKOFF = { firstMs: 50, maxMs: 1000 };
+/** About five seconds of backoff. */
+const REFUSALS_BEFORE_WARNING = 12;
+
+const isAnyOf = (classes: ErrorClasses, error: unknown): boolean => classes.some((type) => error instanceof type);
+
+/** Whether waiting can fix `error`: it is a connection loss, a refusal, or the end of a session that the client renews. */
+export function isTransient(zk: Pick<RetryClient, "state">, error: unknown): boolean {
+  return error instanceof ConnectionLossError || isAnyOf(REFUSALS, error) || isSessionReplaced(zk, error);
+}
+
+/**
+ * Repeats `attempt`, with backoff, until it succeeds or fails with an error that is not transient. The first attempt
+ * starts synchronously.
+ * @param attempt Is told whether an earlier attempt may have been applied.
+ * @throws The error of `attempt` or of the deadline
+ * @example
+ * await retry(zk, () => zk.delete(path, { ifExists: true, ...NO_TIMEOUT }));
+ */
+export async function retry<T>(
+  zk: RetryClient,
+  attempt: (isInDoubt: boolean) => Promise<T>,
+  { deadline, except = [], conflicts = [], onUnknownOutcome = "repeat" }: RetryOptions = {},
+): Promise<T> {
+  let isInDoubt = false;
+  let backoff: Backoff | undefined;
+  const final = (error: unknown): unknown =>
+    isInDoubt && onUnknownOutcome === "repeat" && error instanceof RequestError ? markMayHaveHappened(error) : error;
+  for (let failures = 1, refusals = 0; ; failures++) {
     try {
-      return await call();
+      return await attempt(isInDoubt);
     } catch (error) {
-      if (!(error instanceof ConnectionLossError)) throw error;
+      const isRetried = (isTransient(zk, error) || isAnyOf(conflicts, error)) && !isAnyOf(except, error);
+      if (!isRetried || !(error instanceof RequestError)) throw final(error);
+      if (error.mayHaveHappened && onUnknownOutcome === "throw") throw error;
+      isInDoubt ||= error.mayHaveHappened;
+      if (isAnyOf(REFUSALS, error)) refusals++;
+      if (refusals === REFUSALS_BEFORE_WARNING && error instanceof QuotaExceededError) {
+        warn(
+          zk,
+          "a write waits until there is room; raise the quota or the servers' memoryLimit, or delete data",
+          error,
+        );
+      }
+      backoff ??= new Backoff(zk.environment.random, BACKOFF);
+      const delayMs = failures > IMMEDIATE_RETRIES || refusals > 1 ? backoff.nextMs() : 0;
+      await (deadline?.sleep(delayMs) ?? sleep(zk, delayMs)).catch((reason: Error) => {
+        if (refusals > 0) reason.cause ??= error;
+        throw final(reason);
+      });
     }
   }
 }
 
-/** Like `retryOnConnectionLoss`, but returns null if `call` fails with one of the given error classes. */
-export async function retryIgnoring<T>(
-  ignoredErrors: readonly (typeof RequestError)[],
-  call: () => Promise<T>,
+/** Like `retry`, but only until the session ends, for requests whose effect is tied to it, such as setting a watch. */
+export function retryInSession<T>(
+  zk: RetryClient,
+  attempt: (isInDoubt: boolean) => Promise<T>,
+  deadline?: RetryOptions["deadline"],
+): Promise<T> {
+  return retry(zk, attempt, { deadline, except: [SessionExpiredError] });
+}
+
+/** Like `retryInSession`, but returns null if the node does not exist. */
+export function retryIgnoringNoNode<T>(
+  zk: RetryClient,
+  attempt: () => Promise<T>,
+  deadline?: RetryOptions["deadline"],
 ): Promise<T | null> {
-  try {
-    return await retryOnConnectionLoss(call);
-  } catch (error) {
-    if (ignoredErrors.some((errorClass) => error instanceof errorClass)) return null;
+  return retryInSession(zk, attempt, deadline).catch(ignoring(NoNodeError));
+}
+
+/** Returns a rejection handler that turns the errors of the given classes into null. */
+export function ignoring(...classes: ErrorClasses): (error: unknown) => null {
+  return (error) => {
+    if (isAnyOf(classes, error)) return null;
     throw error;
-  }
+  };
 }
 
-/** Like `retryOnConnectionLoss`, but returns null if the node does not exist. */
-export function retryIgnoringNoNode<T>(call: () => Promise<T>): Promise<T | null> {
-  return retryIgnoring([NoNodeError], call);
+async function sleep({ environment }: RetryClient, ms: number): Promise<void> {
+  if (ms > 0) await new Promise<void>((resolve) => environment.clock.setTimer(ms, resolve));
 }
 
-/** Resolves once a server has responded to a `sync`, in this session or a renewed one. */
-export async function untilConnected(
-  zk: HasState & { sync(path: string, options: CallOptions): Promise<void> },
-): Promise<void> {
-  try {
-    await retryOnConnectionLoss(() => zk.sync("/", NO_TIMEOUT));
-  } catch (error) {
-    if (!isSessionReplaced(zk, error)) throw error;
-    await untilConnected(zk);
-  }
+/** Reports a problem of background work to the client's logger, or as a process warning if it has none. */
+export function warn({ environment: { logger } }: RetryClient, problem: string, error: Error): void {
+  const message = `${problem}: ${error.message}`;
+  if (logger === undefined) process.emitWarning(message, { type: "VivariumWarning" });
+  else logger.warn(message, { error });
 }
 
 /**
@@ -67,11 +161,11 @@ export async function untilConnected(
  * Returns false for a ClosedError, although that is a subclass of SessionExpiredError. A closing client still reports
  * its previous state but rejects every call immediately, so a retry would loop forever.
  */
-export function isSessionReplaced(zk: HasState, error: unknown): boolean {
+export function isSessionReplaced(zk: Pick<RetryClient, "state">, error: unknown): boolean {
   return error instanceof SessionExpiredError && !(error instanceof ClosedError) && !isClientTerminated(zk);
 }
 
 /** Whether the client has terminated and will never have another session. */
-export function isClientTerminated({ state }: HasState): boolean {
+export function isClientTerminated({ state }: Pick<RetryClient, "state">): boolean {
   return state === "expired" || state === "closed" || state === "authFailed";
 }

@@ -12,13 +12,17 @@
  */
 import type { Stat } from "@vivarium/core/protocol";
 import { childPath } from "./child-path.ts";
+import { type DeadlineClient, type DeadlineContext, withDeadline } from "./deadline.ts";
 import {
+  AbortError,
   BadVersionError,
-  ConnectionLossError,
+  MarshallingError,
   markMayHaveHappened,
   NodeExistsError,
   NoNodeError,
-  NotEmptyError,
+  NotReadOnlyError,
+  QueueFullError,
+  QuotaExceededError,
   RequestError,
   RequestTimeoutError,
   SessionExpiredError,
@@ -26,6 +30,7 @@ import {
 import type { ChildListing } from "./extensions/list-children.ts";
 import type { CreateResult, GetDataResult } from "./operations.ts";
 import type { Data } from "./request.ts";
+import { isTransient, NO_TIMEOUT, retry, warn } from "./retry.ts";
 
 export interface CallLimits {
   signal?: AbortSignal;
@@ -47,31 +52,29 @@ export interface SafeWriteClient<Options extends CallLimits> {
   /** Returns a random id in UUID format. */
   guid(): string;
   nowMs(): number;
+  /** The client itself, for the retry loop. */
+  readonly client: DeadlineClient;
 }
 
-/**
- * Retries `attempt` on connection loss until the call's deadline. `isInDoubt` tells it whether an earlier attempt may
- * have been applied.
- */
-async function retryUntilDeadline<T>(
-  now: () => number,
-  call: CallLimits,
-  attempt: (call: CallLimits, isInDoubt: boolean) => Promise<T>,
+/** The transient errors that the caller of a safe write receives, because they can last long or concern its session. */
+const REPORTED_ERRORS = [NotReadOnlyError, QueueFullError, QuotaExceededError, SessionExpiredError];
+
+/** Retries `attempt` until the call's deadline. `isInDoubt` tells it whether an earlier attempt may have been applied. */
+function retryUntilDeadline<T>(
+  client: DeadlineClient,
+  context: DeadlineContext,
+  { signal, timeoutMs = Number.POSITIVE_INFINITY }: CallLimits,
+  attempt: (limits: CallLimits, isInDoubt: boolean) => Promise<T>,
 ): Promise<T> {
-  const untilMs = call.timeoutMs === undefined ? Number.POSITIVE_INFINITY : now() + call.timeoutMs;
-  let isInDoubt = false;
-  for (;;) {
-    const limits: CallLimits = call.signal === undefined ? {} : { signal: call.signal };
-    if (call.timeoutMs !== undefined) limits.timeoutMs = Math.max(1, untilMs - now());
-    try {
-      return await attempt(limits, isInDoubt);
-    } catch (error) {
-      if (!(error instanceof RequestError)) throw error;
-      isInDoubt ||= error.mayHaveHappened;
-      if (!(error instanceof ConnectionLossError) || now() >= untilMs)
-        throw isInDoubt ? markMayHaveHappened(error) : error;
-    }
-  }
+  const { clock } = client.environment;
+  const untilMs = clock.monotonicMs() + timeoutMs;
+  const limits = (): CallLimits => ({
+    ...(signal && { signal }),
+    timeoutMs: Math.max(1, untilMs - clock.monotonicMs()),
+  });
+  return withDeadline(client, { signal, timeoutMs }, context, (deadline) =>
+    retry(client, (isInDoubt) => attempt(limits(), isInDoubt), { deadline, except: REPORTED_ERRORS }),
+  );
 }
 
 export async function protectedCreate<Options extends CallLimits>(
@@ -87,7 +90,7 @@ export async function protectedCreate<Options extends CallLimits>(
   let marker = `_c_${zk.guid()}-`;
   let session = zk.sessionId();
   try {
-    return await retryUntilDeadline(zk.nowMs, options, async (limits, isInDoubt) => {
+    return await retryUntilDeadline(zk.client, { op: "create", path }, options, async (limits, isInDoubt) => {
       const existingNode = isInDoubt ? await findMarked(zk, parent, marker, limits) : undefined;
       if (existingNode !== undefined) {
         const { ephemeralOwner } = existingNode.stat;
@@ -102,7 +105,9 @@ export async function protectedCreate<Options extends CallLimits>(
       return zk.create(`${directory}/${marker}${name}`, data, { ...options, ...limits });
     });
   } catch (error) {
-    if (isUncertain(zk, error)) void retryInBackground(zk, (limits) => deleteMarked(zk, parent, marker, limits));
+    if (error instanceof RequestError && error.mayHaveHappened && !zk.isTerminated()) {
+      deleteInBackground(zk, `${directory}/${marker}${name}`, () => deleteMarked(zk, parent, marker, NO_TIMEOUT));
+    }
     throw error;
   }
 }
@@ -139,7 +144,7 @@ export function idempotentCreate<Options extends CallLimits>(
   data: Data,
   options: Options,
 ): Promise<CreateResult> {
-  return retryUntilDeadline(zk.nowMs, options, async (limits, isInDoubt) => {
+  return retryUntilDeadline(zk.client, { op: "create", path }, options, async (limits, isInDoubt) => {
     try {
       return await zk.create(path, data, { ...options, ...limits });
     } catch (error) {
@@ -158,7 +163,7 @@ export function idempotentSetData<Options extends CallLimits>(
   data: Data,
   options: CallLimits & { version?: number },
 ): Promise<Stat> {
-  return retryUntilDeadline(zk.nowMs, options, async (limits, isInDoubt) => {
+  return retryUntilDeadline(zk.client, { op: "setData", path }, options, async (limits, isInDoubt) => {
     try {
       return await zk.setData(path, data, { ...options, ...limits });
     } catch (error) {
@@ -176,7 +181,7 @@ export function idempotentDelete<Options extends CallLimits>(
   path: string,
   options: CallLimits & { version?: number },
 ): Promise<void> {
-  return retryUntilDeadline(zk.nowMs, options, async (limits, isInDoubt) => {
+  return retryUntilDeadline(zk.client, { op: "delete", path }, options, async (limits, isInDoubt) => {
     try {
       await zk.delete(path, { ...options, ...limits });
     } catch (error) {
@@ -195,36 +200,28 @@ export async function guaranteedDelete<Options extends CallLimits>(
   } catch (error) {
     const { version } = options;
     const versionOption = version === undefined ? {} : { version };
-    const isRefused = error instanceof BadVersionError || error instanceof NotEmptyError;
-    if (!isRefused && isUncertain(zk, error))
-      void retryInBackground(zk, (limits) => zk.delete(path, { ...versionOption, ...limits }));
-    throw error;
+    if (!isUnfinished(zk, error)) throw error;
+    deleteInBackground(zk, path, () => zk.delete(path, { ...versionOption, ...NO_TIMEOUT }));
+    throw markMayHaveHappened(error);
   }
 }
 
-const NO_DEADLINE = { timeoutMs: Number.POSITIVE_INFINITY };
-
-/** Retries `attempt` until a response arrives. This is not a busy loop, because calls wait for a connection. */
-async function retryInBackground<Options extends CallLimits>(
+/** Retries a delete until its node is gone or the client terminates, and reports an error that waiting cannot fix. */
+function deleteInBackground<Options extends CallLimits>(
   zk: SafeWriteClient<Options>,
-  attempt: (limits: CallLimits) => Promise<void>,
-): Promise<void> {
-  for (;;) {
-    try {
-      await attempt(NO_DEADLINE);
-      return;
-    } catch (error) {
-      const isLost = error instanceof ConnectionLossError || error instanceof SessionExpiredError;
-      if (!isLost || zk.isTerminated()) return;
-    }
-  }
+  path: string,
+  attempt: () => Promise<void>,
+): void {
+  retry(zk.client, attempt).catch((error: Error) => {
+    if (!(error instanceof NoNodeError || zk.isTerminated())) warn(zk.client, `could not delete ${path}`, error);
+  });
 }
 
-/** Whether the error leaves the outcome of the write unknown. */
-function isUncertain<Options extends CallLimits>(zk: SafeWriteClient<Options>, error: unknown): boolean {
+/** Whether the error ended a call that has not received a final answer. */
+function isUnfinished<Options extends CallLimits>(zk: SafeWriteClient<Options>, error: unknown): error is RequestError {
   if (!(error instanceof RequestError) || zk.isTerminated()) return false;
-  const isLost = error instanceof ConnectionLossError || error instanceof RequestTimeoutError;
-  return isLost || error instanceof SessionExpiredError || error.mayHaveHappened;
+  if (error instanceof AbortError) return error.mayHaveHappened;
+  return error instanceof RequestTimeoutError || error instanceof MarshallingError || isTransient(zk.client, error);
 }
 
 function ignoreMissing(error: unknown): void {

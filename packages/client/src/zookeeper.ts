@@ -283,6 +283,7 @@ export class ZooKeeper implements AsyncDisposable {
       sessionId: () => this.#core.machine.session.id,
       guid: () => guidOf(this.#core.settings.random.bytes(16)),
       nowMs: () => this.#core.driver.nowMs,
+      client: this,
     };
   }
 

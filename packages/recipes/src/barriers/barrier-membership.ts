@@ -116,7 +116,7 @@ export class BarrierMembership implements AsyncDisposable {
   async #remainingMembers(): Promise<Member[]> {
     const { zk, path } = this.#queue;
     const { last, czxid } = this.#round;
-    const barrierNode = await retryIgnoringNoNode(() => zk.getChildren(path, NO_TIMEOUT));
+    const barrierNode = await retryIgnoringNoNode(zk, () => zk.getChildren(path, NO_TIMEOUT));
     if (barrierNode?.stat.czxid !== czxid) return [];
     const members = this.#queue.membersOf(barrierNode.children);
     return members.filter((member) => compareSequence(member, last) <= 0).sort(compareSequence);

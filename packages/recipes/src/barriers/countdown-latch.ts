@@ -1,11 +1,5 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import {
-  checkOptions,
-  NO_TIMEOUT,
-  type OptionNames,
-  retryOnConnectionLoss,
-  withDeadline,
-} from "@vivarium/client/internal";
+import { checkOptions, NO_TIMEOUT, type OptionNames, retryInSession, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { RecipeError } from "../core/errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, type JournalOptions } from "../core/journal.ts";
@@ -107,12 +101,17 @@ export class CountdownLatch {
     let czxid: number | undefined;
     let previousReader: WatchingReader | undefined;
     const isOpen = async (reader: WatchingReader): Promise<true | undefined> => {
-      const [, stat, node] = await Promise.all([
-        // The connected server may lag behind and still show an earlier latch at this path.
-        previousReader === undefined ? retryOnConnectionLoss(() => zk.sync(path, NO_TIMEOUT)) : null,
-        czxid === undefined ? reader.stat(path) : null,
-        reader.data(path),
-      ]);
+      const [, stat, node] = await retryInSession(
+        zk,
+        () =>
+          Promise.all([
+            // The connected server may lag behind and still show an earlier latch at this path.
+            previousReader === undefined ? zk.sync(path, NO_TIMEOUT) : null,
+            czxid === undefined ? reader.stat(path) : null,
+            reader.data(path),
+          ]),
+        reader.deadline,
+      );
       czxid ??= (stat ?? node?.stat)?.czxid;
       const wasCreated = previousReader?.firstEvent === "created";
       previousReader = reader;

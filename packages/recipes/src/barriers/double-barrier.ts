@@ -2,10 +2,10 @@ import { BadVersionError, NoNodeError, type WaitOptions, type ZooKeeper } from "
 import {
   checkOptions,
   type Deadline,
+  ignoring,
   NO_TIMEOUT,
   type OptionNames,
-  retryIgnoring,
-  retryOnConnectionLoss,
+  retryInSession,
   withDeadline,
 } from "@vivarium/client/internal";
 import { takeOwnNode } from "../core/acquire.ts";
@@ -140,26 +140,30 @@ export class DoubleBarrier {
         const { czxid, version } = barrierNode.stat;
         const last = NAMES.parse(barrierNode.data?.toString() ?? "");
         if (last !== undefined && compareSequence(ownNode, last) <= 0) return { last, czxid };
-        const members = await queue.members();
+        const members = await queue.members(deadline);
         const waiting = members.filter((member) => last === undefined || compareSequence(member, last) > 0);
         if (waiting.length < this.#options.members) return undefined;
         // A caller that has given up must not start a round.
         deadline.check();
-        await this.#startRound(waiting, version);
+        await this.#startRound(waiting, version, deadline);
       }
     });
   }
 
   /** Tries to start a round. The caller's next read shows whether this succeeded or lost a race. */
-  async #startRound(waiting: readonly Member[], version: number): Promise<void> {
+  async #startRound(waiting: readonly Member[], version: number, deadline: Deadline): Promise<void> {
     const { zk, path } = this.#queue;
     const last = waiting.reduce((a, b) => (compareSequence(a, b) > 0 ? a : b));
-    const written = await retryIgnoring([NoNodeError, BadVersionError], () => {
-      const tx = zk.multi();
-      for (const member of waiting) tx.check(this.#queue.pathOf(member));
-      return tx.setData(path, last.name, { version }).commit(NO_TIMEOUT);
-    });
+    const written = await retryInSession(
+      zk,
+      () => {
+        const tx = zk.multi();
+        for (const member of waiting) tx.check(this.#queue.pathOf(member));
+        return tx.setData(path, last.name, { version }).commit(NO_TIMEOUT);
+      },
+      deadline,
+    ).catch(ignoring(NoNodeError, BadVersionError));
     // The connected server may lag behind the one that rejected the transaction.
-    if (written === null) await retryOnConnectionLoss(() => zk.sync(path, NO_TIMEOUT));
+    if (written === null) await retryInSession(zk, () => zk.sync(path, NO_TIMEOUT), deadline);
   }
 }

@@ -1,5 +1,5 @@
 import { type LostEvent, NoAuthError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import { Deadline, isSessionReplaced, NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { Deadline, isSessionReplaced, NO_TIMEOUT, retryInSession } from "@vivarium/client/internal";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { checkChroot } from "../core/parents.ts";
@@ -262,7 +262,7 @@ export class Mirror<T> {
 
   async #roundTrip(): Promise<void> {
     try {
-      await retryOnConnectionLoss(() => this.#zk.exists(this.#path, NO_TIMEOUT));
+      await retryInSession(this.#zk, () => this.#zk.exists(this.#path, NO_TIMEOUT));
     } catch (error) {
       // Any response proves that earlier events have arrived, even a NoAuth error.
       if (!(error instanceof NoAuthError)) throw error;

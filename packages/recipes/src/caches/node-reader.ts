@@ -1,13 +1,13 @@
 import {
   CodecError,
-  ConnectionLossError,
   type DataCodec,
   NoAuthError,
   NoNodeError,
+  SessionExpiredError,
   type Stat,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT } from "@vivarium/client/internal";
+import { isTransient, NO_TIMEOUT, retryInSession } from "@vivarium/client/internal";
 import { allChildren } from "./all-children.ts";
 import type { ReadResult } from "./timeline.ts";
 
@@ -52,6 +52,7 @@ export class NodeReader<T> {
    * @throws SessionExpiredError, or any other error that is not specific to one node
    */
   readAll(paths: string[], onResult: ResultHandler<T>, shouldStop: () => boolean): Promise<boolean> {
+    const readOne = (path: string): Promise<void> => this.#read(path).then((reading) => onResult(path, reading));
     return new Promise((resolve, reject) => {
       let inFlight = 0;
       const sendMore = (): void => {
@@ -60,13 +61,13 @@ export class NodeReader<T> {
         while (inFlight < limit && paths.length > 0 && !shouldStop()) {
           const path = paths.pop() as string;
           inFlight++;
-          this.#read(path)
-            .then((reading) => onResult(path, reading))
-            .then(next, (error) => {
-              if (!(error instanceof ConnectionLossError)) return reject(error);
-              paths.push(path);
-              next();
-            });
+          readOne(path)
+            .catch((error) => {
+              if (!isTransient(this.#zk, error) || error instanceof SessionExpiredError) throw error;
+              // Only a read that has failed pays for a retry loop.
+              return retryInSession(this.#zk, async () => (shouldStop() ? undefined : readOne(path)));
+            })
+            .then(next, reject);
         }
         if (shouldStop()) resolve(false);
         else if (inFlight === 0) resolve(true);

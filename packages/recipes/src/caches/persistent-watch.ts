@@ -1,5 +1,5 @@
-import { type AddWatchOptions, ConnectionLossError, type Watch, type ZooKeeper } from "@vivarium/client";
-import { type Deadline, isSessionReplaced, NO_TIMEOUT } from "@vivarium/client/internal";
+import type { AddWatchOptions, Watch, ZooKeeper } from "@vivarium/client";
+import { type Deadline, NO_TIMEOUT, retry } from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
 
 /**
@@ -8,13 +8,13 @@ import { RecipeError } from "../core/errors.ts";
  * The request itself is never cancelled, because the server may already have set the watch. If the response arrives
  * after the deadline, the watch is removed again.
  */
-export async function addPersistentWatch(
+export function addPersistentWatch(
   zk: ZooKeeper,
   deadline: Deadline,
   path: string,
   options: Pick<AddWatchOptions, "recursive" | "listener" | "since">,
 ): Promise<Watch> {
-  for (;;) {
+  const add = async (): Promise<Watch> => {
     await deadline.untilConnected();
     const adding = zk.addWatch(path, { ...options, ...NO_TIMEOUT });
     try {
@@ -22,9 +22,10 @@ export async function addPersistentWatch(
     } catch (error) {
       // A failed request has set no watch.
       adding.then((watch) => watch.close()).catch(() => undefined);
-      if (!(error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
+      throw error;
     }
-  }
+  };
+  return retry(zk, add, { deadline });
 }
 
 /** Throws the error that explains why a persistent watch ended although the recipe did not close it. */

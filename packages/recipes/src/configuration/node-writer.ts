@@ -1,5 +1,5 @@
 import type { Data, WaitOptions, ZooKeeper } from "@vivarium/client";
-import { withDeadline } from "@vivarium/client/internal";
+import { REPORT_QUOTA, withDeadline } from "@vivarium/client/internal";
 import { checkJournalOptions, type JournalOptions } from "../core/journal.ts";
 import { parentOf, withParent } from "../core/parents.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
@@ -35,7 +35,7 @@ export class NodeWriter {
     const parentOptions = { root: this.#root, acl: this.#options.acl };
     const commit = (limits: WaitOptions): Promise<unknown> => transact(zk, work, { ...this.#options, ...limits });
     await withDeadline(zk, options, { op, path }, (deadline) =>
-      deadline.retry((limits) => withParent(zk, parentOf(path), parentOptions, () => commit(limits))),
+      deadline.retry((limits) => withParent(zk, parentOf(path), parentOptions, () => commit(limits)), REPORT_QUOTA),
     );
   }
 }

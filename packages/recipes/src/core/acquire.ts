@@ -5,13 +5,12 @@
  * A waiter usually watches only its nearest blocking predecessor, which avoids a herd effect. Only a node of the
  * client's current session can acquire. After a session is replaced, the waiter rejoins at the end of the queue.
  */
-import { type Deadline, untilConnected } from "@vivarium/client/internal";
+import type { Deadline } from "@vivarium/client/internal";
 import { awaitCleanUpBriefly } from "./clean-up.ts";
 import { EvictedError } from "./errors.ts";
 import { LockHandle, type LockHandleOptions } from "./lock-handle.ts";
 import { traceLock } from "./lock-trace.ts";
 import { compareSequence, type Member } from "./node-names.ts";
-import { retryWhileRefused } from "./retry-delay.ts";
 import { until, type WatchingReader } from "./until.ts";
 import { type Joined, type JoinRequest, type OwnNode, pathsOf, type WaitQueue } from "./wait-queue.ts";
 
@@ -115,7 +114,7 @@ export async function takeOwnNode(
   while (ownNode.sessionId === zk.session.id) {
     const handle = LockHandle.take(queue, ownNode, options);
     if (handle !== null) return handle;
-    await retryWhileRefused(deadline, () => deadline.wait(untilConnected(zk)));
+    await deadline.retry((limits) => zk.sync("/", limits));
   }
   return null;
 }
@@ -131,7 +130,7 @@ function waitInQueue<Kind extends string>(
   const { zk } = queue;
   let first = children;
   const evaluate = async (reader: WatchingReader): Promise<Outcome | undefined> => {
-    let members = first === null ? await queue.members() : queue.membersOf(first);
+    let members = first === null ? await queue.members(deadline) : queue.membersOf(first);
     first = null;
     for (let isWatched = false; ; ) {
       deadline.check();
@@ -147,10 +146,10 @@ function waitInQueue<Kind extends string>(
         isWatched = true;
         members = queue.membersOf(await reader.children(queue.path));
       } else if (await reader.watchIfExists(queue.pathOf(blocker))) return undefined;
-      else members = await queue.members();
+      else members = await queue.members(deadline);
     }
   };
-  return retryWhileRefused(deadline, () => until(zk, deadline, evaluate));
+  return until(zk, deadline, evaluate);
 }
 
 function checkNotEvicted(ownNode: OwnNode, members: readonly Member[]): void {

@@ -35,17 +35,22 @@ export function contendersOf<Kind extends string>(
 ): Promise<Contender<Kind>[]> {
   return deadline.retry(async () => {
     await deadline.untilConnected();
-    return readContenders(queue, onContender);
+    return readContenders(queue, deadline, onContender);
   });
 }
 
 async function readContenders<Kind extends string>(
   queue: WaitQueue<Kind>,
+  deadline: Deadline,
   onContender: ((contender: Contender<Kind>) => void) | undefined,
 ): Promise<Contender<Kind>[]> {
-  const members = (await queue.members()).sort(compareSequence);
+  const members = (await queue.members(deadline)).sort(compareSequence);
   const read = async (member: Member<Kind>) => {
-    const node = await retryIgnoringNoNode(() => queue.zk.getData(queue.pathOf(member), NO_TIMEOUT));
+    const node = await retryIgnoringNoNode(
+      queue.zk,
+      () => queue.zk.getData(queue.pathOf(member), NO_TIMEOUT),
+      deadline,
+    );
     if (node === null) return [];
     const contender = contenderAt(queue, member, node);
     onContender?.(contender);

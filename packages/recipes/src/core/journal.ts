@@ -32,6 +32,8 @@ import {
   NO_TIMEOUT,
   type OptionNames,
   pathProblem,
+  REPORT_QUOTA,
+  retry,
   SEND_ONCE,
 } from "@vivarium/client/internal";
 import { checkAcl, describeValue } from "./arguments.ts";
@@ -64,6 +66,9 @@ export function checkJournalOptions(recipe: string, { acl, journalPath }: Journa
   const example = '{ journalPath: "/app/journal" }';
   throw new TypeError(`${recipe}: journalPath is ${describeValue(journalPath)}; ${problem}, as in ${example}`);
 }
+
+/** The retry options for a {@link JournalAttempt}, which itself determines an unknown outcome if that is possible. */
+export const JOURNAL_RETRIES = { ...REPORT_QUOTA, onUnknownOutcome: "throw" } as const;
 
 /** How long a journal skips the places where it could not create a marker. */
 const SKIP_PLACES_MS = 10_000;
@@ -118,7 +123,7 @@ export class Journal {
   }
 
   /**
-   * Commits a transaction, and sends it again if a connection loss prevented it from being applied.
+   * Commits a transaction, and sends it again if a connection loss or a refusal prevented it from being applied.
    * @param build Called immediately before each send, which may be in a renewed session. It can throw to prevent that.
    * @param deadline Nothing is sent after it. Default: no limit.
    * @returns The results, or null if the transaction was applied but its response was lost.
@@ -129,16 +134,19 @@ export class Journal {
     build: TransactionBuilder<Results>,
     deadline = new Deadline(this.source.zk, {}, { op: "multi", path: this.source.path }),
   ): Promise<Results | null> {
-    for (;;) {
+    const commitOnce = async (): Promise<Results | null | typeof NOT_APPLIED> => {
       await deadline.untilConnected();
       const attempt = this.begin(deadline);
       try {
         await attempt.ready;
-        const results = await attempt.commit(build);
-        if (results !== NOT_APPLIED) return results;
+        return await attempt.commit(build);
       } finally {
         attempt.end();
       }
+    };
+    for (;;) {
+      const results = await retry(this.source.zk, commitOnce, { deadline, ...JOURNAL_RETRIES });
+      if (results !== NOT_APPLIED) return results;
     }
   }
 
@@ -179,13 +187,7 @@ export class Journal {
     const { zk } = this.source;
     const pool = markerPoolOf(zk);
     const create = async (): Promise<Marker> => pool.take(place) ?? pool.create(place, deadline);
-    for (;;) {
-      try {
-        return await (parentOptions === undefined ? create() : withParent(zk, place.parent, parentOptions, create));
-      } catch (error) {
-        if (!isSessionReplaced(zk, error)) throw error;
-      }
-    }
+    return parentOptions === undefined ? create() : withParent(zk, place.parent, parentOptions, create);
   }
 }
 

@@ -6,7 +6,7 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { NO_TIMEOUT, retryInSession } from "@vivarium/client/internal";
 import { reportError } from "./background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "./clean-up.ts";
 import { type LossReason, NotHeldError } from "./errors.ts";
@@ -119,7 +119,7 @@ class HeldNode {
   #watch(): void {
     const { zk } = this.queue;
     for (const path of pathsOf(this.ownNode)) {
-      retryOnConnectionLoss(() => zk.getData(path, { watch: this.#onWatchEvent, ...NO_TIMEOUT })).then(
+      retryInSession(zk, () => zk.getData(path, { watch: this.#onWatchEvent, ...NO_TIMEOUT })).then(
         ({ data, stat }) => {
           // Another client can create a node at a shared path between the watch event and this read.
           const isReplaced = this.ownNode.remove !== undefined && stat.czxid !== this.ownNode.token;

@@ -1,7 +1,6 @@
 /** Creates, reuses and deletes the marker nodes of exactly-once transactions. See journal.ts for their purpose. */
 import {
   type ACL,
-  ConnectionLossError,
   CreateMode,
   childPath,
   NoAuthError,
@@ -14,10 +13,12 @@ import {
 } from "@vivarium/client";
 import {
   type Deadline,
+  ignoring,
   isClientTerminated,
-  isSessionReplaced,
   NO_TIMEOUT,
-  retryIgnoring,
+  REPORT_QUOTA,
+  retry,
+  retryInSession,
 } from "@vivarium/client/internal";
 import { reportError } from "./background-errors.ts";
 import { aclOption } from "./parents.ts";
@@ -83,13 +84,13 @@ class MarkerPool {
 
   /**
    * Creates a marker. The first request is sent synchronously, so that the caller can pipeline its reads behind it.
-   * @throws NoNodeError, NoAuthError, AbortError, RequestTimeoutError, SessionExpiredError
+   * @throws NoNodeError, NoAuthError, QuotaExceededError, AbortError, RequestTimeoutError, SessionExpiredError
    */
-  async create(place: MarkerPlace, deadline: Deadline): Promise<Marker> {
+  create(place: MarkerPlace, deadline: Deadline): Promise<Marker> {
     const zk = this.#zk;
     const { signal } = deadline;
     const options = { mode: CreateMode.EPHEMERAL, ...aclOption(place.acl), ...NO_TIMEOUT, ...(signal && { signal }) };
-    for (;;) {
+    const attempt = async (): Promise<Marker> => {
       deadline.check();
       const guid = Buffer.from(zk.environment.random.bytes(16)).toString("hex");
       const marker = { place, path: childPath(place.parent, `_vivarium-${guid}.journal`), version: 0, wasUsed: true };
@@ -99,9 +100,10 @@ class MarkerPool {
       } catch (error) {
         if (error instanceof RequestError && error.mayHaveHappened) this.discard({ ...marker, sessionId: 0n });
         deadline.check();
-        if (!(error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
+        throw error;
       }
-    }
+    };
+    return retry(zk, attempt, { deadline, ...REPORT_QUOTA, onUnknownOutcome: "ignore" });
   }
 
   /** Keeps a marker for the next transaction, or until it has been idle for a while. */
@@ -122,14 +124,16 @@ class MarkerPool {
   discard(marker: Marker): void {
     const zk = this.#zk;
     const { path } = marker;
-    retryIgnoring([NoNodeError, SessionExpiredError], () => zk.delete(path, NO_TIMEOUT)).catch((error) => {
-      if (!this.#undeletable.has(marker)) {
-        reportError({ zk, recipe: "journal marker", path }, "it remains until the session ends", error);
-      }
-      if (!(error instanceof NoAuthError) || marker.version >= MAX_VERSION) return;
-      this.#undeletable.add(marker);
-      this.release(marker);
-    });
+    retryInSession(zk, () => zk.delete(path, NO_TIMEOUT))
+      .catch(ignoring(NoNodeError, SessionExpiredError))
+      .catch((error) => {
+        if (!this.#undeletable.has(marker)) {
+          reportError({ zk, recipe: "journal marker", path }, "it remains until the session ends", error);
+        }
+        if (!(error instanceof NoAuthError) || marker.version >= MAX_VERSION) return;
+        this.#undeletable.add(marker);
+        this.release(marker);
+      });
   }
 
   #scheduleSweep(): void {

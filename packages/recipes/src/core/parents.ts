@@ -1,7 +1,6 @@
 /** Creates the parent nodes of recipes. */
 import {
   type ACL,
-  type CallOptions,
   CreateMode,
   type Data,
   NoAuthError,
@@ -10,7 +9,7 @@ import {
   UnimplementedError,
   type ZooKeeper,
 } from "@vivarium/client";
-import { Deadline } from "@vivarium/client/internal";
+import { type Deadline, NO_TIMEOUT, REPORT_QUOTA, retry, SEND_ONCE } from "@vivarium/client/internal";
 import { MissingChrootError } from "./errors.ts";
 
 /**
@@ -83,7 +82,7 @@ export async function createParent(zk: ZooKeeper, path: string, options: ParentO
 export async function checkChroot(zk: ZooKeeper): Promise<void> {
   if (zk.chrootPath === "/") return;
   try {
-    const stat = await retry(zk, "/", (limits) => zk.exists("/", limits));
+    const stat = await retry(zk, () => zk.exists("/", NO_TIMEOUT));
     if (stat === null) throw new MissingChrootError(zk.chrootPath);
   } catch (error) {
     // Only an existing node has an ACL.
@@ -97,7 +96,9 @@ async function tryCreate(zk: ZooKeeper, path: string, root: string, options: Par
   const mode = isContainer ? CreateMode.CONTAINER : CreateMode.PERSISTENT;
   const acl = path.length >= root.length ? options.acl : undefined;
   try {
-    await retry(zk, path, (limits) => zk.create(path, data, { mode, ...aclOption(acl), ...limits }));
+    const create = () => zk.create(path, data, { mode, ...aclOption(acl), ...SEND_ONCE });
+    // The caller's own loop decides whether to wait for a quota.
+    await retry(zk, create, { ...REPORT_QUOTA, onUnknownOutcome: "ignore" });
   } catch (error) {
     // Servers before 3.5.1 have no containers.
     if (isContainer && error instanceof UnimplementedError) {
@@ -107,9 +108,4 @@ async function tryCreate(zk: ZooKeeper, path: string, root: string, options: Par
     if (!(error instanceof NodeExistsError)) throw error;
   }
   return true;
-}
-
-/** Retries an idempotent request after a connection loss, and in the next session if the client renews it. */
-function retry<T>(zk: ZooKeeper, path: string, call: (limits: CallOptions) => Promise<T>): Promise<T> {
-  return new Deadline(zk, {}, { op: "create", path }).retry(call);
 }

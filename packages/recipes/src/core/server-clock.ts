@@ -1,5 +1,5 @@
-import { ConnectionLossError, NoNodeError } from "@vivarium/client";
-import { Deadline, isSessionReplaced } from "@vivarium/client/internal";
+import { NoNodeError } from "@vivarium/client";
+import { Deadline, REPORT_QUOTA, retry } from "@vivarium/client/internal";
 import type { Journal } from "./journal.ts";
 import { perClient } from "./per-client.ts";
 import { SingleFlight } from "./single-flight.ts";
@@ -56,25 +56,34 @@ export class ServerClock {
 
   async #measure(signal: AbortSignal): Promise<void> {
     const { zk } = this.#journal.source;
-    const { clock } = zk.environment;
     const deadline = this.#deadline(signal);
     for (let count = 1; ; count++) {
-      await deadline.untilConnected();
-      const attempt = this.#journal.begin(deadline);
+      const isLast = count === MAX_MEASUREMENTS;
       try {
-        await attempt.ready;
-        const sentMs = clock.monotonicMs();
-        const { mtime } = await attempt.touchMarker();
-        const atMs = clock.monotonicMs();
-        if (atMs - sentMs > MAX_ROUND_TRIP_MS && count < MAX_MEASUREMENTS) continue;
-        Object.assign(measurementOf(zk), { offsetMs: mtime - (sentMs + atMs) / 2, atMs });
+        const options = { deadline, ...REPORT_QUOTA, onUnknownOutcome: "ignore" } as const;
+        const { roundTripMs, ...measurement } = await retry(zk, () => this.#measureOnce(deadline), options);
+        if (roundTripMs > MAX_ROUND_TRIP_MS && !isLast) continue;
+        Object.assign(measurementOf(zk), measurement);
         return;
       } catch (error) {
-        const isMarkerGone = error instanceof NoNodeError && error.op === "setData" && count < MAX_MEASUREMENTS;
-        if (!(isMarkerGone || error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
-      } finally {
-        attempt.end();
+        const isMarkerGone = error instanceof NoNodeError && error.op === "setData";
+        if (!isMarkerGone || isLast) throw error;
       }
+    }
+  }
+
+  async #measureOnce(deadline: Deadline): Promise<{ offsetMs: number; atMs: number; roundTripMs: number }> {
+    const { clock } = this.#journal.source.zk.environment;
+    await deadline.untilConnected();
+    const attempt = this.#journal.begin(deadline);
+    try {
+      await attempt.ready;
+      const sentMs = clock.monotonicMs();
+      const { mtime } = await attempt.touchMarker();
+      const atMs = clock.monotonicMs();
+      return { offsetMs: mtime - (sentMs + atMs) / 2, atMs, roundTripMs: atMs - sentMs };
+    } finally {
+      attempt.end();
     }
   }
 }

@@ -9,7 +9,7 @@ import {
   isSessionReplaced,
   NO_TIMEOUT,
   retryIgnoringNoNode,
-  retryOnConnectionLoss,
+  retryInSession,
 } from "@vivarium/client/internal";
 import { checkChroot } from "./parents.ts";
 
@@ -20,13 +20,16 @@ import { checkChroot } from "./parents.ts";
 export class WatchingReader {
   /** The type of the first event that the watches have delivered. */
   firstEvent: string | undefined;
+  /** Ends the retries of the reads. */
+  readonly deadline: Deadline;
   readonly #zk: ZooKeeper;
   readonly #watch: WatchListener;
   readonly #wake: () => void;
   readonly #paths = new Set<string>();
   #timer: Timer | undefined;
 
-  constructor(zk: ZooKeeper, wake: () => void) {
+  constructor(zk: ZooKeeper, deadline: Deadline, wake: () => void) {
+    this.deadline = deadline;
     this.#zk = zk;
     this.#wake = wake;
     this.#watch = ({ type }) => {
@@ -48,12 +51,12 @@ export class WatchingReader {
   }
 
   #data(path: string): Promise<GetDataResult | null> {
-    return retryIgnoringNoNode(() => this.#zk.getData(path, this.#watching(path)));
+    return retryIgnoringNoNode(this.#zk, () => this.#zk.getData(path, this.#watching(path)), this.deadline);
   }
 
   /** Reads a node's Stat. Returns null and watches for its creation if the node does not exist. */
   async stat(path: string): Promise<Stat | null> {
-    const stat = await retryOnConnectionLoss(() => this.#zk.exists(path, this.#watching(path)));
+    const stat = await retryInSession(this.#zk, () => this.#zk.exists(path, this.#watching(path)), this.deadline);
     if (stat === null) await checkChroot(this.#zk);
     return stat;
   }
@@ -61,7 +64,11 @@ export class WatchingReader {
   /** Lists a node's children. Returns an empty array and watches for its creation if the node does not exist. */
   async children(path: string): Promise<string[]> {
     for (;;) {
-      const result = await retryIgnoringNoNode(() => this.#zk.getChildren(path, this.#watching(path)));
+      const result = await retryIgnoringNoNode(
+        this.#zk,
+        () => this.#zk.getChildren(path, this.#watching(path)),
+        this.deadline,
+      );
       if (result !== null) return result.children;
       if ((await this.stat(path)) === null) return [];
     }
@@ -105,7 +112,7 @@ export async function until<T>(
       const changed = new Promise<void>((resolve) => {
         wake = resolve;
       });
-      const reader = new WatchingReader(zk, wake);
+      const reader = new WatchingReader(zk, deadline, wake);
       const evaluation = evaluate(reader);
       // The previous watches stay until the new ones are set, so that the server does not remove and add them again.
       const disposePrevious = disposeLatest;

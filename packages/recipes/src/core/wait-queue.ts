@@ -9,17 +9,17 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import {
-  Deadline,
+  type Deadline,
+  ignoring,
   isSessionReplaced,
   NO_TIMEOUT,
+  retry,
   retryIgnoringNoNode,
-  retryOnConnectionLoss,
 } from "@vivarium/client/internal";
 import { type BackgroundOptions, type ErrorSource, reportError } from "./background-errors.ts";
 import { ForeignNodeError } from "./errors.ts";
 import { compareSequence, type Member, NodeNames } from "./node-names.ts";
 import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, type ParentOptions } from "./parents.ts";
-import { retryWhileRefused } from "./retry-delay.ts";
 
 /** This client's node in a wait queue. */
 export interface OwnNode<Kind extends string = string> extends Member<Kind> {
@@ -111,7 +111,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, MissingChrootError, NoAuthError
    */
   async join(request: JoinRequest<Kind>, deadline: Deadline): Promise<Joined<Kind>> {
-    const joining = retryWhileRefused(deadline, () => this.#join(request, deadline));
+    const joining = retry(this.zk, () => this.#join(request, deadline), { deadline });
     try {
       return await deadline.wait(joining);
     } catch (error) {
@@ -133,9 +133,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
       } catch (error) {
         if (error instanceof NoNodeError && parentCreations++ < MAX_PARENT_CREATIONS) {
           deadline.check();
-          await createParent(this.zk, this.path, this.#parent).catch((parentError) => {
-            if (!isSessionReplaced(this.zk, parentError)) throw parentError;
-          });
+          await createParent(this.zk, this.path, this.#parent);
         } else if (error instanceof ConnectionLossError) {
           const result = await this.#find(marker, request);
           if (result !== undefined) return result;
@@ -172,33 +170,24 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
     return { path, name, kind, sequence, token: stat.czxid, sessionId: stat.ephemeralOwner };
   }
 
-  /** Finds the nodes of a create by their marker. After the sync, the create can no longer be in flight. */
+  /**
+   * Finds the nodes of a create by their marker. After the sync, the create can no longer be in flight. There is no
+   * deadline, because giving up would leave a node that blocks the queue.
+   */
   async #find(marker: string, { kind, count = 1 }: JoinRequest<Kind>): Promise<Joined<Kind> | undefined> {
-    for (;;) {
-      try {
-        const children = await this.#retry(() => this.#childrenAfterSync());
-        const members = this.membersOf(children.filter((child) => child.startsWith(marker)));
-        const paths = members.sort(compareSequence).map((member) => this.pathOf(member));
-        const path = paths.at(-1);
-        if (path === undefined) return undefined;
-        const stat = await this.#retry(() => this.zk.exists(path, NO_TIMEOUT));
-        if (stat?.ephemeralOwner === this.zk.session.id && paths.length === count) {
-          return { ownNode: { ...this.#toOwnNode(path, stat, kind), otherPaths: paths.slice(0, -1) }, children };
-        }
-        // Some nodes are gone, or they belong to the previous session and would block the queue until it expires.
-        await Promise.all(paths.map((each) => this.leave(each)));
-        return undefined;
-      } catch (error) {
-        if (error instanceof NoNodeError) return undefined;
-        if (!isSessionReplaced(this.zk, error)) throw error;
-      }
+    const { zk } = this;
+    const children = (await retry(zk, () => this.#childrenAfterSync()).catch(ignoring(NoNodeError))) ?? [];
+    const members = this.membersOf(children.filter((child) => child.startsWith(marker)));
+    const paths = members.sort(compareSequence).map((member) => this.pathOf(member));
+    const path = paths.at(-1);
+    if (path === undefined) return undefined;
+    const stat = await retry(zk, () => zk.exists(path, NO_TIMEOUT));
+    if (stat?.ephemeralOwner === zk.session.id && paths.length === count) {
+      return { ownNode: { ...this.#toOwnNode(path, stat, kind), otherPaths: paths.slice(0, -1) }, children };
     }
-  }
-
-  /** Repeats a request after a connection loss or a refusal. Giving up would leave a node that blocks the queue. */
-  #retry<T>(request: () => Promise<T>): Promise<T> {
-    const unlimited = new Deadline(this.zk, {}, { op: "retry", path: this.path });
-    return retryWhileRefused(unlimited, () => retryOnConnectionLoss(request));
+    // Some nodes are gone, or they belong to the previous session and would block the queue until it expires.
+    await Promise.all(paths.map((each) => this.leave(each)));
+    return undefined;
   }
 
   async #childrenAfterSync(): Promise<string[]> {
@@ -213,8 +202,8 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
    * Returns all members in unspecified order.
    * @throws ForeignNodeError, MissingChrootError
    */
-  async members(): Promise<Member<Kind>[]> {
-    const result = await retryIgnoringNoNode(() => this.zk.getChildren(this.path, NO_TIMEOUT));
+  async members(deadline: Deadline): Promise<Member<Kind>[]> {
+    const result = await retryIgnoringNoNode(this.zk, () => this.zk.getChildren(this.path, NO_TIMEOUT), deadline);
     if (result === null) await checkChroot(this.zk);
     return this.membersOf(result?.children ?? []);
   }
@@ -257,17 +246,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
    * @throws NoAuthError
    */
   async leave(path: string): Promise<void> {
-    for (;;) {
-      try {
-        await this.#retry(() => this.zk.delete(path, NO_TIMEOUT));
-        return;
-      } catch (error) {
-        if (error instanceof NoNodeError) return;
-        // The abandoned session may still be alive on the servers, so delete the node from the new session.
-        if (isSessionReplaced(this.zk, error)) continue;
-        if (error instanceof SessionExpiredError) return;
-        throw error;
-      }
-    }
+    // This continues in a renewed session, because the abandoned one may still be alive on the servers.
+    await retry(this.zk, () => this.zk.delete(path, NO_TIMEOUT)).catch(ignoring(NoNodeError, SessionExpiredError));
   }
 }

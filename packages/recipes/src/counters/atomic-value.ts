@@ -11,15 +11,21 @@ import {
   checkOptions,
   checkWaitOptions,
   Deadline,
-  isSessionReplaced,
   markMayHaveHappened,
   type OptionNames,
+  retry,
   withDeadline,
 } from "@vivarium/client/internal";
 import { checkCodec, checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { ErrorSource } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
-import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
+import {
+  checkJournalOptions,
+  JOURNAL_OPTIONS,
+  JOURNAL_RETRIES,
+  Journal,
+  type JournalOptions,
+} from "../core/journal.ts";
 import { parentOf, withParent } from "../core/parents.ts";
 import { type WatchingReader, watchResults } from "../core/until.ts";
 import { ReadSet, type WrittenNode } from "../transactions/read-set.ts";
@@ -156,8 +162,11 @@ export class AtomicValue<T> {
       const deadline = this.#writeDeadline();
       try {
         if (failedAttempts > 0) await backOff(this.#source, deadline, failedAttempts, MAX_BACKOFF_MS);
-        await deadline.untilConnected();
-        const writing = withParent(this.#zk, parentOf(this.path), {}, () => this.#tryWrite(deadline));
+        const write = async (): Promise<boolean> => {
+          await deadline.untilConnected();
+          return withParent(this.#zk, parentOf(this.path), {}, () => this.#tryWrite(deadline));
+        };
+        const writing = retry(this.#zk, write, { deadline, ...JOURNAL_RETRIES });
         failedAttempts = (await deadline.wait(writing)) ? 0 : failedAttempts + 1;
       } catch (error) {
         failedAttempts = 0;
@@ -171,7 +180,6 @@ export class AtomicValue<T> {
   /** Rejects the updates that an error concerns: only those in flight if their outcome is unknown, otherwise all. */
   #fail(error: unknown): void {
     const isUnknown = error instanceof RequestError && error.mayHaveHappened;
-    if (!isUnknown && isSessionReplaced(this.#zk, error)) return;
     for (const update of this.#pending) {
       if (isUnknown && !update.isInFlight) continue;
       this.#pending.delete(update);

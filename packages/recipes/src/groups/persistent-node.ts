@@ -4,6 +4,7 @@ import {
   CreateMode,
   type Data,
   NoNodeError,
+  QuotaExceededError,
   RequestError,
   type Stat,
   type WaitOptions,
@@ -18,7 +19,7 @@ import { KeyedMutex } from "../core/keyed-mutex.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
 import { aclOption, createParent, type ParentOptions, parentOf } from "../core/parents.ts";
 import { checkNodeData, checkNodeOptions } from "./node-options.ts";
-import { isTransient, readAfterSync, reconcile } from "./reconcile.ts";
+import { isRetried, readAfterSync, reconcile } from "./reconcile.ts";
 
 /** Options for {@link PersistentNode}. */
 export interface PersistentNodeOptions extends BackgroundOptions {
@@ -305,7 +306,9 @@ export class PersistentNode implements AsyncDisposable {
       this.#isWritten = true;
       if (update !== undefined) this.#finish(update, "written");
     } catch (error) {
-      if (update === undefined || limits.signal?.aborted === true || isTransient(this.#zk, error)) throw error;
+      // Data that exceeds a quota is rejected, so that it does not hold up later updates.
+      const isFinal = error instanceof QuotaExceededError || !isRetried(this.#zk, error);
+      if (update === undefined || limits.signal?.aborted === true || !isFinal) throw error;
       this.#data = update.replaced ?? null;
       this.#isWritten = wasWritten;
       this.#finish(update, { error });

@@ -1,7 +1,6 @@
 import {
   BadVersionError,
   type CallOptions,
-  ConnectionLossError,
   type GetDataResult,
   NodeExistsError,
   NoNodeError,
@@ -9,29 +8,15 @@ import {
   type ReadOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import {
-  type Deadline,
-  isClientTerminated,
-  isSessionReplaced,
-  SEND_ONCE,
-  sessionEventWhere,
-} from "@vivarium/client/internal";
+import { type Deadline, isClientTerminated, isTransient, sessionEventWhere } from "@vivarium/client/internal";
 import { nullIfMissing } from "../core/errors.ts";
-import { REFUSALS, retryDelayMs } from "../core/retry-delay.ts";
 
-/** Errors of the connection, and conflicts with another client's write. All other errors are permanent. */
-const TRANSIENT_ERRORS = [
-  ConnectionLossError,
-  ...REFUSALS,
-  NodeExistsError,
-  NoNodeError,
-  NotEmptyError,
-  BadVersionError,
-];
+/** The errors of a write that conflicts with another client's. */
+const CONFLICTS = [NodeExistsError, NoNodeError, NotEmptyError, BadVersionError];
 
-/** Whether a later attempt may succeed. */
-export function isTransient(zk: ZooKeeper, error: unknown): boolean {
-  return TRANSIENT_ERRORS.some((type) => error instanceof type) || isSessionReplaced(zk, error);
+/** Whether `reconcile` repeats an attempt that has failed with `error`. */
+export function isRetried(zk: ZooKeeper, error: unknown): boolean {
+  return isTransient(zk, error) || CONFLICTS.some((type) => error instanceof type);
 }
 
 /**
@@ -43,22 +28,16 @@ export function isTransient(zk: ZooKeeper, error: unknown): boolean {
  * @param attempt Must pass `limits` to each request, so that nothing is sent after the deadline.
  * @throws AbortError, RequestTimeoutError, or the permanent error of `attempt`
  */
-export async function reconcile<T>(
+export function reconcile<T>(
   zk: ZooKeeper,
   deadline: Deadline,
   attempt: (limits: CallOptions) => Promise<T>,
 ): Promise<T> {
-  const { signal } = deadline;
-  const limits = signal === undefined ? SEND_ONCE : { signal, ...SEND_ONCE };
-  for (let failures = 0; ; failures++) {
-    await deadline.sleep(retryDelayMs(failures));
+  const whenWritable = async (limits: CallOptions): Promise<T> => {
     await untilWritable(zk, deadline);
-    try {
-      return await deadline.wait(attempt(limits));
-    } catch (error) {
-      if (!isTransient(zk, error)) throw error;
-    }
-  }
+    return attempt(limits);
+  };
+  return deadline.retry(whenWritable, { conflicts: CONFLICTS });
 }
 
 /** Waits until the client is connected to a server with a quorum, or has terminated. */

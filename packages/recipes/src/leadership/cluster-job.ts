@@ -6,13 +6,13 @@ import {
   isClientTerminated,
   isSessionReplaced,
   type OptionNames,
+  retry,
   WAIT_OPTIONS,
 } from "@vivarium/client/internal";
 import { isCancellation, pauseUnlessTerminated } from "../core/abort.ts";
 import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { reportError } from "../core/background-errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
-import { retryWhileRefused } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { ServerClock } from "../core/server-clock.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
@@ -106,7 +106,7 @@ export class ClusterJob {
           return this.#claim(tickMs, stop);
         };
         for (;;) {
-          if (await retryWhileRefused(deadline, claimNextTick)) await runJob(new Date(tickMs), stop);
+          if (await retry(zk, claimNextTick, { deadline })) await runJob(new Date(tickMs), stop);
         }
       } catch (error) {
         if (!isCancellation(error, stop, undefined)) throw error;

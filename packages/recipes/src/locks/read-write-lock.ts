@@ -14,7 +14,6 @@ import { NotHeldError } from "../core/errors.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
 import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import { digitsOf, type RecipeNames } from "../core/node-names.ts";
-import { retryWhileRefused } from "../core/retry-delay.ts";
 import type { OwnNode } from "../core/wait-queue.ts";
 import { checkHandle, FairLock } from "./fair-lock.ts";
 
@@ -88,7 +87,7 @@ export class ReadWriteLock {
     const { queue, stopAt } = this.#internals;
     const reader = this.#readerFor(writer.held.ownNode);
     try {
-      await writer.releaseIn(() => retryWhileRefused(deadline, () => this.#replace(writer.path, reader, deadline)));
+      await writer.releaseIn(() => this.#replace(writer.path, reader, deadline));
       const handle = await takeOwnNode(queue, reader, { stopAt }, deadline);
       if (handle === null) throw new NotHeldError(writer.path, "session");
       return handle;

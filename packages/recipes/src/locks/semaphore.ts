@@ -1,5 +1,5 @@
-import { childPath, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { checkOptions, type Deadline, retryIgnoringNoNode, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { type CallOptions, childPath, NoNodeError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { checkOptions, type Deadline, ignoring, WAIT_OPTIONS } from "@vivarium/client/internal";
 import type { BlockingRule } from "../core/acquire.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { Contender } from "../core/contender.ts";
@@ -7,7 +7,6 @@ import { RecipeError } from "../core/errors.ts";
 import type { LockHandle } from "../core/lock-handle.ts";
 import { LOCK_OPTIONS, LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import { compareSequence, type RecipeNames } from "../core/node-names.ts";
-import { retryWhileRefused } from "../core/retry-delay.ts";
 import { Lock } from "./lock.ts";
 import { EXCLUSIVE, MUTEX_NAMES } from "./mutex.ts";
 
@@ -123,18 +122,18 @@ export class Semaphore extends Lock<LockHandle, LeaseOptions> {
   #tryAcquire(count: number, deadline: Deadline): Promise<LockHandle | null> {
     const { queue } = this.#leases;
     let isLimitChecked = false;
-    const hasFreeLeases = async (): Promise<boolean> => {
+    const hasFreeLeases = async (limits: CallOptions): Promise<boolean> => {
       await deadline.untilConnected();
       // The reads are pipelined behind the sync, so they see every release that completed before this call.
       const [, members, exists] = await Promise.all([
-        deadline.retry((limits) => queue.zk.sync(queue.path, limits)),
-        deadline.retry(() => queue.members()),
+        queue.zk.sync(queue.path, limits),
+        queue.members(deadline),
         this.#checkLimit(deadline),
       ]);
       isLimitChecked = exists;
       return members.length + count <= this.limit;
     };
-    const beforeJoin = (): Promise<boolean> => retryWhileRefused(deadline, hasFreeLeases);
+    const beforeJoin = (): Promise<boolean> => deadline.retry(hasFreeLeases);
     const afterJoin = async (): Promise<void> => {
       if (!isLimitChecked) await this.#checkLimit(deadline);
     };
@@ -148,7 +147,7 @@ export class Semaphore extends Lock<LockHandle, LeaseOptions> {
   /** Checks the stored limit, and returns false if its node is missing. Curator stores none, so empty data is accepted. */
   async #checkLimit(deadline: Deadline): Promise<boolean> {
     const { zk, path } = this.#leases.queue;
-    const node = await deadline.retry((limits) => retryIgnoringNoNode(() => zk.getData(path, limits)));
+    const node = await deadline.retry((limits) => zk.getData(path, limits)).catch(ignoring(NoNodeError));
     const data = node?.data?.toString() ?? "";
     if (!/^\d+$/.test(data) || Number(data) === this.limit) return node !== null;
     const remedy = `use the same limit everywhere, or write "${this.limit}" into ${path} to change it for all clients`;

@@ -1,8 +1,9 @@
-import { CodecError, type Data, NoAuthError, NotReadOnlyError, type WaitOptions } from "@vivarium/client";
+import { CodecError, type Data, NoAuthError, QuotaExceededError, type WaitOptions } from "@vivarium/client";
 import {
   type Deadline,
   isSessionReplaced,
   type OptionNames,
+  retry,
   WAIT_OPTIONS,
   withDeadline,
 } from "@vivarium/client/internal";
@@ -264,7 +265,10 @@ export abstract class BaseQueue<T> {
     for (const store of await until(zk, deadline, (reader) => this.#layout.stores(reader))) {
       const { entries } = await until(zk, deadline, (reader) => store.list(reader));
       for (const entry of entries.filter(matches)) {
-        const claim = await this.#awaitClaim(Claim.acquire(store, entry, deadline), deadline);
+        const claim = await this.#awaitClaim(
+          retry(zk, () => Claim.acquire(store, entry, deadline), { deadline }),
+          deadline,
+        );
         if (claim === null) continue;
         try {
           await claim.done(deadline);
@@ -312,12 +316,15 @@ export abstract class BaseQueue<T> {
     }
   }
 
-  async #claimNext(deadline: Deadline, onDenied?: DenialListener): Promise<Claim<T>> {
-    for (;;) {
-      const claim = await this.#claimCandidate(deadline, onDenied);
-      if (claim !== null) return claim;
-      await this.#sharedRefresh.get(deadline);
-    }
+  #claimNext(deadline: Deadline, onDenied?: DenialListener): Promise<Claim<T>> {
+    const claimNext = async (): Promise<Claim<T>> => {
+      for (;;) {
+        const claim = await this.#claimCandidate(deadline, onDenied);
+        if (claim !== null) return claim;
+        await this.#sharedRefresh.get(deadline);
+      }
+    };
+    return retry(this.settings.zk, claimNext, { deadline });
   }
 
   /** Locks an entry from the last listing. Returns null if none of them is still available. */
@@ -389,10 +396,11 @@ export abstract class BaseQueue<T> {
   /** Returns the leader's time. Measuring it takes a write, so a reader that cannot write uses its own clock. */
   async #nowMs(deadline: Deadline, purpose: "read" | "consume"): Promise<number> {
     const { zk, clock } = this.settings;
+    if (purpose === "read" && zk.state === "readOnly") return zk.environment.clock.wallMs();
     try {
       return await clock.nowMs(deadline);
     } catch (error) {
-      if (purpose === "consume" || !(error instanceof NoAuthError || error instanceof NotReadOnlyError)) throw error;
+      if (purpose === "consume" || !(error instanceof NoAuthError || error instanceof QuotaExceededError)) throw error;
       return zk.environment.clock.wallMs();
     }
   }

@@ -10,12 +10,19 @@ import {
   type Stat,
   type Transaction,
 } from "@vivarium/client";
-import { Deadline, isSessionReplaced, NO_TIMEOUT, SEND_ONCE } from "@vivarium/client/internal";
+import {
+  type Deadline,
+  ignoring,
+  isSessionReplaced,
+  NO_TIMEOUT,
+  retry,
+  retryInSession,
+  SEND_ONCE,
+} from "@vivarium/client/internal";
 import { cleanUpInBackground } from "../core/clean-up.ts";
 import { NotHeldError, nullIfMissing, RecipeError } from "../core/errors.ts";
 import { LockHandle } from "../core/lock-handle.ts";
 import { aclOption, createParent, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
-import { retryWhileRefused } from "../core/retry-delay.ts";
 import { withIndex } from "../core/transaction-prefix.ts";
 import { createDeadLetter } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
@@ -186,19 +193,16 @@ export class Claim<T> {
    */
   acknowledge(): Promise<void> {
     const { store, lockPath } = this.nodes;
-    return this.#end(async () => {
-      for (let isResent = false; ; isResent = true) {
-        try {
-          await this.#addRemoval(store.settings.zk.multi()).commit(SEND_ONCE);
-          return;
-        } catch (error) {
-          if (error instanceof ConnectionLossError) continue;
-          if (!isChanged(error)) throw error;
-          if (isResent && error.index === 0) return;
-          throw new NotHeldError(lockPath, "deleted");
-        }
+    const { zk } = store.settings;
+    const remove = async (isInDoubt: boolean): Promise<void> => {
+      try {
+        await this.#addRemoval(zk.multi()).commit(SEND_ONCE);
+      } catch (error) {
+        if (!isChanged(error)) throw error;
+        if (!(isInDoubt && error.index === 0)) throw new NotHeldError(lockPath, "deleted");
       }
-    });
+    };
+    return this.#end(() => retryInSession(zk, remove));
   }
 
   /** Moves the entry to the end of the queue without counting a failure. */
@@ -302,9 +306,8 @@ async function lock<T>(nodes: ClaimNodes<T>, readVersion: number): Promise<Stat 
     return stat;
   } catch (error) {
     if (!(error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
-    const unlimited = new Deadline(zk, {}, { op: "take", path: entryPath });
-    const [, stat] = await retryWhileRefused(unlimited, () =>
-      unlimited.retry((limits) => Promise.all([zk.sync(ownerPath, limits), zk.exists(ownerPath, limits)])),
+    const [, stat] = await retry(zk, () =>
+      Promise.all([zk.sync(ownerPath, NO_TIMEOUT), zk.exists(ownerPath, NO_TIMEOUT)]),
     );
     return stat;
   }
@@ -333,10 +336,5 @@ async function unlock<T>(nodes: ClaimNodes<T>, owner: Stat): Promise<void> {
       await zk.delete(lockPath, { version: stat.version, ...SEND_ONCE }).catch(nullIfMissing);
     }
   };
-  const unlimited = new Deadline(zk, {}, { op: "release", path: entryPath });
-  try {
-    await retryWhileRefused(unlimited, () => unlimited.retry(tryUnlock));
-  } catch (error) {
-    if (!(error instanceof SessionExpiredError)) throw error;
-  }
+  await retry(zk, tryUnlock).catch(ignoring(SessionExpiredError));
 }

@@ -1,6 +1,8 @@
 /** The two ways in which a queue arranges its entries: below one parent, or in shards. */
+
 import { BadVersionError, NoNodeError, NotEmptyError } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
+import { REPORT_QUOTA } from "@vivarium/client/internal";
 import { nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
@@ -137,11 +139,14 @@ export class ShardedLayout<T> implements Layout<T> {
     const { zk, path, acl } = this.#settings;
     const shard = `${path}/shard-${String(number).padStart(10, "0")}`;
     try {
-      await deadline.retry((limits) => {
-        const tx = zk.multi().setData(path, null, { version: number });
-        for (const node of [shard, `${shard}/entries`, `${shard}/taken`]) tx.create(node, null, aclOption(acl));
-        return tx.commit(limits);
-      });
+      await deadline.retry(
+        (limits) => {
+          const tx = zk.multi().setData(path, null, { version: number });
+          for (const node of [shard, `${shard}/entries`, `${shard}/taken`]) tx.create(node, null, aclOption(acl));
+          return tx.commit(limits);
+        },
+        { ...REPORT_QUOTA, onUnknownOutcome: "ignore" },
+      );
     } catch (error) {
       // Another producer has created the shard, or an operator has deleted the queue.
       if (!(error instanceof BadVersionError || error instanceof NoNodeError)) throw error;

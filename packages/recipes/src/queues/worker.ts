@@ -4,6 +4,7 @@ import {
   Deadline,
   isSessionReplaced,
   type OptionNames,
+  retry,
   WAIT_OPTIONS,
   withDeadline,
 } from "@vivarium/client/internal";
@@ -12,7 +13,6 @@ import { checkFunction } from "../core/arguments.ts";
 import { reportError } from "../core/background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { RecipeError } from "../core/errors.ts";
-import { retryWhileRefused } from "../core/retry-delay.ts";
 import type { Claim } from "./claim.ts";
 import { QueueItem } from "./queue-item.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
@@ -132,7 +132,7 @@ export class Worker<T> {
     try {
       await withDeadline(zk, { signal: stop.signal }, { op: "run", path }, async (deadline) => {
         while (!stop.signal.aborted) {
-          const claim = await retryWhileRefused(deadline, () => this.#take(deadline, onDenied));
+          const claim = await this.#take(deadline, onDenied);
           this.#running.set(claim, null);
           try {
             if (!stop.signal.aborted) await this.#process(claim);
@@ -158,7 +158,7 @@ export class Worker<T> {
       // The outcome is recorded during the drain too, so the worker's signal does not apply.
       const unlimited = new Deadline(zk, {}, { op: "run", path });
       const recordOutcome = await this.#attempt(claim, unlimited);
-      if (recordOutcome !== null) await retryWhileRefused(unlimited, recordOutcome);
+      if (recordOutcome !== null) await retry(zk, recordOutcome, { onUnknownOutcome: "throw" });
     } catch (error) {
       if (!(claim.isOwnLoss(error) || isSessionReplaced(zk, error))) throw error;
       if (!this.#hasEnded) this.#report(error, this.#running.get(claim) ?? null);

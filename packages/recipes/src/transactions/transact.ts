@@ -1,8 +1,8 @@
 import type { ACL, WaitOptions, ZooKeeper } from "@vivarium/client";
-import { type Deadline, type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
+import { type Deadline, type OptionNames, retry, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
 import { checkFunction, describeValue } from "../core/arguments.ts";
 import { RecipeError } from "../core/errors.ts";
-import { checkJournalOptions, JOURNAL_OPTIONS } from "../core/journal.ts";
+import { checkJournalOptions, JOURNAL_OPTIONS, JOURNAL_RETRIES } from "../core/journal.ts";
 import type { OptimisticTransaction } from "./optimistic-transaction.ts";
 import { backOff, TransactionAttempt } from "./transaction-attempt.ts";
 
@@ -73,10 +73,14 @@ export async function transact<T>(
     if (!(maxAttempts >= 1 && (Number.isInteger(maxAttempts) || maxAttempts === Number.POSITIVE_INFINITY))) {
       throw new TypeError(`transact: maxAttempts is ${describeValue(maxAttempts)}; expected an integer of 1 or more`);
     }
-    for (let attempts = 1; ; attempts++) {
+    const attempt = async () => {
       await deadline.untilConnected();
-      const outcome = await runAttempt(new TransactionAttempt(source, options, deadline), work, deadline);
-      if (outcome !== undefined) return outcome.result;
+      return runAttempt(new TransactionAttempt(source, options, deadline), work, deadline);
+    };
+    for (let attempts = 1; ; attempts++) {
+      const outcome = await retry(zk, attempt, { deadline, ...JOURNAL_RETRIES });
+      if (outcome?.status === "rejected") throw outcome.reason;
+      if (outcome !== undefined) return outcome.value;
       if (attempts >= maxAttempts) {
         const remedy = "read fewer nodes, reduce concurrent writes to them, or raise maxAttempts";
         throw new TooManyConflictsError("/", `transact: all ${attempts} attempts conflicted; ${remedy}`);
@@ -86,22 +90,21 @@ export async function transact<T>(
   });
 }
 
-/** Runs `work` and commits its writes. Returns undefined if it must run again. */
+/** Runs `work` and commits its writes. Returns undefined if it must run again. An error of `work` is returned, so it is not retried. */
 async function runAttempt<T>(
   tx: TransactionAttempt,
   work: (tx: OptimisticTransaction) => T | Promise<T>,
   deadline: Deadline,
-): Promise<{ result: T } | undefined> {
+): Promise<PromiseSettledResult<T> | undefined> {
   try {
     let result: T;
     try {
       result = await deadline.wait(Promise.resolve(work(tx)));
     } catch (error) {
       deadline.check();
-      if (await tx.isConsistent()) throw error;
-      return undefined;
+      return (await tx.isConsistent()) ? { status: "rejected", reason: error } : undefined;
     }
-    return (await tx.prepare()) && (await tx.commit()) ? { result } : undefined;
+    return (await tx.prepare()) && (await tx.commit()) ? { status: "fulfilled", value: result } : undefined;
   } finally {
     tx.end();
   }

@@ -1,5 +1,5 @@
-import { type CallOptions, childPath, NotReadOnlyError, type ZooKeeper } from "@vivarium/client";
-import { retryIgnoring, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { type CallOptions, childPath, NoNodeError, NotReadOnlyError, type ZooKeeper } from "@vivarium/client";
+import { ignoring, retryInSession } from "@vivarium/client/internal";
 import { isMarker } from "../../core/markers.ts";
 import { checkChroot, parentOf } from "../../core/parents.ts";
 import { allChildren } from "../all-children.ts";
@@ -16,7 +16,7 @@ const MAX_IN_FLIGHT = 1000;
 export async function scanSubtree(zk: ZooKeeper, root: string, limits: CallOptions): Promise<Map<string, NodeZxids>> {
   const scan = new Map<string, NodeZxids>();
   const visit = async (path: string): Promise<string[]> => {
-    const node = await retryIgnoringNoNode(() => allChildren(zk, path, limits));
+    const node = await allChildren(zk, path, limits).catch(ignoring(NoNodeError));
     const parent = path === root ? undefined : scan.get(parentOf(path));
     // If the node was deleted or re-created since its parent was read, the parent's pzxid must show that.
     if (parent !== undefined) parent.pzxid = Math.max(parent.pzxid, node?.stat.czxid ?? zk.session.lastZxid ?? 0);
@@ -26,7 +26,7 @@ export async function scanSubtree(zk: ZooKeeper, root: string, limits: CallOptio
     return node.children.filter((name) => !isMarker(name)).map((name) => childPath(path, name));
   };
   // The connected server may lag behind the zxid from which the caller resumes. A read-only server cannot catch up.
-  await retryIgnoring([NotReadOnlyError], () => zk.sync(root, limits));
+  await retryInSession(zk, () => zk.sync(root, limits).catch(ignoring(NotReadOnlyError)));
   for (let level = [root]; level.length > 0; ) {
     const children: string[][] = [];
     for (let at = 0; at < level.length; at += MAX_IN_FLIGHT) {
