@@ -98,7 +98,8 @@ export class Barrier {
   }
 
   /**
-   * Waits until the barrier is removed, even if it is set again immediately. Resolves at once if it is not set.
+   * Waits until the barrier is removed, even if it is set again immediately. Resolves at once if it is not set. A
+   * read-only server cannot confirm that, so the call then waits for a server with a quorum.
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError, MissingChrootError
    */
   wait(options: WaitOptions = {}): Promise<void> {
@@ -110,9 +111,15 @@ export class Barrier {
       release();
       const barrier = await deadline.retry((limits) => this.#read(limits));
       if (barrier === null) return deadline.retry(() => checkChroot(zk));
-      await until(zk, deadline, async (reader) =>
-        (await reader.data(path))?.stat.czxid === barrier.czxid ? undefined : true,
-      );
+      const sessionId = zk.session.id;
+      await until(zk, deadline, async (reader) => {
+        for (;;) {
+          if ((await reader.data(path))?.stat.czxid === barrier.czxid) return undefined;
+          if (zk.session.id === sessionId) return true;
+          // A new session can begin on a server that has not seen the barrier yet, such as a read-only one.
+          if ((await deadline.retry((limits) => this.#read(limits)))?.czxid !== barrier.czxid) return true;
+        }
+      });
     });
   }
 

@@ -1,6 +1,7 @@
 // cspell:ignore chekcout
 import assert from "node:assert/strict";
-import { CodecError, json, type StandardSchema, schema } from "@vivarium/client";
+import { CodecError, json, type RequestError, type StandardSchema, schema, type ZooKeeper } from "@vivarium/client";
+import { ObservedClient } from "../contract/observed-client.ts";
 import { Configuration, FeatureFlags } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
@@ -123,3 +124,31 @@ recipeTest("a configuration can be null, and ignores unrelated children", async 
   assert.deepEqual([config.value, config.problems.size], [null, 0]);
   await config.close();
 });
+
+const WRITES: Readonly<Record<string, (zk: ZooKeeper, value: number) => Promise<void>>> = {
+  "/config": (zk, value) => new Configuration(zk, "/config", { codec: json(), initial: 0 }).set(value),
+  "/config/rollout": (zk, value) =>
+    new Configuration(zk, "/config", { codec: json(), initial: 0 }).rollOut(value, { percent: 10 }),
+  "/flags/dark": (zk, value) => new FeatureFlags(zk, "/flags", { dark: false }).set("dark", { percent: value }),
+};
+
+for (const [path, write] of Object.entries(WRITES)) {
+  for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
+    recipeTest(`a write to ${path} is applied at most once after ${drop} and a renewal`, async (context) => {
+      const { server, zk, advance } = context;
+      await write(zk, 1);
+      const client = new ObservedClient(1000);
+      await client.connect(server, { sessionTimeoutMs: 10_000, backoff: { maxMs: 100 } });
+      client.isPartitioned = true;
+      server[drop]("multi");
+      const writing = write(client.zk, 2).catch((error: RequestError) => error);
+      await advance();
+      await server.expireSession(client.zk);
+      if (drop === "dropNextReply") await write(zk, 3);
+      client.isPartitioned = false;
+      const error = await server.advanceUntil(writing);
+      const expected = drop === "dropNextReply" ? [2, true] : [1, undefined];
+      assert.deepEqual([server.node(path)?.stat.version, error?.mayHaveHappened], expected);
+    });
+  }
+}

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CodecError, RequestTimeoutError } from "@vivarium/client";
+import { CodecError, RequestTimeoutError, type StandardSchema, worldAcl } from "@vivarium/client";
 import {
   NoInstanceError,
   RecipeClosedError,
@@ -12,7 +12,7 @@ import {
   sticky,
   zoneFirst,
 } from "../index.ts";
-import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
+import { interruptedWriteTest, recipeTest, type TestContext } from "../testing/recipe-test.ts";
 import { instanceCodec } from "./service-instance.ts";
 
 const HEAD = '{"name":"api","id":"id-1","address":"10.0.0.1","port":8080,';
@@ -199,3 +199,88 @@ for (const serviceType of ["DYNAMIC", "STATIC"] as const) {
     },
   );
 }
+
+/** Interrupts the service until the clients have abandoned their sessions, which the restarted server still has. */
+async function abandonSessions({ server, advance }: TestContext): Promise<void> {
+  await server.kill();
+  await advance(30_000);
+  await server.restart();
+}
+
+const RENEWING = { renewSession: true, backoff: { maxMs: 100 } };
+
+for (const extensions of [true, false]) {
+  for (const fault of [undefined, "dropNextReply", "dropNextRequest"] as const) {
+    recipeTest(
+      `a registration replaces the node of its abandoned session (extensions: ${extensions}, ${fault ?? "no fault"})`,
+      async (context) => {
+        const { server, connect, advance } = context;
+        const zk = await connect({ ...RENEWING, extensions });
+        const registration = await new ServiceDiscovery(zk, "/services").register({ name: "api", id: "one" });
+        await registration.update({ port: 2 });
+        const api = await new ServiceDiscovery(await connect({ ...RENEWING, extensions }), "/services")
+          .service("api")
+          .start();
+        const sizes = new Set([1]);
+        api.onChange(() => sizes.add(api.instances.length));
+        for (let outages = 0; outages < 2; outages++) {
+          await abandonSessions(context);
+          if (fault !== undefined) server[fault]("multi");
+          await advance(2000);
+          assert.equal(server.node("/services/api/one")?.stat.ephemeralOwner, zk.session.id);
+        }
+        await advance(30_000);
+        assert.deepEqual([[...sizes], api.pick().port], [[1], 2]);
+        await registration.close();
+        await api.close();
+      },
+    );
+  }
+}
+
+recipeTest("a registration waits for the node of another client's abandoned session", async (context) => {
+  const { server, connect, advance } = context;
+  const [first, second] = [await connect(), await connect(RENEWING)];
+  const instance = { name: "api", id: "one" };
+  await new ServiceDiscovery(first, "/services", { onError: () => undefined }).register(instance);
+  const { id } = first.session;
+  const registering = new ServiceDiscovery(second, "/services").register(instance);
+  await advance();
+  await abandonSessions(context);
+  await advance(2000);
+  assert.equal(server.node("/services/api/one")?.stat.ephemeralOwner, id);
+  await (await server.advanceUntil(registering)).close();
+});
+
+recipeTest("a registration that may not delete its old node waits for the expiry", async (context) => {
+  const { server, connect, advance } = context;
+  const zk = await connect(RENEWING);
+  const registration = await new ServiceDiscovery(zk, "/services").register({ name: "api", id: "one" });
+  await zk.create("/services/api/keeps-the-container");
+  await zk.setACL("/services/api", [worldAcl("cra")]);
+  await abandonSessions(context);
+  await advance(30_000);
+  assert.equal(server.node("/services/api/one")?.stat.ephemeralOwner, zk.session.id);
+  await zk.setACL("/services/api", [worldAcl("cdr")]);
+  await registration.close();
+});
+
+recipeTest("with a schema, every instance has a valid payload", async ({ zk }) => {
+  const payload: StandardSchema<unknown, { zone: string }> = {
+    "~standard": {
+      version: 1,
+      vendor: "test",
+      validate: (value) => (value === null ? { issues: [{ message: "required" }] } : { value: { zone: "eu" } }),
+    },
+  };
+  const discovery = new ServiceDiscovery(zk, "/services", { payload, onError: () => undefined });
+  // @ts-expect-error The payload is required.
+  await assert.rejects(discovery.register({ name: "api" }), TypeError);
+  const valid = await discovery.register({ name: "api", payload: { zone: "eu" } });
+  // @ts-expect-error The payload cannot be removed.
+  await assert.rejects(valid.update({ payload: null }), TypeError);
+  const invalid = await new ServiceDiscovery(zk, "/services").register({ name: "api" });
+  const zones = (await discovery.instances("api")).map((instance) => instance.payload.zone);
+  assert.deepEqual(zones, ["eu"]);
+  await Promise.all([valid.close(), invalid.close()]);
+});

@@ -17,7 +17,10 @@ const RECIPE = "ServiceDiscovery";
 
 /** Options for {@link ServiceDiscovery}. */
 export interface ServiceDiscoveryOptions<T> extends BackgroundOptions {
-  /** Validates payloads on write and read. Instances with an invalid payload appear in the provider's `problems`. */
+  /**
+   * Validates payloads on write and read. Instances with an invalid payload appear in the provider's `problems`. A missing
+   * payload is validated as null, so it is invalid unless the schema is nullable.
+   */
   payload?: StandardSchema<unknown, T> | undefined;
   /** The Java class into which Curator clients deserialize the payload, such as "com.example.Meta". Default: a map. */
   payloadClass?: string | undefined;
@@ -29,13 +32,15 @@ export interface ServiceDiscoveryOptions<T> extends BackgroundOptions {
 }
 
 /**
- * The fields of an instance to register. Only `name` is required.
+ * The fields of an instance to register. `name` is required, and so is `payload` unless its type includes null.
  *
  * A "DYNAMIC" instance (the default `serviceType`) is ephemeral. "STATIC" and "PERMANENT" instances remain until they
  * are closed or deleted, which suits services that cannot register themselves.
  */
 export type ServiceInstanceInit<T> = Pick<ServiceInstance<T>, "name"> &
-  Partial<ServiceInstance<T>> & { serviceType?: Exclude<ServiceInstance["serviceType"], "DYNAMIC_SEQUENTIAL"> };
+  Partial<ServiceInstance<T>> & {
+    serviceType?: Exclude<ServiceInstance["serviceType"], "DYNAMIC_SEQUENTIAL">;
+  } & (null extends T ? unknown : Pick<ServiceInstance<T>, "payload">);
 
 /**
  * Registers and discovers service instances. Each instance is a node at `<path>/<service name>/<instance id>`.
@@ -80,20 +85,20 @@ export class ServiceDiscovery<T = unknown> {
 
   /**
    * Registers an instance until the registration is closed, and resolves when its node exists. A "DYNAMIC" instance is
-   * registered again in each renewed session, and waits while another session has registered the same id.
+   * registered again in each renewed session, and waits while another client has registered the same id.
    * @throws TypeError if a field is invalid, or the name or id is not a valid node name
    * @throws The same errors as {@link PersistentNode.start}.
    */
   async register(instance: ServiceInstanceInit<T>, options: WaitOptions = {}): Promise<ServiceRegistration<T>> {
     const zk = this.#zk;
     const { clock, random } = zk.environment;
-    const fields = checkedFields("register", instance);
+    const fields = checkedFields<Pick<ServiceInstance<T>, "name">>("register", instance);
     const full: ServiceInstance<T> = {
       id: Buffer.from(random.bytes(16)).toString("hex"),
       address: null,
       port: null,
       sslPort: null,
-      payload: null,
+      payload: null as T,
       registrationTimeUTC: clock.wallMs(),
       serviceType: "DYNAMIC",
       uriSpec: null,
@@ -104,7 +109,8 @@ export class ServiceDiscovery<T = unknown> {
     const data = String(this.#codec.encode(full));
     const { acl, onError } = this.#options;
     const NodeClass = full.serviceType === "DYNAMIC" ? PersistentNode : StaticNode;
-    const node = new NodeClass(zk, path, data, { acl, onError }, { recipe: "ServiceRegistration", root: this.path });
+    const owner = { recipe: "ServiceRegistration", root: this.path, replacesAbandoned: true };
+    const node = new NodeClass(zk, path, data, { acl, onError }, owner);
     await node.start(options);
     return new ServiceRegistration(zk, node, this.#codec, full);
   }

@@ -12,8 +12,11 @@ export interface ServiceInstance<T = unknown> {
   readonly port: number | null;
   /** The TLS port. */
   readonly sslPort: number | null;
-  /** Application-defined metadata. */
-  readonly payload: T | null;
+  /**
+   * Application-defined metadata, or null if the instance has none. With the `payload` option of the discovery, it has
+   * passed that schema. Otherwise its type is not checked.
+   */
+  readonly payload: T;
   /** The registration time in milliseconds since the Unix epoch, according to the registering process. */
   readonly registrationTimeUTC: number;
   /** "DYNAMIC" and "DYNAMIC_SEQUENTIAL" instances are ephemeral. The others outlive their session. */
@@ -59,7 +62,7 @@ export function instanceCodec<T>(options: {
   return {
     encode: (instance) => {
       const { payload, uriSpec, enabled, ...otherFields } = instance;
-      if (payload !== null) payloads?.encode(payload);
+      payloads?.encode(payload);
       const spec = uriSpec === null ? null : { parts: partsOf(uriSpec) };
       const serialized = { ...otherFields, payload: withClass(payload, options.payloadClass), uriSpec: spec };
       // Write `enabled` only when false, because Curator before 2.12 rejects instances with that field.
@@ -73,7 +76,7 @@ export function instanceCodec<T>(options: {
           "not a service instance: the name or id is missing; check that the node uses Curator's JSON format",
         );
       }
-      const payload = withoutClass(parsed.payload) as T | null;
+      const payload = withoutClass(parsed.payload) as T;
       return {
         ...parsed,
         name: parsed.name,
@@ -81,7 +84,7 @@ export function instanceCodec<T>(options: {
         address: parsed.address ?? null,
         port: parsed.port ?? null,
         sslPort: parsed.sslPort ?? null,
-        payload: payload === null || payloads === undefined ? payload : await payloads.decode(asData(payload), path),
+        payload: payloads === undefined ? payload : await payloads.decode(asData(payload), path),
         registrationTimeUTC: parsed.registrationTimeUTC ?? 0,
         serviceType: parsed.serviceType ?? "DYNAMIC",
         uriSpec:

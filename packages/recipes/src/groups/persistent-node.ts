@@ -3,6 +3,7 @@ import {
   type CallOptions,
   CreateMode,
   type Data,
+  NoAuthError,
   NoNodeError,
   RequestError,
   type Stat,
@@ -30,6 +31,12 @@ export interface PersistentNodeOptions extends BackgroundOptions {
 export interface NodeOwner extends Pick<ParentOptions, "root" | "isContainer"> {
   /** The recipe's class, for error messages. */
   readonly recipe: string;
+  /**
+   * Whether to replace the node of a session that the client has abandoned, instead of waiting for its expiry. The
+   * delete can check only the version. If that session expires and another client creates the node, all within one
+   * round trip, the other client's node is replaced. Use it only where the node grants no exclusive right.
+   */
+  readonly replacesAbandoned?: boolean;
 }
 
 /** A pending call of `set`. */
@@ -89,6 +96,8 @@ export class PersistentNode implements AsyncDisposable {
   #isWritten = false;
   /** The latest node that this instance may have created. `czxid` is undefined until a response has confirmed it. */
   #own: { readonly sessionId: bigint; czxid?: number } | undefined;
+  /** With `replacesAbandoned`, the sessions in which this instance may have created the node. */
+  #replaceableSessions: Set<bigint> | undefined;
   #lastCreation: { readonly sessionId: bigint; readonly atMs: number } | undefined;
   /** Set after a reconnection, because the new server may lag behind. */
   #needsSync = false;
@@ -105,7 +114,7 @@ export class PersistentNode implements AsyncDisposable {
   /** Creates a node that is part of another recipe. @internal */
   constructor(zk: ZooKeeper, path: string, data: Data, options: PersistentNodeOptions, owner: NodeOwner);
   constructor(zk: ZooKeeper, path: string, data: Data = null, options: PersistentNodeOptions = {}, owner?: NodeOwner) {
-    const { recipe = "PersistentNode", root = path, isContainer = true } = owner ?? {};
+    const { recipe = "PersistentNode", root = path, isContainer = true, replacesAbandoned = false } = owner ?? {};
     checkRecipeArguments(recipe, zk, path);
     checkNodeData(recipe, data, 'new PersistentNode(zk, "/path", "data", { acl })');
     checkNodeOptions(recipe, options);
@@ -114,6 +123,7 @@ export class PersistentNode implements AsyncDisposable {
     this.#zk = zk;
     this.path = path;
     this.#data = data;
+    if (replacesAbandoned) this.#replaceableSessions = new Set();
     this.#parents = { root, isContainer, acl: options.acl };
     this.#source = { zk, recipe, path, onError: options.onError };
     this.#lifecycle = new Lifecycle(this.#source, (stop, started) => this.#run(stop, started));
@@ -240,9 +250,9 @@ export class PersistentNode implements AsyncDisposable {
       zk.getData(this.path, { watch: this.#wake, ...limits }).catch(nullIfMissing),
     ]);
     deadline.check();
-    if (node === null) {
+    if (node === null || this.#isReplaceable(node.stat)) {
       this.#own = undefined;
-      await this.#create(deadline, limits);
+      await this.#create(deadline, limits, node?.stat);
       this.#wake();
       return;
     }
@@ -255,9 +265,14 @@ export class PersistentNode implements AsyncDisposable {
     // The node may be from a create whose response was lost, or from a process whose session this client has resumed.
     if (czxid !== this.#own?.czxid) this.#isWritten = false;
     this.#own = { sessionId: ephemeralOwner, czxid };
+    this.#replaceableSessions?.add(ephemeralOwner);
     if (this.#isWritten && this.#updates.size === 0) return;
     await this.#writeNext(node.stat, limits);
     this.#wake();
+  }
+
+  #isReplaceable({ ephemeralOwner }: Stat): boolean {
+    return ephemeralOwner !== this.#zk.session.id && this.#replaceableSessions?.has(ephemeralOwner) === true;
   }
 
   /** Reports a node that no session expiry will delete, because the wait for it may never end. */
@@ -268,23 +283,35 @@ export class PersistentNode implements AsyncDisposable {
     reportError(this.#source, "waiting until the path is free", new RecipeError(this.path, message));
   }
 
-  async #create(deadline: Deadline, limits: CallOptions): Promise<void> {
+  /** Creates the node. It deletes `abandoned` in the same transaction, so that the path never appears to be free. */
+  async #create(deadline: Deadline, limits: CallOptions, abandoned: Stat | undefined): Promise<void> {
     const zk = this.#zk;
     const { clock } = zk.environment;
     const sessionId = zk.session.id;
-    if (this.#lastCreation?.sessionId === sessionId) {
+    if (abandoned === undefined && this.#lastCreation?.sessionId === sessionId) {
       await deadline.sleep(this.#lastCreation.atMs + RECREATE_INTERVAL_MS - clock.monotonicMs());
     }
     if (!this.#isCurrentSession(sessionId)) return;
     this.#own = { sessionId };
+    this.#replaceableSessions?.add(sessionId);
     try {
-      const options = { mode: CreateMode.EPHEMERAL, ...aclOption(this.#parents.acl), ...limits };
-      const { stat } = await zk.create(this.path, this.#data, options);
+      const options = { mode: CreateMode.EPHEMERAL, ...aclOption(this.#parents.acl) };
+      const replace = ({ version }: Stat) =>
+        zk.multi().delete(this.path, { version }).create(this.path, this.#data, options).commit(limits);
+      const { stat } =
+        abandoned === undefined
+          ? await zk.create(this.path, this.#data, { ...options, ...limits })
+          : (await replace(abandoned))[1];
       this.#own = { sessionId, czxid: stat.czxid };
       this.#isWritten = true;
       this.#lastCreation = { sessionId, atMs: clock.monotonicMs() };
     } catch (error) {
       if (error instanceof RequestError && !error.mayHaveHappened) this.#own = undefined;
+      if (abandoned !== undefined && error instanceof NoAuthError) {
+        // Without the DELETE permission, only the expiry of its session removes the node.
+        this.#replaceableSessions = undefined;
+        return;
+      }
       if (error instanceof NoNodeError) await createParent(zk, parentOf(this.path), this.#parents);
       throw error;
     }

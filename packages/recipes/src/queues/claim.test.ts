@@ -1,6 +1,15 @@
 /** Checks that ending a delivery can never affect a later delivery of the same entry. */
 import assert from "node:assert/strict";
-import { type ACL, acl, CreateMode, NoAuthError, text, type ZooKeeper } from "@vivarium/client";
+import {
+  type ACL,
+  acl,
+  CreateMode,
+  NoAuthError,
+  type RequestError,
+  text,
+  type WaitOptions,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { NotHeldError, Queue, type QueueItem, ShardedQueue } from "../index.ts";
 import { interruptedWriteTest, recipeTest, remainingEphemerals, type TestContext } from "../testing/recipe-test.ts";
 
@@ -140,3 +149,33 @@ recipeTest("release deletes the lock of an entry that an operator has deleted", 
   await item.release();
   assert.deepEqual(remainingEphemerals(server), []);
 });
+
+const ENDINGS: Readonly<Record<string, (item: QueueItem<string>, options?: WaitOptions) => Promise<void>>> = {
+  done: (item, options) => item.done(options),
+  fail: (item, options) => item.fail("no", options),
+  requeue: (item, options) => item.requeue(options),
+  release: (item, options) => item.release(options),
+};
+
+for (const [name, end] of Object.entries(ENDINGS)) {
+  recipeTest(`an item is not held while its ${name} is in flight or has an unknown outcome`, async (context) => {
+    const { server, zk, advance } = context;
+    const queue = new Queue(zk, "/jobs", { codec: text });
+    await queue.put("a");
+    const item = await queue.take();
+    server.delay(10);
+    const ending = end(item);
+    assert.equal(item.isHeld, false);
+    await server.advanceUntil(ending);
+
+    // The timeout passes after each request in turn.
+    for (let timeoutMs = 1; timeoutMs < 100; timeoutMs += 10) {
+      await server.advanceUntil(queue.put("b"));
+      const next = await server.advanceUntil(queue.take());
+      const error = await server.advanceUntil(end(next, { timeoutMs }).catch((reason: RequestError) => reason));
+      assert.equal(next.isHeld, name !== "release" && error?.mayHaveHappened === false, `after ${timeoutMs} ms`);
+      await server.advanceUntil(next.release());
+    }
+    await advance(1000);
+  });
+}

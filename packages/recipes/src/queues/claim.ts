@@ -66,6 +66,8 @@ export class Claim<T> {
   readonly nodes: ClaimNodes<T>;
   readonly #lock: LockHandle;
   #isEnded = false;
+  /** The number of writes that may have ended the claim: they are in flight, or their outcome is unknown. */
+  #possibleEnds = 0;
   /** Why the work on the entry should stop, apart from a loss that the lock has detected itself. */
   #cancellation: Error | undefined;
   #controller: AbortController | undefined;
@@ -132,7 +134,7 @@ export class Claim<T> {
   }
 
   get isHeld(): boolean {
-    return this.#lock.isHeld;
+    return this.#possibleEnds === 0 && this.#lock.isHeld;
   }
 
   /** Aborted when the lock is lost or the claim is cancelled. It is created on first use, because it needs a watch. */
@@ -243,6 +245,7 @@ export class Claim<T> {
 
   /** Ends the claim through `write`. If the lock turns out to be lost, whatever remains of it is released. */
   async #end(write: () => Promise<void>): Promise<void> {
+    this.#possibleEnds++;
     try {
       await this.#lock.releaseIn(write).catch((error) => {
         // The lock ended with the session and nothing was written, so report NotHeldError.
@@ -251,6 +254,7 @@ export class Claim<T> {
       });
       this.#isEnded = true;
     } catch (error) {
+      if (!(error instanceof RequestError && error.mayHaveHappened)) this.#possibleEnds--;
       if (this.isOwnLoss(error) && !this.#isEnded) {
         cleanUpInBackground(this.nodes.store.settings, this.cancel(error as NotHeldError));
       }

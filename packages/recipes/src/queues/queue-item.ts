@@ -42,7 +42,10 @@ export class QueueItem<T> implements AsyncDisposable {
     return this.#claim.signal;
   }
 
-  /** False after `done`, `fail`, `requeue` and `release`, and when the lock is lost. */
+  /**
+   * False when the lock is lost, and as soon as `done`, `fail`, `requeue` or `release` is called. It becomes true again
+   * if one of the first three rejects without `mayHaveHappened`, and the lock is not lost.
+   */
   get isHeld(): boolean {
     return this.#claim.isHeld;
   }

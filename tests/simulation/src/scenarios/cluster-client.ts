@@ -10,6 +10,8 @@ export interface ClusterClientOptions {
   readonly session?: ZooKeeper["session"];
   /** Whether to accept a server in read-only mode. Default: false. */
   readonly readOnly?: boolean;
+  /** The session timeout of a client that renews its session. Default: one session that never expires. */
+  readonly renewedSessionTimeoutMs?: number;
 }
 
 /** The session timeout. It is longer than any scenario, so that the session never expires. */
@@ -20,12 +22,13 @@ export class ClusterClient {
   readonly machine: Machine;
   readonly zk: ZooKeeper;
 
-  constructor(sim: Simulation, { name, address, connectString, session, readOnly = false }: ClusterClientOptions) {
+  constructor(sim: Simulation, options: ClusterClientOptions) {
+    const { name, address, connectString, session, readOnly = false, renewedSessionTimeoutMs } = options;
     this.machine = new Machine(sim, { name, address, clockRate: 1 });
     this.machine.boot();
     this.zk = new ZooKeeper(connectString, {
-      sessionTimeoutMs: SESSION_TIMEOUT_MS,
-      renewSession: false,
+      sessionTimeoutMs: renewedSessionTimeoutMs ?? SESSION_TIMEOUT_MS,
+      renewSession: renewedSessionTimeoutMs !== undefined,
       // Scenarios decide which transactions exist. Write resolution would add markers and resend interrupted writes.
       resolveWrites: false,
       readOnly,

@@ -1,0 +1,203 @@
+/** Checks the queues in a namespace that has reached its hard quota. */
+import assert from "node:assert/strict";
+import { QuotaExceededError, text, type ZooKeeper } from "@vivarium/client";
+import { type BaseQueue, DelayQueue, PriorityQueue, Queue, type QueueOptions, ShardedQueue } from "../index.ts";
+import { recipeTest, type TestContext } from "../testing/recipe-test.ts";
+
+const PATH = "/team/jobs";
+const QUOTA = "/zookeeper/quota/team";
+const ITEMS = ["a", "b", "c", "d", "e", "f"];
+const ENFORCED = { settings: { enforceQuota: true } };
+
+type Options = Omit<QueueOptions<string>, "codec" | "format">;
+type Open = (zk: ZooKeeper, options?: Options) => { queue: BaseQueue<string>; put(value: string): Promise<void> };
+
+const KINDS = {
+  Queue: (zk, options) => {
+    const queue = new Queue(zk, PATH, { codec: text, ...options });
+    return { queue, put: (value) => queue.put(value) };
+  },
+  PriorityQueue: (zk, options) => {
+    const queue = new PriorityQueue(zk, PATH, { codec: text, format: "kazoo", ...options });
+    return { queue, put: (value) => queue.put(value, { priority: 1 }) };
+  },
+  DelayQueue: (zk, options) => {
+    const queue = new DelayQueue(zk, PATH, { codec: text, ...options });
+    return { queue, put: (value) => queue.put(value, { delayMs: 1 }) };
+  },
+  ShardedQueue: (zk, options) => {
+    const queue = new ShardedQueue(zk, PATH, { codec: text, ...options });
+    return { queue, put: (value) => queue.put(value) };
+  },
+} satisfies Record<string, Open>;
+
+/** Returns a function that sets a hard limit to the current usage plus `free`. */
+async function createQuota({
+  zk,
+  advance,
+}: TestContext): Promise<(unit: "count" | "bytes", free: number) => Promise<void>> {
+  await zk.create("/team");
+  await zk.create(`${QUOTA}/zookeeper_limits`, "count=-1,bytes=-1", { makeParents: true });
+  await zk.create(`${QUOTA}/zookeeper_stats`, "count=0,bytes=0");
+  return async (unit, free) => {
+    // Idle markers are deleted within this time.
+    await advance(1000);
+    const { data } = await zk.getData(`${QUOTA}/zookeeper_stats`, { codec: text });
+    const limit = Number(new RegExp(`${unit}=(\\d+)`).exec(data)?.[1]) + free;
+    const name = unit === "count" ? "countHardLimit" : "byteHardLimit";
+    await zk.setData(`${QUOTA}/zookeeper_limits`, `count=-1,bytes=-1,${name}=${limit}`);
+  };
+}
+
+/** Starts a worker whose job fails for the values in `failing`. */
+function startWorker({ server }: TestContext, queue: BaseQueue<string>, failing: readonly string[] = []) {
+  const stop = new AbortController();
+  const jobs: string[] = [];
+  const errors: unknown[] = [];
+  const work = (value: string): void => {
+    jobs.push(value);
+    if (failing.includes(value)) throw new Error("invalid job");
+  };
+  const running = queue.run(work, { signal: stop.signal, onError: (error) => errors.push(error) });
+  running.catch(() => undefined);
+  return {
+    jobs,
+    refusals: () => errors.filter((error) => error instanceof QuotaExceededError).length,
+    stop: () => {
+      stop.abort();
+      return server.advanceUntil(running);
+    },
+  };
+}
+
+/** Fills a queue, and then sets a hard limit. */
+async function fill(context: TestContext, open: Open, unit: "count" | "bytes", free: number, options?: Options) {
+  const setQuota = await createQuota(context);
+  const { queue, put } = open(context.zk, options);
+  for (const value of ITEMS) await put(value);
+  await setQuota(unit, free);
+  return { queue, put, setQuota };
+}
+
+const LIMITS = [
+  ["count", 1],
+  ["bytes", 0],
+  ["bytes", -20],
+] as const;
+
+for (const [name, open] of Object.entries<Open>(KINDS)) {
+  for (const [unit, free] of LIMITS) {
+    const title = `${name}, ${unit} limit with ${free} free`;
+    recipeTest(
+      `${title}: put rejects, and a worker drains the queue`,
+      async (context) => {
+        const { queue, put } = await fill(context, open, unit, free);
+        await assert.rejects(context.server.advanceUntil(put("g")), {
+          name: "QuotaExceededError",
+          mayHaveHappened: false,
+        });
+        const worker = startWorker(context, open(await context.connect()).queue);
+        await context.advance(20_000);
+        await worker.stop();
+        assert.deepEqual([worker.jobs, await queue.size()], [ITEMS, 0]);
+      },
+      ENFORCED,
+    );
+
+    recipeTest(
+      `${title}: take and done drain the queue`,
+      async (context) => {
+        const { queue } = await fill(context, open, unit, free);
+        for (const value of ITEMS) {
+          const item = await context.server.advanceUntil(queue.take());
+          assert.equal(item.value, value);
+          await context.server.advanceUntil(item.done());
+        }
+        assert.equal(await queue.size(), 0);
+      },
+      ENFORCED,
+    );
+
+    for (const maxAttempts of [1, 2]) {
+      recipeTest(
+        `${title}: a job that fails ${maxAttempts} times does not block the others`,
+        async (context) => {
+          const { queue } = await fill(context, open, unit, free, { maxAttempts });
+          const worker = startWorker(context, queue, ["a"]);
+          await context.advance(30_000);
+          await worker.stop();
+          const letters = (await queue.deadLetters()).map(({ value, attempts, error }) => [value, attempts, error]);
+          assert.deepEqual(letters, [["a", maxAttempts, "Error: invalid job"]]);
+          assert.deepEqual(worker.jobs.sort(), maxAttempts === 1 ? ITEMS : ["a", ...ITEMS]);
+        },
+        ENFORCED,
+      );
+    }
+
+    recipeTest(
+      `${title}: the item of a crashed consumer does not block the others`,
+      async (context) => {
+        const { server, connect, advance } = context;
+        const { queue, setQuota } = await fill(context, open, "count", 100, { maxAttempts: 1 });
+        const crashing = await connect();
+        await server.advanceUntil(open(crashing).queue.take());
+        await server.expireSession(crashing);
+        await setQuota(unit, free);
+        for (const value of ITEMS.slice(1)) {
+          const item = await server.advanceUntil(queue.take());
+          assert.equal(item.value, value);
+          await item.done();
+        }
+        await advance(30_000);
+        assert.equal(await queue.tryTake(), null);
+        assert.deepEqual([await queue.size(), (await queue.deadLetters()).length], [0, 1]);
+      },
+      ENFORCED,
+    );
+  }
+
+  recipeTest(
+    `${name}: without a free node, a worker reports that once, and continues in order when the quota is raised`,
+    async (context) => {
+      const { setQuota } = await fill(context, open, "count", 0);
+      const { queue } = open(await context.connect());
+      assert.equal((await context.server.advanceUntil(queue.peek()))?.value, "a");
+      await assert.rejects(context.server.advanceUntil(queue.tryTake()), QuotaExceededError);
+      const worker = startWorker(context, queue);
+      await context.advance(20_000);
+      assert.deepEqual([worker.jobs, worker.refusals()], [[], 1]);
+      await setQuota("count", 100);
+      await context.advance(20_000);
+      await worker.stop();
+      assert.deepEqual(worker.jobs, ITEMS);
+    },
+    ENFORCED,
+  );
+}
+
+for (const name of ["Queue", "DelayQueue"] as const) {
+  recipeTest(
+    `${name}: with its locks and markers outside the quota, a queue that exceeds it drains`,
+    async (context) => {
+      await fill(context, KINDS[name], "count", -3);
+      const { queue } = KINDS[name](await context.connect(), { lockPath: "/free/locks", journalPath: "/free/markers" });
+      const worker = startWorker(context, queue);
+      await context.advance(1000);
+      await worker.stop();
+      assert.deepEqual(worker.jobs, ITEMS);
+    },
+    ENFORCED,
+  );
+}
+
+recipeTest(
+  "fail rejects at the quota, and leaves the item held",
+  async (context) => {
+    const { queue } = await fill(context, KINDS.Queue, "bytes", 0);
+    const item = await queue.take();
+    await assert.rejects(context.server.advanceUntil(item.fail("no")), QuotaExceededError);
+    assert.equal(item.isHeld, true);
+    await item.release();
+  },
+  ENFORCED,
+);
