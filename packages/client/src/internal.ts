@@ -21,4 +21,5 @@ export {
   SEND_ONCE,
   untilConnected,
 } from "./retry.ts";
+export { chrootOf } from "./transaction.ts";
 export { canSendNow } from "./zookeeper.ts";

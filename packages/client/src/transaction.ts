@@ -74,6 +74,11 @@ export class Transaction<Results extends readonly unknown[] = []> {
     return this.#ops.length;
   }
 
+  /** @internal */
+  get chrootPath(): string {
+    return this.#host.chroot || "/";
+  }
+
   /** Adds a create. The parent may be created by an earlier operation in the same transaction. */
   create(path: string, data?: Data, options?: MultiCreateOptions): Transaction<[...Results, CreateResult]>;
   /** Adds a create with a value that is encoded by `options.codec`. */
@@ -209,6 +214,11 @@ export class Transaction<Results extends readonly unknown[] = []> {
       );
     return results.map((result) => outcomeOf(result, this.#host)) as unknown as Results;
   }
+}
+
+/** Returns the chroot of the client that a transaction belongs to, or undefined if `tx` is not a transaction. */
+export function chrootOf(tx: unknown): string | undefined {
+  return tx instanceof Transaction ? tx.chrootPath : undefined;
 }
 
 /** The result of one read in a multiRead, in the format of `Promise.allSettled`. */

@@ -69,6 +69,7 @@ export type { BaseQueue, PeekedItem } from "./queues/base-queue.ts";
 export type { DeadLetter, DeadLetterOptions } from "./queues/dead-letters.ts";
 export { type DelayedPutOptions, DelayQueue } from "./queues/delay-queue.ts";
 export type { QueueFormat } from "./queues/entry-names.ts";
+export type { PreparedPut } from "./queues/prepared-put.ts";
 export { type PriorityPutOptions, PriorityQueue } from "./queues/priority-queue.ts";
 export { type PutOptions, Queue } from "./queues/queue.ts";
 export type { QueueItem } from "./queues/queue-item.ts";

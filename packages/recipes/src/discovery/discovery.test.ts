@@ -111,7 +111,7 @@ interruptedWriteTest(
     await server.advanceUntil(registration.close());
     await advance(5000);
     assert.deepEqual(api.names, []);
-    await assert.rejects(discovery.register({ name: "a/b" }), /invalid child name "a\/b" under \/services/);
+    await assert.rejects(discovery.register({ name: "a/b", payload: { zone: "eu" } }), /invalid child name "a\/b" under \/services/);
     await api.close();
   },
 );
@@ -207,7 +207,7 @@ async function abandonSessions({ server, advance }: TestContext): Promise<void> 
   await server.restart();
 }
 
-const RENEWING = { renewSession: true, backoff: { maxMs: 100 } };
+const RENEWING = { renewSession: true, backoff: { maxMs: 100 }, onSessionEvent: () => undefined };
 
 for (const extensions of [true, false]) {
   for (const fault of [undefined, "dropNextReply", "dropNextRequest"] as const) {

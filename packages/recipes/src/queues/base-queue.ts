@@ -22,6 +22,7 @@ import {
 import type { Entry, EntryLabel } from "./entry-names.ts";
 import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
 import { type Layout, SingleLayout } from "./layouts.ts";
+import { PreparedPut } from "./prepared-put.ts";
 import { QueueItem } from "./queue-item.ts";
 import { checkValue, isLimit, type QueueSettings } from "./queue-options.ts";
 import { type DenialListener, type QueueRunOptions, Worker } from "./worker.ts";
@@ -55,7 +56,7 @@ const MAX_WAIT_MS = 3_600_000;
 
 const DEAD_LETTER_OPTIONS: OptionNames<DeadLetterOptions> = { ...WAIT_OPTIONS, limit: true, after: true };
 
-/** The base class of the queues. It implements everything but the arguments of `put`. */
+/** The base class of the queues. It implements everything but the arguments of `put` and `preparePut`. */
 export abstract class BaseQueue<T> {
   /** The path of the queue. */
   readonly path: string;
@@ -112,6 +113,12 @@ export abstract class BaseQueue<T> {
   /** Adds an entry exactly once, even if a response is lost. @internal */
   protected add(value: T, label: EntryLabel, deadline: Deadline): Promise<void> {
     return this.#puts.add({ label, body: this.settings.encode(value) }, deadline);
+  }
+
+  /** Does everything that must precede a put in the caller's transaction. @internal */
+  protected async prepare(value: T, label: EntryLabel, deadline: Deadline): Promise<PreparedPut> {
+    const body = this.settings.encode(value);
+    return new PreparedPut((await this.#layout.prepare(deadline)) as EntryStore<unknown>, label, body);
   }
 
   /** Waits for free capacity, and returns how many entries fit into both the queue and one transaction. */

@@ -2,9 +2,10 @@ import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { type Deadline, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
 import { BaseQueue } from "./base-queue.ts";
 import { DELAY } from "./entry-names.ts";
+import type { PreparedPut } from "./prepared-put.ts";
 import { checkValue, type QueueOptions, QueueSettings } from "./queue-options.ts";
 
-/** Options for {@link DelayQueue.put}. Exactly one of `delayMs` and `at` is required. */
+/** Options for {@link DelayQueue.put} and {@link DelayQueue.preparePut}. Exactly one of `delayMs` and `at` is required. */
 export interface DelayedPutOptions extends WaitOptions {
   /** The delay in milliseconds (0 or more) after which the item becomes available. */
   delayMs?: number | undefined;
@@ -40,21 +41,31 @@ export class DelayQueue<T> extends BaseQueue<T> {
    */
   put(value: T, options: DelayedPutOptions): Promise<void> {
     const add = async (deadline: Deadline): Promise<void> =>
-      this.add(value, { rank: await this.#dueMs(options, deadline) }, deadline);
+      this.add(value, { rank: await this.#dueMs("put", options, deadline) }, deadline);
     return this.within("put", options, add, PUT_OPTIONS);
   }
 
-  async #dueMs({ delayMs, at }: DelayedPutOptions, deadline: Deadline): Promise<number> {
+  /**
+   * Prepares a `put` that joins a transaction; see {@link Queue.preparePut}. `delayMs` counts from this call.
+   * @throws The same errors as `put`. The value is not added.
+   */
+  preparePut(value: T, options: DelayedPutOptions): Promise<PreparedPut> {
+    const prepare = async (deadline: Deadline): Promise<PreparedPut> =>
+      this.prepare(value, { rank: await this.#dueMs("preparePut", options, deadline) }, deadline);
+    return this.within("preparePut", options, prepare, PUT_OPTIONS);
+  }
+
+  async #dueMs(op: string, { delayMs, at }: DelayedPutOptions, deadline: Deadline): Promise<number> {
     if ((delayMs === undefined) === (at === undefined)) {
-      throw new TypeError("put: expected exactly one of delayMs and at, as in put(value, { delayMs: 5000 })");
+      throw new TypeError(`${op}: expected exactly one of delayMs and at, as in ${op}(value, { delayMs: 5000 })`);
     }
     if (delayMs === undefined) {
       const dueMs = at instanceof Date ? at.getTime() : Number.NaN;
-      checkValue("put: at", at, dueMs >= 0, "a valid Date after 1970, as in { at: new Date(2030, 0, 1) }");
+      checkValue(`${op}: at`, at, dueMs >= 0, "a valid Date after 1970, as in { at: new Date(2030, 0, 1) }");
       return dueMs;
     }
     const isValid = typeof delayMs === "number" && delayMs >= 0 && delayMs < 2 ** 52;
-    checkValue("put: delayMs", delayMs, isValid, "0 or more milliseconds, as in { delayMs: 5000 }");
+    checkValue(`${op}: delayMs`, delayMs, isValid, "0 or more milliseconds, as in { delayMs: 5000 }");
     return Math.round((await this.settings.clock.nowMs(deadline)) + delayMs);
   }
 }

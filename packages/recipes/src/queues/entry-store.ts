@@ -3,8 +3,8 @@ import {
   CreateMode,
   type Data,
   type GetDataResult,
+  type MultiCreateOptions,
   Perms,
-  type Transaction,
   type ZooKeeper,
 } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
@@ -17,6 +17,11 @@ import { type Entry, type EntryLabel, inOrder, namePrefix, parseEntry } from "./
 import type { QueueSettings } from "./queue-options.ts";
 
 const LOCK_NAMES = new NodeNames({ curator: { entry: "" } });
+
+/** The method that both kinds of transaction have. */
+interface NodeCreator {
+  create(path: string, data: Data, options: MultiCreateOptions): unknown;
+}
 
 /** One parent of entries and the parent of their locks. A sharded queue has one store per shard. */
 export class EntryStore<T> {
@@ -37,7 +42,7 @@ export class EntryStore<T> {
   }
 
   /** Adds the creation of an entry to a transaction. */
-  create(tx: Transaction, label: EntryLabel, body: Data, acl: ACL[] | undefined): void {
+  create(tx: NodeCreator, label: EntryLabel, body: Data, acl: ACL[] | undefined): void {
     const path = `${this.path}/${namePrefix(this.settings.names, label)}`;
     tx.create(path, body, { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...aclOption(acl) });
   }

@@ -2,7 +2,7 @@
 import { BadVersionError, NoNodeError, NotEmptyError } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
 import { nullIfMissing } from "../core/errors.ts";
-import { aclOption, checkChroot, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
+import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
 import { EntryStore } from "./entry-store.ts";
 import type { QueueSettings } from "./queue-options.ts";
@@ -16,6 +16,8 @@ export interface Layout<T> {
   capacity(deadline: Deadline): Promise<number>;
   /** Runs `write`, which adds `count` entries to the given store. It is repeated if that store does not exist. */
   add<Result>(count: number, deadline: Deadline, write: (store: EntryStore<T>) => Promise<Result>): Promise<Result>;
+  /** Waits until an entry can be added, and returns the store for it, after creating that if necessary. */
+  prepare(deadline: Deadline): Promise<EntryStore<T>>;
   /** Deletes a store that is not the newest, unless it is in use. */
   removeIfEmpty?(store: EntryStore<T>, deadline: Deadline): Promise<void>;
 }
@@ -52,6 +54,15 @@ export class SingleLayout<T> implements Layout<T> {
   add<Result>(_count: number, deadline: Deadline, write: (store: EntryStore<T>) => Promise<Result>): Promise<Result> {
     const { path, settings } = this.#store;
     return withParent(settings.zk, path, { ...settings.parentOptions(path), deadline }, () => write(this.#store));
+  }
+
+  async prepare(deadline: Deadline): Promise<EntryStore<T>> {
+    const { path, settings } = this.#store;
+    const size = await this.#store.size(deadline);
+    if (size === null)
+      await deadline.wait(createParent(settings.zk, path, { ...settings.parentOptions(path), deadline }));
+    else if (size >= settings.maxItems) await this.capacity(deadline);
+    return this.#store;
   }
 }
 
@@ -113,6 +124,12 @@ export class ShardedLayout<T> implements Layout<T> {
         target.left = 0;
       }
     }
+  }
+
+  async prepare(deadline: Deadline): Promise<EntryStore<T>> {
+    // The known shard may have been deleted, and the caller's transaction is not repeated with another one.
+    this.#target = undefined;
+    return (await this.#findTarget(deadline)).store;
   }
 
   /**

@@ -1,11 +1,12 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { type Deadline, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
 import { BaseQueue } from "./base-queue.ts";
-import { PRIORITY } from "./entry-names.ts";
+import { type EntryLabel, PRIORITY } from "./entry-names.ts";
 import { SingleLayout } from "./layouts.ts";
+import type { PreparedPut } from "./prepared-put.ts";
 import { checkValue, type QueueOptions, QueueSettings } from "./queue-options.ts";
 
-/** Options for {@link PriorityQueue.put}. */
+/** Options for {@link PriorityQueue.put} and {@link PriorityQueue.preparePut}. */
 export interface PriorityPutOptions extends WaitOptions {
   /** A 32-bit integer, or 0 to 999 in kazoo's format. Lower numbers are taken first. */
   priority: number;
@@ -40,13 +41,27 @@ export class PriorityQueue<T> extends BaseQueue<T> {
    * @throws The same errors as {@link Queue.put}.
    */
   put(value: T, options: PriorityPutOptions): Promise<void> {
-    const add = (deadline: Deadline): Promise<void> => {
-      const { priority } = options;
-      const [lowest, highest] = this.settings.format === "kazoo" ? [0, 999] : [-(2 ** 31), 2 ** 31 - 1];
-      const isValid = Number.isInteger(priority) && priority >= lowest && priority <= highest;
-      checkValue("put: priority", priority, isValid, `an integer from ${lowest} to ${highest}, as in { priority: 1 }`);
-      return this.add(value, { rank: priority }, deadline);
-    };
-    return this.within("put", options, add, PUT_OPTIONS);
+    return this.within(
+      "put",
+      options,
+      (deadline) => this.add(value, this.#label("put", options), deadline),
+      PUT_OPTIONS,
+    );
+  }
+
+  /**
+   * Prepares a `put` that joins a transaction; see {@link Queue.preparePut}.
+   * @throws The same errors as `put`. The value is not added.
+   */
+  preparePut(value: T, options: PriorityPutOptions): Promise<PreparedPut> {
+    const op = "preparePut";
+    return this.within(op, options, (deadline) => this.prepare(value, this.#label(op, options), deadline), PUT_OPTIONS);
+  }
+
+  #label(op: string, { priority }: PriorityPutOptions): EntryLabel {
+    const [lowest, highest] = this.settings.format === "kazoo" ? [0, 999] : [-(2 ** 31), 2 ** 31 - 1];
+    const isValid = Number.isInteger(priority) && priority >= lowest && priority <= highest;
+    checkValue(`${op}: priority`, priority, isValid, `an integer from ${lowest} to ${highest}, as in { priority: 1 }`);
+    return { rank: priority };
   }
 }

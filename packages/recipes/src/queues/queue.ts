@@ -1,10 +1,11 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { type Deadline, type OptionNames, pathProblem, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { type OptionNames, pathProblem, WAIT_OPTIONS } from "@vivarium/client/internal";
 import { BaseQueue } from "./base-queue.ts";
-import { PLAIN } from "./entry-names.ts";
+import { type EntryLabel, PLAIN } from "./entry-names.ts";
+import type { PreparedPut } from "./prepared-put.ts";
 import { checkValue, type QueueOptions, QueueSettings } from "./queue-options.ts";
 
-/** Options for {@link Queue.put}. */
+/** Options for {@link Queue.put} and {@link Queue.preparePut}. */
 export interface PutOptions extends WaitOptions {
   /** An id for {@link Queue.remove}: 1 to 64 characters other than `/` and `|`. Requires the "curator" format. */
   id?: string | undefined;
@@ -40,15 +41,39 @@ export class Queue<T> extends BaseQueue<T> {
    * @throws CodecError if the value cannot be encoded, or takes more than 1,000,000 bytes
    * @throws AbortError, RequestTimeoutError or SessionExpiredError; `mayHaveHappened` is set if the value may have been
    *   added
+   * @throws QuotaExceededError if a hard quota or the servers' memory limit is reached; the value is not added
    * @throws NoAuthError, MissingChrootError
    */
   put(value: T, options: PutOptions = {}): Promise<void> {
-    const add = (deadline: Deadline): Promise<void> => {
-      const { id } = options;
-      if (id !== undefined) this.#checkId("put", id);
-      return this.add(value, { rank: 0, id }, deadline);
-    };
-    return this.within("put", options, add, PUT_OPTIONS);
+    return this.within(
+      "put",
+      options,
+      (deadline) => this.add(value, this.#label("put", options), deadline),
+      PUT_OPTIONS,
+    );
+  }
+
+  /**
+   * Prepares a `put` that joins a transaction, so that the value is added atomically with other writes. It waits while
+   * the queue is full, and creates the queue's node if that is missing. Then call {@link PreparedPut.addTo} in `guard`,
+   * `done`, `transact`, `zk.multi()` or the claim of a `ClusterJob`.
+   * @throws The same errors as `put`. The value is not added.
+   * @example
+   * const orders = new Queue(zk, "/queues/orders", { codec: text });
+   * const mail = new Queue(zk, "/queues/mail", { codec: text });
+   * await orders.put("order 17");
+   * const item = await orders.take();
+   * const put = await mail.preparePut(`${item.value} has shipped`);
+   * await item.done((tx) => put.addTo(tx));
+   */
+  preparePut(value: T, options: PutOptions = {}): Promise<PreparedPut> {
+    const op = "preparePut";
+    return this.within(op, options, (deadline) => this.prepare(value, this.#label(op, options), deadline), PUT_OPTIONS);
+  }
+
+  #label(op: string, { id }: PutOptions): EntryLabel {
+    if (id !== undefined) this.#checkId(op, id);
+    return { rank: 0, id };
   }
 
   /**

@@ -3,6 +3,7 @@ import type { OptionNames } from "@vivarium/client/internal";
 import { BaseQueue } from "./base-queue.ts";
 import { PLAIN } from "./entry-names.ts";
 import { ShardedLayout } from "./layouts.ts";
+import type { PreparedPut } from "./prepared-put.ts";
 import { checkValue, QUEUE_OPTIONS, type QueueOptions, QueueSettings } from "./queue-options.ts";
 
 /** Options for {@link ShardedQueue}. */
@@ -51,5 +52,13 @@ export class ShardedQueue<T> extends BaseQueue<T> {
    */
   put(value: T, options: WaitOptions = {}): Promise<void> {
     return this.within("put", options, (deadline) => this.add(value, { rank: 0 }, deadline));
+  }
+
+  /**
+   * Prepares a `put` that joins a transaction; see {@link Queue.preparePut}.
+   * @throws The same errors as `put`. The value is not added.
+   */
+  preparePut(value: T, options: WaitOptions = {}): Promise<PreparedPut> {
+    return this.within("preparePut", options, (deadline) => this.prepare(value, { rank: 0 }, deadline));
   }
 }

@@ -92,6 +92,11 @@ export class TransactionAttempt implements OptimisticTransaction {
     this.#reads = new ReadSet(source.zk, deadline, written);
   }
 
+  /** The chroot that the paths are relative to. */
+  get chrootPath(): string {
+    return this.#source.zk.chrootPath;
+  }
+
   get(path: string): Promise<GetDataResult | null>;
   get<T>(path: string, options: { codec: DataCodec<T> }): Promise<{ data: T; stat: Stat } | null>;
   async get(path: string, options: CodecOption = {}): Promise<{ data: unknown; stat: Stat } | null> {

@@ -74,6 +74,7 @@ const queue = queueEntry<Queue<string>>((queue, options) => queue.put("job", opt
   name: "Queue",
   create: (zk, path, options) => new Queue(zk, path, { codec, ...options }),
   methods: {
+    preparePut: (queue) => (options) => queue.preparePut("job", options),
     "put (full)": async (queue, { create }) => {
       await queue.put("job");
       const boundedQueue = create({ maxItems: 1 });
@@ -118,6 +119,12 @@ const priorityQueue = queueEntry<PriorityQueue<string>>(
   {
     name: "PriorityQueue (kazoo)",
     create: (zk, path, options) => new PriorityQueue(zk, path, { codec, format: "kazoo", ...options }),
+    methods: {
+      preparePut:
+        (queue) =>
+        (options = {}) =>
+          queue.preparePut("job", { priority: 1, ...options }),
+    },
     invalidCalls: {
       "no priority": (queue) => queue.put("job", {} as never),
       "a format without priorities": (_, { create }) => create({ format: "zookeeper" }),
@@ -130,6 +137,12 @@ const delayQueue = queueEntry<DelayQueue<string>>(
   {
     name: "DelayQueue",
     create: (zk, path, options) => new DelayQueue(zk, path, { codec, ...options }),
+    methods: {
+      preparePut:
+        (queue) =>
+        (options = {}) =>
+          queue.preparePut("job", { delayMs: 0, ...options }),
+    },
     invalidCalls: {
       "no delay": (queue) => queue.put("job", {}),
       "a delay and a time": (queue) => queue.put("job", { delayMs: 1, at: new Date(0) }),
@@ -141,6 +154,7 @@ const delayQueue = queueEntry<DelayQueue<string>>(
 const shardedQueue = queueEntry<ShardedQueue<string>>((queue, options) => queue.put("job", options), {
   name: "ShardedQueue",
   create: (zk, path, options) => new ShardedQueue(zk, path, { codec, ...options }),
+  methods: { preparePut: (queue) => (options) => queue.preparePut("job", options) },
   invalidCalls: { "empty shards": (_, { create }) => create({ shardItems: 0 }) },
 });
 
