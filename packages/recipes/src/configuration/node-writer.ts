@@ -1,6 +1,6 @@
 import type { Data, WaitOptions, ZooKeeper } from "@vivarium/client";
-import { REPORT_QUOTA, withDeadline } from "@vivarium/client/internal";
-import { checkJournalOptions, type JournalOptions } from "../core/journal.ts";
+import { withDeadline } from "@vivarium/client/internal";
+import { checkJournalOptions, JOURNAL_RETRIES, type JournalOptions } from "../core/journal.ts";
 import { parentOf, withParent } from "../core/parents.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
 
@@ -22,8 +22,8 @@ export class NodeWriter {
   }
 
   /**
-   * Runs `work` as a transaction, creating the parent of `path` if necessary. If the session is replaced while the commit
-   * is in flight, `work` runs again, so it must be idempotent.
+   * Runs `work` as a transaction, creating the parent of `path` if necessary. A commit with an unknown outcome is not
+   * repeated, because it would overwrite what other clients have written since.
    */
   async write(
     op: string,
@@ -35,7 +35,7 @@ export class NodeWriter {
     const parentOptions = { root: this.#root, acl: this.#options.acl };
     const commit = (limits: WaitOptions): Promise<unknown> => transact(zk, work, { ...this.#options, ...limits });
     await withDeadline(zk, options, { op, path }, (deadline) =>
-      deadline.retry((limits) => withParent(zk, parentOf(path), parentOptions, () => commit(limits)), REPORT_QUOTA),
+      deadline.retry((limits) => withParent(zk, parentOf(path), parentOptions, () => commit(limits)), JOURNAL_RETRIES),
     );
   }
 }

@@ -111,7 +111,10 @@ interruptedWriteTest(
     await server.advanceUntil(registration.close());
     await advance(5000);
     assert.deepEqual(api.names, []);
-    await assert.rejects(discovery.register({ name: "a/b", payload: { zone: "eu" } }), /invalid child name "a\/b" under \/services/);
+    await assert.rejects(
+      discovery.register({ name: "a/b", payload: { zone: "eu" } }),
+      /invalid child name "a\/b" under \/services/,
+    );
     await api.close();
   },
 );

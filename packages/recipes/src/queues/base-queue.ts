@@ -2,6 +2,7 @@ import { CodecError, type Data, NoAuthError, QuotaExceededError, type WaitOption
 import {
   type Deadline,
   isSessionReplaced,
+  isTransient,
   type OptionNames,
   retry,
   WAIT_OPTIONS,
@@ -72,11 +73,6 @@ export abstract class BaseQueue<T> {
    * Lists the entries once for all waiting consumers. Otherwise each of them would list all entries after every change.
    */
   readonly #sharedRefresh: SingleFlight<true>;
-  /**
-   * The paths of the entries that `take` could not decode, or whose ACL excludes a worker. Each is reported once and then
-   * skipped by this instance.
-   */
-  readonly #skipped = new Set<string>();
 
   /**
    * @param isStrict Whether to enforce strict rank order, which costs one listing per item.
@@ -191,6 +187,7 @@ export abstract class BaseQueue<T> {
 
   /**
    * Takes the next item if one is available, and otherwise returns null.
+   * @throws QuotaExceededError if a quota leaves no room for the lock
    * @throws The same errors as `take`.
    */
   tryTake(options: WaitOptions = {}): Promise<QueueItem<T> | null> {
@@ -307,18 +304,19 @@ export abstract class BaseQueue<T> {
   /** Decodes a claimed entry. Returns null if its last allowed attempt was abandoned, which makes it a dead letter. */
   async #toItem(claim: Claim<T>, deadline: Deadline): Promise<QueueItem<T> | null> {
     const { body, entryPath, wasAbandoned } = claim.nodes;
-    const { zk, format, maxAttempts } = this.settings;
+    const { zk, format, maxAttempts, skipped } = this.settings;
     try {
       // The "zookeeper" format has no retries, so there a crash would otherwise prevent any redelivery.
       if (wasAbandoned && claim.attempt > maxAttempts && format !== "zookeeper") {
-        await claim.fail(claim.abandonmentError(), claim.attempt - 1, deadline);
+        await claim.fail(claim.previousError(), claim.attempt - 1, deadline);
         return null;
       }
       return new QueueItem(await deadline.wait(this.settings.decode(body, entryPath)), claim);
     } catch (error) {
-      if (error instanceof CodecError) this.#skipped.add(entryPath);
+      if (error instanceof CodecError) skipped.skip(entryPath);
+      if (error instanceof QuotaExceededError) skipped.postpone(entryPath);
       cleanUpInBackground(this.settings, claim.release());
-      if (claim.isOwnLoss(error) || isSessionReplaced(zk, error)) return null;
+      if (error instanceof QuotaExceededError || claim.isOwnLoss(error) || isSessionReplaced(zk, error)) return null;
       throw error;
     }
   }
@@ -358,10 +356,18 @@ export abstract class BaseQueue<T> {
     try {
       return await Claim.acquire(store, entry, deadline);
     } catch (error) {
+      const { skipped } = this.settings;
       const path = store.pathOf(entry);
-      if (onDenied === undefined || !(error instanceof NoAuthError) || error.path !== path) throw error;
-      if (!this.#skipped.has(path)) onDenied(error);
-      this.#skipped.add(path);
+      if (error instanceof QuotaExceededError && error.path === path) {
+        skipped.postpone(path);
+      } else if (onDenied !== undefined && error instanceof NoAuthError && error.path === path) {
+        if (skipped.remainingMs(path) === 0) onDenied(error);
+        skipped.skip(path);
+      } else {
+        // The next attempt starts with this entry again, so that a refusal does not change the order.
+        if (isTransient(this.settings.zk, error)) this.#candidates.unshift({ store, entry });
+        throw error;
+      }
       return null;
     }
   }
@@ -378,7 +384,8 @@ export abstract class BaseQueue<T> {
    */
   async #available(reader: WatchingReader, deadline: Deadline, purpose: "read" | "consume"): Promise<Candidate<T>[]> {
     const stores = await this.#layout.stores(reader);
-    const vanished = new Set(this.#skipped);
+    const { skipped } = this.settings;
+    const vanished = new Set(skipped.paths());
     const candidates: Candidate<T>[] = [];
     let waitMs = Number.POSITIVE_INFINITY;
     for (const store of stores) {
@@ -389,13 +396,14 @@ export abstract class BaseQueue<T> {
       }
       const nowMs = entries.some(({ dueMs }) => dueMs > 0) ? await this.#nowMs(deadline, purpose) : 0;
       for (const entry of entries) {
-        if (this.#skipped.size > 0 && this.#skipped.has(store.pathOf(entry))) continue;
-        if (entry.dueMs > nowMs) waitMs = Math.min(waitMs, entry.dueMs - nowMs, MAX_WAIT_MS);
+        const skippedMs = skipped.size > 0 ? skipped.remainingMs(store.pathOf(entry)) : 0;
+        if (skippedMs > 0) waitMs = Math.min(waitMs, skippedMs);
+        else if (entry.dueMs > nowMs) waitMs = Math.min(waitMs, entry.dueMs - nowMs, MAX_WAIT_MS);
         else if (candidates.length < MAX_CANDIDATES) candidates.push({ store, entry });
       }
       if (candidates.length > 0) break;
     }
-    for (const path of vanished) this.#skipped.delete(path);
+    for (const path of vanished) skipped.delete(path);
     if (candidates.length === 0 && waitMs <= MAX_WAIT_MS) reader.wakeAfter(waitMs);
     return candidates;
   }

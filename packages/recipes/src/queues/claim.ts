@@ -3,8 +3,10 @@ import {
   BadVersionError,
   ConnectionLossError,
   CreateMode,
+  type CreateResult,
   NodeExistsError,
   NoNodeError,
+  QuotaExceededError,
   RequestError,
   SessionExpiredError,
   type Stat,
@@ -22,7 +24,7 @@ import {
 import { cleanUpInBackground } from "../core/clean-up.ts";
 import { NotHeldError, nullIfMissing, RecipeError } from "../core/errors.ts";
 import { LockHandle } from "../core/lock-handle.ts";
-import { aclOption, createParent, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
+import { aclOption, createParent, MAX_PARENT_CREATIONS, type ParentOptions, withParent } from "../core/parents.ts";
 import { withIndex } from "../core/transaction-prefix.ts";
 import { createDeadLetter } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
@@ -32,6 +34,8 @@ import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
 const LOCK_VERSION = 1;
 /** The number of operations that remove the entry, at the start of a transaction. */
 const OWN_OPERATIONS = 3;
+/** The largest body that fits into one transaction twice, within the default `jute.maxbuffer`. */
+const MAX_REPEATED_BYTES = 400_000;
 
 /** The nodes of one acquisition. */
 interface ClaimNodes<T> {
@@ -45,6 +49,17 @@ interface ClaimNodes<T> {
   readonly entryVersion: number;
   /** Whether the session of the previous consumer ended while it held the entry. */
   readonly wasAbandoned: boolean;
+  /** Whether a release leaves the entry's version odd, so that the next consumer counts a failed attempt. */
+  hasUnrecordedFailure: boolean;
+}
+
+interface LockRequest {
+  /** The data version of the entry when it was read. */
+  readonly readVersion: number;
+  /** The data of the lock. */
+  readonly holder: string | null;
+  /** If set, the transaction also creates the parent of the locks. */
+  readonly newParent: ParentOptions | undefined;
 }
 
 const isChanged = (error: unknown): error is RequestError =>
@@ -67,7 +82,10 @@ const isChanged = (error: unknown): error is RequestError =>
  * - The lock's version is 1. It is 0 if an operator deleted the lock and Curator or kazoo took the entry.
  *
  * Taking an entry makes its version odd, and releasing it makes the version even. An unlocked entry with an odd version
- * was thus abandoned by a consumer that crashed.
+ * was thus abandoned by a consumer that crashed, or that had no room to record a failure.
+ *
+ * A queue must be able to drain at a hard quota. The servers check each operation against the usage before its
+ * transaction, so one free node is enough for all nodes of a claim, and a claim without data passes any byte limit.
  */
 export class Claim<T> {
   readonly nodes: ClaimNodes<T>;
@@ -93,6 +111,8 @@ export class Claim<T> {
     const { zk } = settings;
     const entryPath = store.pathOf(entry);
     const lockPath = `${locks.path}/${entry.name}`;
+    let holder: string | null = settings.holder;
+    let newParent: ParentOptions | undefined;
     for (let parentCreations = 0; ; ) {
       const node = await readNode(zk, entryPath, deadline);
       if (node === null) return null;
@@ -106,10 +126,11 @@ export class Claim<T> {
         body: node.data,
         entryVersion: node.stat.version + (wasAbandoned ? 2 : 1),
         wasAbandoned,
+        hasUnrecordedFailure: wasAbandoned,
       };
       deadline.check();
       try {
-        const stat = await lock(nodes, node.stat.version);
+        const stat = await lock(nodes, { readVersion: node.stat.version, holder, newParent });
         if (stat === null) continue;
         const { czxid: token, ephemeralOwner: sessionId } = stat;
         const remove = (): Promise<void> => unlock(nodes, stat);
@@ -118,9 +139,26 @@ export class Claim<T> {
         if (handle !== null) return new Claim(nodes, handle);
         await remove();
       } catch (error) {
-        if (error instanceof NodeExistsError || (isChanged(error) && error.index === 0)) return null;
-        if (!(error instanceof NoNodeError) || parentCreations++ === MAX_PARENT_CREATIONS) throw error;
-        await createParent(zk, locks.path, await store.sharedParentOptions(locks.path, deadline));
+        if (
+          error instanceof QuotaExceededError &&
+          error.op === "setData" &&
+          error.path === lockPath &&
+          holder !== null
+        ) {
+          holder = null;
+        } else if (error instanceof NodeExistsError && error.path === locks.path) {
+          newParent = undefined;
+        } else if (error instanceof NodeExistsError || (isChanged(error) && error.index === 0)) {
+          return null;
+        } else if (!(error instanceof NoNodeError) || parentCreations++ === MAX_PARENT_CREATIONS) {
+          throw error;
+        } else if (newParent === undefined) {
+          // A separate creation of the parent could use up the last free node.
+          newParent = await store.sharedParentOptions(locks.path, deadline);
+        } else {
+          await createParent(zk, locks.path, newParent);
+          newParent = undefined;
+        }
       }
     }
   }
@@ -157,9 +195,11 @@ export class Claim<T> {
     return this.#controller.signal;
   }
 
-  /** Returns the error that stands for the abandoned previous attempt. */
-  abandonmentError(): RecipeError {
-    const { entryPath } = this.nodes;
+  /** Returns the error of the abandoned previous attempt. It is known only if this queue object has postponed it. */
+  previousError(): unknown {
+    const { store, entryPath } = this.nodes;
+    const failure = store.settings.skipped.failureOf(entryPath);
+    if (failure !== undefined) return failure.error;
     return new RecipeError(entryPath, `the consumer of ${entryPath} crashed or lost its session or lock`);
   }
 
@@ -175,6 +215,13 @@ export class Claim<T> {
     return this.release();
   }
 
+  /** Leaves a failure to a later claim, because a quota has no room for its record. The caller must release the entry. */
+  postponeFailure(error: unknown): void {
+    const { store, entryPath } = this.nodes;
+    this.nodes.hasUnrecordedFailure = true;
+    store.settings.skipped.postpone(entryPath, { error });
+  }
+
   /** Unlocks the entry. It resolves only when the lock is gone, so callers must limit their wait. */
   release(): Promise<void> {
     this.#isEnded = true;
@@ -186,7 +233,7 @@ export class Claim<T> {
    * @throws NotHeldError, or the error of the failing operation
    */
   done(deadline: Deadline, build?: (tx: Transaction) => void): Promise<void> {
-    return this.#end(() => this.#commit(deadline, build));
+    return this.#end(() => this.#commit(deadline, build, { freesRoom: true }));
   }
 
   /**
@@ -272,15 +319,19 @@ export class Claim<T> {
     return tx;
   }
 
-  async #commit(deadline: Deadline, build?: (tx: Transaction) => void): Promise<void> {
+  async #commit(deadline: Deadline, build?: (tx: Transaction) => void, options = { freesRoom: false }): Promise<void> {
     const { store, lockPath } = this.nodes;
     try {
-      await store.settings.journal.commit((tx) => {
-        this.#lock.assertHeld();
-        this.#addRemoval(tx);
-        build?.(tx);
-        return tx;
-      }, deadline);
+      await store.settings.journal.commit(
+        (tx) => {
+          this.#lock.assertHeld();
+          this.#addRemoval(tx);
+          build?.(tx);
+          return tx;
+        },
+        deadline,
+        options,
+      );
     } catch (error) {
       if (!(error instanceof RequestError) || error.index === undefined) throw error;
       if (error.index >= OWN_OPERATIONS) throw withIndex(error, error.index - OWN_OPERATIONS);
@@ -293,21 +344,22 @@ export class Claim<T> {
  * Creates the lock and the ownership node, and makes the entry's version odd, in one transaction.
  * @returns The Stat of the ownership node, or null if the transaction was lost and can be repeated.
  */
-async function lock<T>(nodes: ClaimNodes<T>, readVersion: number): Promise<Stat | null> {
+async function lock<T>(nodes: ClaimNodes<T>, { readVersion, holder, newParent }: LockRequest): Promise<Stat | null> {
   const { store, entryPath, lockPath, ownerPath, body, wasAbandoned } = nodes;
-  const { zk, holder, acl } = store.settings;
+  const { zk, acl } = store.settings;
   const ephemeral = { mode: CreateMode.EPHEMERAL, ...aclOption(acl) };
-  const tx = zk
-    .multi()
-    .setData(entryPath, wasAbandoned ? null : body, { version: readVersion })
-    .create(lockPath, null, ephemeral)
-    .setData(lockPath, holder)
-    .create(ownerPath, null, ephemeral);
-  // An odd version takes two writes to become odd again. Only the last one needs to carry the data.
+  // An odd version takes two writes to become odd again. A byte limit accepts them only if neither changes the size.
+  const isTooLarge = wasAbandoned && (body?.length ?? 0) > MAX_REPEATED_BYTES;
+  const tx = zk.multi().setData(entryPath, isTooLarge ? null : body, { version: readVersion });
   if (wasAbandoned) tx.setData(entryPath, body);
+  if (newParent !== undefined) tx.create(store.locks.path, null, aclOption(newParent.acl));
   try {
-    const [, , , { stat }] = await tx.commit(SEND_ONCE);
-    return stat;
+    const results = await tx
+      .create(lockPath, null, ephemeral)
+      .setData(lockPath, holder)
+      .create(ownerPath, null, ephemeral)
+      .commit(SEND_ONCE);
+    return (results.at(-1) as CreateResult).stat;
   } catch (error) {
     if (!(error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
     const [, stat] = await retry(zk, () =>
@@ -319,12 +371,11 @@ async function lock<T>(nodes: ClaimNodes<T>, readVersion: number): Promise<Stat 
 
 /** Deletes what remains of an acquisition. Resolves once its nodes are gone or the client has terminated. */
 async function unlock<T>(nodes: ClaimNodes<T>, owner: Stat): Promise<void> {
-  const { store, entryPath, lockPath, ownerPath, body, entryVersion, wasAbandoned } = nodes;
+  const { store, entryPath, lockPath, ownerPath, body, entryVersion, hasUnrecordedFailure } = nodes;
   const { zk } = store.settings;
   const tryUnlock = async (): Promise<void> => {
     const tx = zk.multi().delete(ownerPath).delete(lockPath, { version: LOCK_VERSION });
-    // The version of an abandoned entry stays odd, so that the failed attempt is still counted.
-    if (wasAbandoned) tx.check(entryPath, { version: entryVersion });
+    if (hasUnrecordedFailure) tx.check(entryPath, { version: entryVersion });
     else tx.setData(entryPath, body, { version: entryVersion });
     try {
       await tx.commit(SEND_ONCE);

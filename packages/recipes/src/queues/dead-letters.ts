@@ -132,11 +132,15 @@ export async function removeDeadLetter<T>(
   build?: (tx: Transaction) => void,
 ): Promise<boolean> {
   try {
-    await journal.commit((tx) => {
-      tx.delete(path);
-      build?.(tx);
-      return tx;
-    }, deadline);
+    await journal.commit(
+      (tx) => {
+        tx.delete(path);
+        build?.(tx);
+        return tx;
+      },
+      deadline,
+      { freesRoom: build === undefined },
+    );
     return true;
   } catch (error) {
     if (error instanceof NoNodeError && error.index === 0) return false;

@@ -1,6 +1,6 @@
 /** The two ways in which a queue arranges its entries: below one parent, or in shards. */
 
-import { BadVersionError, NoNodeError, NotEmptyError } from "@vivarium/client";
+import { BadVersionError, NoAuthError, NoNodeError, NotEmptyError } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
 import { REPORT_QUOTA } from "@vivarium/client/internal";
 import { nullIfMissing } from "../core/errors.ts";
@@ -55,16 +55,35 @@ export class SingleLayout<T> implements Layout<T> {
 
   add<Result>(_count: number, deadline: Deadline, write: (store: EntryStore<T>) => Promise<Result>): Promise<Result> {
     const { path, settings } = this.#store;
-    return withParent(settings.zk, path, { ...settings.parentOptions(path), deadline }, () => write(this.#store));
+    let attempts = 0;
+    return withParent(settings.zk, path, { ...settings.parentOptions(path), deadline }, async () => {
+      if (attempts++ > 0) await this.#createLockParent(deadline);
+      return write(this.#store);
+    });
   }
 
   async prepare(deadline: Deadline): Promise<EntryStore<T>> {
     const { path, settings } = this.#store;
     const size = await this.#store.size(deadline);
-    if (size === null)
-      await deadline.wait(createParent(settings.zk, path, { ...settings.parentOptions(path), deadline }));
-    else if (size >= settings.maxItems) await this.capacity(deadline);
+    if (size === null) {
+      await deadline.wait(createParent(settings.zk, path, settings.parentOptions(path)));
+      await this.#createLockParent(deadline);
+    } else if (size >= settings.maxItems) await this.capacity(deadline);
     return this.#store;
+  }
+
+  /**
+   * Creates the parent of the locks for a new queue, before its entries can use up a quota. If the producer may not,
+   * the first consumer creates it.
+   */
+  async #createLockParent(deadline: Deadline): Promise<void> {
+    const { locks, settings } = this.#store;
+    try {
+      const options = await this.#store.sharedParentOptions(locks.path, deadline);
+      await deadline.wait(createParent(settings.zk, locks.path, options));
+    } catch (error) {
+      if (!(error instanceof NoAuthError)) throw error;
+    }
   }
 }
 

@@ -9,6 +9,7 @@ import type { LockHandleOptions } from "../core/lock-handle.ts";
 import { ServerClock } from "../core/server-clock.ts";
 import { unwrap, wrap } from "./entry-body.ts";
 import type { EntryNames, QueueFormat } from "./entry-names.ts";
+import { SkippedEntries } from "./skipped-entries.ts";
 
 /** Options common to all queues. */
 export interface QueueOptions<T> extends LockHandleOptions, JournalOptions, BackgroundOptions {
@@ -104,6 +105,7 @@ export class QueueSettings<T> implements ErrorSource {
   readonly deadLetterPath: string;
   readonly journal: Journal;
   readonly clock: ServerClock;
+  readonly skipped: SkippedEntries;
   readonly #codec: DataCodec<T>;
   readonly #retryDelayMs: number;
   readonly #maxRetryDelayMs: number;
@@ -172,6 +174,7 @@ export class QueueSettings<T> implements ErrorSource {
     this.deadLetterPath = deadLetterPath;
     this.journal = Journal.forRecipe(this, options, isKazoo ? path : lockPath);
     this.clock = new ServerClock(this.journal);
+    this.skipped = new SkippedEntries(zk.environment.clock);
     this.#codec = options.codec;
     this.#retryDelayMs = retryDelayMs;
     this.#maxRetryDelayMs = maxRetryDelayMs;

@@ -6,13 +6,14 @@ import { recipeTest, type TestContext } from "../testing/recipe-test.ts";
 
 const PATH = "/team/jobs";
 const QUOTA = "/zookeeper/quota/team";
-const ITEMS = ["a", "b", "c", "d", "e", "f"];
+const FIRST = "a".repeat(100);
+const ITEMS = [FIRST, ...["b", "c", "d", "e", "f"].map((letter) => letter.repeat(100))];
 const ENFORCED = { settings: { enforceQuota: true } };
 
 type Options = Omit<QueueOptions<string>, "codec" | "format">;
 type Open = (zk: ZooKeeper, options?: Options) => { queue: BaseQueue<string>; put(value: string): Promise<void> };
 
-const KINDS = {
+const KINDS: Readonly<Record<"Queue" | "PriorityQueue" | "DelayQueue" | "ShardedQueue", Open>> = {
   Queue: (zk, options) => {
     const queue = new Queue(zk, PATH, { codec: text, ...options });
     return { queue, put: (value) => queue.put(value) };
@@ -29,7 +30,7 @@ const KINDS = {
     const queue = new ShardedQueue(zk, PATH, { codec: text, ...options });
     return { queue, put: (value) => queue.put(value) };
   },
-} satisfies Record<string, Open>;
+};
 
 /** Returns a function that sets a hard limit to the current usage plus `free`. */
 async function createQuota({
@@ -53,16 +54,14 @@ async function createQuota({
 function startWorker({ server }: TestContext, queue: BaseQueue<string>, failing: readonly string[] = []) {
   const stop = new AbortController();
   const jobs: string[] = [];
-  const errors: unknown[] = [];
   const work = (value: string): void => {
     jobs.push(value);
     if (failing.includes(value)) throw new Error("invalid job");
   };
-  const running = queue.run(work, { signal: stop.signal, onError: (error) => errors.push(error) });
+  const running = queue.run(work, { signal: stop.signal, onError: () => undefined });
   running.catch(() => undefined);
   return {
     jobs,
-    refusals: () => errors.filter((error) => error instanceof QuotaExceededError).length,
     stop: () => {
       stop.abort();
       return server.advanceUntil(running);
@@ -85,7 +84,7 @@ const LIMITS = [
   ["bytes", -20],
 ] as const;
 
-for (const [name, open] of Object.entries<Open>(KINDS)) {
+for (const [name, open] of Object.entries(KINDS)) {
   for (const [unit, free] of LIMITS) {
     const title = `${name}, ${unit} limit with ${free} free`;
     recipeTest(
@@ -123,12 +122,12 @@ for (const [name, open] of Object.entries<Open>(KINDS)) {
         `${title}: a job that fails ${maxAttempts} times does not block the others`,
         async (context) => {
           const { queue } = await fill(context, open, unit, free, { maxAttempts });
-          const worker = startWorker(context, queue, ["a"]);
+          const worker = startWorker(context, queue, [FIRST]);
           await context.advance(30_000);
           await worker.stop();
           const letters = (await queue.deadLetters()).map(({ value, attempts, error }) => [value, attempts, error]);
-          assert.deepEqual(letters, [["a", maxAttempts, "Error: invalid job"]]);
-          assert.deepEqual(worker.jobs.sort(), maxAttempts === 1 ? ITEMS : ["a", ...ITEMS]);
+          assert.deepEqual(letters, [[FIRST, maxAttempts, "Error: invalid job"]]);
+          assert.deepEqual(worker.jobs.sort(), maxAttempts === 1 ? ITEMS : [FIRST, ...ITEMS]);
         },
         ENFORCED,
       );
@@ -157,15 +156,18 @@ for (const [name, open] of Object.entries<Open>(KINDS)) {
   }
 
   recipeTest(
-    `${name}: without a free node, a worker reports that once, and continues in order when the quota is raised`,
+    `${name}: without a free node, a worker logs one warning, and continues in order when the quota is raised`,
     async (context) => {
       const { setQuota } = await fill(context, open, "count", 0);
-      const { queue } = open(await context.connect());
-      assert.equal((await context.server.advanceUntil(queue.peek()))?.value, "a");
+      const warnings: string[] = [];
+      const ignore = (): void => undefined;
+      const logger = { debug: ignore, info: ignore, warn: (message: string) => warnings.push(message) };
+      const { queue } = open(await context.connect({ logger }));
+      assert.equal((await context.server.advanceUntil(queue.peek()))?.value, FIRST);
       await assert.rejects(context.server.advanceUntil(queue.tryTake()), QuotaExceededError);
       const worker = startWorker(context, queue);
       await context.advance(20_000);
-      assert.deepEqual([worker.jobs, worker.refusals()], [[], 1]);
+      assert.deepEqual([worker.jobs, warnings.length], [[], 1]);
       await setQuota("count", 100);
       await context.advance(20_000);
       await worker.stop();
@@ -198,6 +200,69 @@ recipeTest(
     await assert.rejects(context.server.advanceUntil(item.fail("no")), QuotaExceededError);
     assert.equal(item.isHeld, true);
     await item.release();
+  },
+  ENFORCED,
+);
+
+recipeTest(
+  "a producer that keeps trying does not occupy the last free node",
+  async (context) => {
+    const { put } = await fill(context, KINDS.Queue, "count", 1);
+    const worker = startWorker(context, KINDS.Queue(await context.connect()).queue);
+    for (let tries = 0; tries < 20; tries++) {
+      await put("more").catch((error) => assert.ok(error instanceof QuotaExceededError));
+      await context.advance(100);
+    }
+    assert.deepEqual(worker.jobs.slice(0, ITEMS.length), ITEMS);
+    await worker.stop();
+  },
+  ENFORCED,
+);
+
+recipeTest(
+  "a dead letter can be deleted without a free node",
+  async (context) => {
+    const { queue, setQuota } = await fill(context, KINDS.Queue, "count", 100, { maxAttempts: 1 });
+    await (await queue.take()).fail("no");
+    await setQuota("count", 0);
+    await assert.rejects(queue.redrive("dead-0000000000"), QuotaExceededError);
+    assert.equal(await queue.deleteDeadLetter("dead-0000000000"), true);
+  },
+  ENFORCED,
+);
+
+recipeTest(
+  "a large abandoned item that cannot be locked at a byte limit does not block the others",
+  async (context) => {
+    const { server, zk, connect, advance } = context;
+    const setQuota = await createQuota(context);
+    const { queue, put } = KINDS.PriorityQueue(zk);
+    for (const value of ["x".repeat(600_000), "small"]) await put(value);
+    const crashing = await connect();
+    await KINDS.PriorityQueue(crashing).queue.take();
+    await server.expireSession(crashing);
+    await setQuota("bytes", 0);
+    const worker = startWorker(context, queue);
+    await advance(5000);
+    assert.deepEqual(worker.jobs, ["small"]);
+    await setQuota("bytes", 1_000_000);
+    await advance(40_000);
+    await worker.stop();
+    assert.equal(await queue.size(), 0);
+  },
+  ENFORCED,
+);
+
+recipeTest(
+  "one free node is enough even if the parent of the locks is missing",
+  async (context) => {
+    const { queue, setQuota } = await fill(context, KINDS.Queue, "count", 100);
+    await context.zk.delete(`${PATH}-locks`);
+    await setQuota("count", 1);
+    const workers = [queue, KINDS.Queue(await context.connect()).queue].map((each) => startWorker(context, each));
+    await context.advance(5000);
+    for (const worker of workers) await worker.stop();
+    assert.deepEqual(workers.flatMap(({ jobs }) => jobs).sort(), ITEMS);
   },
   ENFORCED,
 );

@@ -1,4 +1,10 @@
-import { AbortError, type NoAuthError, RequestTimeoutError, type WaitOptions } from "@vivarium/client";
+import {
+  AbortError,
+  type NoAuthError,
+  QuotaExceededError,
+  RequestTimeoutError,
+  type WaitOptions,
+} from "@vivarium/client";
 import {
   checkWaitOptions,
   Deadline,
@@ -34,8 +40,8 @@ export interface QueueRunOptions<T> extends WaitOptions {
    */
   drainTimeoutMs?: number | undefined;
   /**
-   * Receives each error that the worker survives: a failed job, a lost lock, or an entry that it cannot decode or access.
-   * `item` is null if no job was started. Default: the queue's `onError`.
+   * Receives each error that the worker survives: a failed job, a lost lock, an entry that it cannot decode or access, or
+   * a quota that delays the record of a failure. `item` is null if no job was started. Default: the queue's `onError`.
    */
   onError?: ((error: unknown, item: QueueItem<T> | null) => void) | undefined;
 }
@@ -170,16 +176,16 @@ export class Worker<T> {
     const { body, entryPath, wasAbandoned } = claim.nodes;
     if (wasAbandoned) {
       // The failure is stored before the job runs again, because the job itself may be what crashes its workers.
-      const error = claim.abandonmentError();
-      this.#report(error, null);
-      return () => claim.fail(error, claim.attempt - 1, deadline);
+      const error = claim.previousError();
+      if (this.#settings.skipped.failureOf(entryPath) === undefined) this.#report(error, null);
+      return () => this.#record(claim, error, claim.fail(error, claim.attempt - 1, deadline));
     }
     let item: QueueItem<T>;
     try {
       item = new QueueItem(await this.#settings.decode(body, entryPath), claim);
     } catch (error) {
       this.#report(error, null);
-      return () => claim.moveToDeadLetters(error, claim.attempt, deadline);
+      return () => this.#record(claim, error, claim.moveToDeadLetters(error, claim.attempt, deadline));
     }
     if (claim.isEnded) return null;
     this.#running.set(claim, item);
@@ -191,9 +197,22 @@ export class Worker<T> {
       this.#report(error, item);
       // An earlier delivery of this entry had the same lock path, so the error alone does not prove a loss.
       const isLost = claim.isOwnLoss(error) && !claim.isHeld;
-      return claim.isEnded || isLost ? null : () => claim.fail(error, claim.attempt, deadline);
+      return claim.isEnded || isLost
+        ? null
+        : () => this.#record(claim, error, claim.fail(error, claim.attempt, deadline));
     }
     return claim.isEnded ? null : () => claim.acknowledge();
+  }
+
+  /** Waits for the write that records a failure. At a quota it gives up, because only the other jobs can make room. */
+  async #record(claim: Claim<T>, failure: unknown, write: Promise<void>): Promise<void> {
+    try {
+      await write;
+    } catch (error) {
+      if (!(error instanceof QuotaExceededError) || error.mayHaveHappened) throw error;
+      if (this.#settings.skipped.failureOf(claim.nodes.entryPath) === undefined) this.#report(error, null);
+      claim.postponeFailure(failure);
+    }
   }
 
   #report(error: unknown, item: QueueItem<T> | null): void {
