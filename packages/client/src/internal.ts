@@ -23,4 +23,5 @@ export {
   retryInSession,
   SEND_ONCE,
 } from "./retry.ts";
+export { chrootOf } from "./transaction.ts";
 export { canSendNow } from "./zookeeper.ts";

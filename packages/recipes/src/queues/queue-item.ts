@@ -42,7 +42,10 @@ export class QueueItem<T> implements AsyncDisposable {
     return this.#claim.signal;
   }
 
-  /** False after `done`, `fail`, `requeue` and `release`, and when the lock is lost. */
+  /**
+   * False when the lock is lost, and as soon as `done`, `fail`, `requeue` or `release` is called. It becomes true again
+   * if one of the first three rejects without `mayHaveHappened`, and the lock is not lost.
+   */
   get isHeld(): boolean {
     return this.#claim.isHeld;
   }
@@ -77,6 +80,7 @@ export class QueueItem<T> implements AsyncDisposable {
   /**
    * Records a failed attempt. The item becomes available again after a backoff, or becomes a dead letter with this error
    * if it has failed `maxAttempts` times.
+   * @throws QuotaExceededError if a quota leaves no room for the new node. The item is then still held.
    * @throws The same errors as `done`.
    */
   fail(error: unknown, options?: WaitOptions): Promise<void> {
