@@ -87,7 +87,7 @@ export const COUNTERS: readonly AnyEntry[] = [
         const ids = new Set<number>();
         for (const worker of context.workers) {
           worker.repeat("next", async () => {
-            const id = await worker.recipe.next(context.wait);
+            const id = await context.storing(worker.recipe.next(context.wait));
             context.require(!ids.has(id) || context.hasReplacedSubtree, `the id ${id} was returned twice`);
             ids.add(id);
           });
@@ -116,7 +116,7 @@ export const COUNTERS: readonly AnyEntry[] = [
         for (const worker of context.workers) {
           const limiter = context.create({ limit: 1, perMs: 1000 }, worker.zk);
           worker.repeat("acquire", async () => {
-            await limiter.acquire(1, context.wait);
+            await context.storing(limiter.acquire(1, context.wait));
             const allowed = 1 + Math.ceil((clock.monotonicMs() - startMs) / 1000);
             context.require(++permits <= allowed || context.hasReplacedSubtree, "the rate was exceeded");
           });

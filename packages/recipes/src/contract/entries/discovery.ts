@@ -1,7 +1,39 @@
 import assert from "node:assert/strict";
-import { NoInstanceError, ServiceDiscovery, type ServiceProvider } from "../../index.ts";
+import { NoInstanceError, ServiceDiscovery, type ServiceProvider, type ServiceRegistration } from "../../index.ts";
 import { type AnyEntry, type Context, cleanUp, defineEntry, type Entry } from "../entry.ts";
+import type { BusyContext } from "../sweep/busy-context.ts";
 import { followTree } from "../sweep/requirements.ts";
+
+function updatePayload({ path, wait, write, dataOf }: BusyContext<unknown>, registration: ServiceRegistration<unknown>) {
+  return write(
+    (token) => registration.update({ payload: { token } }, wait),
+    (token) => dataOf(`${path}/api/${registration.instance.id}`).includes(token),
+  );
+}
+
+function stayRegistered(context: BusyContext<ServiceDiscovery>): void {
+  for (const worker of context.workers) {
+    const node = `${context.path}/api/${worker.name}`;
+    const isOwned = (): boolean => context.server.node(node)?.stat.ephemeralOwner === worker.zk.session.id;
+    context.eventually(`${node} belongs to the current session`, isOwned);
+    worker.keepOpen(
+      "the registration",
+      () => worker.recipe.register({ name: "api", id: worker.name }),
+      (registration) => worker.repeat("update", () => updatePayload(context, registration)),
+    );
+  }
+}
+
+/** A static registration gives up a node that another client has replaced, so each step registers again. */
+function registerRepeatedly(context: BusyContext<ServiceDiscovery>): void {
+  for (const worker of context.workers) {
+    worker.repeat("register and update", async () => {
+      const instance = { name: "api", id: worker.name, serviceType: "STATIC" } as const;
+      const registration = await context.storing(worker.recipe.register(instance, context.wait));
+      await updatePayload(context, registration).finally(() => registration.close());
+    });
+  }
+}
 
 const discoveryEntry = (name: string, serviceType: "DYNAMIC" | "STATIC", rest: Partial<Entry<ServiceDiscovery>>) =>
   defineEntry<ServiceDiscovery>({
@@ -24,24 +56,7 @@ const discoveryEntry = (name: string, serviceType: "DYNAMIC" | "STATIC", rest: P
       const registration = own(await discovery.register({ name: "api", serviceType }, wait));
       await registration.update({ port: 1 }, wait);
     },
-    busy: {
-      register(context) {
-        const { workers, path, server, wait, write, dataOf } = context;
-        for (const worker of workers) {
-          const node = `${path}/api/${worker.name}`;
-          const register = () => worker.recipe.register({ name: "api", id: worker.name, serviceType });
-          context.eventually(`${node} exists`, () => server.node(node) !== undefined);
-          worker.keepOpen("the registration", register, (registration) =>
-            worker.repeat("update", () =>
-              write(
-                (token) => registration.update({ payload: { token } }, wait),
-                (token) => dataOf(node).includes(token),
-              ),
-            ),
-          );
-        }
-      },
-    },
+    busy: { register: serviceType === "STATIC" ? registerRepeatedly : stayRegistered },
     async assertEffect({ create, other }) {
       assert.deepEqual(await create({}, other).instances("api"), []);
     },

@@ -1,5 +1,5 @@
 /** What an entry's busy task can use, and the record of what it has observed. */
-import { AbortError, RequestError, RequestTimeoutError, SessionExpiredError, type ZooKeeper } from "@vivarium/client";
+import { AbortError, QuotaExceededError, RequestError, RequestTimeoutError, SessionExpiredError, type ZooKeeper } from "@vivarium/client";
 import type { TestServer } from "@vivarium/testkit";
 import { pause } from "../../core/abort.ts";
 import { NotHeldError, RecipeError } from "../../index.ts";
@@ -63,8 +63,8 @@ export class BusyContext<Recipe> {
   readonly #finalChecks: (() => unknown)[] = [];
   readonly #writes: Write[] = [];
   readonly #pipelined: PipelinedWrite[] = [];
-  /** The errors of the tasks' own writes, which no recipe retries. */
-  readonly #plainErrors = new Set<unknown>();
+  /** The errors that `plain` and `storing` allow. */
+  readonly #allowedErrors = new Set<unknown>();
 
   constructor(context: Context<Recipe>) {
     this.path = context.path;
@@ -107,7 +107,7 @@ export class BusyContext<Recipe> {
    */
   readonly write = <T>(call: (token: string) => Promise<T>, isVisible: (token: string) => boolean): Promise<T> => {
     const token = this.nextToken();
-    const result = call(token);
+    const result = this.storing(call(token));
     const outcome = new Outcome(() => result);
     this.#writes.push({ token, outcome, isVisible: () => isVisible(token), wasVisible: false });
     return result;
@@ -126,7 +126,14 @@ export class BusyContext<Recipe> {
   /** Marks a write of the application, such as `guard`, which may fail with any error of the client. */
   readonly plain = <T>(write: Promise<T>): Promise<T> =>
     write.catch((error) => {
-      if (error instanceof RequestError) this.#plainErrors.add(error);
+      if (error instanceof RequestError) this.#allowedErrors.add(error);
+      throw error;
+    });
+
+  /** Marks a call that stores the caller's data. It reports an exceeded quota, whereas other calls wait for room. */
+  readonly storing = <T>(call: Promise<T>): Promise<T> =>
+    call.catch((error) => {
+      if (error instanceof QuotaExceededError) this.#allowedErrors.add(error);
       throw error;
     });
 
@@ -144,7 +151,7 @@ export class BusyContext<Recipe> {
 
   /** Whether the documentation of the recipes allows a call to fail with this error under the fault of this run. */
   isExpected(error: unknown): boolean {
-    if (this.#plainErrors.has(error)) return true;
+    if (this.#allowedErrors.has(error)) return true;
     if (error instanceof NotHeldError || error instanceof RequestTimeoutError) return true;
     if (error instanceof AbortError) return this.signal.aborted;
     if (error instanceof SessionExpiredError) return error.mayHaveHappened;

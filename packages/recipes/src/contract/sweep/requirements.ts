@@ -68,7 +68,7 @@ export function countIncrements(context: BusyContext<unknown>, read: () => Promi
     );
   });
   return (increment: Promise<unknown>): Promise<void> =>
-    increment.then(
+    context.storing(increment).then(
       () => void certain++,
       (error) => {
         if (mayHaveHappened(error)) uncertain++;
