@@ -1,7 +1,7 @@
-import type { Data, WaitOptions, ZooKeeper } from "@vivarium/client";
-import { withDeadline } from "@vivarium/client/internal";
+import { type Data, NoAuthError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { type Deadline, withDeadline } from "@vivarium/client/internal";
 import { checkJournalOptions, JOURNAL_RETRIES, type JournalOptions } from "../core/journal.ts";
-import { parentOf, withParent } from "../core/parents.ts";
+import { createParent, parentOf, withParent } from "../core/parents.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
 
 /** Writes the nodes of a configuration or of feature flags. */
@@ -33,10 +33,28 @@ export class NodeWriter {
   ): Promise<void> {
     const zk = this.#zk;
     const parentOptions = { root: this.#root, acl: this.#options.acl };
-    const commit = (limits: WaitOptions): Promise<unknown> => transact(zk, work, { ...this.#options, ...limits });
-    await withDeadline(zk, options, { op, path }, (deadline) =>
-      deadline.retry((limits) => withParent(zk, parentOf(path), parentOptions, () => commit(limits)), JOURNAL_RETRIES),
-    );
+    const parent = parentOf(path);
+    await withDeadline(zk, options, { op, path }, (deadline) => {
+      const workWithParent = async (tx: OptimisticTransaction): Promise<unknown> => {
+        // The parent must exist before the commit, because it holds the marker that resolves a lost response.
+        if ((await tx.get(path)) === null && (await isMissing(zk, parent, deadline))) {
+          await createParent(zk, parent, parentOptions);
+        }
+        return work(tx);
+      };
+      const commit = (limits: WaitOptions) => transact(zk, workWithParent, { ...this.#options, ...limits });
+      return deadline.retry((limits) => withParent(zk, parent, parentOptions, () => commit(limits)), JOURNAL_RETRIES);
+    });
+  }
+}
+
+async function isMissing(zk: ZooKeeper, path: string, deadline: Deadline): Promise<boolean> {
+  try {
+    return (await deadline.retry((limits) => zk.exists(path, limits))) === null;
+  } catch (error) {
+    // Only an existing node has an ACL.
+    if (error instanceof NoAuthError) return false;
+    throw error;
   }
 }
 
