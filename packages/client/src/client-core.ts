@@ -8,18 +8,11 @@ import { type AuthCredential, Credential } from "./credentials.ts";
 import { sessionEventWhere, type WaitOptions, withDeadline } from "./deadline.ts";
 import { traceRequest, tracing } from "./diagnostics.ts";
 import { Driver } from "./driver.ts";
-import {
-  abortError,
-  ConnectionLossError,
-  markMayHaveHappened,
-  RequestError,
-  RequestTimeoutError,
-  requestError,
-} from "./errors.ts";
+import { abortError, markMayHaveHappened, RequestError, RequestTimeoutError, requestError } from "./errors.ts";
 import { type GetDataResult, operations } from "./operations.ts";
 import type { Settings } from "./options.ts";
 import { type ErrorSource, Request, rejectInCallersStack } from "./request.ts";
-import { sendOnce } from "./retry.ts";
+import { retryInSession, sendOnce } from "./retry.ts";
 import { ServerList } from "./server-list.ts";
 import { formatSessionId, type SessionEvent, type SessionState } from "./session-event.ts";
 import { beginSpan } from "./spans.ts";
@@ -64,17 +57,18 @@ export class ClientCore {
 
   /** Reads /zookeeper/config with a watch. The watch survives reconnects, so one read per change is enough. */
   #trackConfig(): void {
-    const request = new Request(operations.getData, CONFIG_PATH, 0);
-    request.watch = true;
-    request.watcher = { deliver: () => this.#trackConfig(), lose: () => undefined } satisfies Watcher;
-    this.driver.submit(request, Number.POSITIVE_INFINITY);
-    request.promise.then(
+    const read = (): Promise<unknown> => {
+      const request = new Request(operations.getData, CONFIG_PATH, 0);
+      request.watch = true;
+      request.watcher = { deliver: () => this.#trackConfig(), lose: () => undefined } satisfies Watcher;
+      this.driver.submit(request, Number.POSITIVE_INFINITY);
+      return request.promise;
+    };
+    retryInSession(this, read).then(
       (result) => this.#servers.mergeConfig((result as GetDataResult).data?.toString("utf8") ?? ""),
       // Servers before 3.5 have no such node, and others may deny access. The client then uses only the user's server
       // list.
-      (error) => {
-        if (error instanceof ConnectionLossError) this.#trackConfig();
-      },
+      () => undefined,
     );
   }
 
