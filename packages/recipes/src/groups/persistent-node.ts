@@ -102,6 +102,8 @@ export class PersistentNode implements AsyncDisposable {
   #lastCreation: { readonly sessionId: bigint; readonly atMs: number } | undefined;
   /** Set after a reconnection, because the new server may lag behind. */
   #needsSync = false;
+  /** Whether the last read or its sync has failed. The node is then not watched, and may have been deleted. */
+  #hasReadFailed = false;
   /** The czxid of the latest node that was reported to block the path. */
   #reportedCzxid: number | undefined;
   #hasChanged = false;
@@ -134,7 +136,8 @@ export class PersistentNode implements AsyncDisposable {
   /** True while the client is connected and the node is known to exist in its session. */
   get exists(): boolean {
     const own = this.#own;
-    return own?.czxid !== undefined && this.#isCurrentSession(own.sessionId) && !this.#lifecycle.hasEnded;
+    if (own?.czxid === undefined || this.#hasReadFailed) return false;
+    return this.#isCurrentSession(own.sessionId) && !this.#lifecycle.hasEnded;
   }
 
   /**
@@ -244,12 +247,16 @@ export class PersistentNode implements AsyncDisposable {
   async #step(deadline: Deadline, limits: CallOptions): Promise<void> {
     const zk = this.#zk;
     this.#hasChanged = false;
-    const sync = this.#needsSync ? zk.sync(this.path, limits) : undefined;
+    const sync = this.#needsSync || this.#hasReadFailed ? zk.sync(this.path, limits) : undefined;
     this.#needsSync = false;
     const [, node] = await Promise.all([
       sync,
       zk.getData(this.path, { watch: this.#wake, ...limits }).catch(nullIfMissing),
-    ]);
+    ]).catch((error) => {
+      this.#hasReadFailed = true;
+      throw error;
+    });
+    this.#hasReadFailed = false;
     deadline.check();
     if (node === null || this.#isReplaceable(node.stat)) {
       this.#own = undefined;

@@ -4,7 +4,10 @@ import { type AnyEntry, type Context, cleanUp, defineEntry, type Entry } from ".
 import type { BusyContext } from "../sweep/busy-context.ts";
 import { followTree } from "../sweep/requirements.ts";
 
-function updatePayload({ path, wait, write, dataOf }: BusyContext<unknown>, registration: ServiceRegistration<unknown>) {
+function updatePayload(
+  { path, wait, write, dataOf }: BusyContext<unknown>,
+  registration: ServiceRegistration<unknown>,
+) {
   return write(
     (token) => registration.update({ payload: { token } }, wait),
     (token) => dataOf(`${path}/api/${registration.instance.id}`).includes(token),

@@ -1,5 +1,12 @@
 /** What an entry's busy task can use, and the record of what it has observed. */
-import { AbortError, QuotaExceededError, RequestError, RequestTimeoutError, SessionExpiredError, type ZooKeeper } from "@vivarium/client";
+import {
+  AbortError,
+  QuotaExceededError,
+  RequestError,
+  RequestTimeoutError,
+  SessionExpiredError,
+  type ZooKeeper,
+} from "@vivarium/client";
 import type { TestServer } from "@vivarium/testkit";
 import { pause } from "../../core/abort.ts";
 import { NotHeldError, RecipeError } from "../../index.ts";

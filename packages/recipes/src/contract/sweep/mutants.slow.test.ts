@@ -1,0 +1,89 @@
+/** Shows that the sweep finds bugs that the client and the recipes once had. */
+import assert from "node:assert/strict";
+import { register } from "node:module";
+import { test } from "node:test";
+import type { Edit } from "./mutant-hooks.ts";
+
+interface Mutant {
+  readonly bug: string;
+  readonly edits: readonly Edit[];
+  /** The name of the entry, whose tasks run without the extensions. */
+  readonly entry: string;
+  readonly fault: string;
+  readonly fails: RegExp;
+}
+
+const MUTANTS: readonly Mutant[] = [
+  {
+    bug: "queued writes are sent after an earlier write was lost",
+    edits: [
+      { file: "client/dist/extensions/write-resolver.js", from: "if (lostWrite === undefined)", to: "if (true)" },
+    ],
+    entry: "ZooKeeper",
+    fault: "lost request",
+    fails: /the applied writes are not a prefix/,
+  },
+  {
+    bug: "a cache skips the events that its load already reflects",
+    edits: [
+      { file: "recipes/dist/caches/mirror.js", from: "#timeline.begin()", to: "#timeline.begin(copy.nodes)" },
+      {
+        file: "recipes/dist/caches/timeline.js",
+        from: "begin() {",
+        to: `begin(nodes) {
+          const zxidOf = ({ type, path }) => (type === "deleted" ? nodes.czxid(path) : nodes.mzxid(path));
+          this.#steps = this.#steps.filter((step) => step.zxid > zxidOf(step));`,
+      },
+    ],
+    entry: "TreeCache",
+    fault: "replaced subtree",
+    fails: /isCurrent is true, but the view is/,
+  },
+  {
+    bug: "THROTTLEDOP is not retried",
+    edits: [{ file: "client/dist/retry.js", from: "SessionMovedError, ThrottledOpError]", to: "SessionMovedError]" }],
+    entry: "NodeCache",
+    fault: "throttled",
+    fails: /the cache of self has ended/,
+  },
+  {
+    bug: "QUOTAEXCEEDED is not retried",
+    edits: [{ file: "client/dist/retry.js", from: "[NotReadOnlyError, QuotaExceededError,", to: "[NotReadOnlyError," }],
+    entry: "LeaderLatch",
+    fault: "quota",
+    fails: /the latch of self has ended/,
+  },
+  {
+    bug: "a retry forgets that an earlier attempt may have been applied",
+    edits: [{ file: "client/dist/retry.js", from: "isInDoubt ||= error.mayHaveHappened;", to: "" }],
+    entry: "ZooKeeper",
+    fault: "lost reply, then throttled",
+    fails: /mayHaveHappened is false, but/,
+  },
+  {
+    bug: "the error of a task ends run",
+    edits: [
+      {
+        file: "recipes/dist/core/task-runner.js",
+        from: "reportCallbackError(source, what, error);",
+        to: "throw error;",
+      },
+    ],
+    entry: "LeaderSelector",
+    fault: "lost reply",
+    fails: /run of self has ended/,
+  },
+];
+
+register("./mutant-hooks.js", import.meta.url, { data: MUTANTS.map(({ edits }) => edits) });
+
+for (const [number, mutant] of MUTANTS.entries()) {
+  test(`the sweep fails if ${mutant.bug}`, async () => {
+    const { FAULTS, SWEPT_ENTRIES, sweep }: typeof import("./index.ts") = await import(`./index.js?mutant=${number}`);
+    const entry = SWEPT_ENTRIES.find(({ name }) => name === mutant.entry) ?? assert.fail("there is no such entry");
+    const fault = FAULTS.find(({ name }) => name === mutant.fault) ?? assert.fail("there is no such fault");
+    await assert.rejects(async () => {
+      for (const task of Object.keys(entry.busy)) await sweep({ entry, task, extensions: false }, fault);
+    }, mutant.fails);
+  });
+}
