@@ -3,6 +3,7 @@ import { ADVICE } from "@vivarium/core/base";
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
 import { AbortListeners } from "./abort-listeners.ts";
 import type { CallOptions, ConsistencyOptions } from "./call-options.ts";
+import { bindToCaller, runDetached } from "./caller-context.ts";
 import { type ConnectTarget, formatHost, type Host } from "./connect-string.ts";
 import { type AuthCredential, Credential } from "./credentials.ts";
 import { sessionEventWhere, type WaitOptions, withDeadline } from "./deadline.ts";
@@ -25,12 +26,15 @@ import { formatSessionId, type SessionEvent, type SessionState } from "./session
 import { beginSpan } from "./spans.ts";
 import type { Watcher } from "./watch-registry.ts";
 
+type SessionListener = (event: SessionEvent) => void;
+
 /** The state shared by a client and all its chroot views: the session, its driver and its listeners. */
 export class ClientCore {
   readonly settings: Settings;
   readonly driver: Driver;
   readonly #servers: ServerList;
-  readonly #listeners = new Set<(event: SessionEvent) => void>();
+  /** Each session listener, with its version that runs in the context of the call that added it. */
+  readonly #listeners = new Map<SessionListener, SessionListener>();
   readonly #abortListeners = new AbortListeners((requests, signal) =>
     this.driver.cancel(requests, (request) => aborted(request, signal)),
   );
@@ -40,7 +44,7 @@ export class ClientCore {
   constructor(target: ConnectTarget, settings: Settings) {
     this.settings = settings;
     this.driver = new Driver(settings, (event) => this.#onEvent(event));
-    if (settings.onSessionEvent !== undefined) this.#listeners.add(settings.onSessionEvent);
+    if (settings.onSessionEvent !== undefined) this.onSessionEvent(settings.onSessionEvent);
     for (const { scheme, auth } of settings.auth) {
       // A rejected credential is reported through the `authFailed` session event.
       const credential = new Credential(scheme, auth);
@@ -54,8 +58,10 @@ export class ClientCore {
       use: (hosts) => this.driver.useHosts(hosts),
       failed: (server, error, retryInMs) => this.#onEvent({ type: "connectFailed", server, error, retryInMs }),
     });
-    this.#servers.start();
-    if (settings.trackConfig) this.#trackConfig();
+    runDetached(() => {
+      this.#servers.start();
+      if (settings.trackConfig) this.#trackConfig();
+    });
   }
 
   useServers(hosts: Host[]): void {
@@ -164,8 +170,8 @@ export class ClientCore {
 
   // --- session events
 
-  onSessionEvent(listener: (event: SessionEvent) => void): () => void {
-    this.#listeners.add(listener);
+  onSessionEvent(listener: SessionListener): () => void {
+    this.#listeners.set(listener, bindToCaller(listener));
     return () => this.#listeners.delete(listener);
   }
 
@@ -176,7 +182,7 @@ export class ClientCore {
     this.#log(event);
     this.#servers?.onSessionEvent(event);
     if (this.driver?.machine.isTerminated) this.#servers.stop();
-    for (const listener of [...this.#listeners]) {
+    for (const listener of [...this.#listeners.values()]) {
       try {
         listener(event);
       } catch (error) {

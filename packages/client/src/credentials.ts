@@ -1,6 +1,7 @@
 import { Fifo } from "@vivarium/core/base";
 import type { Writer } from "@vivarium/core/jute";
 import { AuthPacket, ErrorCode, OpCode, SpecialXid } from "@vivarium/core/protocol";
+import { bindToCaller } from "./caller-context.ts";
 import { AuthFailedError } from "./errors.ts";
 import { rejectInCallersStack } from "./request.ts";
 
@@ -18,7 +19,7 @@ export class Credential {
 
   constructor(scheme: string, value: AuthCredential) {
     this.scheme = scheme;
-    this.#source = value;
+    this.#source = bindToCaller(value);
     this.isRenewable = typeof value === "function";
     this.auth = typeof value === "function" ? EMPTY : bytesOf(value);
     this.promise = new Promise((resolve) => {

@@ -1,4 +1,5 @@
 import { channel } from "node:diagnostics_channel";
+import { bindToCaller } from "./caller-context.ts";
 import type { Request } from "./request.ts";
 import type { SessionMachine } from "./session-machine.ts";
 
@@ -45,7 +46,7 @@ export function tracing(): boolean {
 
 export function traceRequest(request: Request, machine: SessionMachine): void {
   const startedMs = performance.now();
-  request.onOutcome = (error) => {
+  request.onOutcome = bindToCaller((error: Error | undefined) => {
     const trace: RequestTrace = {
       op: request.operation.name,
       path: request.path,
@@ -58,5 +59,5 @@ export function traceRequest(request: Request, machine: SessionMachine): void {
       sessionId: machine.session.id,
     };
     requests.publish(trace);
-  };
+  });
 }

@@ -1,6 +1,9 @@
-import type { Clock, Connection, Network, Timer } from "@vivarium/core/runtime";
+import { isIP } from "node:net";
+import type { Clock, Connection, Timer } from "@vivarium/core/runtime";
+import { runDetached } from "./caller-context.ts";
 import type { Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
+import type { Target } from "./host-list.ts";
 import { Login } from "./login.ts";
 import type { Settings } from "./options.ts";
 import { CredentialRenewal } from "./renewal.ts";
@@ -20,11 +23,13 @@ const MAX_RETAINED_OUTPUT_BYTES = 1024 * 1024;
  *
  * Output is flushed once per event-loop turn, after that turn's promise continuations have run. Many calls made in one
  * turn therefore become a single socket write.
+ *
+ * Sockets and timers outlive the call that causes them, so they are created outside its async context.
  */
 export class Driver implements MachineDriver, GuardedSession {
   readonly machine: SessionMachine;
   readonly #clock: Clock;
-  readonly #network: Pick<Network, "connect">;
+  readonly #network: Settings["network"];
   readonly #onEvent: (event: SessionEvent) => void;
   readonly #usesStallGuard: boolean;
   readonly #usesFailureDetector: boolean;
@@ -93,7 +98,7 @@ export class Driver implements MachineDriver, GuardedSession {
 
   addAuth(credential: Credential): void {
     this.machine.addAuth(credential);
-    if (credential.isRenewable) this.#renewal.schedule();
+    if (credential.isRenewable) runDetached(() => this.#renewal.schedule());
     this.#flushSoon();
   }
 
@@ -115,15 +120,27 @@ export class Driver implements MachineDriver, GuardedSession {
 
   // --- called by the session machine
 
-  connect(host: Host): void {
+  connect(host: Target): void {
+    runDetached(() => this.#connect(host));
+  }
+
+  #connect(host: Target): void {
     const attempt = ++this.#attempt;
-    const pendingRenewal = this.#renewal.beforeConnecting();
-    if (pendingRenewal === undefined) return this.#dial(host);
     const ifCurrent = (action: () => void): void => {
       if (attempt === this.#attempt) action();
     };
+    const resolveAndDial = (): void =>
+      this.#lookUp(host, (addresses) =>
+        ifCurrent(() => {
+          if (addresses === undefined) return this.#dial(host);
+          this.#dial(this.machine.resolved(host, addresses, this.nowMs));
+          this.#arm();
+        }),
+      );
+    const pendingRenewal = this.#renewal.beforeConnecting();
+    if (pendingRenewal === undefined) return resolveAndDial();
     pendingRenewal.then(
-      () => ifCurrent(() => this.#dial(host)),
+      () => ifCurrent(resolveAndDial),
       (error: Error) =>
         ifCurrent(() => {
           this.machine.dropped(error, this.nowMs);
@@ -132,8 +149,18 @@ export class Driver implements MachineDriver, GuardedSession {
     );
   }
 
-  #dial(host: Host): void {
-    const connection = this.#network.connect({ host: host.host, port: host.port });
+  /**
+   * Calls `then` with the addresses of a name, or with undefined if there is nothing to look up. It also does so if the
+   * lookup fails: `connect` then reports the error, unless `tls.configure` knows another way to reach the name.
+   */
+  #lookUp({ host, addresses }: Target, then: (addresses: string[] | undefined) => void): void {
+    const network = this.#network;
+    if (network.lookup === undefined || addresses !== undefined || isIP(host) !== 0) then(undefined);
+    else network.lookup(host).then(then, () => then(undefined));
+  }
+
+  #dial(host: Target): void {
+    const connection = this.#network.connect({ ...host });
     this.#connection = connection;
     this.#login = this.#newLogin(host.host);
     connection.onConnect = () => {
@@ -187,7 +214,15 @@ export class Driver implements MachineDriver, GuardedSession {
 
   /** Sends the four-letter word `isro` on a separate connection. The server responds with "rw" or "ro". */
   probe(host: Host, timeoutMs: number): void {
-    const connection = this.#network.connect({ host: host.host, port: host.port });
+    this.#lookUp(host, (addresses) => {
+      if (this.machine.isTerminated) return;
+      const targets = addresses === undefined ? [host] : this.machine.hosts.targetsOf(host, addresses);
+      for (const target of targets) this.#probe(target, timeoutMs);
+    });
+  }
+
+  #probe(host: Target, timeoutMs: number): void {
+    const connection = this.#network.connect({ ...host });
     const timer = this.#clock.setTimer(timeoutMs, () => connection.destroy(), { background: true });
     let response = "";
     connection.onConnect = () => connection.write(Buffer.from("isro"));
@@ -206,7 +241,7 @@ export class Driver implements MachineDriver, GuardedSession {
   event(event: SessionEvent): void {
     if (this.machine.isTerminated) unguard(this);
     else if (this.#usesStallGuard) guard(this);
-    this.#onEvent(event);
+    runDetached(() => this.#onEvent(event));
   }
 
   // --- process pauses
@@ -238,7 +273,7 @@ export class Driver implements MachineDriver, GuardedSession {
     this.#timer = undefined;
     this.#timerAtMs = atMs;
     if (atMs === Number.POSITIVE_INFINITY) return;
-    this.#timer = this.#clock.setTimer(Math.max(0, atMs - this.nowMs), this.#tick);
+    this.#timer = runDetached(() => this.#clock.setTimer(Math.max(0, atMs - this.nowMs), this.#tick));
   }
 
   readonly #tick = (): void => {

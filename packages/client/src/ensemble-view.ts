@@ -3,9 +3,8 @@
  * Ensemble status. The membership comes from /zookeeper/config, which requires a quorum. Each server's state comes from
  * the four-letter word `srvr`, which also works without a quorum.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
-import type { TlsOptions } from "@vivarium/core/runtime";
+import { NodeClock, type TlsOptions } from "@vivarium/core/runtime";
 import { formatHost, parseConnectString } from "./connect-string.ts";
 import type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 import { AbortError, AuthFailedError, NoAuthError, SessionClosedRequireSaslAuthError } from "./errors.ts";
@@ -73,7 +72,7 @@ export interface EnsembleViewOptions {
 }
 
 type QueryTarget = Pick<ServerView, "id" | "role" | "client"> & { readonly isTls: boolean };
-/** `writtenAtMs` is when, by `performance.now()`, a write was committed that tests the servers' disks. */
+/** `writtenAtMs` is when, by `clock.monotonicMs()`, a write was committed that tests the servers' disks. */
 type QueryOptions = EnsembleViewOptions & { readonly writtenAtMs?: number | undefined };
 type QueryResult = Pick<ServerView, "state" | "version" | "zxid" | "responseTimeMs" | "problem">;
 
@@ -87,6 +86,9 @@ const OPTION_TYPES: OptionTypes<EnsembleViewOptions> = {
 const VIEW_ENSEMBLE = signature('await viewEnsemble(zk, { hosts: "zk1:2181,zk2:2181" })', 2, OPTION_TYPES);
 const VIEW_MEMBERS = signature('await viewMembers(await zk.members(), { hosts: "zk1:2181" })', 2, OPTION_TYPES);
 const CLIENT = objectWith(["getConfig"], "a ZooKeeper client");
+
+const clock = new NodeClock();
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
 
 const DEFAULT_TIMEOUT_MS = 5000;
 /** The line that a Vivarium server adds to `srvr` while its disk is stalled. */
@@ -126,7 +128,7 @@ export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions):
     client: formatHost(host),
     isTls: true,
   }));
-  const writtenAtMs = isConnecting ? performance.now() : undefined;
+  const writtenAtMs = isConnecting ? clock.monotonicMs() : undefined;
   const targets = members.length > 0 ? await targetsOf(members, options) : seedTargets;
   const servers = await viewAll(targets, { ...options, writtenAtMs });
   if (!(config instanceof Error)) return { config, servers, problems: problemsOf(servers) };
@@ -163,7 +165,7 @@ async function targetsOf(members: readonly EnsembleMember[], options: EnsembleVi
 
 async function viewAll(targets: readonly QueryTarget[], options: QueryOptions): Promise<ServerView[]> {
   if (options.writtenAtMs !== undefined)
-    await sleep(Math.max(0, options.writtenAtMs + DISK_SLOW_AFTER_MS - performance.now()));
+    await sleep(Math.max(0, options.writtenAtMs + DISK_SLOW_AFTER_MS - clock.monotonicMs()));
   const results = await Promise.all(targets.map((server) => queryServer(server, options)));
   const leaderZxid = results.find(({ state }) => state === "leader")?.zxid ?? null;
   const nowMs = Date.now();
@@ -194,14 +196,14 @@ async function queryServer(target: QueryTarget, options: QueryOptions): Promise<
   if (client === null) {
     return { ...unreachable, state: "unknown", problem: "its configuration entry has no client port" };
   }
-  const startedMs = performance.now();
+  const startedMs = clock.monotonicMs();
   try {
     const response = await fourLetterWord(client, "srvr", { timeoutMs, signal, tls: isTls ? tls : undefined });
     if (writtenAtMs !== undefined && startedMs < writtenAtMs + DISK_STALLED_AFTER_MS && DISK_SLOW.test(response)) {
       await sleep(DISK_POLL_MS);
       return await queryServer(target, options);
     }
-    const responseTimeMs = Math.round(performance.now() - startedMs);
+    const responseTimeMs = Math.round(clock.monotonicMs() - startedMs);
     const version = /^Zookeeper version: ([^,\s]+)/.exec(response)?.[1] ?? null;
     const mode = /^Mode: (.+)$/m.exec(response)?.[1];
     const zxid = /^Zxid: 0x([0-9a-f]+)$/m.exec(response)?.[1];

@@ -46,7 +46,8 @@ export class RequestError extends ZooKeeperError {
     this.op = context.op;
     this.mayHaveHappened = context.mayHaveHappened ?? false;
     if (context.index !== undefined) this.index = context.index;
-    this.message = messageOf(code, context);
+    // A ClosedError has the code of an expired session, because the protocol has none for a closed client.
+    this.message = messageOf(this instanceof ClosedError ? "CLOSED" : errorName(code), context);
     if (context.cause !== undefined) this.cause = context.cause;
     // Capture the stack again, because its first line holds the name and message at the time of capture.
     Error.captureStackTrace(this, new.target);
@@ -65,11 +66,11 @@ export function markMayHaveHappened(error: RequestError): RequestError {
     : Object.assign(error, { mayHaveHappened: true, message: error.message + UNCERTAIN_SUFFIX });
 }
 
-function messageOf(code: number, context: ErrorContext): string {
+function messageOf(label: string, context: ErrorContext): string {
   const where = context.path === undefined ? context.op : `${context.op} ${context.path}`;
   const detail = context.detail === undefined ? "" : `: ${context.detail}`;
   const suffix = context.mayHaveHappened === true ? UNCERTAIN_SUFFIX : "";
-  return `${errorName(code)} in ${where}${detail}${suffix}`;
+  return `${label} in ${where}${detail}${suffix}`;
 }
 
 /** SYSTEMERROR: an internal server error. See the server's log. */
@@ -80,7 +81,7 @@ export class RuntimeInconsistencyError extends RequestError {}
 export class DataInconsistencyError extends RequestError {}
 /**
  * CONNECTIONLOSS: the connection was lost before the response arrived. For a write, `mayHaveHappened` is false if a
- * server has reported that it was not applied.
+ * server has reported that it was not applied, or if it was not sent because an earlier write failed with this error.
  */
 export class ConnectionLossError extends RequestError {}
 /** MARSHALLINGERROR: the request or its response could not be decoded. */

@@ -482,6 +482,6 @@ export class Exchange {
     const { operation, path } = request;
     const kind = missing ? "exist" : operation.watchesChildren === true ? "child" : "data";
     if (operation.code === OpCode.addWatch) this.#restorer.added(request.watcher as PersistentWatcher);
-    else this.watches.addOneShot(kind, path, request.watcher as Watcher);
+    else this.watches.addOneShot(kind, path, request.watcher as Watcher, request.watcherContext);
   }
 }

@@ -3,8 +3,20 @@ import { formatHost, type Host } from "./connect-string.ts";
 
 const PROBABILITY_STEPS = 0x1_0000_0000;
 
+/** The server for one connection attempt. */
+export interface Target extends Host {
+  /**
+   * Set once the name has been resolved: the address to try, and then one of the other IP family if there is one. With
+   * that fallback, a name such as `localhost` connects at once even if only one family is reachable.
+   */
+  readonly addresses?: readonly string[];
+}
+
 /**
- * The servers to try, shuffled per client to balance the load. A round is one attempt at each server.
+ * The servers to try, shuffled per client to balance the load. A round is one attempt at each address of each server.
+ *
+ * A name is resolved when its turn comes, in every round. Its other addresses are tried at the end of the round, because
+ * they may all belong to one server that hangs.
  *
  * When the list changes, only as many clients move as are needed to keep the load even.
  *
@@ -14,7 +26,14 @@ export class HostList {
   readonly #random: Random;
   #hosts: Host[] = [];
   #next = 0;
-  #current: Host | undefined;
+  #current: Target | undefined;
+  /** The untried addresses of the names that were resolved in this round. */
+  #otherAddresses: Target[] = [];
+  /** Whether the current server's name has several addresses. */
+  #hasSeveralAddresses = false;
+  /** The address of the last connection. The client left it for a reason, so it is tried late. */
+  #lastAddress: string | undefined;
+  #preferredAddress: string | undefined;
   /** Attempts since the round began. */
   #tried = 0;
 
@@ -37,7 +56,7 @@ export class HostList {
 
   /** The number of servers not yet tried in this round. */
   get untried(): number {
-    return Math.max(0, this.#hosts.length - this.#tried);
+    return Math.max(0, this.#hosts.length - this.#tried) + this.#otherAddresses.length;
   }
 
   /** True when every server has been tried in this round. */
@@ -45,30 +64,74 @@ export class HostList {
     return this.untried === 0;
   }
 
-  next(): Host | undefined {
+  next(): Target | undefined {
     if (this.#hosts.length === 0) return undefined;
     if (this.isRoundComplete) this.#tried = 0;
+    if (this.#tried >= this.#hosts.length) {
+      this.#current = this.#otherAddresses.shift();
+      this.#hasSeveralAddresses = true;
+      return this.#current;
+    }
     this.#tried++;
+    this.#hasSeveralAddresses = false;
     const host = this.#hosts[this.#next % this.#hosts.length];
     this.#next = (this.#next + 1) % this.#hosts.length;
     this.#current = host;
     return host;
   }
 
-  /** Returns a random server other than the current one, or undefined if there is none. */
+  /** Takes the addresses of the name that `next` has returned. Returns the one to try now, and keeps the others. */
+  expand(host: Host, addresses: readonly string[]): Target {
+    const [first = host, ...others] = this.targetsOf(host, addresses);
+    this.#current = first;
+    this.#hasSeveralAddresses = others.length > 0;
+    this.#preferredAddress = undefined;
+    // The list may have been replaced during the lookup.
+    if (this.#indexOf(host) !== -1) this.#otherAddresses.push(...others);
+    return first;
+  }
+
+  /**
+   * Orders the addresses of a name at random. The resolver's first IP family stays first, so that the client's own
+   * address, which `ip` ACLs check, does not vary.
+   */
+  targetsOf(host: Host, addresses: readonly string[]): Target[] {
+    const rank = (address: string): number => {
+      if (address === this.#preferredAddress) return -1;
+      return (isSameFamily(address, addresses[0] ?? "") ? 0 : 2) + (address === this.#lastAddress ? 1 : 0);
+    };
+    const ordered = this.#shuffle([...new Set(addresses)]).sort((a, b) => rank(a) - rank(b));
+    return ordered.map((address) => {
+      const fallback = ordered.find((other) => !isSameFamily(address, other));
+      return { ...host, addresses: fallback === undefined ? [address] : [address, fallback] };
+    });
+  }
+
+  /** Returns a random entry that can lead to another server than the current one, or undefined if there is none. */
   candidate(): Host | undefined {
-    const others = this.#hosts.filter((host) => host !== this.#current);
+    const isName = this.#current?.addresses !== undefined;
+    // A name with one address may have more by now, but other entries are more promising.
+    const includesCurrent = this.#hasSeveralAddresses || (isName && this.#hosts.length === 1);
+    const skipped = includesCurrent || this.#current === undefined ? -1 : this.#indexOf(this.#current);
+    const others = this.#hosts.filter((_, index) => index !== skipped);
     return others.length === 0 ? undefined : others[this.#random.int(others.length)];
   }
 
   /** Makes this server the target of the next attempt. */
-  prefer(host: Host): void {
-    const at = this.#hosts.indexOf(host);
+  prefer(target: Target): void {
+    const at = this.#indexOf(target);
     if (at !== -1) this.#next = at;
+    this.#preferredAddress = target.addresses?.[0];
+  }
+
+  #indexOf({ host, port }: Host): number {
+    return this.#hosts.findIndex((entry) => entry.host === host && entry.port === port);
   }
 
   connected(): void {
     this.#tried = 0;
+    this.#otherAddresses = [];
+    this.#lastAddress = this.#current?.addresses?.[0];
   }
 
   /** Replaces the list. Returns true if a client connected to `current` should move to another server. */
@@ -82,6 +145,7 @@ export class HostList {
     this.#hosts = shuffled;
     this.#next = 0;
     this.#tried = 0;
+    this.#otherAddresses = [];
     if (current === undefined || oldAddresses.size === 0) return false;
     if (isCurrentKept) {
       // The list grew. Move to a new server with the probability that equalizes the load.
@@ -106,14 +170,18 @@ export class HostList {
     return this.#random.int(PROBABILITY_STEPS) < probability * PROBABILITY_STEPS;
   }
 
-  #shuffle(hosts: readonly Host[]): Host[] {
-    const shuffled = [...hosts];
+  #shuffle<T>(items: readonly T[]): T[] {
+    const shuffled = [...items];
     for (let i = shuffled.length - 1; i > 0; i--) {
       const j = this.#random.int(i + 1);
-      const host = shuffled[i] as Host;
-      shuffled[i] = shuffled[j] as Host;
-      shuffled[j] = host;
+      const item = shuffled[i] as T;
+      shuffled[i] = shuffled[j] as T;
+      shuffled[j] = item;
     }
     return shuffled;
   }
+}
+
+function isSameFamily(a: string, b: string): boolean {
+  return a.includes(":") === b.includes(":");
 }

@@ -1,6 +1,7 @@
 /** Helpers shared with the other Vivarium packages. They are not public API and may change in any release. */
 export { ADVICE, errorMessage } from "@vivarium/core/base";
 export { pathProblem } from "@vivarium/core/protocol";
+export { bindToCaller, CallerContext, runDetached } from "./caller-context.ts";
 export {
   checkWaitOptions,
   Deadline,

@@ -2,6 +2,7 @@
 import { Console } from "node:console";
 import process from "node:process";
 import { errorMessage } from "@vivarium/core/base";
+import { runDetached } from "./caller-context.ts";
 import { formatSessionId } from "./session-event.ts";
 
 /**
@@ -61,7 +62,9 @@ export function adaptLogger(logger: ClientLogger): ClientLogger {
         process.emitWarning(warning, { type: "VivariumWarning", code: "VIVARIUM_LOGGER_FAILED" });
       };
       try {
-        const result: unknown = Reflect.apply(logger[level], logger, convention(message, portableFields(fields)));
+        const args = convention(message, portableFields(fields));
+        // A logger that adds the current request's ID must not attribute the client's events to that request.
+        const result: unknown = runDetached(() => Reflect.apply(logger[level], logger, args));
         if (result instanceof Promise) result.catch(onFailure);
       } catch (error) {
         onFailure(error);

@@ -141,8 +141,11 @@ export interface ClientOptions {
   stallGuard?: boolean;
   /** The clock and timers, replaceable for tests. Default: the system clock. */
   clock?: Clock;
-  /** The transport, replaceable for tests. Default: TCP, or TLS if `tls` is set. */
-  network?: Pick<Network, "connect">;
+  /**
+   * The transport, replaceable for tests. Default: TCP, or TLS if `tls` is set. If it has no `lookup`, each host name
+   * counts as one server.
+   */
+  network?: Pick<Network, "connect" | "lookup">;
   /** The source of randomness, replaceable for deterministic tests. */
   random?: Random;
   /** Resolves the SRV record of a `dns-srv://` connect string. Default: `node:dns`. */

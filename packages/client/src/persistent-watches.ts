@@ -1,6 +1,7 @@
 /** Adds persistent watches and removes all kinds of watches, both locally and on the server. */
 import { ErrorCode, WatcherType } from "@vivarium/core/protocol";
 import type { AddWatchOptions } from "./call-options.ts";
+import { bindToCaller } from "./caller-context.ts";
 import type { ClientCore } from "./client-core.ts";
 import { sessionEventWhere, type WaitOptions, withDeadline } from "./deadline.ts";
 import { AbortError, BadArgumentsError, MarshallingError, RequestTimeoutError, requestError } from "./errors.ts";
@@ -23,7 +24,7 @@ export async function setWatch(core: ClientCore, request: Request, options: AddW
     chrootLength: request.chrootLength,
     recursive,
     since,
-    listener,
+    listener: bindToCaller(listener),
     maxQueuedEvents: core.settings.maxQueuedEvents,
     remove: (removed, limits) => removeWatch(core, removed, limits),
     onEnd: () => {

@@ -133,6 +133,19 @@ export interface ConnectionLoss {
   readonly cause: Error;
 }
 
+/** Creates the error for a queued write that is not sent because the earlier write `lost` has failed. */
+export function earlierWriteLost(request: Request, lost: Request, { server, cause }: ConnectionLoss): ErrorSource {
+  // The path of the earlier write is omitted, because it may belong to another user of a shared client.
+  const detail = `not sent, because an earlier ${lost.operation.name} failed when the connection to ${server} was lost: ${cause.message}`;
+  return () =>
+    new ConnectionLossError(ErrorCode.CONNECTIONLOSS, {
+      op: request.operation.name,
+      path: request.callerPath,
+      detail,
+      cause,
+    });
+}
+
 /** Creates the error for a request that was in flight when its connection was lost. */
 export function connectionLost(
   request: Request,

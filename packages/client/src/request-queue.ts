@@ -187,9 +187,9 @@ export class RequestQueue {
     return this.#inFlight.drain();
   }
 
-  /** Fails the waiting writes that must not be carried over to the next connection. */
-  failWaitingSentOnce(error: (request: Request) => ErrorSource): void {
-    for (const request of this.#waiting.toArray()) if (request.isSentOnce) request.fail(error(request));
+  /** Fails the waiting requests for which `matches` is true. */
+  failWaiting(matches: (request: Request) => boolean, error: (request: Request) => ErrorSource): void {
+    for (const request of this.#waiting.toArray()) if (matches(request)) request.fail(error(request));
     this.dropSettled();
   }
 

@@ -1,4 +1,5 @@
 import type { Reader, Writer } from "@vivarium/core/jute";
+import type { CallerContext } from "./caller-context.ts";
 
 /** Node data: bytes, a string (sent as UTF-8), or null. Null (no data) is distinct from empty data. */
 export type Data = Uint8Array | string | null;
@@ -48,6 +49,8 @@ export class Request {
   detail: unknown = undefined;
   /** The watcher to register once the server confirms the watch. */
   watcher: unknown = undefined;
+  /** The async context in which a one-shot watcher is called. */
+  watcherContext: CallerContext | undefined = undefined;
   /** The W3C Trace Context `traceparent` of the request's span, if it is sampled. */
   traceParent: string | undefined = undefined;
   /** Whether a sync precedes the request each time that it is sent. */
@@ -144,5 +147,6 @@ export function rejectInCallersStack(resolve: (value: unknown) => void, source: 
       throw source();
     }),
   );
-  queueMicrotask(trigger as () => void);
+  // Fake timers replace `queueMicrotask`, but not promises.
+  void Promise.resolve().then(trigger);
 }

@@ -7,6 +7,7 @@ import {
   BadArgumentsError,
   ClosedError,
   ConnectionLossError,
+  CreateMode,
   MarshallingError,
   NoNodeError,
   QueueFullError,
@@ -286,4 +287,24 @@ test("a rejected credential terminates the client", async () => {
   await run(1);
   await rejection;
   assert.deepEqual([zk.state, eventTypes().at(-1)], ["authFailed", "authFailed"]);
+});
+
+test("a sequential create of / under a chroot creates a child of the chroot", async () => {
+  const { zk, server, run } = await startHarness({ connectString: "10.0.0.1:2181/app" });
+  const options = { mode: CreateMode.PERSISTENT_SEQUENTIAL };
+  server.responds = false;
+  for (const more of [{}, { makeParents: true }, { protected: true }]) void zk.create("/", "", { ...options, ...more });
+  void zk.multi().create("/", "", options).commit();
+  await run(1);
+  const paths = server.received.map(({ body }) => /\/app(\/(_c_)?)?/.exec(Buffer.from(body).toString("latin1"))?.[0]);
+  assert.deepEqual(paths, ["/app/", "/app/", "/app/_c_", "/app/"]);
+});
+
+test("the error of a closed client does not claim that the session has expired", async () => {
+  const { zk, run } = await startHarness();
+  await Promise.all([zk.close(), run(1)]);
+  await assert.rejects(zk.exists("/a"), ({ name, message, stack }: Error) => {
+    assert.deepEqual([name, message], ["ClosedError", "CLOSED in exists /a: the client was closed"]);
+    return stack?.includes("SESSIONEXPIRED") === false;
+  });
 });

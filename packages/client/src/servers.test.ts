@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Stat } from "@vivarium/core/protocol";
-import { type MemoryNetwork, SeededRandom } from "@vivarium/core/runtime";
-import { ZooKeeper } from "./index.ts";
+import { type ConnectOptions, MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
+import { type ClientOptions, ZooKeeper } from "./index.ts";
 import { startHarness } from "./testing/harness.ts";
 import { ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
@@ -58,7 +58,7 @@ test("dns-srv: reports a failed lookup and retries it", async () => {
   assert.equal(harness.zk.state, "connected");
 });
 
-test("each attempt connects by host name, so that DNS is resolved again", async () => {
+test("on a network without lookup, each attempt connects by host name", async () => {
   const lookups: string[] = [];
   const harness = await startHarness();
   const host = harness.network.host("10.0.1.2");
@@ -76,6 +76,101 @@ test("each attempt connects by host name, so that DNS is resolved again", async 
   await Promise.all([zk.close(), harness.run(1)]);
   assert.ok(lookups.length >= 4, lookups.join());
   assert.deepEqual([...new Set(lookups)].sort(), ["::1 2182", "zk.example.org 2181"]);
+});
+
+const ADDRESSES = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
+
+/** Starts a server at each of `ADDRESSES`. The name "zk" has all of them at first, and "slow" is never resolved. */
+async function startNamedServers() {
+  const clock = new VirtualClock();
+  const network = new MemoryNetwork({ clock });
+  const servers = await Promise.all(ADDRESSES.map((address) => ScriptedServer.start({ network, address })));
+  const records = new Map([["zk", ADDRESSES]]);
+  const attempts: ConnectOptions[] = [];
+  const lookup = async (name: string): Promise<string[]> => {
+    if (name === "slow") await new Promise(() => undefined);
+    return records.get(name) ?? Promise.reject(new Error("ENOTFOUND"));
+  };
+  const connect = (target: ConnectOptions) => {
+    attempts.push(target);
+    const [host = target.host] = target.addresses ?? records.get(target.host) ?? [];
+    return network.host("10.0.1.1").connect({ host, port: target.port });
+  };
+  const open = (hosts: string, seed: number, options: ClientOptions = {}): ZooKeeper =>
+    new ZooKeeper(hosts, {
+      sessionTimeoutMs: 6000,
+      renewSession: false,
+      clock,
+      network: { connect, lookup },
+      random: new SeededRandom(seed),
+      ...options,
+    });
+  return { clock, servers, records, attempts, open };
+}
+
+function hang(server: ScriptedServer | undefined): void {
+  Object.assign(server ?? {}, { handshake: "hangs", responds: false, respondsToPings: false });
+}
+
+test("clients spread over the addresses of one name, and keep their sessions when a server hangs", async () => {
+  const { clock, servers, attempts, open } = await startNamedServers();
+  const clients = Array.from({ length: 20 }, (_, seed) => open("zk", seed));
+  await clock.run(10);
+  assert.ok(servers.every(({ connects }) => connects.length > 0));
+  const connectsBefore = servers[0]?.connects.length;
+  hang(servers[0]);
+  await clock.run(20_000);
+  assert.deepEqual(new Set(clients.map(({ state }) => state)), new Set(["connected"]));
+  assert.equal(servers[0]?.connects.length, connectsBefore, "the server that has failed is tried last");
+  assert.deepEqual(new Set(attempts.map(({ host }) => host)), new Set(["zk"]), "TLS needs the name");
+});
+
+for (const [hosts, what] of [
+  ["zk", "two addresses of its name hang"],
+  ["missing,zk", "another name does not exist"],
+  ["slow,zk", "the lookup of another name hangs"],
+] as const) {
+  test(`a client connects in its first round although ${what}`, async () => {
+    const { clock, servers, open } = await startNamedServers();
+    for (const server of servers.slice(0, 2)) hang(server);
+    const delays: number[] = [];
+    const onSessionEvent: ClientOptions["onSessionEvent"] = (event) =>
+      event.type === "connectFailed" && delays.push(event.retryInMs);
+    const clients = Array.from({ length: 10 }, (_, seed) => open(hosts, seed, { onSessionEvent }));
+    await clock.run(6100);
+    assert.deepEqual(
+      [new Set(clients.map(({ state }) => state)), new Set(delays)],
+      [new Set(["connected"]), new Set([0])],
+    );
+  });
+}
+
+test("a name is resolved again in each round", async () => {
+  const { clock, records, open } = await startNamedServers();
+  records.set("zk", ["10.0.0.8", "10.0.0.9"]);
+  const zk = open("zk", 1);
+  await clock.run(50);
+  records.set("zk", ["10.0.0.9", "10.0.0.3"]);
+  await clock.run(1000);
+  assert.deepEqual([zk.state, zk.server], ["connected", "zk:2181"]);
+});
+
+test("an attempt prefers the first address family of a name, and can fall back to the other at once", async () => {
+  const { clock, records, attempts, open } = await startNamedServers();
+  records.set("localhost", ["10.0.0.1", "::1"]);
+  for (let seed = 0; seed < 10; seed++) open("localhost", seed);
+  await clock.run(10);
+  assert.deepEqual(new Set(attempts.map(({ addresses }) => addresses?.join())), new Set(["10.0.0.1,::1"]));
+});
+
+test("a read-only session moves to another address of its name that has a quorum", async () => {
+  const { clock, servers, open } = await startNamedServers();
+  for (const server of servers) Object.assign(server, { readOnly: true, isro: "ro" });
+  const zk = open("zk", 1, { readOnly: true });
+  await clock.run(10);
+  Object.assign(servers.findLast(({ connects }) => connects.length === 0) ?? {}, { readOnly: false, isro: "rw" });
+  await clock.run(30_000);
+  assert.deepEqual([zk.state, zk.counters.connects], ["connected", 2]);
 });
 
 test("a read-only session looks for a server with a quorum and moves there", async () => {

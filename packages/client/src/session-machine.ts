@@ -9,7 +9,7 @@ import { formatHost, type Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
 import { AuthFailedError, ClosedError, type ErrorContext, SessionExpiredError } from "./errors.ts";
 import { Exchange, type ExchangeOptions, type ExchangeOwner, type Handshake } from "./exchange.ts";
-import { HostList } from "./host-list.ts";
+import { HostList, type Target } from "./host-list.ts";
 import { operations } from "./operations.ts";
 import { Request } from "./request.ts";
 import { connectionLost } from "./request-failures.ts";
@@ -38,8 +38,8 @@ export interface MachineOptions extends ExchangeOptions {
 
 /** The actions that the machine requests from its driver. */
 export interface MachineDriver {
-  /** Opens a connection. The driver then calls `opened` or `dropped`. */
-  connect(host: Host, timeoutMs: number): void;
+  /** Opens a connection. The driver calls `resolved` if it looks up a name, and then `opened` or `dropped`. */
+  connect(host: Target, timeoutMs: number): void;
   /** Closes the connection. The driver must deliver no more events from it, but may flush `output` first. */
   disconnect(): void;
   /**
@@ -200,6 +200,18 @@ export class SessionMachine implements ExchangeOwner {
     if (shouldMove && this.#phase === "open") this.#drop(new Error("the list of servers changed"), nowMs);
   }
 
+  /** Called with the addresses of the name that is being tried. Returns the target to connect to. */
+  resolved(host: Host, addresses: readonly string[], nowMs: number): Target {
+    const target = this.hosts.expand(host, addresses);
+    // The remaining session time must also suffice for the name's other addresses.
+    const timeoutMs = this.#nextAttemptTimeoutMs(nowMs);
+    if (nowMs + timeoutMs < this.#phaseEndsMs) {
+      this.#attemptTimeoutMs = timeoutMs;
+      this.#phaseEndsMs = nowMs + timeoutMs;
+    }
+    return target;
+  }
+
   /** Called when the transport has connected. */
   opened(nowMs: number): void {
     if (this.#phase !== "connecting") return;
@@ -278,7 +290,7 @@ export class SessionMachine implements ExchangeOwner {
   }
 
   /** Called when a probe found a server with a quorum. A read-only session moves to it. */
-  foundReadWrite(host: Host, nowMs: number): void {
+  foundReadWrite(host: Target, nowMs: number): void {
     if (this.#phase !== "open" || !this.#readOnly) return;
     this.hosts.prefer(host);
     this.#drop(new Error(`${formatHost(host)} has a quorum, and this server has none`), nowMs);
@@ -298,7 +310,7 @@ export class SessionMachine implements ExchangeOwner {
   // --- inputs from the client
 
   submit(request: Request, nowMs: number): void {
-    this.#checkClock(nowMs);
+    this.checkExpiry(nowMs);
     request.submittedAtMs = nowMs;
     if (this.rejectsCalls) request.fail(() => this.terminatedError(contextOf(request)));
     else this.#exchange.submit(request, this.#phase === "open", nowMs);
@@ -359,13 +371,17 @@ export class SessionMachine implements ExchangeOwner {
       this.#phaseEndsMs = NEVER;
       return;
     }
-    const { hostTimeoutMs } = this.#options;
-    const shareMs = this.#isResumable ? this.#clock.attemptTimeoutMs(nowMs, this.hosts.untried + 1) : hostTimeoutMs;
-    this.#attemptTimeoutMs = Math.min(hostTimeoutMs, Math.round(shareMs));
+    this.#attemptTimeoutMs = this.#nextAttemptTimeoutMs(nowMs);
     this.#phase = "connecting";
     this.#phaseEndsMs = nowMs + this.#attemptTimeoutMs;
     this.#exchange.counters.connectAttempts++;
     this.#driver.connect(host, this.#attemptTimeoutMs);
+  }
+
+  #nextAttemptTimeoutMs(nowMs: number): number {
+    const { hostTimeoutMs } = this.#options;
+    const shareMs = this.#isResumable ? this.#clock.attemptTimeoutMs(nowMs, this.hosts.untried + 1) : hostTimeoutMs;
+    return Math.min(hostTimeoutMs, Math.round(shareMs));
   }
 
   #handleConnectResponse(response: Handshake, nowMs: number): void {
@@ -432,7 +448,10 @@ export class SessionMachine implements ExchangeOwner {
     this.#exchange.onConnectionLost(this.server, error, nowMs);
     if (phase === "open") {
       const loss = { server: this.server, cause: error };
-      this.#exchange.queue.failWaitingSentOnce((request) => connectionLost(request, loss));
+      this.#exchange.queue.failWaiting(
+        ({ isSentOnce }) => isSentOnce,
+        (request) => connectionLost(request, loss),
+      );
     }
     if (this.#closing) {
       this.#exchange.resolver.giveUp();
@@ -496,9 +515,15 @@ export class SessionMachine implements ExchangeOwner {
     this.#driver.event({ type: "stalled", lateMs });
   }
 
-  /** Updates the state from the clock. Call it before reading the state and after a process pause. */
+  /**
+   * Updates the state from the clock. Call it before reading the state and after a process pause.
+   *
+   * While calls are pending, it leaves giving up the session to the next `tick`. Otherwise the first writes of one turn
+   * could fail with the session, and the rest be applied in the next session.
+   */
   checkExpiry(nowMs: number): void {
-    this.#checkClock(nowMs);
+    const { queue } = this.#exchange;
+    this.#checkClock(nowMs, queue.waiting === 0 && queue.interrupted.length === 0);
   }
 
   /** When `checkExpiry` will next change the state, or Infinity for never. */
@@ -515,14 +540,14 @@ export class SessionMachine implements ExchangeOwner {
    * Checks whether the session may have expired. The methods that handle network events, timers and calls run this
    * check first.
    */
-  #checkClock(nowMs: number): void {
+  #checkClock(nowMs: number, mayGiveUp = true): void {
     if (nowMs < this.#clock.safeUntilMs || !this.#hasSession) return;
     if (this.#state !== "maybeExpired") {
       this.#state = "maybeExpired";
       const lateMs = nowMs - this.#clock.safeUntilMs;
       this.#driver.event({ type: "maybeExpired", sessionId: this.#sessionId, lateMs });
     }
-    if (nowMs >= this.#clock.giveUpAtMs && !this.#isServerConnected) this.#handleExpiry("client", nowMs);
+    if (mayGiveUp && nowMs >= this.#clock.giveUpAtMs && !this.#isServerConnected) this.#handleExpiry("client", nowMs);
   }
 
   acknowledged(sentMs: number): void {

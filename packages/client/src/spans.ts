@@ -1,6 +1,7 @@
 /** Creates a span for each call with the application's tracer, without depending on OpenTelemetry. */
 import type { Writer } from "@vivarium/core/jute";
 import { TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
+import { bindToCaller } from "./caller-context.ts";
 import type { Request } from "./request.ts";
 
 /**
@@ -29,11 +30,11 @@ export function beginSpan(request: Request, tracer: ClientTracer): void {
   const span = tracer.startSpan(operation.name, { kind: CLIENT, attributes });
   const { traceId, spanId, traceFlags } = span.spanContext();
   if (traceFlags & SAMPLED) request.traceParent = `00-${traceId}-${spanId}-01`;
-  request.onOutcome = (error) => {
+  request.onOutcome = bindToCaller((error: Error | undefined) => {
     onOutcome?.(error);
     if (error !== undefined) span.setStatus({ code: ERROR, message: error.message });
     span.end();
-  };
+  });
 }
 
 /** Writes the trace context packet that precedes the request with this xid. */

@@ -6,6 +6,7 @@
  * callback. That adds 0.2 to 0.4 µs to each `await` in the process, so it requires `stallGuard: true`.
  */
 import { createHook } from "node:async_hooks";
+import { performance } from "node:perf_hooks";
 
 export interface GuardedSession {
   /**

@@ -96,3 +96,18 @@ test("deletes the entire subtree despite concurrent creates and deletes", async 
     `${singleDeletes} single deletes; expected only those from rejected batches`,
   );
 });
+
+test("deleteSubtree does not continue after its queued batch has failed with an earlier write", async () => {
+  const { zk, server, run } = await startHarness({ maxInFlight: 1, extensions: false });
+  const nodes = new Set(["/a", ...leaves.slice(0, 100)]);
+  servePaths(server, nodes, () => undefined);
+  const deleting = zk.deleteSubtree("/a");
+  // This write is sent after the listing, so the batch of deletes waits behind it.
+  const writing = zk.exists("/").then(() => zk.setData("/backup", ""));
+  server.on("setData", () => undefined);
+  const failures = [deleting, writing].map((call) => assert.rejects(call, { name: "ConnectionLossError" }));
+  await run(1);
+  server.last.close();
+  await Promise.all([...failures, run(1000)]);
+  assert.equal(nodes.size, 101);
+});

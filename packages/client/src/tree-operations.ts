@@ -4,11 +4,13 @@ import type { CallOptions, ConsistencyOptions } from "./call-options.ts";
 import { childPath } from "./child-path.ts";
 import {
   BadArgumentsError,
+  ConnectionLossError,
   NoAuthError,
   NodeExistsError,
   NoNodeError,
   NotEmptyError,
   RequestError,
+  SessionExpiredError,
   UnimplementedError,
 } from "./errors.ts";
 import type { ChildListing } from "./extensions/list-children.ts";
@@ -307,7 +309,9 @@ async function deleteBatch(
     await zk.deleteAtomically(paths, limits());
     return true;
   } catch (error) {
-    if (error instanceof RequestError && !error.mayHaveHappened) return false;
+    // The batch may have failed because an earlier write was lost. No delete may then be applied without that write.
+    const isLost = error instanceof ConnectionLossError || error instanceof SessionExpiredError;
+    if (error instanceof RequestError && !error.mayHaveHappened && !isLost) return false;
     throw error;
   }
 }

@@ -1,4 +1,5 @@
 import { AddWatchMode, type Stat, WatcherType } from "@vivarium/core/protocol";
+import type { CallerContext } from "./caller-context.ts";
 import type { GapEvent, NodeEvent } from "./watch-event.ts";
 import type { WatchPosition } from "./watch-position.ts";
 
@@ -27,7 +28,9 @@ export interface PersistentWatcher extends Watcher {
   setExistence(exists: boolean): void;
 }
 
-type Table<W> = Map<string, Set<W>>;
+/** Watchers, each with the async context of the read that set it. One listener may be passed to the reads of many callers. */
+type Watchers<W> = Map<W, CallerContext | undefined>;
+type Table<W> = Map<string, Watchers<W>>;
 
 /** The lists of a setWatches request. */
 export interface WatchLists {
@@ -59,9 +62,9 @@ export class WatchRegistry {
    * Registers a one-shot watcher. `kind` is "data" for getData or exists on an existing node, "exist" for exists on a
    * missing node, and "child" for getChildren.
    */
-  addOneShot(kind: "data" | "exist" | "child", path: string, watcher: Watcher): void {
+  addOneShot(kind: "data" | "exist" | "child", path: string, watcher: Watcher, context?: CallerContext): void {
     const table = kind === "data" ? this.#data : kind === "exist" ? this.#exist : this.#child;
-    add(table, path, watcher);
+    add(table, path, watcher, context);
   }
 
   /**
@@ -116,7 +119,7 @@ export class WatchRegistry {
     }
     if (kind !== "data") this.#child.delete(path);
     if (kind !== "any") return;
-    const persistent = [...(this.#persistent.get(path) ?? []), ...(this.#recursive.get(path) ?? [])];
+    const persistent = [...watchersAt(this.#persistent, path), ...watchersAt(this.#recursive, path)];
     this.#persistent.delete(path);
     this.#recursive.delete(path);
     for (const watcher of persistent) watcher.lose(path, "closed");
@@ -139,7 +142,7 @@ export class WatchRegistry {
 
   /** Delivers a notification to each matching watcher once. Persistent watchers that are behind do not get it. */
   dispatch(type: NodeEvent["type"], path: string, zxid: number | null): void {
-    const recipients = new Set<Watcher>();
+    const recipients: Watchers<Watcher> = new Map();
     if (type === "childrenChanged") {
       moveWatchers(this.#child, path, recipients);
     } else {
@@ -147,7 +150,7 @@ export class WatchRegistry {
       moveWatchers(this.#exist, path, recipients);
       if (type === "deleted") moveWatchers(this.#child, path, recipients);
     }
-    for (const watcher of recipients) watcher.deliver(type, path, zxid);
+    for (const [watcher, context] of recipients) runIn(context, () => watcher.deliver(type, path, zxid));
     for (const watcher of this.persistentWatchersOf(type, path)) {
       if (!watcher.position.isLive) continue;
       watcher.position.received(type, path, zxid);
@@ -157,10 +160,10 @@ export class WatchRegistry {
 
   /** Returns the persistent watchers that an event matches: those on its path, and recursive ones on its ancestors. */
   persistentWatchersOf(type: NodeEvent["type"], path: string): PersistentWatcher[] {
-    const watchers = [...(this.#persistent.get(path) ?? [])];
+    const watchers = [...watchersAt(this.#persistent, path)];
     if (type === "childrenChanged" || this.#recursive.size === 0) return watchers;
     for (let ancestor = path; ; ancestor = ancestor.slice(0, ancestor.lastIndexOf("/")) || "/") {
-      for (const watcher of this.#recursive.get(ancestor) ?? []) watchers.push(watcher);
+      for (const watcher of watchersAt(this.#recursive, ancestor)) watchers.push(watcher);
       if (ancestor === "/") return watchers;
     }
   }
@@ -176,17 +179,18 @@ export class WatchRegistry {
   }
 
   persistentWatchers(): PersistentWatcher[] {
-    return [...this.#persistent.values(), ...this.#recursive.values()].flatMap((set) => [...set]);
+    return [...this.#persistent.values(), ...this.#recursive.values()].flatMap((watchers) => [...watchers.keys()]);
   }
 
   /** Notifies and removes all watchers when the client terminates. */
   lose(reason: "expired" | "authFailed" | "closed"): void {
-    const paths = new Map<Watcher, string>();
+    const paths = new Map<Watcher, [string, CallerContext | undefined]>();
     for (const table of [this.#data, this.#exist, this.#child, this.#persistent, this.#recursive]) {
-      for (const [path, watchers] of table) for (const watcher of watchers) paths.set(watcher, path);
+      for (const [path, watchers] of table)
+        for (const [watcher, context] of watchers) paths.set(watcher, [path, context]);
       table.clear();
     }
-    for (const [watcher, path] of paths) watcher.lose(path, reason);
+    for (const [watcher, [path, context]] of paths) runIn(context, () => watcher.lose(path, reason));
   }
 }
 
@@ -194,10 +198,19 @@ export function addWatchMode(recursive: boolean): AddWatchMode {
   return recursive ? AddWatchMode.PERSISTENT_RECURSIVE : AddWatchMode.PERSISTENT;
 }
 
-function add<W>(table: Table<W>, path: string, watcher: W): void {
+function runIn(context: CallerContext | undefined, work: () => void): void {
+  if (context === undefined) work();
+  else context.run(work);
+}
+
+function watchersAt<W>(table: Table<W>, path: string): Iterable<W> {
+  return table.get(path)?.keys() ?? [];
+}
+
+function add<W>(table: Table<W>, path: string, watcher: W, context?: CallerContext): void {
   const watchers = table.get(path);
-  if (watchers === undefined) table.set(path, new Set([watcher]));
-  else watchers.add(watcher);
+  if (watchers === undefined) table.set(path, new Map([[watcher, context]]));
+  else watchers.set(watcher, context);
 }
 
 function remove<W>(table: Table<W>, path: string, watcher: W): boolean {
@@ -207,10 +220,10 @@ function remove<W>(table: Table<W>, path: string, watcher: W): boolean {
   return true;
 }
 
-function moveWatchers(table: Table<Watcher>, path: string, recipients: Set<Watcher>): void {
+function moveWatchers(table: Table<Watcher>, path: string, recipients: Watchers<Watcher>): void {
   const watchers = table.get(path);
   if (watchers === undefined) return;
-  for (const watcher of watchers) recipients.add(watcher);
+  for (const [watcher, context] of watchers) recipients.set(watcher, context);
   table.delete(path);
 }
 

@@ -36,6 +36,7 @@ import type {
   SetDataOptions,
   VersionOptions,
 } from "./call-options.ts";
+import { CallerContext } from "./caller-context.ts";
 import { ClientCore } from "./client-core.ts";
 import type { DataCodec } from "./codec.ts";
 import { normalizeChroot, parseConnectString, parseHosts } from "./connect-string.ts";
@@ -593,7 +594,7 @@ export class ZooKeeper implements AsyncDisposable {
       resolve: (op, path, sequential) => {
         const problem = pathArgumentProblem(path, sequential);
         if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op, path, detail: problem });
-        return this.#fullPath(path);
+        return this.#fullPath(path, sequential);
       },
       send: (writes: boolean, ops: MultiOp[], options) => {
         const request = new Request(writes ? multiOperationOf(ops) : operations.multiRead, "", 0);
@@ -872,15 +873,16 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#core.settings.defaultAcl ?? OPEN_ACL_UNSAFE;
   }
 
-  #fullPath(path: string): string {
+  #fullPath(path: string, sequential = false): string {
     if (this.#chroot === "") return path;
-    return path === "/" ? this.#chroot : this.#chroot + path;
+    // The server appends the sequence number. Without the slash, the node would be a sibling of the chroot.
+    return path === "/" && !sequential ? this.#chroot : this.#chroot + path;
   }
 
   /** Creates a request. If the path is invalid, the returned request has already failed. */
   #request(operation: Operation, path: string, sequential = false): Request {
     const problem = pathArgumentProblem(path, sequential);
-    if (problem === undefined) return new Request(operation, this.#fullPath(path), this.#chroot.length);
+    if (problem === undefined) return new Request(operation, this.#fullPath(path, sequential), this.#chroot.length);
     const request = new Request(operation, path, 0);
     failWithBadArguments(request, problem);
     return request;
@@ -901,6 +903,7 @@ export class ZooKeeper implements AsyncDisposable {
     }
     request.watch = true;
     request.watcher = watcher;
+    request.watcherContext = new CallerContext();
   }
 }
 

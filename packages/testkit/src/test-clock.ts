@@ -1,11 +1,11 @@
-import { type Timer, VirtualClock } from "@vivarium/core/runtime";
+import { nextTurn, type Timer, VirtualClock } from "@vivarium/core/runtime";
 
 /**
  * A virtual clock that advances only when the test says so, but runs zero-delay timers automatically. Replies and disk
  * operations complete, while sessions do not age.
  */
 export class TestClock extends VirtualClock {
-  #pump: NodeJS.Immediate | null = null;
+  #isScheduled = false;
 
   override setTimer(delayMs: number, callback: () => void): Timer {
     const timer = super.setTimer(delayMs, callback);
@@ -15,9 +15,10 @@ export class TestClock extends VirtualClock {
 
   /** Runs due timers in a new event-loop turn, so that promises settle in between as they would in real time. */
   #schedule(): void {
-    if (this.#pump !== null) return;
-    this.#pump = setImmediate(() => {
-      this.#pump = null;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    nextTurn(() => {
+      this.#isScheduled = false;
       this.advance(0);
       if (this.nextDueMs() === 0) this.#schedule();
     });

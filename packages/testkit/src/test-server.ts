@@ -399,13 +399,14 @@ export class TestServer implements AsyncDisposable {
    * @throws Error that lists the leaks.
    */
   async assertNoLeaks(): Promise<void> {
-    const untilMs = performance.now() + LEAK_GRACE_MS;
+    const clock = new NodeClock();
+    const untilMs = clock.monotonicMs() + LEAK_GRACE_MS;
     for (;;) {
       const problem = describeLeaks(this.leaks());
       if (problem === undefined) return;
-      if (performance.now() > untilMs) throw new Error(problem);
+      if (clock.monotonicMs() > untilMs) throw new Error(problem);
       // Let the event loop poll its sockets after the timer, so that a process pause does not cause a false leak.
-      await new Promise((resolve) => setTimeout(() => setImmediate(resolve), LEAK_POLL_MS));
+      await new Promise<void>((resolve) => clock.setTimer(LEAK_POLL_MS, () => clock.defer(resolve)));
     }
   }
 }

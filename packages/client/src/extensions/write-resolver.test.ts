@@ -248,6 +248,94 @@ for (const [name, change] of UNKNOWN) {
   });
 }
 
+/** The ways in which the write /w1 can fail while other calls are queued behind it. */
+const LOST_WRITES: [string, ClientOptions, (stream: Stream) => unknown, string][] = [
+  ...UNKNOWN.map(([name, change]): (typeof LOST_WRITES)[number] => [`the next server ${name}`, {}, change, "?"]),
+  ["writeRetries is exhausted", { writeRetries: 0 }, () => undefined, ""],
+  ["the credentials have changed", {}, ({ zk }) => track(zk.addAuth("digest", "user:secret")), ""],
+  ["resolveTimeoutMs passes", { resolveTimeoutMs: 1 }, () => undefined, "?"],
+];
+for (const [name, options, change, doubt] of LOST_WRITES) {
+  test(`if a write fails because ${name}, the queued writes fail with it and the reads are sent`, async () => {
+    const stream = await startStream({ maxInFlight: 1, ...options });
+    const tracked = ["/w1", "/w2", "/r", "/w3"].map((path) => track(call(stream.zk, path)));
+    change(stream);
+    await stream.reconnect();
+    await Promise.all([call(stream.zk, "/w4"), stream.run(1)]);
+    assert.deepEqual(
+      [tracked.map(({ result }) => result).join(" "), stream.resent()],
+      [`ConnectionLoss${doubt} ConnectionLoss ok ConnectionLoss`, ["/r", "/w4"]],
+    );
+  });
+}
+
+for (const options of [{ extensions: false }, { resolveWrites: false }]) {
+  test(`with ${JSON.stringify(options)}, the queued writes fail with the write in flight`, async () => {
+    const { zk, reconnect, resent } = await startStream({ maxInFlight: 1, ...options });
+    const calls = [call(zk, "/w1"), zk.create("/a/b", "", { makeParents: true }), zk.multi().delete("/c").commit()];
+    const tracked = calls.map(track);
+    await reconnect();
+    assert.deepEqual(
+      [tracked.map(({ result }) => result).join(" "), resent()],
+      ["ConnectionLoss? ConnectionLoss ConnectionLoss", []],
+    );
+  });
+}
+
+test("a write that is called during the resolution fails with an earlier write, whose predecessor is still resent", async () => {
+  const { zk, history, server, answerOpenStream, reconnect, resent, run } = await startStream();
+  const controller = new AbortController();
+  const tracked = [call(zk, "/w1"), call(zk, "/w2", { signal: controller.signal }), call(zk, "/w3")].map(track);
+  history.isSilent = true;
+  await reconnect();
+  controller.abort();
+  tracked.push(track(call(zk, "/w4")));
+  answerOpenStream(server.received.at(-1)?.xid ?? 0);
+  await run(1);
+  assert.deepEqual(
+    [tracked.map(({ result }) => result).join(" "), resent()],
+    ["ok Abort? ConnectionLoss ConnectionLoss", ["/w1"]],
+  );
+});
+
+for (const [name, path, limits, result] of [
+  ["a SEND_ONCE write", "/w1", SEND_ONCE, "ConnectionLoss?"],
+  ["a write that has timed out", "/w1", { timeoutMs: 1 }, "RequestTimeout?"],
+  ["a read", "/r", {}, "ConnectionLoss"],
+] as const) {
+  test(`the loss of ${name} does not fail the queued writes`, async () => {
+    const { zk, reconnect, run } = await startStream({ maxInFlight: 1, readRetries: 0, resolveWrites: false });
+    const tracked = [call(zk, path, limits), call(zk, "/w2")].map(track);
+    await run(5);
+    await reconnect();
+    assert.equal(tracked.map(({ result }) => result).join(" "), `${result} ok`);
+  });
+}
+
+test("a queued close is still sent after the writes before it have failed", async () => {
+  const { zk, history, server, answerOpenStream, reconnect, run } = await startStream();
+  track(call(zk, "/w1"));
+  Object.assign(history, { isSilent: true, isKnown: false });
+  await reconnect();
+  track(zk.close());
+  answerOpenStream(server.received.at(-1)?.xid ?? 0);
+  await run(1);
+  assert.equal(server.ops.at(-1), "closeSession");
+});
+
+test("a session that is abandoned between two calls of one turn does not pass the second to the next session", async () => {
+  const { zk, clock, server, reconnect, run } = await startStream({ renewSession: true });
+  server.handshake = "closes";
+  await reconnect();
+  const tracked = [track(call(zk, "/w1"))];
+  const unpausedMs = clock.monotonicMs.bind(clock);
+  clock.monotonicMs = () => unpausedMs() + 10_000;
+  tracked.push(track(call(zk, "/w2")));
+  server.handshake = "grants";
+  await run(3000);
+  assert.equal(tracked.map(({ result }) => result).join(" "), "SessionExpired SessionExpired");
+});
+
 test("a write on a server without the feature is not resolved with the anchor of an earlier stream", async () => {
   const { zk, server, reconnect, resent, run } = await startStream();
   server.features = undefined;

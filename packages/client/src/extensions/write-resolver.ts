@@ -15,7 +15,13 @@ import {
 import type { Counters } from "../counters.ts";
 import type { Credentials } from "../credentials.ts";
 import type { Operation, Request } from "../request.ts";
-import { type ConnectionLoss, connectionLost, errorForResponse, malformedResponse } from "../request-failures.ts";
+import {
+  type ConnectionLoss,
+  connectionLost,
+  earlierWriteLost,
+  errorForResponse,
+  malformedResponse,
+} from "../request-failures.ts";
 import type { RequestQueue } from "../request-queue.ts";
 import { readStat } from "../stat.ts";
 import type { Features } from "./features.ts";
@@ -63,6 +69,7 @@ const openStream: Operation = {
  * - While there is an anchor, every write in flight belongs to its stream.
  * - Interrupted requests are resolved only with the anchor of the connection on which they were sent.
  * - No call is sent while there are interrupted requests.
+ * - When a write fails here, all queued writes fail in the same step, unless it is a `SEND_ONCE` write.
  *
  * @see docs/internals/write-resolution.md
  */
@@ -182,6 +189,7 @@ export class WriteResolver implements OpeningStep {
   #retryReadsAndFailWrites(requests: readonly Request[], loss: ConnectionLoss, remark?: string): void {
     const { queue, counters } = this.#host;
     const retries: Request[] = [];
+    const lostWrite = requests.find(isOrderedWrite);
     for (const request of requests) {
       if (request.settled) continue;
       if (isPendingWrite(request)) counters.unresolvedWrites++;
@@ -189,8 +197,18 @@ export class WriteResolver implements OpeningStep {
       else if (request.operation.writes) request.fail(connectionLost(request, loss, { mayHaveHappened: true, remark }));
       else request.fail(connectionLost(request, loss));
     }
+    this.#failWritesBehind(lostWrite, loss);
     counters.resent += retries.length;
     queue.resend(retries);
+  }
+
+  /**
+   * Fails the queued writes, so that none is applied without `lostWrite`. Call it before requests are queued for a
+   * resend, because those precede `lostWrite`.
+   */
+  #failWritesBehind(lostWrite: Request | undefined, loss: ConnectionLoss): void {
+    if (lostWrite === undefined) return;
+    this.#host.queue.failWaiting(isPendingWrite, (request) => earlierWriteLost(request, lostWrite, loss));
   }
 
   // --- opening a stream
@@ -244,9 +262,12 @@ export class WriteResolver implements OpeningStep {
       this.giveUp("the server reported outcomes of writes that were not in flight");
       return;
     }
-    const resends = this.#takeInterrupted().filter(
+    const requests = this.#takeInterrupted();
+    const lostWrite = requests.find((request, index) => isOrderedWrite(request) && actions[index]?.type === "fail");
+    const resends = requests.filter(
       (request, index) => !request.settled && this.#perform(request, actions[index] as Action, loss),
     );
+    this.#failWritesBehind(lostWrite, loss);
     this.#host.queue.resend(resends);
   }
 
@@ -311,6 +332,11 @@ export class WriteResolver implements OpeningStep {
 
 function isPendingWrite({ operation, settled }: Request): boolean {
   return operation.writes && !settled && operation.code !== OpCode.closeSession;
+}
+
+/** Whether later writes may depend on this pending write. A recipe promises no order for those that it repeats itself. */
+function isOrderedWrite(request: Request): boolean {
+  return isPendingWrite(request) && !request.isSentOnce;
 }
 
 function settle(request: Request, { err, body }: WriteOutcome): void {

@@ -1,3 +1,6 @@
+import { performance } from "node:perf_hooks";
+import { nextTurn } from "./system-timers.ts";
+
 /** The longest time for which deferred work is held back while a burst of connections is accepted. */
 const MAX_HOLD_MS = 50;
 
@@ -65,5 +68,5 @@ export class AcceptPriority {
  */
 export const acceptPriority = new AcceptPriority({
   monotonicMs: () => performance.now(),
-  nextTurn: (callback) => setImmediate(callback),
+  nextTurn,
 });

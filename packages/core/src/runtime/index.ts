@@ -81,5 +81,6 @@ export { NodeRandom } from "./node-random.ts";
 export { renameWithRetry } from "./node-rename.ts";
 export type { Random } from "./random.ts";
 export { SeededRandom } from "./seeded-random.ts";
+export { nextTurn } from "./system-timers.ts";
 export { TurnClock } from "./turn-clock.ts";
 export { VirtualClock } from "./virtual-clock.ts";

@@ -1,6 +1,7 @@
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
 import { lookup } from "node:dns/promises";
-import type { LookupFunction } from "node:net";
+import { isIP, type LookupFunction } from "node:net";
+import type { ConnectOptions } from "./network.ts";
 
 const DEFAULT_TIMEOUT_MS = 1000;
 /** The error code for a name that does not exist. All other errors may be temporary. */
@@ -110,14 +111,31 @@ export const nameLookup = new NameLookup<LookupAddress>({
   resolver: (host) => lookup(host, { all: true, hints: ADDRCONFIG }),
 });
 
-/** The `lookup` option of `net.connect`, which requests either all addresses, to try in turn, or only the first. */
-export const sharedLookup: LookupFunction = (host, { all = false }, callback) => {
-  nameLookup.addresses(host).then(
-    (addresses) => {
-      const [first] = addresses;
-      if (all) callback(null, addresses);
-      else callback(null, first?.address ?? "", first?.family);
-    },
-    (error: NodeJS.ErrnoException) => callback(error, ""),
-  );
-};
+/** Returns the IP addresses of a name, in the resolver's order. */
+export async function addressesOf(host: string): Promise<string[]> {
+  return (await nameLookup.addresses(host)).map(({ address }) => address);
+}
+
+/** The `lookup` option of `net.connect` that uses the process-wide resolver. */
+export const sharedLookup: LookupFunction = lookupOption((host) => nameLookup.addresses(host));
+
+/** Like {@link sharedLookup}, but it answers with the target's addresses if they are already known. */
+export function lookupFor({ host, addresses }: ConnectOptions): LookupFunction {
+  if (addresses === undefined) return sharedLookup;
+  const known = addresses.map((address) => ({ address, family: isIP(address) }));
+  return lookupOption(async (name) => (name === host ? known : nameLookup.addresses(name)));
+}
+
+/** Adapts a resolver to `net.connect`, which requests either all addresses, to try in turn, or only the first. */
+function lookupOption(resolve: (host: string) => Promise<LookupAddress[]>): LookupFunction {
+  return (host, { all = false }, callback) => {
+    resolve(host).then(
+      (addresses) => {
+        const [first] = addresses;
+        if (all) callback(null, addresses);
+        else callback(null, first?.address ?? "", first?.family);
+      },
+      (error: NodeJS.ErrnoException) => callback(error, ""),
+    );
+  };
+}

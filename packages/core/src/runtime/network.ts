@@ -146,6 +146,11 @@ export interface ConnectOptions {
   host: string;
   port: number;
   /**
+   * Addresses from {@link Network.lookup} to try in turn, instead of resolving `host` again. TLS still verifies the
+   * certificate against `host`.
+   */
+  addresses?: readonly string[];
+  /**
    * The connection fails with ETIMEDOUT if it is not established within this time. Default: the operating system's
    * timeout.
    */
@@ -162,6 +167,8 @@ export interface Network {
   listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener>;
   /** Starts connecting and returns immediately. `onConnect` or `onClose` reports the outcome asynchronously. */
   connect(options: ConnectOptions): Connection;
+  /** Returns the IP addresses of a host name. A network that has this method must honour `ConnectOptions.addresses`. */
+  lookup?(host: string): Promise<string[]>;
   /**
    * Calls back once the sockets have been polled and their input has been delivered. Only a network that reads its
    * sockets in other threads has this method. In any other, every event-loop turn does that.

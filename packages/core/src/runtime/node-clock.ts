@@ -1,7 +1,9 @@
+import { performance } from "node:perf_hooks";
 import { acceptPriority } from "./accept-priority.ts";
 import type { Clock, Timer, TimerOptions } from "./clock.ts";
+import { systemTimers } from "./system-timers.ts";
 
-/** The operating system's clock and Node.js timers. */
+/** The operating system's clock and Node.js timers. Fake timers affect only `wallMs`. */
 export class NodeClock implements Clock {
   monotonicMs(): number {
     return performance.now();
@@ -29,6 +31,7 @@ const MAX_DELAY_MS = 2 ** 31 - 1;
 class NodeTimer implements Timer {
   readonly #callback: () => void;
   readonly #background: boolean;
+  readonly #timers = systemTimers();
   #timeout: NodeJS.Timeout | undefined;
 
   constructor(delayMs: number, callback: () => void, background: boolean) {
@@ -38,6 +41,7 @@ class NodeTimer implements Timer {
   }
 
   #start(delayMs: number): void {
+    const { setTimeout } = this.#timers;
     this.#timeout =
       delayMs > MAX_DELAY_MS
         ? setTimeout(() => this.#start(delayMs - MAX_DELAY_MS), MAX_DELAY_MS)
@@ -46,6 +50,6 @@ class NodeTimer implements Timer {
   }
 
   cancel(): void {
-    clearTimeout(this.#timeout);
+    this.#timers.clearTimeout(this.#timeout);
   }
 }

@@ -5,7 +5,7 @@ import type tls from "node:tls";
 import { acceptPriority } from "./accept-priority.ts";
 import { BusyPoll } from "./busy-poll.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
-import { sharedLookup as lookup, nameLookup } from "./name-lookup.ts";
+import { addressesOf, lookupFor, nameLookup } from "./name-lookup.ts";
 import {
   type Connection,
   type ConnectOptions,
@@ -68,11 +68,15 @@ export class NodeNetwork implements Network {
 
   connect(options: ConnectOptions): Connection {
     const { host, port, localAddress, timeoutMs, zeroCopyReads = false } = options;
-    const connectOptions = { host, port, localAddress, lookup, noDelay: true, allowHalfOpen: true };
+    const connectOptions = { host, port, localAddress, lookup: lookupFor(options), noDelay: true, allowHalfOpen: true };
     if (!zeroCopyReads || !CAN_SHARE_READ_BUFFER) return new NodeConnection(net.connect(connectOptions), timeoutMs);
     const onread = readIntoSharedBuffer((chunk) => connection.onData(chunk));
     const connection: Connection = new NodeConnection(net.connect({ ...connectOptions, onread }), timeoutMs);
     return connection;
+  }
+
+  lookup(host: string): Promise<string[]> {
+    return addressesOf(host);
   }
 }
 
@@ -112,7 +116,7 @@ export interface TlsOptions {
 type TlsConnectOptions = Awaited<ReturnType<NonNullable<TlsOptions["configure"]>>>;
 
 /** Opens TLS connections, such as a client's to the secureClientPort. `onConnect` is called after the TLS handshake. */
-export class NodeTlsNetwork implements Pick<Network, "connect"> {
+export class NodeTlsNetwork implements Pick<Network, "connect" | "lookup"> {
   readonly #options: TlsOptions;
 
   constructor(options: TlsOptions) {
@@ -129,13 +133,19 @@ export class NodeTlsNetwork implements Pick<Network, "connect"> {
     return connection;
   }
 
-  async #loadOptions({ host, port, localAddress }: ConnectOptions): Promise<TlsConnectOptions> {
+  lookup(host: string): Promise<string[]> {
+    return addressesOf(host);
+  }
+
+  async #loadOptions(target: ConnectOptions): Promise<TlsConnectOptions> {
+    const { host, port, localAddress } = target;
     const { caFile, certFile, keyFile, serverName, configure, ...otherOptions } = this.#options;
     const isAddress = /^[\d.]+$|:/.test(host);
     const servername = serverName ?? (isAddress ? undefined : host);
     return {
       host,
       port,
+      ...(target.addresses === undefined ? {} : { lookup: lookupFor(target) }),
       ...(localAddress === undefined ? {} : { localAddress }),
       ...(servername === undefined ? {} : { servername }),
       ...otherOptions,

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from "./clock.ts";
+import { nextTurn } from "./system-timers.ts";
 
 /** The initial wall-clock time: a date in 2024, so that tests see realistic timestamps. */
 const DEFAULT_START_MS = 1_720_000_000_000;
@@ -115,7 +116,7 @@ export class VirtualClock implements Clock {
 
 /** Resolves after all pending microtasks have run. */
 function flushMicrotasks(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
+  return new Promise((resolve) => nextTurn(resolve));
 }
 
 function isBefore(a: VirtualTimer, b: VirtualTimer): boolean {

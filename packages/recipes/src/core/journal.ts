@@ -287,7 +287,7 @@ export class JournalAttempt {
     signal?.addEventListener("abort", withdraw);
     const unsubscribe = this.#zk.onSessionEvent(({ type }) => {
       // Let the client first reject a request in flight with its own, more specific error.
-      if (type === "suspended" || type === "maybeExpired") queueMicrotask(withdraw);
+      if (type === "suspended" || type === "maybeExpired") void Promise.resolve().then(withdraw);
     });
     try {
       return await commitWithPrefix(prefix, build, { signal: controller.signal, ...SEND_ONCE });

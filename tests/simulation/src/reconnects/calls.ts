@@ -39,6 +39,8 @@ export interface Completion {
   readonly atMs: number;
   /** The last committed zxid when the call ended. */
   readonly committedZxid: Zxid;
+  /** How many calls the client had made when this one ended. */
+  readonly callCount: number;
 }
 
 interface CallBase {

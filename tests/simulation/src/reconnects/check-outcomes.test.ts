@@ -31,7 +31,7 @@ function violatedRules(sent: Pick<Transmission, "xid" | "committedZxid" | "reply
   }
   const ended = (outcome: Outcome) => ({
     committedZxid: 2,
-    completion: { outcome, sessionId: SESSION, atMs: 0, committedZxid: history.lastZxid },
+    completion: { outcome, sessionId: SESSION, atMs: 0, committedZxid: history.lastZxid, callCount: 2 },
   });
   const node = nodeAt(history, "/a", 4);
   assert.ok(node !== null);
@@ -47,7 +47,7 @@ function violatedRules(sent: Pick<Transmission, "xid" | "committedZxid" | "reply
       ...ended({ kind: "rejected", code: ErrorCode.NONODE, index: 0 }),
     },
   ];
-  checkOutcomes(calls, history, true);
+  checkOutcomes(calls, history, { ordersUnknownWrites: true, mayThrottle: false });
   return rules;
 }
 

@@ -9,6 +9,17 @@ import { type ExpectedResult, expectedResult, nodeAt, statOf } from "./expected-
 /** For each call with a result, the earliest zxid at which the tree can have given that result. */
 export type ZxidByCall = ReadonlyMap<Call, Zxid>;
 
+/** What the configuration of a run allows. */
+export interface OrderRules {
+  /** If false, a write with an unknown outcome may be applied after later ones. */
+  readonly ordersUnknownWrites: boolean;
+  /** Whether a server may refuse a write without logging a transaction. */
+  readonly mayThrottle: boolean;
+}
+
+/** The errors with which the client gives up a write by itself. The others are server errors, aborts and timeouts. */
+const LOSSES: readonly number[] = [ErrorCode.CONNECTIONLOSS, ErrorCode.SESSIONEXPIRED];
+
 /**
  * Checks the completed calls of one client against the committed history:
  *
@@ -16,15 +27,10 @@ export type ZxidByCall = ReadonlyMap<Call, Zxid>;
  * - Each result and each validation error is the one that the model gives for the write's transaction.
  * - The calls of a session take effect in call order. A read sees all earlier writes, and no later write with a result.
  * - A write is resent only in its own session, and never after it or an earlier write was given up.
- *
- * @param ordersUnknownWrites If false, a write with an unknown outcome may be applied after later ones.
+ * - If a write is lost with its connection or session, no write that was called before it failed is applied without it.
  */
-export function checkOutcomes(
-  calls: readonly Call[],
-  history: CommittedHistory,
-  ordersUnknownWrites: boolean,
-): ZxidByCall {
-  const checker = new OutcomeChecker(calls, history, ordersUnknownWrites);
+export function checkOutcomes(calls: readonly Call[], history: CommittedHistory, rules: OrderRules): ZxidByCall {
+  const checker = new OutcomeChecker(calls, history, rules);
   checker.check();
   return checker.zxids;
 }
@@ -34,13 +40,15 @@ class OutcomeChecker {
   readonly #calls: readonly Call[];
   readonly #writes: readonly Write[];
   readonly #history: CommittedHistory;
-  readonly #ordersUnknownWrites: boolean;
+  readonly #rules: OrderRules;
+  /** The transaction of each write that has changed the tree. */
+  readonly #applied = new Map<Call, CommittedTxn>();
   /** For each session, the zxid of its last write so far, and the zxid that its next read must reflect. */
   readonly #lastWritten = new Map<bigint, Zxid>();
   readonly #lastSeen = new Map<bigint, Zxid>();
 
-  constructor(calls: readonly Call[], history: CommittedHistory, ordersUnknownWrites: boolean) {
-    this.#ordersUnknownWrites = ordersUnknownWrites;
+  constructor(calls: readonly Call[], history: CommittedHistory, rules: OrderRules) {
+    this.#rules = rules;
     this.#calls = calls;
     this.#writes = calls.filter((call) => call.kind === "write");
     this.#history = history;
@@ -51,6 +59,7 @@ class OutcomeChecker {
     for (const write of this.#writes) this.#checkResends(write);
     for (const [index, call] of this.#calls.entries()) {
       const { outcome, sessionId, committedZxid } = completionOf(call);
+      if (call.kind === "write") this.#checkPrefix(call, index);
       if (call.kind === "getData" && outcome.kind === "succeeded") this.#checkRead(call, index);
       // A sync reflects at least everything that was committed when it was called.
       if (call.kind === "sync" && outcome.kind === "succeeded")
@@ -66,6 +75,7 @@ class OutcomeChecker {
   #checkWrite(write: Write): void {
     const { outcome, committedZxid } = completionOf(write);
     const [applied, again] = this.#history.transactions.filter((txn) => isEffectOf(txn, write));
+    if (applied !== undefined) this.#applied.set(write, applied);
     if (applied !== undefined && again !== undefined)
       return this.#fail("a write is applied once", write, `is committed as ${id(applied)} and as ${id(again)}`);
     if (outcome.kind === "notApplied" || outcome.kind === "rejected") {
@@ -82,7 +92,7 @@ class OutcomeChecker {
     const last = this.#lastWritten.get(txn.sessionId) ?? 0;
     if (txn.zxid <= last)
       this.#fail("writes keep their order", write, `is ${id(txn)}, but an earlier call is 0x${zxidHex(last)}`);
-    if (hasResult || this.#ordersUnknownWrites) this.#lastWritten.set(txn.sessionId, txn.zxid);
+    if (hasResult || this.#rules.ordersUnknownWrites) this.#lastWritten.set(txn.sessionId, txn.zxid);
     const expected = expectedResult(write.parts, txn, this.#history);
     if (!hasChanges(txn, expected))
       this.#fail("a write has the requested effect", write, `is ${show(txn.effects)} instead of ${show(expected)}`);
@@ -112,6 +122,31 @@ class OutcomeChecker {
       const expected = expectedResult(write.parts, txn, this.#history);
       return isDeepStrictEqual(expected.failure, failure) && expected.changes.length === 0;
     });
+  }
+
+  #checkPrefix(write: Write, index: number): void {
+    const { outcome, callCount } = completionOf(write);
+    if (outcome.kind === "succeeded" || !LOSSES.includes(outcome.code) || this.#applied.has(write)) return;
+    for (const later of this.#calls.slice(index + 1, callCount)) {
+      const txn = this.#applied.get(later);
+      if (later.kind !== "write" || txn === undefined || this.#mayHaveBeenAnswered(write, later, txn)) continue;
+      const problem = `is ${id(txn)}, but the earlier ${write.name} failed with ${errorName(outcome.code)} and is not applied`;
+      return this.#fail("applied writes are a prefix of the issued ones", later, problem);
+    }
+  }
+
+  /**
+   * Whether a server may have answered `write` without changing the tree, in a reply that was lost. It must then have
+   * been sent on a connection that also carried the later write, which was committed as `txn`.
+   */
+  #mayHaveBeenAnswered(write: Write, later: Write, txn: CommittedTxn): boolean {
+    const sent = write.transmissions.at(-1);
+    if (sent === undefined || sent.connection !== later.transmissions.at(-1)?.connection) return false;
+    if (this.#rules.mayThrottle) return true;
+    return this.#history.transactions.some(
+      ({ sessionId, zxid, effects }) =>
+        sessionId === sent.sessionId && zxid > sent.committedZxid && zxid < txn.zxid && effects.length === 0,
+    );
   }
 
   #checkResends(write: Write): void {

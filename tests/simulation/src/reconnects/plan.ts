@@ -112,6 +112,11 @@ export function hasUnfencedMoves({ settings, withoutExtensions }: Plan): boolean
   return has("observerMasterPort") && mayLackStream;
 }
 
+/** Whether a server may refuse a write with THROTTLEDOP, which leaves no transaction. */
+export function mayThrottle({ settings }: Plan): boolean {
+  return settings.some((line) => line.startsWith("throttled_op_wait_time="));
+}
+
 /** Generates the zoo.cfg of server `id`. */
 export function configOf(id: number, { voters, observers, settings, withoutExtensions }: Plan): string {
   const lines = [

@@ -267,6 +267,7 @@ export class ReconnectingClient {
         sessionId: this.zk.session.id,
         atMs: sim.loop.nowMs,
         committedZxid: history.lastZxid,
+        callCount: this.calls.length,
       };
       for (const { entries } of this.#activeWatches.keys()) entries.push({ type: "completed", call });
       sim.trace.add(this.name, "reply", `${call.name} ${outcome.kind} ${message}`.trimEnd());

@@ -19,6 +19,7 @@ import {
   configOf,
   drawPlan,
   hasUnfencedMoves,
+  mayThrottle,
   type Plan,
   type ReconnectFault,
   TICK_MS,
@@ -163,8 +164,9 @@ class ReconnectsRun {
   #check(): void {
     const history = this.#history;
     const events = eventsOf(history);
+    const rules = { ordersUnknownWrites: !hasUnfencedMoves(this.#plan), mayThrottle: mayThrottle(this.#plan) };
     for (const { calls, watches } of this.#clients) {
-      const zxids = checkOutcomes(calls, history, !hasUnfencedMoves(this.#plan));
+      const zxids = checkOutcomes(calls, history, rules);
       for (const watch of watches) checkEvents(watch, { history, events, zxids });
     }
     const names = new Set(this.#clients.flatMap(({ calls }) => calls.map(({ name }) => `<${name}>`)));

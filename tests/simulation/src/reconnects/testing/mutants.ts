@@ -142,6 +142,13 @@ export const MUTANTS: readonly Mutant[] = [
     fails: /writes keep their order/,
   },
   {
+    bug: "the client sends the writes that were queued behind a lost write",
+    mutations: [{ file: RESOLVER, before: "if (", from: "lostWrite === undefined", to: "true", after: ")" }],
+    servers: 1,
+    plan: only(["kill"]),
+    fails: /applied writes are a prefix/,
+  },
+  {
     bug: "a resent read may see a later write",
     mutations: [{ file: RESOLUTION_PLAN, from: "stat.mzxid < zxid", to: "true" }],
     servers: 1,

@@ -1,0 +1,34 @@
+/**
+ * The timers of Node.js, even while an application's tests have replaced them with the fake timers of Jest, Sinon or
+ * `node:test`. A session lives in real time, so its requests, pings and reconnections must not wait for a fake clock.
+ */
+import timers from "node:timers";
+import { scheduler } from "node:timers/promises";
+
+type Timers = Pick<typeof timers, "setTimeout" | "clearTimeout" | "setImmediate">;
+
+const NAMES = ["setTimeout", "clearTimeout", "setImmediate"] as const;
+
+/**
+ * Returns a copy of the module's functions, or undefined while any of them is replaced, which its name shows. A fake that
+ * was installed before this module was loaded must not be kept after its test.
+ */
+function originalTimers(): Timers | undefined {
+  const { setTimeout, clearTimeout, setImmediate } = timers;
+  return NAMES.every((name) => timers[name].name === name) ? { setTimeout, clearTimeout, setImmediate } : undefined;
+}
+
+let original = originalTimers();
+
+/** Returns the original timer functions, or the current ones if they have been replaced ever since the import. */
+export function systemTimers(): Timers {
+  original ??= originalTimers();
+  return original ?? timers;
+}
+
+/** Calls back in the next event-loop turn, as the original `setImmediate` does. */
+export function nextTurn(callback: () => void): void {
+  original ??= originalTimers();
+  if (original === undefined) void scheduler.yield().then(callback);
+  else original.setImmediate(callback);
+}
