@@ -5,11 +5,13 @@
 import { AsyncResource } from "node:async_hooks";
 
 /** The async context in which the object was created. It is much cheaper than `AsyncResource.bind`. */
-export class CallerContext {
-  readonly #resource = new AsyncResource("VivariumCaller");
+export class CallerContext extends AsyncResource {
+  constructor() {
+    super("VivariumCaller");
+  }
 
   run<Result>(work: () => Result): Result {
-    return this.#resource.runInAsyncScope(work);
+    return this.runInAsyncScope(work);
   }
 }
 

@@ -129,34 +129,29 @@ export class Driver implements MachineDriver, GuardedSession {
     const ifCurrent = (action: () => void): void => {
       if (attempt === this.#attempt) action();
     };
-    const resolveAndDial = (): void =>
-      this.#lookUp(host, (addresses) =>
-        ifCurrent(() => {
-          if (addresses === undefined) return this.#dial(host);
-          this.#dial(this.machine.resolved(host, addresses, this.nowMs));
-          this.#arm();
-        }),
-      );
+    const fail = (error: Error): void =>
+      ifCurrent(() => {
+        this.machine.dropped(error, this.nowMs);
+        this.#arm();
+      });
+    const dialResolved = (addresses: string[]): void =>
+      ifCurrent(() => {
+        this.#dial(this.machine.resolved(host, addresses, this.nowMs));
+        this.#arm();
+      });
+    const resolveAndDial = (): void => {
+      const lookup = this.#lookUp(host);
+      if (lookup === undefined) this.#dial(host);
+      else lookup.then(dialResolved, fail);
+    };
     const pendingRenewal = this.#renewal.beforeConnecting();
-    if (pendingRenewal === undefined) return resolveAndDial();
-    pendingRenewal.then(
-      () => ifCurrent(resolveAndDial),
-      (error: Error) =>
-        ifCurrent(() => {
-          this.machine.dropped(error, this.nowMs);
-          this.#arm();
-        }),
-    );
+    if (pendingRenewal === undefined) resolveAndDial();
+    else pendingRenewal.then(() => ifCurrent(resolveAndDial), fail);
   }
 
-  /**
-   * Calls `then` with the addresses of a name, or with undefined if there is nothing to look up. It also does so if the
-   * lookup fails: `connect` then reports the error, unless `tls.configure` knows another way to reach the name.
-   */
-  #lookUp({ host, addresses }: Target, then: (addresses: string[] | undefined) => void): void {
-    const network = this.#network;
-    if (network.lookup === undefined || addresses !== undefined || isIP(host) !== 0) then(undefined);
-    else network.lookup(host).then(then, () => then(undefined));
+  /** Starts resolving the target's name. Returns undefined if there is nothing to resolve, or the network cannot. */
+  #lookUp({ host, addresses }: Target): Promise<string[]> | undefined {
+    return addresses === undefined && isIP(host) === 0 ? this.#network.lookup?.(host) : undefined;
   }
 
   #dial(host: Target): void {
@@ -214,11 +209,14 @@ export class Driver implements MachineDriver, GuardedSession {
 
   /** Sends the four-letter word `isro` on a separate connection. The server responds with "rw" or "ro". */
   probe(host: Host, timeoutMs: number): void {
-    this.#lookUp(host, (addresses) => {
+    const lookup = this.#lookUp(host);
+    if (lookup === undefined) return this.#probe(host, timeoutMs);
+    const probeAll = (addresses: string[]): void => {
       if (this.machine.isTerminated) return;
-      const targets = addresses === undefined ? [host] : this.machine.hosts.targetsOf(host, addresses);
-      for (const target of targets) this.#probe(target, timeoutMs);
-    });
+      for (const target of this.machine.hosts.targetsOf(host, addresses)) this.#probe(target, timeoutMs);
+    };
+    // A failed lookup is like an unreachable server: the next probe tries again.
+    lookup.then(probeAll, () => undefined);
   }
 
   #probe(host: Target, timeoutMs: number): void {

@@ -96,6 +96,7 @@ export class HostList {
    * address, which `ip` ACLs check, does not vary.
    */
   targetsOf(host: Host, addresses: readonly string[]): Target[] {
+    if (addresses.length === 0) return [host];
     const rank = (address: string): number => {
       if (address === this.#preferredAddress) return -1;
       return (isSameFamily(address, addresses[0] ?? "") ? 0 : 2) + (address === this.#lastAddress ? 1 : 0);

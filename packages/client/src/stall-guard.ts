@@ -5,8 +5,9 @@
  * A timer cannot run ahead of other overdue callbacks, so this uses node:async_hooks to check the clock before every
  * callback. That adds 0.2 to 0.4 µs to each `await` in the process, so it requires `stallGuard: true`.
  */
-import { createHook } from "node:async_hooks";
+import { createHook, executionAsyncResource } from "node:async_hooks";
 import { performance } from "node:perf_hooks";
+import { CallerContext } from "./caller-context.ts";
 
 export interface GuardedSession {
   /**
@@ -23,7 +24,8 @@ let earliestMs = Number.POSITIVE_INFINITY;
 
 const hook = createHook({
   before() {
-    if (performance.now() >= earliestMs) checkAll();
+    // The client switches contexts in the middle of its own steps, which a check must not interrupt.
+    if (performance.now() >= earliestMs && !(executionAsyncResource() instanceof CallerContext)) checkAll();
   },
 });
 

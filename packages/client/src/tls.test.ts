@@ -7,6 +7,7 @@ import { test } from "node:test";
 import tls from "node:tls";
 import { fileURLToPath } from "node:url";
 import { FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
+import { NodeTlsNetwork } from "@vivarium/core/runtime";
 import { ConnectionLossError, connect, ZooKeeper } from "./index.ts";
 
 const pem = (name: string): string => fileURLToPath(new URL(`../src/testdata/${name}.pem`, import.meta.url));
@@ -82,6 +83,25 @@ test("mutual TLS authenticates both sides", async () => {
       connectWithoutCa,
       (error) => error instanceof ConnectionLossError && /certificate/.test(error.message),
     );
+  } finally {
+    server.stop();
+  }
+});
+
+test("a connection to a resolved address verifies the certificate against the name", async () => {
+  const server = await startTlsServer();
+  const tlsNetwork = new NodeTlsNetwork({ caFile: pem("ca"), certFile: pem("client"), keyFile: pem("client-key") });
+  // No server listens on the IPv6 address.
+  const network = { connect: tlsNetwork.connect.bind(tlsNetwork), lookup: async () => ["::1", "127.0.0.1"] };
+  const firstEvent = async (name: string): Promise<string> => {
+    const zk = new ZooKeeper(`${name}:${server.port}`, { network });
+    const { value } = await zk.sessionEvents().next();
+    await zk.close();
+    return value?.type === "connectFailed" ? value.error.message : String(value?.type);
+  };
+  try {
+    assert.equal(await firstEvent("localhost"), "connected");
+    assert.match(await firstEvent("other.invalid"), /other\.invalid.*not in the cert's altnames/);
   } finally {
     server.stop();
   }

@@ -167,7 +167,10 @@ export interface Network {
   listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener>;
   /** Starts connecting and returns immediately. `onConnect` or `onClose` reports the outcome asynchronously. */
   connect(options: ConnectOptions): Connection;
-  /** Returns the IP addresses of a host name. A network that has this method must honour `ConnectOptions.addresses`. */
+  /**
+   * Returns the IP addresses of a host name, or none to leave the name to `connect`. A network that has this method must
+   * honour `ConnectOptions.addresses`.
+   */
   lookup?(host: string): Promise<string[]>;
   /**
    * Calls back once the sockets have been polled and their input has been delivered. Only a network that reads its

@@ -134,7 +134,8 @@ export class NodeTlsNetwork implements Pick<Network, "connect" | "lookup"> {
   }
 
   lookup(host: string): Promise<string[]> {
-    return addressesOf(host);
+    // The result of `configure` may reach a name that DNS does not know.
+    return this.#options.configure === undefined ? addressesOf(host) : addressesOf(host).catch(() => []);
   }
 
   async #loadOptions(target: ConnectOptions): Promise<TlsConnectOptions> {

@@ -1,6 +1,8 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { bindToCaller } from "@vivarium/client/internal";
 import { checkFunction, checkRecipeArguments } from "../core/arguments.ts";
 import { callListener, type ErrorSource } from "../core/background-errors.ts";
+import { withBoundDecode } from "../core/codec.ts";
 import { Lifecycle } from "../core/lifecycle.ts";
 import { isMarker } from "../core/markers.ts";
 import { type CacheOptions, checkCacheOptions } from "./cache-options.ts";
@@ -38,7 +40,7 @@ export abstract class Cache<T> implements AsyncDisposable {
   protected mirror: Mirror<T>;
   readonly #source: ErrorSource;
   readonly #lifecycle: Lifecycle;
-  readonly #listeners = new Set<CacheListener>();
+  readonly #listeners = new Map<CacheListener, CacheListener>();
   readonly #viewListeners = new Set<() => void>();
   /** The number of views published so far. */
   #views = 0;
@@ -51,8 +53,14 @@ export abstract class Cache<T> implements AsyncDisposable {
     const recipe = new.target.name;
     checkRecipeArguments(recipe, zk, path);
     checkCacheOptions(recipe, options);
-    const source: ErrorSource = { zk, recipe, path, onError: options.onError };
-    const mirrorOptions: MirrorOptions<T> = { ...options, depth, includes: (nodePath) => this.includes(nodePath) };
+    const source: ErrorSource = { zk, recipe, path, onError: bindToCaller(options.onError) };
+    const codec = options.codec && withBoundDecode(options.codec);
+    const mirrorOptions: MirrorOptions<T> = {
+      ...options,
+      codec,
+      depth,
+      includes: (nodePath) => this.includes(nodePath),
+    };
     this.path = path;
     this.#source = source;
     this.mirror = new Mirror(source, mirrorOptions);
@@ -110,7 +118,7 @@ export abstract class Cache<T> implements AsyncDisposable {
    */
   onChange(listener: CacheListener): () => void {
     checkFunction("onChange: the listener", listener);
-    this.#listeners.add(listener);
+    this.#listeners.set(listener, bindToCaller(listener));
     return () => this.#listeners.delete(listener);
   }
 
@@ -122,12 +130,16 @@ export abstract class Cache<T> implements AsyncDisposable {
   select<S>(choose: (cache: this) => S): CacheSelection<S> {
     checkFunction("select: the selector", choose);
     const onView = (listener: () => void): (() => void) => {
-      this.#viewListeners.add(listener);
-      return () => this.#viewListeners.delete(listener);
+      const bound = bindToCaller(listener);
+      this.#viewListeners.add(bound);
+      return () => this.#viewListeners.delete(bound);
     };
     const { zk, path } = this.#source;
     const source = { zk, path, lifecycle: this.#lifecycle, views: () => this.#views, onView };
-    return new CacheSelection(source, () => choose(this));
+    return new CacheSelection(
+      source,
+      bindToCaller(() => choose(this)),
+    );
   }
 
   /**
@@ -150,7 +162,8 @@ export abstract class Cache<T> implements AsyncDisposable {
   }
 
   #notifyListeners(changes: readonly NodeChange[]): void {
-    if (changes.length > 0) for (const listener of [...this.#listeners]) callListener(this.#source, listener, changes);
+    if (changes.length > 0)
+      for (const listener of [...this.#listeners.values()]) callListener(this.#source, listener, changes);
     for (const listener of [...this.#viewListeners]) callListener(this.#source, listener, undefined);
   }
 }

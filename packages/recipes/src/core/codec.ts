@@ -1,6 +1,6 @@
 /** Helpers for encoding values as node data. */
 import { CodecError, type Data, type DataCodec } from "@vivarium/client";
-import { errorMessage } from "@vivarium/client/internal";
+import { bindToCaller, errorMessage } from "@vivarium/client/internal";
 
 /**
  * Encodes a value for the node at `path`.
@@ -17,4 +17,9 @@ export function encodeFor<T>(path: string, codec: Pick<DataCodec<T>, "encode">, 
 /** Converts node data to bytes. Null and undefined become an empty buffer. */
 export function bytesOf(data: Data | undefined): Buffer {
   return Buffer.from((data ?? "") as string);
+}
+
+/** Returns a codec that decodes in the current async context, for a recipe that reads in the background. */
+export function withBoundDecode<T>(codec: DataCodec<T>): DataCodec<T> {
+  return { encode: (value) => codec.encode(value), decode: bindToCaller(codec.decode.bind(codec)) };
 }

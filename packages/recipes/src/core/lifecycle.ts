@@ -1,5 +1,5 @@
 import type { WaitOptions } from "@vivarium/client";
-import { Deadline } from "@vivarium/client/internal";
+import { Deadline, runDetached } from "@vivarium/client/internal";
 import { linkedAbortController } from "./abort.ts";
 import { type ErrorSource, reportError } from "./background-errors.ts";
 import { awaitCleanUp } from "./clean-up.ts";
@@ -88,7 +88,8 @@ export class Lifecycle {
       for (;;) {
         if (this.#end !== undefined) throw this.#end.error;
         deadline.check();
-        this.#run ??= this.#begin();
+        // The work outlives this call, so it must not inherit its async context.
+        this.#run ??= runDetached(() => this.#begin());
         if (condition()) return;
         await deadline.wait(new Promise<void>((resolve) => (wake = resolve)));
       }

@@ -18,6 +18,7 @@ import {
   isSessionReplaced,
   NO_TIMEOUT,
   retryIgnoring,
+  runDetached,
 } from "@vivarium/client/internal";
 import { reportError } from "./background-errors.ts";
 import { aclOption } from "./parents.ts";
@@ -134,14 +135,14 @@ class MarkerPool {
 
   #scheduleSweep(): void {
     const zk = this.#zk;
-    this.#sweep ??= {
+    this.#sweep ??= runDetached(() => ({
       timer: zk.environment.clock.setTimer(SWEEP_INTERVAL_MS, () => this.#deleteUnused(), { background: true }),
       unsubscribe: zk.onSessionEvent(({ type }) => {
         if (type !== "expired" && !isClientTerminated(zk)) return;
         this.#idle.clear();
         this.#cancelSweep();
       }),
-    };
+    }));
   }
 
   #cancelSweep(): void {

@@ -9,6 +9,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import {
+  bindToCaller,
   Deadline,
   isSessionReplaced,
   NO_TIMEOUT,
@@ -95,7 +96,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
     this.zk = zk;
     this.path = path;
     this.recipe = recipe;
-    this.onError = onError;
+    this.onError = bindToCaller(onError);
     this.names = names;
     this.acl = aclOption(acl);
     this.#parent = { isContainer: names.allowsContainers, acl, root, data: parentData };

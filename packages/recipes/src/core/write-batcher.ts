@@ -1,8 +1,9 @@
 import { RequestError } from "@vivarium/client";
-import { type Deadline, markMayHaveHappened } from "@vivarium/client/internal";
+import { CallerContext, type Deadline, markMayHaveHappened } from "@vivarium/client/internal";
 
 interface PendingWrite<Input, Result> {
   readonly input: Input;
+  readonly context: CallerContext;
   readonly resolve: (result: Result) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -50,7 +51,7 @@ export class WriteBatcher<Input, Result> {
     deadline.check();
     let request: PendingWrite<Input, Result> | undefined;
     const written = new Promise<Result>((resolve, reject) => {
-      request = { input, resolve, reject };
+      request = { input, context: new CallerContext(), resolve, reject };
       this.#waiting.add(request);
     });
     void this.#writeAll();
@@ -78,7 +79,8 @@ export class WriteBatcher<Input, Result> {
     this.#isWriting = true;
     while (this.#waiting.size > 0) {
       const batch = this.#options.batchSize === undefined ? [...this.#waiting] : await this.#nextBatch();
-      if (batch.length > 0) await this.#write(batch);
+      // The call that started this loop may have ended, so each batch runs in the context of its oldest request.
+      if (batch[0] !== undefined) await batch[0].context.run(() => this.#write(batch));
     }
     this.#isWriting = false;
   }

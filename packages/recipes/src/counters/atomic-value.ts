@@ -8,6 +8,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import {
+  CallerContext,
   checkOptions,
   checkWaitOptions,
   Deadline,
@@ -41,6 +42,7 @@ const MAX_BACKOFF_MS = 50;
 /** A call of `update` whose caller is still waiting. */
 interface PendingUpdate<T> {
   readonly change: (current: T) => T;
+  readonly context: CallerContext;
   readonly resolve: (value: T) => void;
   readonly reject: (error: unknown) => void;
   /** Whether the update is part of a transaction whose outcome is not yet known. */
@@ -120,7 +122,7 @@ export class AtomicValue<T> {
       deadline.check();
       let update: PendingUpdate<T> | undefined;
       const updated = new Promise<T>((resolve, reject) => {
-        update = { change, resolve, reject, isInFlight: false };
+        update = { change, context: new CallerContext(), resolve, reject, isInFlight: false };
         this.#pending.add(update);
       });
       void this.#writeAll();
@@ -157,7 +159,11 @@ export class AtomicValue<T> {
       try {
         if (failedAttempts > 0) await backOff(this.#source, deadline, failedAttempts, MAX_BACKOFF_MS);
         await deadline.untilConnected();
-        const writing = withParent(this.#zk, parentOf(this.path), {}, () => this.#tryWrite(deadline));
+        // The call that started this loop may have ended, so each attempt runs in the context of its oldest update.
+        const [oldest] = this.#pending;
+        if (oldest === undefined) continue;
+        const write = () => withParent(this.#zk, parentOf(this.path), {}, () => this.#tryWrite(deadline));
+        const writing = oldest.context.run(write);
         failedAttempts = (await deadline.wait(writing)) ? 0 : failedAttempts + 1;
       } catch (error) {
         failedAttempts = 0;
@@ -228,15 +234,15 @@ export class AtomicValue<T> {
   #applyChanges(batch: readonly PendingUpdate<T>[], before: T): { settlements: (() => void)[]; data?: Data } {
     let value = before;
     let data: Data | undefined;
-    const settlements = batch.map(({ change, resolve, reject }) => {
+    const settlements = batch.map(({ change, context, resolve, reject }) => {
       try {
-        const next = change(value);
+        const next = context.run(() => change(value));
         if (next instanceof Promise) {
           // The TypeError takes the place of any error of that promise.
           next.catch(() => undefined);
           throw new TypeError("update: change returned a promise; it must be synchronous, or use transact instead");
         }
-        data = this.#encode(next);
+        data = context.run(() => this.#encode(next));
         value = next;
         return () => resolve(next);
       } catch (error) {

@@ -1,8 +1,9 @@
 import { type ACL, childPath, type StandardSchema, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { withDeadline } from "@vivarium/client/internal";
+import { bindToCaller, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
 import { cleanUpInBackground } from "../core/clean-up.ts";
+import { withBoundDecode } from "../core/codec.ts";
 import { nullIfMissing } from "../core/errors.ts";
 import { checkChroot } from "../core/parents.ts";
 import { checkNodeOptions } from "../groups/node-options.ts";
@@ -74,8 +75,8 @@ export class ServiceDiscovery<T = unknown> {
     }
     this.#zk = zk;
     this.path = path;
-    this.#codec = instanceCodec(options);
-    this.#options = options;
+    this.#codec = withBoundDecode(instanceCodec(options));
+    this.#options = { ...options, onError: bindToCaller(options.onError) };
   }
 
   /**

@@ -9,7 +9,13 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { Deadline, isClientTerminated, markMayHaveHappened, withDeadline } from "@vivarium/client/internal";
+import {
+  bindToCaller,
+  Deadline,
+  isClientTerminated,
+  markMayHaveHappened,
+  withDeadline,
+} from "@vivarium/client/internal";
 import { checkRecipeArguments } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
 import { cleanUpInBackground } from "../core/clean-up.ts";
@@ -115,7 +121,7 @@ export class PersistentNode implements AsyncDisposable {
     this.path = path;
     this.#data = data;
     this.#parents = { root, isContainer, acl: options.acl };
-    this.#source = { zk, recipe, path, onError: options.onError };
+    this.#source = { zk, recipe, path, onError: bindToCaller(options.onError) };
     this.#lifecycle = new Lifecycle(this.#source, (stop, started) => this.#run(stop, started));
     this.ended = this.#lifecycle.ended;
   }

@@ -8,7 +8,7 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { Deadline, isClientTerminated } from "@vivarium/client/internal";
+import { bindToCaller, Deadline, isClientTerminated } from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
@@ -120,7 +120,7 @@ export class TtlNode implements AsyncDisposable {
     this.#data = data;
     this.#ttlMs = ttlMs;
     this.#acl = acl;
-    this.#source = { zk, recipe: "TtlNode", path, onError };
+    this.#source = { zk, recipe: "TtlNode", path, onError: bindToCaller(onError) };
     this.#lifecycle = new Lifecycle(this.#source, (stop, started) => this.#run(stop, started));
     this.ended = this.#lifecycle.ended;
   }

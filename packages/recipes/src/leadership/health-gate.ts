@@ -1,5 +1,5 @@
 import type { Timer } from "@vivarium/client";
-import { Deadline, isClientTerminated } from "@vivarium/client/internal";
+import { bindToCaller, Deadline, isClientTerminated } from "@vivarium/client/internal";
 import { pauseUnlessTerminated } from "../core/abort.ts";
 import { checkFunction, describeValue } from "../core/arguments.ts";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
@@ -35,7 +35,7 @@ export class HealthGate {
       throw new TypeError(`${source.recipe}: ${name} is ${describeValue(value)}; expected ${expected}`);
     }
     this.#source = source;
-    this.#healthy = healthy;
+    this.#healthy = bindToCaller(healthy);
     this.#everyMs = healthCheckMs;
     this.#timeoutMs = healthCheckTimeoutMs;
   }

@@ -1,4 +1,5 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { bindToCaller } from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
 import { checkFunction } from "../core/arguments.ts";
 import { callListener, type ErrorSource } from "../core/background-errors.ts";
@@ -30,7 +31,7 @@ export class LeaderLatch implements AsyncDisposable {
   readonly ended: Promise<void>;
   readonly #source: ErrorSource;
   readonly #lifecycle: Lifecycle;
-  readonly #listeners = new Set<(leadership: LockHandle | null) => void>();
+  readonly #listeners = new Map<unknown, (leadership: LockHandle | null) => void>();
   #leadership: LockHandle | null = null;
 
   /**
@@ -39,7 +40,7 @@ export class LeaderLatch implements AsyncDisposable {
    */
   constructor(zk: ZooKeeper, path: string, options: LeaderOptions = {}) {
     this.election = new LeaderSelector(zk, path, options, LATCH);
-    this.#source = { zk, recipe: LATCH.recipe, path, onError: options.onError };
+    this.#source = { zk, recipe: LATCH.recipe, path, onError: bindToCaller(options.onError) };
     this.#lifecycle = new Lifecycle(this.#source, (stop, started) => this.#run(stop, started));
     this.ended = this.#lifecycle.ended;
   }
@@ -75,7 +76,7 @@ export class LeaderLatch implements AsyncDisposable {
    */
   onChange(listener: (leadership: LockHandle | null) => void): () => void {
     checkFunction("onChange: the listener", listener);
-    this.#listeners.add(listener);
+    this.#listeners.set(listener, bindToCaller(listener));
     return () => this.#listeners.delete(listener);
   }
 
@@ -122,6 +123,6 @@ export class LeaderLatch implements AsyncDisposable {
 
   #setLeadership(leadership: LockHandle | null): void {
     this.#leadership = leadership;
-    for (const listener of [...this.#listeners]) callListener(this.#source, listener, leadership);
+    for (const listener of [...this.#listeners.values()]) callListener(this.#source, listener, leadership);
   }
 }

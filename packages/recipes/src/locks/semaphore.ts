@@ -1,5 +1,11 @@
 import { childPath, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { checkOptions, type Deadline, retryIgnoringNoNode, WAIT_OPTIONS } from "@vivarium/client/internal";
+import {
+  bindToCaller,
+  checkOptions,
+  type Deadline,
+  retryIgnoringNoNode,
+  WAIT_OPTIONS,
+} from "@vivarium/client/internal";
 import type { BlockingRule } from "../core/acquire.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { Contender } from "../core/contender.ts";
@@ -82,7 +88,7 @@ export class Semaphore extends Lock<LockHandle, LeaseOptions> {
         `${recipe}: limit is ${describeValue(limit)}; expected an integer of 1 or more, as in { limit: 3 }`,
       );
     }
-    super({ zk, recipe, path, onError }, { ...WAIT_OPTIONS, leases: true });
+    super({ zk, recipe, path, onError: bindToCaller(onError) }, { ...WAIT_OPTIONS, leases: true });
     this.limit = limit;
     const shared = { ...options, recipe, root: path };
     this.#leases = new LockInternals(zk, childPath(path, "leases"), NAMES, { ...shared, parentData: String(limit) });

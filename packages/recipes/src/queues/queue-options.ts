@@ -1,5 +1,5 @@
 import { type ACL, CodecError, type Data, type DataCodec, type ZooKeeper } from "@vivarium/client";
-import { checkOptions, errorMessage, type OptionNames, pathProblem } from "@vivarium/client/internal";
+import { bindToCaller, checkOptions, errorMessage, type OptionNames, pathProblem } from "@vivarium/client/internal";
 import { checkAcl, checkCodec, checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions, ErrorSource } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
@@ -160,7 +160,7 @@ export class QueueSettings<T> implements ErrorSource {
     this.zk = zk;
     this.recipe = recipe;
     this.path = path;
-    this.onError = options.onError;
+    this.onError = bindToCaller(options.onError);
     this.format = format;
     this.names = formats[format] as EntryNames;
     this.acl = options.acl;
