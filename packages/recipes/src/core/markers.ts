@@ -19,6 +19,7 @@ import {
   REPORT_QUOTA,
   retry,
   retryInSession,
+  runDetached,
 } from "@vivarium/client/internal";
 import { reportError } from "./background-errors.ts";
 import { aclOption } from "./parents.ts";
@@ -138,14 +139,14 @@ class MarkerPool {
 
   #scheduleSweep(): void {
     const zk = this.#zk;
-    this.#sweep ??= {
+    this.#sweep ??= runDetached(() => ({
       timer: zk.environment.clock.setTimer(SWEEP_INTERVAL_MS, () => this.#deleteUnused(), { background: true }),
       unsubscribe: zk.onSessionEvent(({ type }) => {
         if (type !== "expired" && !isClientTerminated(zk)) return;
         this.#idle.clear();
         this.#cancelSweep();
       }),
-    };
+    }));
   }
 
   #cancelSweep(): void {
