@@ -203,8 +203,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a callback that throws after a torn read is not run again",
         file: "recipes/transactions/transact.ts",
-        from: "if (await tx.isConsistent())",
-        to: "if (true)",
+        from: "(await tx.isConsistent()) ?",
+        to: "true ?",
         fails: /a callback that had a torn read/,
       },
       {
