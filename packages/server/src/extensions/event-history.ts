@@ -1,7 +1,8 @@
 import { invariant, type MemoryAccount, type MemoryBudget } from "@vivarium/core/base";
 import { asciiWrite, utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
-import type { ACL, EventType, Zxid } from "@vivarium/core/protocol";
+import { type ACL, EventType, type Zxid } from "@vivarium/core/protocol";
 import { type AclTable, type ChangeRecorder, type ExactnessListener, heapOfAcl, OPEN_ACL_ID } from "../tree/index.ts";
+import type { PathFilter } from "./path-filter.ts";
 
 // The layout of a record. The path follows the header as UTF-8.
 const ZXID_AT = 0;
@@ -285,12 +286,9 @@ export class HistoryCursor {
     return utf8Read(this.#chunk.bytes, this.#at + HEADER_BYTES, this.#end);
   }
 
-  /** Tests the path without decoding it. `prefix` must be ASCII. */
-  pathStartsWith(prefix: string): boolean {
-    const { bytes } = this.#chunk;
-    const start = this.#at + HEADER_BYTES;
-    if (prefix.length > this.#end - start) return false;
-    for (let i = 0; i < prefix.length; i++) if (bytes[start + i] !== prefix.charCodeAt(i)) return false;
-    return true;
+  /** Tests the record without decoding its path. */
+  passes(filter: PathFilter): boolean {
+    const affectsParent = this.type !== EventType.NodeDataChanged;
+    return filter.mayMatch(this.#chunk.bytes, this.#at + HEADER_BYTES, this.#end, affectsParent);
   }
 }

@@ -8,6 +8,7 @@ import { KeeperChecks } from "./keeper-checks.ts";
 import { KeeperReads } from "./keeper-reads.ts";
 import type { OutcomeHistory } from "./outcome-history.ts";
 import { PagedChildren } from "./paged-children.ts";
+import { ReplayBudget } from "./replay-budget.ts";
 import { type ReplayStats, WatchReplay } from "./watch-replay.ts";
 import { planWrite, type WritePlan } from "./write-plan.ts";
 import { type ResolutionStats, WriteStreams } from "./write-streams.ts";
@@ -33,6 +34,8 @@ export interface ExtensionsOptions {
   readonly isReadOnly: boolean;
   readonly stats: ReplayStats & ResolutionStats;
   readonly outcomes: OutcomeHistory | null;
+  /** Returns the monotonic time. */
+  readonly nowMs: () => number;
 }
 
 /**
@@ -60,8 +63,9 @@ export class Extensions implements DiscoverySource {
     this.announcesMultiRead = config.announceMultiRead;
     this.maxRequestBytes = options.maxRequestBytes;
     const history = tree.changeRecorder;
+    const budget = new ReplayBudget(config.watchHistoryBytes, options.nowMs);
     this.watchReplay =
-      history instanceof EventHistory && !isReadOnly ? new WatchReplay({ tree, auth, history, stats }) : null;
+      history instanceof EventHistory && !isReadOnly ? new WatchReplay({ tree, auth, history, budget, stats }) : null;
     const { hasCapableLeader } = support;
     this.streams = new WriteStreams({ hasCapableLeader, outcomes, maxReplyBytes: config.maxBufferBytes, stats });
     this.#reads = reads;

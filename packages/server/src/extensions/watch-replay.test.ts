@@ -216,6 +216,55 @@ test("a page ends after a bounded scan, also within a transaction and without ma
   await bed.stop();
 });
 
+/** Writes 400 changes of a node with a long name, which take 11 pages to decode. Returns the zxid of the first. */
+async function writeLongHistory({ write, nextZxid }: Awaited<ReturnType<typeof setup>>): Promise<number> {
+  const path = `/é/${"n".repeat(3000)}`;
+  await write(create("/é"), create(path));
+  const fromZxid = await nextZxid();
+  const sets = Array.from({ length: 200 }, () => ({ type: OpCode.setData, path, data: null, version: -1 }));
+  await write(multi(...sets), multi(...sets));
+  return fromZxid;
+}
+
+test("changes that match no watch are skipped without decoding", async () => {
+  const t = await setup();
+  const fromZxid = await writeLongHistory(t);
+  for (const watches of [
+    { recursivePaths: ["/config", "/services"] },
+    { recursivePaths: ["/è", "/é/n"] },
+    { persistentPaths: ["/", "/é"] },
+  ]) {
+    const { summary, pages } = await replay(t.reader, { fromZxid, ...watches });
+    assert.deepEqual([summary, pages], [["done"], 2], JSON.stringify(watches));
+  }
+  await t.bed.stop();
+});
+
+test("replays beyond the budget get a gap, and one connection cannot use it up", async () => {
+  const t = await setup();
+  const request = { fromZxid: await writeLongHistory(t), recursivePaths: ["/"] };
+  const statusOf = async (client: RawClient) => (await replay(client, request)).status;
+  const exhaust = async (client: RawClient): Promise<void> => {
+    for (let replays = 0; (await statusOf(client)) === "done"; replays++) assert.ok(replays < 30, "there is no limit");
+  };
+  await exhaust(t.reader);
+  assert.equal(await statusOf(await t.bed.client()), "done");
+
+  await exhaust(await t.bed.client());
+  const late = await t.bed.client();
+  assert.equal(await statusOf(late), "gap");
+  const recent = await t.nextZxid();
+  await t.write(create("/b"));
+  assert.deepEqual((await replay(late, { ...request, fromZxid: recent })).summary, ["created /b", "done"]);
+
+  for (let round = 0; round < 3; round++) {
+    await t.bed.clock.run(200);
+    await exhaust(t.reader);
+  }
+  assert.equal(await statusOf(late), "done");
+  await t.bed.stop();
+});
+
 test("unusual requests get a gap or an error, and the connection stays open", async () => {
   const { bed, reader, write, nextZxid } = await setup();
   await write(create("/a"));

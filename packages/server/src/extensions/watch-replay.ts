@@ -15,12 +15,16 @@ import {
 } from "@vivarium/core/protocol";
 import { type AuthRegistry, type Caller, type DataTree, NONE, PARSED_BYTE_WEIGHT, SubtreeMap } from "../tree/index.ts";
 import type { EventHistory, HistoryCursor } from "./event-history.ts";
+import { PathFilter } from "./path-filter.ts";
+import type { ReplayBudget } from "./replay-budget.ts";
 
 /**
  * The work after which a page ends, in bytes of skipped records. That is about 20,000 typical records under other paths,
  * or 2,300 that must be decoded. The client asks for the next page, so this limits no result.
  */
 const PAGE_WEIGHT = 1 << 20;
+/** The work that a request may cause when the budget is used up. A short replay is cheaper than a reload after a gap. */
+const FREE_WEIGHT = 64 << 10;
 const ACL_ENTRY_WEIGHT = 128;
 /** The encoded size of a reply without events, and of an event without its path. */
 const EMPTY_REPLY_BYTES = REPLY_HEADER_BYTES + 20;
@@ -36,6 +40,7 @@ export interface WatchReplayOptions {
   readonly tree: DataTree;
   readonly auth: AuthRegistry;
   readonly history: EventHistory;
+  readonly budget: ReplayBudget;
   readonly stats: ReplayStats;
 }
 
@@ -57,8 +62,10 @@ export class WatchReplay {
     const request = GetEventsRequest.read(reader);
     const pathCount = request.persistentPaths.length + request.recursivePaths.length;
     if (pathCount > GET_EVENTS_MAX_PATHS || request.fromChange < 0) return ErrorCode.BADARGUMENTS;
-    const response = new PageScan(this.#options, request, caller.authInfo).run();
-    const { stats } = this.#options;
+    const { budget, stats } = this.#options;
+    const scan = new PageScan(this.#options, request, caller.authInfo);
+    const response = scan.run(Math.max(FREE_WEIGHT, budget.available(caller)));
+    budget.charge(caller, scan.weight);
     stats.watchEventsReplayed += response.events.length;
     if (response.status === ReplayStatus.gap) stats.watchReplayGaps++;
     GetEventsResponse.write(writer, response);
@@ -71,6 +78,7 @@ class PageScan {
   readonly #options: WatchReplayOptions;
   readonly #request: GetEventsRequest;
   readonly #authInfo: readonly Id[];
+  readonly #filter: PathFilter;
   readonly #watched: WatchedPaths;
   readonly #events: ReplayedEvent[] = [];
   readonly #isReadable = new Map<readonly ACL[], boolean>();
@@ -81,10 +89,17 @@ class PageScan {
     this.#options = options;
     this.#request = request;
     this.#authInfo = authInfo;
+    this.#filter = new PathFilter(request, options.tree.hashSeed);
     this.#watched = new WatchedPaths(request, options.tree.hashSeed);
   }
 
-  run(): GetEventsResponse {
+  /** The work done so far. */
+  get weight(): number {
+    return this.#weight;
+  }
+
+  /** @param maxWeight The work after which the replay ends with a gap. */
+  run(maxWeight: number): GetEventsResponse {
     const { history, tree } = this.#options;
     const { fromZxid, fromChange } = this.#request;
     const nextZxid = tree.lastProcessedZxid + 1;
@@ -93,6 +108,7 @@ class PageScan {
     const cursor = history.seek(fromZxid, fromChange);
     while (cursor.next()) {
       if (cursor.zxid < fromZxid || (cursor.zxid === fromZxid && cursor.change < fromChange)) continue;
+      if (this.#weight >= maxWeight) return this.#end(ReplayStatus.gap, cursor.zxid, cursor.change);
       const status = this.#weight >= PAGE_WEIGHT ? ReplayStatus.more : this.#add(cursor);
       if (status !== undefined) return this.#end(status, cursor.zxid, cursor.change);
     }
@@ -106,7 +122,7 @@ class PageScan {
   /** Adds the events of one record, or none of them and returns the status with which the page ends. */
   #add(record: HistoryCursor): ReplayStatus | undefined {
     this.#weight += record.sizeBytes;
-    if (!record.pathStartsWith(this.#watched.commonPrefix)) return undefined;
+    if (!record.passes(this.#filter)) return undefined;
     this.#weight += record.sizeBytes * PARSED_BYTE_WEIGHT;
     const events = this.#visibleEvents(record);
     if (events.some(({ path }) => this.#isRevoked(path))) return ReplayStatus.gap;
@@ -157,8 +173,6 @@ class PageScan {
 
 /** The paths of a request. They match events as the watches in `WatchTable` do. */
 class WatchedPaths {
-  /** An ASCII prefix of all the paths, and therefore of every change that matters to them. */
-  readonly commonPrefix: string;
   readonly #persistent: SubtreeMap<true>;
   readonly #recursive: SubtreeMap<true>;
 
@@ -167,9 +181,6 @@ class WatchedPaths {
     this.#recursive = new SubtreeMap(hashSeed);
     for (const path of persistentPaths) this.#persistent.set(path, true);
     for (const path of recursivePaths) this.#recursive.set(path, true);
-    const prefix = commonAsciiPrefix([...persistentPaths, ...recursivePaths]);
-    // A transaction may name the root as "", which does not start with "/".
-    this.commonPrefix = prefix === "/" ? "" : prefix;
   }
 
   hasNode(path: string): boolean {
@@ -180,15 +191,4 @@ class WatchedPaths {
   hasChildrenOf(path: string): boolean {
     return !this.#persistent.isEmpty && this.#persistent.get(path) !== undefined;
   }
-}
-
-function commonAsciiPrefix(paths: readonly string[]): string {
-  const first = paths[0] ?? "";
-  let length = first.length;
-  for (const path of paths) {
-    let same = 0;
-    while (same < length && path.charCodeAt(same) === first.charCodeAt(same) && path.charCodeAt(same) < 0x80) same++;
-    length = same;
-  }
-  return first.slice(0, length);
 }

@@ -184,6 +184,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
           isReadOnly,
           stats,
           outcomes,
+          nowMs: () => clock.monotonicMs(),
         })
       : null;
     this.dispatcher = this.#createDispatcher(options, reads);

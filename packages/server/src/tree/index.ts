@@ -32,6 +32,7 @@ export { endsSlice, runToEnd, type Slices } from "./slices.ts";
 export { SnapshotLoader } from "./snapshot-loader.ts";
 export type { ChildKey } from "./sorted-children.ts";
 export { SubtreeMap } from "./subtree-map.ts";
+export { mixHash } from "./text-hash.ts";
 export { TreeDigest } from "./tree-digest.ts";
 export type { Prepared } from "./txn-draft.ts";
 export { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-index.ts";
