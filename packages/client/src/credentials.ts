@@ -13,6 +13,8 @@ export class Credential {
   readonly #source: AuthCredential;
   /** The bytes to send. For a renewable credential, empty until the first `renew`. */
   auth: Uint8Array;
+  /** Whether any server has accepted the credential. */
+  wasAccepted = false;
   readonly promise: Promise<void>;
   #resolve: ((value: unknown) => void) | undefined;
 
@@ -39,6 +41,7 @@ export class Credential {
   }
 
   markAccepted(): void {
+    this.wasAccepted = true;
     this.#resolve?.(undefined);
     this.#resolve = undefined;
   }
@@ -63,6 +66,7 @@ function bytesOf(value: string | Uint8Array): Uint8Array {
 export class Credentials {
   readonly #credentials: Credential[] = [];
   readonly #pending = new Fifo<Credential>();
+  readonly #listeners = new Set<() => void>();
   /** Changes whenever a credential is added or withdrawn. */
   version = 0;
 
@@ -98,6 +102,18 @@ export class Credentials {
   /** Removes and returns the credential that the next auth response belongs to. */
   takePending(): Credential | undefined {
     return this.#pending.shift();
+  }
+
+  accepted(credential: Credential): void {
+    const isNew = !credential.wasAccepted;
+    credential.markAccepted();
+    if (isNew) for (const listener of this.#listeners) listener();
+  }
+
+  /** Calls `listener` when a credential is accepted for the first time. Returns a function that removes it. */
+  onAdded(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
   }
 
   connectionLost(): void {

@@ -395,7 +395,7 @@ export class Exchange {
     const credential = this.credentials.takePending();
     if (credential === undefined) throw new ProtocolError("unexpected auth response: no auth packet is pending");
     if (err === ErrorCode.OK) {
-      credential.markAccepted();
+      this.credentials.accepted(credential);
       return;
     }
     credential.markRejected(() => authFailed(credential.scheme));

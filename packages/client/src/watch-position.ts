@@ -11,6 +11,8 @@ import type { GapEvent, NodeEvent } from "./watch-event.ts";
 export class EventProgress {
   /** All events up to this zxid have arrived. */
   zxid: Zxid = 0;
+  /** The highest zxid of any reply or notification. */
+  latestZxid: Zxid = 0;
   isOpen = true;
   readonly #isReadOnly: boolean;
   #hasEventWithoutZxid = false;
@@ -31,11 +33,13 @@ export class EventProgress {
     if (zxid <= 0) return;
     this.#hasEventWithoutZxid = false;
     if (zxid > this.zxid) this.zxid = zxid;
+    if (zxid > this.latestZxid) this.latestZxid = zxid;
   }
 
   notified(zxid: Zxid | null): void {
     if (zxid === null) this.#hasEventWithoutZxid = true;
     else if (zxid - 1 > this.zxid) this.zxid = zxid - 1;
+    if (zxid !== null && zxid > this.latestZxid) this.latestZxid = zxid;
   }
 }
 

@@ -785,6 +785,11 @@ export class ZooKeeper implements AsyncDisposable {
     return this.state === "connected" && exchange.canSendNow && !exchange.resolver.needsStream;
   }
 
+  /** @internal */
+  onAuthAdded(listener: () => void): () => void {
+    return this.#core.machine.exchange.credentials.onAdded(listener);
+  }
+
   /** Running totals of requests, bytes and connections. */
   get counters(): Readonly<Counters> {
     return this.#core.machine.exchange.counters;
@@ -940,4 +945,9 @@ export async function connect(connectString: string, options: ClientOptions & Ca
 /** Whether the next write would be sent on the current connection without being queued. */
 export function canSendNow(zk: ZooKeeper): boolean {
   return zk.canSendNow;
+}
+
+/** Calls `listener` when a server has accepted a new credential. Returns a function that removes the listener. */
+export function onAuthAdded(zk: ZooKeeper, listener: () => void): () => void {
+  return zk.onAuthAdded(listener);
 }

@@ -241,6 +241,18 @@ test("a failed discovery gives a gap instead of events that are derived from a S
   assert.deepEqual(t.seen, ["gap@10 reconnected"]);
 });
 
+test("a notification before a refusal that has no zxid gives a gap", async () => {
+  const t = await setup();
+  await t.settle(t.zk.addWatch("/a", { listener: t.listener }));
+  t.server.on("discovery", ({ xid }, connection) => {
+    notify(connection, ["/a@11"]);
+    t.server.zxid = -1;
+    connection.reply(xid, ErrorCode.THROTTLEDOP);
+  });
+  await t.reconnectAt(10);
+  assert.deepEqual(t.seen, ["gap@10 reconnected"]);
+});
+
 const withoutReplay: { name: string; stat: Partial<Stat> | null; seen: string[] }[] = [
   { name: "is unchanged", stat: {}, seen: [] },
   { name: "has new data", stat: { mzxid: 15 }, seen: ["/a@15", "gap@10 reconnected"] },

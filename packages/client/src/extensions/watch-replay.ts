@@ -66,7 +66,8 @@ interface ReplayConnection {
 /** Makes a watcher live without its missed events. Reports a gap, unless no transaction has happened since. */
 export function skipMissedEvents(watcher: PersistentWatcher, progress: EventProgress): void {
   const { position } = watcher;
-  if (position.isFromOldSession || position.zxid !== progress.zxid) watcher.missed(position.zxid, position.gapReason);
+  if (position.isFromOldSession || position.zxid !== progress.latestZxid)
+    watcher.missed(position.zxid, position.gapReason);
   position.follow(progress);
 }
 

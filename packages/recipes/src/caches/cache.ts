@@ -83,7 +83,7 @@ export abstract class Cache<T> implements AsyncDisposable {
     return this.mirror.zxid;
   }
 
-  /** True while the client is connected and knows of no change that the view is missing. */
+  /** True while the client is connected to a server with a quorum, and knows of no change that the view is missing. */
   get isCurrent(): boolean {
     return this.mirror.isCurrent;
   }

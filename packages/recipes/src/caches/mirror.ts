@@ -1,5 +1,5 @@
 import { type LostEvent, NoAuthError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import { Deadline, isSessionReplaced, NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { Deadline, isSessionReplaced, NO_TIMEOUT, onAuthAdded, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { checkChroot } from "../core/parents.ts";
@@ -42,8 +42,8 @@ const MAX_READS = 500;
  *
  * A view is published within one event-loop turn, so readers never see a partial update. After a reconnect, a Vivarium
  * server replays the missed events, which are handled like live ones. If the watch reports a gap instead,
- * the subtree is reloaded into a second table and the two are compared by czxid and mzxid. This detects re-created
- * nodes, which a comparison of versions (as in Curator's `CuratorCache`) would miss.
+ * the subtree is reloaded into a second table and the two are compared by czxid, mzxid and checksum. This detects
+ * re-created nodes, which a comparison of versions (as in Curator's `CuratorCache`) would miss.
  */
 export class Mirror<T> {
   /** The zxid of the published copy, or 0 until the initial load has completed. */
@@ -64,6 +64,7 @@ export class Mirror<T> {
   #onView: ViewListener = () => undefined;
   /** The monotonic time since which the view may be stale, or null while it is current. */
   #staleSinceMs: number | null = null;
+  /** Whether an event has arrived or the session's state has changed since `#catchUp` sent its last requests. */
   #isAwake = false;
   #wake: () => void = () => undefined;
 
@@ -87,7 +88,8 @@ export class Mirror<T> {
   }
 
   get isCurrent(): boolean {
-    return this.zxid > 0 && this.#staleSinceMs === null && !this.#isEnded;
+    // Reading the state makes the client notice a process pause.
+    return this.#zk.state === "connected" && this.zxid > 0 && this.#staleSinceMs === null && !this.#isEnded;
   }
 
   /** An upper bound on the staleness of the view, in milliseconds. */
@@ -121,18 +123,25 @@ export class Mirror<T> {
     this.#onView = onView;
     const deadline = new Deadline(zk, { signal: stop }, { op: "start", path });
     const stopListening = zk.onSessionEvent(({ type }) => {
-      if (type === "suspended") this.#markStale();
+      if (type === "suspended" || type === "maybeExpired" || type === "connected") this.#markStale();
+    });
+    // The server has sent no events for the nodes that the client could not read, so any node may be missing.
+    const stopListeningToAuth = onAuthAdded(zk, () => {
+      this.#hasGap = true;
+      this.#markStale();
     });
     const listener = (event: WatchEvent | LostEvent): void => this.#onWatchEvent(event);
     let watch: Watch | undefined;
     try {
       watch = await addPersistentWatch(zk, deadline, path, { recursive: this.#options.depth > 0, listener });
+      this.#markStale();
       await deadline.wait(this.#follow(watch));
     } catch (error) {
       if (!stop.aborted) throw error;
     } finally {
       deadline.stop();
       stopListening();
+      stopListeningToAuth();
       this.#markStale();
       if (watch !== undefined) await awaitCleanUpBriefly(this.#source, watch.close());
     }
@@ -175,21 +184,15 @@ export class Mirror<T> {
 
   #markStale(): void {
     this.#staleSinceMs ??= this.#nowMs - this.#msSinceLastContact;
-    this.#wakeUp();
-  }
-
-  #wakeUp(): void {
     this.#isAwake = true;
     this.#wake();
   }
 
   async #waitForEvent(): Promise<void> {
-    if (!this.#isAwake) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
-    this.#isAwake = false;
+    if (this.#isAwake) return;
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+    });
   }
 
   get #shouldAbandonReads(): boolean {
@@ -222,17 +225,20 @@ export class Mirror<T> {
     // A missing root has no Stat to date its deletion. All events up to this zxid have arrived, so the view includes them.
     copy.since = Math.max(copy.since, watch.zxid);
     copy.nodes.shrinkToFit();
-    this.#timeline.begin(copy.nodes);
+    this.#timeline.begin();
     this.#next = copy;
   }
 
   /** Reuses the published value of an unchanged node, so that its object identity is stable. */
   #reuseValue(path: string, reading: ReadResult<T>): ReadResult<T> {
-    const { nodes } = this.#published;
-    const { stat, problem } = reading;
+    const { nodes, problems } = this.#published;
+    const { stat, checksum, problem } = reading;
     const { codec, keepLast = false } = this.#options;
-    const isSame = nodes.czxid(path) === stat.czxid && nodes.mzxid(path) === stat.mzxid;
-    if (codec === undefined || !(isSame || (keepLast && problem !== undefined))) return reading;
+    if (codec === undefined) return reading;
+    const hasSameZxids = nodes.czxid(path) === stat.czxid && nodes.mzxid(path) === stat.mzxid;
+    // Zxids can repeat in a replaced ensemble.
+    const isSame = hasSameZxids && nodes.checksum(path) === checksum && !problems.has(path);
+    if (!(isSame || (keepLast && problem !== undefined))) return reading;
     return { ...reading, data: nodes.get(path)?.data };
   }
 
@@ -243,6 +249,7 @@ export class Mirror<T> {
   async #catchUp(): Promise<void> {
     const timeline = this.#timeline;
     while (!this.#shouldAbandonReads) {
+      this.#isAwake = false;
       const pushedAtRequest = timeline.pushed;
       const confirmedZxid = this.#zk.session.lastZxid ?? 0;
       const onResult = (path: string, reading: ReadResult<T> | null): undefined => {
@@ -253,10 +260,10 @@ export class Mirror<T> {
       else await this.#reader.readAll(pathsToRead, onResult, () => this.#shouldAbandonReads);
       if (this.#shouldAbandonReads) return;
       const steps = timeline.take(pushedAtRequest);
+      // If the client has reconnected meanwhile, the responses may be from before the events that it missed.
+      if (timeline.length === 0 && this.#zk.state === "connected" && !this.#isAwake) this.#staleSinceMs = null;
       if (steps !== null) this.#publish(steps, timeline.length === 0 ? confirmedZxid : 0);
-      if (timeline.length > 0) continue;
-      if (this.#zk.state === "connected") this.#staleSinceMs = null;
-      return;
+      if (timeline.length === 0) return;
     }
   }
 
@@ -292,8 +299,9 @@ export class Mirror<T> {
   }
 }
 
-function set<T>({ nodes, problems }: SubtreeCopy<T>, path: string, { data, stat, problem }: ReadResult<T>): void {
-  nodes.set(path, data, stat);
+function set<T>({ nodes, problems }: SubtreeCopy<T>, path: string, reading: ReadResult<T>): void {
+  const { data, stat, checksum, problem } = reading;
+  nodes.set(path, data, stat, checksum);
   if (problem !== undefined) problems.set(path, problem);
   else if (problems.size > 0) problems.delete(path);
 }
@@ -303,9 +311,8 @@ function apply<T>(copy: SubtreeCopy<T>, steps: readonly Step<T>[], keepsLast = f
   const stats = new Map(steps.flatMap(({ path, reading }) => (reading ? [[path, reading.stat]] : [])));
   /** Created nodes whose data a later step provides. They are inserted early, because a parent must precede its children. */
   const placeholders = new Set<string>();
-  for (const { type, path, zxid, reading, isOld } of steps) {
+  for (const { type, path, zxid, reading } of steps) {
     const change = { path, zxid, observed: true };
-    if (isOld) continue;
     if (type === "deleted" || reading === null) {
       copy.problems.delete(path);
       const wasPlaceholder = placeholders.delete(path);

@@ -1,3 +1,4 @@
+import { crc32 } from "node:zlib";
 import {
   CodecError,
   ConnectionLossError,
@@ -81,7 +82,10 @@ export class NodeReader<T> {
 
   #read(path: string): Promise<ReadResult<T> | null> {
     return this.#zk.getData(path, NO_TIMEOUT).then(
-      (reading) => (this.#codec === undefined ? (reading as ReadResult<T>) : this.#decode(path, reading, this.#codec)),
+      ({ data, stat }) => {
+        const raw = { data, stat, checksum: data === null ? -1 : crc32(data) };
+        return this.#codec === undefined ? (raw as ReadResult<T>) : this.#decode(path, raw, this.#codec);
+      },
       (error) => {
         if (error instanceof NoNodeError) return null;
         if (error instanceof NoAuthError) return { data: undefined, stat: UNREADABLE_STAT, problem: error };
@@ -90,14 +94,14 @@ export class NodeReader<T> {
     );
   }
 
-  async #decode(path: string, { data, stat }: ReadResult<Buffer | null>, codec: DataCodec<T>): Promise<ReadResult<T>> {
+  async #decode(path: string, raw: ReadResult<Buffer | null>, codec: DataCodec<T>): Promise<ReadResult<T>> {
     try {
-      return { data: await codec.decode(data ?? null, path), stat };
+      return { ...raw, data: await codec.decode(raw.data ?? null, path) };
     } catch (cause) {
       // An empty node that only serves as a parent is not an error.
-      if (stat.dataLength === 0) return { data: undefined, stat };
+      if (raw.stat.dataLength === 0) return { ...raw, data: undefined };
       const problem = cause instanceof CodecError ? cause : new CodecError(path, String(cause), { cause });
-      return { data: undefined, stat, problem };
+      return { ...raw, data: undefined, problem };
     }
   }
 

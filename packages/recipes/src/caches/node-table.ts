@@ -15,12 +15,14 @@ export interface CachedNode<T>
 
 /** The cached Stat fields: those that cannot change without a watch event. */
 const NUMERIC_STAT_FIELDS = ["czxid", "mzxid", "ctime", "mtime", "version"] as const;
+/** Each row has those fields, followed by the checksum of the raw data. */
+const NUMBERS_PER_ROW = NUMERIC_STAT_FIELDS.length + 1;
 
 const NONE = -1;
 const INITIAL_ROWS = 16;
 
 /**
- * Stores the nodes of a cache in columns of typed arrays. A node costs its path, its data and about 60 bytes, and has
+ * Stores the nodes of a cache in columns of typed arrays. A node costs its path, its data and about 70 bytes, and has
  * no object until `get` creates one.
  */
 export class NodeTable<T> {
@@ -28,8 +30,8 @@ export class NodeTable<T> {
   readonly #data: Column<T>;
   readonly #free: number[] = [];
   readonly #paths: string[] = [];
-  /** The values of NUMERIC_STAT_FIELDS in row-major order. */
-  #numbers = new Float64Array(INITIAL_ROWS * NUMERIC_STAT_FIELDS.length);
+  /** The numbers of all rows, in row-major order. */
+  #numbers = new Float64Array(INITIAL_ROWS * NUMBERS_PER_ROW);
   #owners = new BigInt64Array(INITIAL_ROWS);
   /** Four row numbers per row: parent, first child, next sibling and previous sibling. */
   #links = new Int32Array(INITIAL_ROWS * 4);
@@ -53,9 +55,7 @@ export class NodeTable<T> {
   get(path: string): CachedNode<T> | undefined {
     const row = this.#rows.get(path);
     if (row === undefined) return undefined;
-    const [czxid = 0, mzxid = 0, ctime = 0, mtime = 0, version = 0] = this.#numbers.subarray(
-      row * NUMERIC_STAT_FIELDS.length,
-    );
+    const [czxid = 0, mzxid = 0, ctime = 0, mtime = 0, version = 0] = this.#numbers.subarray(row * NUMBERS_PER_ROW);
     const ephemeralOwner = this.#owners[row] ?? 0n;
     return { path, data: this.#data.get(row), czxid, mzxid, ctime, mtime, version, ephemeralOwner };
   }
@@ -70,9 +70,14 @@ export class NodeTable<T> {
     return this.#number(path, 1);
   }
 
+  /** Returns the checksum of a node's raw data, or 0 if the node is not cached. */
+  checksum(path: string): number {
+    return this.#number(path, 5);
+  }
+
   #number(path: string, column: number): number {
     const row = this.#rows.get(path);
-    return row === undefined ? 0 : (this.#numbers[row * NUMERIC_STAT_FIELDS.length + column] ?? 0);
+    return row === undefined ? 0 : (this.#numbers[row * NUMBERS_PER_ROW + column] ?? 0);
   }
 
   /** Yields the paths of the children in unspecified order. */
@@ -86,7 +91,7 @@ export class NodeTable<T> {
   }
 
   /** Inserts or updates a node. If its parent is cached too, the parent must be inserted first. */
-  set(path: string, data: T | undefined, stat: Stat): void {
+  set(path: string, data: T | undefined, stat: Stat, checksum = 0): void {
     let row = this.#rows.get(path);
     if (row === undefined) {
       row = this.#free.pop() ?? this.#paths.length;
@@ -95,13 +100,14 @@ export class NodeTable<T> {
       this.#paths[row] = path;
       this.#link(row, path);
     }
-    const at = row * NUMERIC_STAT_FIELDS.length;
+    const at = row * NUMBERS_PER_ROW;
     const numbers = this.#numbers;
     numbers[at] = stat.czxid;
     numbers[at + 1] = stat.mzxid;
     numbers[at + 2] = stat.ctime;
     numbers[at + 3] = stat.mtime;
     numbers[at + 4] = stat.version;
+    numbers[at + 5] = checksum;
     this.#owners[row] = stat.ephemeralOwner;
     this.#data.set(row, data);
   }
@@ -126,7 +132,7 @@ export class NodeTable<T> {
   }
 
   #resize(rows: number): void {
-    this.#numbers = resized(this.#numbers, rows * NUMERIC_STAT_FIELDS.length);
+    this.#numbers = resized(this.#numbers, rows * NUMBERS_PER_ROW);
     this.#owners = resized(this.#owners, rows);
     this.#links = resized(this.#links, rows * 4);
   }

@@ -122,9 +122,11 @@ function isSame(a: unknown, b: unknown): boolean {
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b) === 0;
   if (Array.isArray(a) && Array.isArray(b)) return a.length === b.length && a.every((item, at) => isSame(item, b[at]));
-  return isNode(a) && isNode(b) && a.path === b.path && a.czxid === b.czxid && a.mzxid === b.mzxid;
+  if (!isNode(a) || !isNode(b)) return false;
+  // Zxids can repeat in a replaced ensemble, so they do not prove that the data is the same.
+  return a.path === b.path && a.czxid === b.czxid && a.mzxid === b.mzxid && isSame(a.data, b.data);
 }
 
-function isNode(value: object): value is { path: string; czxid: number; mzxid: number } {
+function isNode(value: object): value is { path: string; czxid: number; mzxid: number; data?: unknown } {
   return "path" in value && "czxid" in value && "mzxid" in value;
 }

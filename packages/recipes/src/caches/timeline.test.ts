@@ -95,8 +95,7 @@ class ModelCache {
     }
     if (responses.length === 0) this.receive();
     const steps = timeline.take(pushedAtRequest);
-    for (const { type, path, reading, isOld } of steps ?? []) {
-      if (isOld) continue;
+    for (const { type, path, reading } of steps ?? []) {
       if (type === "deleted" || reading === null) this.view.delete(path);
       else if (reading !== undefined) this.view.set(path, reading.stat);
     }
@@ -120,7 +119,7 @@ for (const sendsZxid of [true, false]) {
         cache.receive();
         if (readResult !== null) view.set(path, readResult.stat);
       }
-      timeline.begin({ czxid: (path) => view.get(path)?.czxid ?? 0, mzxid: (path) => view.get(path)?.mzxid ?? 0 });
+      timeline.begin();
       for (let rounds = 0; rounds < 8; rounds++) {
         write();
         cache.receive(randomInt(4));
@@ -156,13 +155,10 @@ test("a node that is written faster than it can be read does not block updates o
   assert.ok(appliedSteps > 30, `${appliedSteps}`);
 });
 
-test("a deletion without a zxid is outdated if the initial load reflects a later creation", () => {
+test("the first view waits for a read of a node that was re-created during the initial load", () => {
   const timeline = new Timeline<string>();
   timeline.push({ type: "deleted", path: "/a", zxid: null });
   timeline.push({ type: "created", path: "/a", zxid: 7 });
-  timeline.begin({ czxid: () => 7, mzxid: () => 7 });
-  assert.deepEqual(
-    timeline.take(timeline.pushed)?.map(({ isOld }) => isOld),
-    [true, true],
-  );
+  timeline.begin();
+  assert.deepEqual([timeline.take(timeline.pushed), timeline.pathsToRead], [null, ["/a"]]);
 });

@@ -3,6 +3,8 @@ import type { NodeEvent, Stat } from "@vivarium/client";
 export interface ReadResult<T> {
   readonly data: T | undefined;
   readonly stat: Stat;
+  /** The checksum of the raw data. */
+  readonly checksum?: number;
   /** The error that explains why `data` is undefined. */
   readonly problem?: Error;
 }
@@ -15,8 +17,6 @@ export interface Step<T> {
   readonly zxid: number | null;
   /** The node after this step: null if it had been deleted again, undefined if not known yet. */
   reading: ReadResult<T> | null | undefined;
-  /** True if the initial load already reflects this step. */
-  isOld: boolean;
   /** The number of steps pushed before this one. */
   readonly position: number;
 }
@@ -58,7 +58,7 @@ export class Timeline<T> {
   }
 
   push({ type, path, zxid }: NodeEvent): void {
-    const step: Step<T> = { type, path, zxid, reading: undefined, isOld: false, position: this.#pushed++ };
+    const step: Step<T> = { type, path, zxid, reading: undefined, position: this.#pushed++ };
     this.#steps.push(step);
     const pathSteps = this.#byPath.get(path);
     if (pathSteps === undefined) this.#byPath.set(path, [step]);
@@ -66,19 +66,11 @@ export class Timeline<T> {
   }
 
   /**
-   * Marks the end of the initial load. `loadedNodes` returns the zxids of the loaded nodes, or 0 for a missing node.
+   * Marks the end of the initial load. The steps so far must be applied even if the load already reflects them, because
+   * applying a deletion also removes the descendants that the load read later.
    */
-  begin(loadedNodes: { czxid(path: string): number; mzxid(path: string): number }): void {
+  begin(): void {
     this.#floor = this.#steps.length;
-    for (const step of this.#steps) {
-      const { type, path, zxid } = step;
-      if (zxid !== null) step.isOld = zxid <= (type === "deleted" ? loadedNodes.czxid(path) : loadedNodes.mzxid(path));
-    }
-    // The load also reflects every earlier step of the same node, including those that have no zxid.
-    for (const steps of this.#byPath.values()) {
-      const lastOld = steps.findLastIndex(({ isOld }) => isOld);
-      for (const step of steps.slice(0, lastOld + 1)) step.isOld = true;
-    }
   }
 
   /** The paths that need to be read. */
@@ -145,6 +137,6 @@ export class Timeline<T> {
   }
 }
 
-function isKnown<T>({ type, reading, isOld }: Step<T>): boolean {
-  return type === "deleted" || isOld || reading !== undefined;
+function isKnown<T>({ type, reading }: Step<T>): boolean {
+  return type === "deleted" || reading !== undefined;
 }

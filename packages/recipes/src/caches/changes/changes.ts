@@ -13,25 +13,19 @@ import { isMarker } from "../../core/markers.ts";
 import { checkChroot } from "../../core/parents.ts";
 import { addPersistentWatch, throwWatchLost } from "../persistent-watch.ts";
 import { type ChangeGap, ChangeTracker, ReplayPosition } from "./change-tracker.ts";
+import { type CaughtUp, Checkpoints } from "./checkpoints.ts";
 import type { NodeChange } from "./differences.ts";
 import { scanSubtree } from "./scan.ts";
-
-/** Reports that all changes up to `zxid` have been delivered. */
-export interface CaughtUp {
-  /** Always undefined. Declared so that `path` can be read on any {@link ChangeEvent}. */
-  readonly path?: undefined;
-  /** Identifies the event as a checkpoint. */
-  readonly type: "caughtUp";
-  /** Pass this as {@link ChangesOptions.since} to resume from here. */
-  readonly zxid: number;
-}
 
 /** An event yielded by {@link changes}. */
 export type ChangeEvent = NodeChange | ChangeGap | CaughtUp;
 
 /** Options for {@link changes}. */
 export interface ChangesOptions extends WaitOptions {
-  /** Resume after this zxid. 0 reports every existing node as created. By default, only future changes are reported. */
+  /**
+   * Resume after this zxid. Use that of a `caughtUp` event: the zxid of a change would skip the rest of its transaction.
+   * 0 reports every existing node as created. By default, only future changes are reported.
+   */
   since?: number | undefined;
 }
 
@@ -43,6 +37,9 @@ const OPTIONS: OptionNames<ChangesOptions> = { ...WAIT_OPTIONS, since: true };
  * A Vivarium server replays the changes after `since`, and those missed during a disconnection. Apache ZooKeeper does not
  * (ZOOKEEPER-4698), and Vivarium's history is limited. This function then scans the subtree and compares it with what it
  * has already reported. Changes that cannot be reconstructed are reported as a `gap`.
+ *
+ * A `caughtUp` event gives the position from which to resume. It follows the initial replay and each scan, and then
+ * comes about once a second while the position advances.
  *
  * During an outage it waits for a connection. The iteration ends when `signal` is aborted, the loop exits, or the client
  * is closed.
@@ -87,7 +84,7 @@ export async function* changes(
 
 function checkSince(since: number | undefined): void {
   if (since === undefined || (Number.isInteger(since) && since >= 0)) return;
-  throw new TypeError(`changes: since is ${describeValue(since)}; expected a zxid or 0, as in { since: event.zxid }`);
+  throw new TypeError(`changes: since is ${describeValue(since)}; expected 0 or the zxid of a caughtUp event`);
 }
 
 /** Yields the changes that scans and the events of `watch` reveal, until the watch is closed. */
@@ -115,18 +112,19 @@ async function* follow(
     else if (position !== undefined) yield* position.handOver(tracker, path, scan);
     else if (since === undefined) tracker.begin(scan);
     else yield* tracker.beginSince(path, scan, since);
+    const checkpoints = new Checkpoints(zk, watch, deadline);
     for (let isBehind = true, isConfirmed = false; ; ) {
-      const event = await (isBehind ? ifArrived(next) : deadline.wait(next));
+      const event = isBehind ? await ifArrived(next) : yield* checkpoints.until(next);
       if (event === null && !isConfirmed && watch.zxid < zxid) {
         // The last transaction may have more events. A response proves that they have arrived.
         await deadline.retry((limits) => zk.exists(path, limits));
         isConfirmed = true;
         continue;
       }
-      if (event === null || (isBehind && isConfirmed && isPast(event, zxid))) {
+      if (event === null || (isBehind && (isConfirmed || checkpoints.isDue) && isPast(event, zxid))) {
         // All events that arrived during the scan have been reported.
         isBehind = false;
-        yield { type: "caughtUp", zxid };
+        yield* checkpoints.report(zxid);
         continue;
       }
       if (event.done === true) return;
@@ -150,14 +148,15 @@ async function* followReplay(
   await deadline.retry(async (limits) => {
     if ((await zk.exists(watch.path, limits)) === null) await checkChroot(zk);
   });
+  const checkpoints = new Checkpoints(zk, watch, deadline);
   for (;;) {
     const next = nextEvent(watch);
     if (caughtUpZxid !== undefined && isPast(await ifArrived(next), caughtUpZxid)) {
       position.complete(caughtUpZxid);
-      yield { type: "caughtUp", zxid: caughtUpZxid };
+      yield* checkpoints.report(caughtUpZxid);
       caughtUpZxid = undefined;
     }
-    const { done, value: event } = await deadline.wait(next);
+    const { done, value: event } = caughtUpZxid === undefined ? yield* checkpoints.until(next) : await next;
     if (done === true) return;
     if (event.type === "gap") position.complete(event.zxid);
     if (!hasZxid(event)) return;

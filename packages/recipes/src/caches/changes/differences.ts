@@ -20,6 +20,8 @@ export interface ZxidIndex {
   czxid(path: string): number;
   /** Returns the mzxid of a node, or 0 if the node does not exist. */
   mzxid(path: string): number;
+  /** Returns a checksum of the node's data, if the scan has read it. Zxids can repeat in a replaced ensemble. */
+  checksum?(path: string): number;
 }
 
 /**
@@ -36,7 +38,8 @@ export function differences(before: ZxidIndex, now: ZxidIndex): NodeChange[] {
   }
   for (const path of now.paths()) {
     if (before.czxid(path) !== now.czxid(path)) others.push(inferredChange("created", path, now.czxid(path)));
-    else if (before.mzxid(path) !== now.mzxid(path)) others.push(inferredChange("dataChanged", path, now.mzxid(path)));
+    else if (before.mzxid(path) !== now.mzxid(path) || before.checksum?.(path) !== now.checksum?.(path))
+      others.push(inferredChange("dataChanged", path, now.mzxid(path)));
   }
   deleted.sort((a, b) => b.path.length - a.path.length);
   return [...deleted, ...others.sort(byZxid)];
