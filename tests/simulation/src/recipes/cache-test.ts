@@ -1,4 +1,7 @@
-/** The common test of all caches: each view must equal the tree at the zxid that the cache reports. */
+/**
+ * The common test of all caches. Each view must equal the tree at the zxid that the cache reports, and a cache that says
+ * `isCurrent` must have every change that its client has seen.
+ */
 import type { WaitOptions } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import type { Cache } from "@vivarium/recipes";
@@ -9,8 +12,10 @@ import { eventually, withinDeadline } from "./waiting.ts";
 
 const VIEW = "view ";
 const LONGEST_MS = 3000;
+const LONGEST_POLL_MS = 200;
+const WRITES_WHILE_LOADING = 4;
 
-interface AnyCache extends Pick<Cache<unknown>, "zxid" | "onChange" | "close"> {
+interface AnyCache extends Pick<Cache<unknown>, "zxid" | "isCurrent" | "onChange" | "close"> {
   start(options: WaitOptions): Promise<unknown>;
 }
 
@@ -19,6 +24,8 @@ export interface CacheSpec<C> {
   readonly make: (context: RecipeTestContext) => C;
   /** Changes the cached nodes. */
   readonly write: (context: RecipeTestContext) => Promise<unknown>;
+  /** Replaces the cached subtree. It is called while a cache loads. */
+  readonly replace?: (context: RecipeTestContext) => Promise<unknown>;
   /** Describes the cache's current view, in any order. */
   readonly viewOf: (cache: C) => string[];
   /** Describes the view that a cache must have at `zxid`. */
@@ -37,8 +44,42 @@ export function childDataAt(model: Model, path: string, zxid: number): string[] 
 
 const format = (view: string[]): string => view.sort().join(" ");
 
+/**
+ * Compares a cache with the tree at random times, whenever it says `isCurrent`. Returns a function that stops it.
+ * @param view Describes the cache's view.
+ * @param expectedAt Describes the tree at a zxid.
+ */
+export function checkWhileCurrent(
+  { zk, rng, sleep, fail }: RecipeTestContext,
+  cache: Pick<AnyCache, "isCurrent">,
+  { view, expectedAt }: { view(): string; expectedAt(zxid: number): string },
+): () => void {
+  let isStopped = false;
+  const poll = async (): Promise<void> => {
+    for (; !isStopped; await sleep(rng.ms(1, LONGEST_POLL_MS))) {
+      if (!cache.isCurrent) continue;
+      if (zk.state !== "connected") fail(`a cache says isCurrent while its client is ${zk.state}`);
+      const { lastZxid = 0 } = zk.session;
+      // The last zxid may come from the event of another watch, with this cache's event still on its way.
+      if (view() === expectedAt(lastZxid) || view() === expectedAt(lastZxid - 1)) continue;
+      fail(`a cache says isCurrent with ${view()}, but at 0x${zxidHex(lastZxid)} the tree has ${expectedAt(lastZxid)}`);
+    }
+  };
+  void poll();
+  return () => {
+    isStopped = true;
+  };
+}
+
 export function createCacheTest<C extends AnyCache>(spec: CacheSpec<C>): RecipeTest {
-  const { path, make, write, viewOf, expectedAt } = spec;
+  const { path, make, write, replace, viewOf, expectedAt } = spec;
+
+  async function replaceWhileLoading(context: RecipeTestContext, cache: C): Promise<void> {
+    for (let left = WRITES_WHILE_LOADING; left > 0 && cache.zxid === 0; left--) {
+      // Another client may have changed the subtree first.
+      await replace?.(context).catch(() => undefined);
+    }
+  }
 
   /** Starts a cache with a listener that sometimes throws, and records its views until `use` ends. */
   async function follow(context: RecipeTestContext, timeoutMs: number, use: (cache: C) => Promise<void>) {
@@ -48,11 +89,17 @@ export function createCacheTest<C extends AnyCache>(spec: CacheSpec<C>): RecipeT
       recordView();
       if (context.rng.chance(0.1)) throw new PlannedError("a cache listener fails");
     });
+    const stopChecking = checkWhileCurrent(context, cache, {
+      view: () => format(viewOf(cache)),
+      expectedAt: (zxid) => format(expectedAt(context.committedHistory.model, zxid)),
+    });
+    if (context.rng.chance(0.5)) void replaceWhileLoading(context, cache);
     try {
       await withinDeadline(context, (options) => cache.start(options), timeoutMs);
       recordView();
       await use(cache);
     } finally {
+      stopChecking();
       await cache.close();
     }
   }

@@ -21,6 +21,16 @@ function randomWrites(paths: readonly string[]) {
   };
 }
 
+/** Returns a function that deletes the existing `paths` and creates all of them again. Parents must come first. */
+function replaceAll(paths: readonly string[]) {
+  return ({ zk, rng, committedHistory }: RecipeTestContext): Promise<unknown> => {
+    const tx = zk.multi();
+    for (const path of paths.toReversed()) if (committedHistory.model.nodes.has(path)) tx.delete(path);
+    for (const path of paths) tx.create(path, `${rng.int(1000)}`);
+    return tx.commit();
+  };
+}
+
 const TREE = "/play/cached";
 const TREE_NODES = [TREE, ...["a", "b", "c"].flatMap((name) => [`${TREE}/${name}`, `${TREE}/${name}/below`])];
 
@@ -30,6 +40,7 @@ export const treeCache: RecipeTest = {
     path: TREE,
     make: ({ zk, rng }) => new TreeCache(zk, TREE, { codec: text, maxReads: rng.between(1, 3) }),
     write: randomWrites(TREE_NODES),
+    replace: replaceAll(TREE_NODES),
     viewOf: (cache) => Array.from(cache.nodes(), ({ path, data }) => `${path}=${data}`),
     expectedAt: (model, zxid) =>
       TREE_NODES.flatMap((path) => {
@@ -40,13 +51,15 @@ export const treeCache: RecipeTest = {
 };
 
 const PARENT = "/play/parent";
+const PARENT_NODES = [PARENT, `${PARENT}/a`, `${PARENT}/a/below`, `${PARENT}/b`, `${PARENT}/c`];
 
 export const childrenCache: RecipeTest = {
   setupPaths: [PARENT],
   ...createCacheTest({
     path: PARENT,
     make: ({ zk }) => new ChildrenCache(zk, PARENT, { codec: text }),
-    write: randomWrites([PARENT, `${PARENT}/a`, `${PARENT}/a/below`, `${PARENT}/b`, `${PARENT}/c`]),
+    write: randomWrites(PARENT_NODES),
+    replace: replaceAll(PARENT_NODES),
     viewOf: ({ entries }) => Array.from(entries, ([name, data]) => `${name}=${data}`),
     expectedAt: (model, zxid) => childDataAt(model, PARENT, zxid),
   }),
@@ -60,6 +73,7 @@ export const nodeCache: RecipeTest = {
     path: NODE,
     make: ({ zk }) => new NodeCache(zk, NODE, { codec: text }),
     write: randomWrites([NODE]),
+    replace: replaceAll([NODE]),
     viewOf: ({ value }) => [`${value}`],
     expectedAt: (model, zxid) => [`${dataAt(model, NODE, zxid)}`],
   }),

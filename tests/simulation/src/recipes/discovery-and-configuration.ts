@@ -4,7 +4,7 @@ import { zxidHex } from "@vivarium/core/protocol";
 import { Configuration, ServiceDiscovery } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import { createCacheTest, dataAt } from "./cache-test.ts";
+import { checkWhileCurrent, createCacheTest, dataAt } from "./cache-test.ts";
 import { checkClosed, expectOwnedAfterHealing } from "./groups.ts";
 import { type RecipeTest, type RecipeTestContext, uniqueName } from "./recipe-test-types.ts";
 import { withinDeadline } from "./waiting.ts";
@@ -81,10 +81,12 @@ const OBSERVED = "configured ";
 const SET_PREFIX = "made ";
 const LONGEST_MS = 2000;
 
-async function follow(
-  { zk, rng, sleep, recordResult }: RecipeTestContext,
-  config: Configuration<number>,
-): Promise<void> {
+async function follow(context: RecipeTestContext, config: Configuration<number>): Promise<void> {
+  const { zk, rng, sleep, recordResult, committedHistory } = context;
+  const stopChecking = checkWhileCurrent(context, config, {
+    view: () => `${config.value}`,
+    expectedAt: (zxid) => `${configuredAt(committedHistory, zxid)}`,
+  });
   const recordValue = (): void => recordResult(`${OBSERVED}${config.zxid} ${config.value}`);
   config.onChange(recordValue);
   try {
@@ -92,6 +94,7 @@ async function follow(
     recordValue();
     if (zk.state === "connected") await sleep(rng.ms(0, LONGEST_MS));
   } finally {
+    stopChecking();
     void config.close();
   }
 }

@@ -250,6 +250,16 @@ export const scenarios: readonly Scenario[] = [
         to: "const step = before;",
         fails: /a cache matches the tree at its zxid/,
       },
+      {
+        bug: "events that the initial load reflects are skipped node by node, although a deletion is recursive",
+        file: "caches/timeline.ts",
+        from: "begin(): void {",
+        to: `begin(loaded): void {
+          const isNew = ({ type, path, zxid }) => zxid > (type === "deleted" ? loaded.czxid(path) : loaded.mzxid(path));
+          this.#steps = this.#steps.filter(isNew);`,
+        also: [{ file: "caches/mirror.ts", from: "this.#timeline.begin();", to: "this.#timeline.begin(copy.nodes);" }],
+        fails: /a cache says isCurrent with/,
+      },
     ],
   },
   {
