@@ -270,6 +270,12 @@ export class HistoryCursor {
     return this.#end - this.#at;
   }
 
+  /** The size of this record and all later ones. */
+  get remainingBytes(): number {
+    const laterBytes = this.#chunks.slice(this.#nextChunk).reduce((sum, chunk) => sum + chunk.length, 0);
+    return this.#chunk.length - this.#at + laterBytes;
+  }
+
   get type(): EventType {
     return this.#chunk.view.getUint8(this.#at + TYPE_AT) as EventType;
   }

@@ -8,6 +8,9 @@ const MIN_UNIT_BYTES = 16 << 20;
 const SERVER = { burst: 16, perSecond: 4 } as const;
 const CONNECTION = { burst: 10, perSecond: 1 } as const;
 
+/** A replay of this much history is always served, because it is cheaper than the reload that follows a gap. */
+const FREE_BYTES = 16 << 10;
+
 class TokenBucket {
   readonly #capacity: number;
   readonly #perMs: number;
@@ -28,16 +31,27 @@ class TokenBucket {
   }
 
   take(tokens: number): void {
-    this.#tokens = Math.max(0, this.#tokens - tokens);
+    this.#tokens -= tokens;
   }
 }
 
-/** Limits the work that a server spends on watch replay over time. Work is measured in bytes of skipped records. */
+interface Account {
+  readonly bucket: TokenBucket;
+  /** Work that has been taken from the buckets and not done yet. */
+  prepaid: number;
+}
+
+/**
+ * Limits the work that a server spends on watch replay over time. Work is measured in bytes of skipped records.
+ *
+ * A replay pays for its whole scan at its first page. Otherwise clients that reconnect together would spend the budget
+ * on their first pages, and none would finish.
+ */
 export class ReplayBudget {
   readonly #unitBytes: number;
   readonly #nowMs: () => number;
   readonly #server: TokenBucket;
-  readonly #connections = new WeakMap<object, TokenBucket>();
+  readonly #accounts = new WeakMap<object, Account>();
 
   /** @param historyBytes The `watchHistoryBytes` setting. */
   constructor(historyBytes: number, nowMs: () => number) {
@@ -46,17 +60,32 @@ export class ReplayBudget {
     this.#server = new TokenBucket(SERVER, this.#unitBytes, nowMs());
   }
 
-  /** Returns the work that a connection may cause now. */
-  available(connection: object): number {
+  /** Whether a connection may read a page of a replay that has `remainingBytes` of history left to scan. */
+  admit(connection: object, remainingBytes: number): boolean {
     const nowMs = this.#nowMs();
-    const own = this.#connections.get(connection) ?? new TokenBucket(CONNECTION, this.#unitBytes, nowMs);
-    this.#connections.set(connection, own);
-    return Math.min(own.available(nowMs), this.#server.available(nowMs));
+    const account = this.#accounts.get(connection) ?? {
+      bucket: new TokenBucket(CONNECTION, this.#unitBytes, nowMs),
+      prepaid: 0,
+    };
+    this.#accounts.set(connection, account);
+    if (account.prepaid > 0) return true;
+    const available = Math.min(account.bucket.available(nowMs), this.#server.available(nowMs));
+    if (available < remainingBytes) return remainingBytes <= FREE_BYTES;
+    this.#take(account, remainingBytes);
+    account.prepaid = remainingBytes;
+    return true;
   }
 
-  /** Records work that followed a call of `available`. */
+  /** Records the work of an admitted page. Decoding can make it exceed what was paid. */
   charge(connection: object, weight: number): void {
-    this.#server.take(weight);
-    this.#connections.get(connection)?.take(weight);
+    const account = this.#accounts.get(connection);
+    if (account === undefined || account.prepaid === 0) return;
+    this.#take(account, Math.max(0, weight - account.prepaid));
+    account.prepaid = Math.max(0, account.prepaid - weight);
+  }
+
+  #take(account: Account, tokens: number): void {
+    account.bucket.take(tokens);
+    this.#server.take(tokens);
   }
 }

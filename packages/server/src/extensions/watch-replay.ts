@@ -23,8 +23,6 @@ import type { ReplayBudget } from "./replay-budget.ts";
  * or 2,300 that must be decoded. The client asks for the next page, so this limits no result.
  */
 const PAGE_WEIGHT = 1 << 20;
-/** The work that a request may cause when the budget is used up. A short replay is cheaper than a reload after a gap. */
-const FREE_WEIGHT = 64 << 10;
 const ACL_ENTRY_WEIGHT = 128;
 /** The encoded size of a reply without events, and of an event without its path. */
 const EMPTY_REPLY_BYTES = REPLY_HEADER_BYTES + 20;
@@ -64,7 +62,7 @@ export class WatchReplay {
     if (pathCount > GET_EVENTS_MAX_PATHS || request.fromChange < 0) return ErrorCode.BADARGUMENTS;
     const { budget, stats } = this.#options;
     const scan = new PageScan(this.#options, request, caller.authInfo);
-    const response = scan.run(Math.max(FREE_WEIGHT, budget.available(caller)));
+    const response = scan.run((remainingBytes) => budget.admit(caller, remainingBytes));
     budget.charge(caller, scan.weight);
     stats.watchEventsReplayed += response.events.length;
     if (response.status === ReplayStatus.gap) stats.watchReplayGaps++;
@@ -98,8 +96,8 @@ class PageScan {
     return this.#weight;
   }
 
-  /** @param maxWeight The work after which the replay ends with a gap. */
-  run(maxWeight: number): GetEventsResponse {
+  /** @param admit Whether the budget allows a scan of so many bytes. If not, the replay ends with a gap. */
+  run(admit: (remainingBytes: number) => boolean): GetEventsResponse {
     const { history, tree } = this.#options;
     const { fromZxid, fromChange } = this.#request;
     const nextZxid = tree.lastProcessedZxid + 1;
@@ -108,7 +106,8 @@ class PageScan {
     const cursor = history.seek(fromZxid, fromChange);
     while (cursor.next()) {
       if (cursor.zxid < fromZxid || (cursor.zxid === fromZxid && cursor.change < fromChange)) continue;
-      if (this.#weight >= maxWeight) return this.#end(ReplayStatus.gap, cursor.zxid, cursor.change);
+      const isFirst = this.#weight === 0;
+      if (isFirst && !admit(cursor.remainingBytes)) return this.#end(ReplayStatus.gap, fromZxid, fromChange);
       const status = this.#weight >= PAGE_WEIGHT ? ReplayStatus.more : this.#add(cursor);
       if (status !== undefined) return this.#end(status, cursor.zxid, cursor.change);
     }
