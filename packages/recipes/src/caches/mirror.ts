@@ -1,4 +1,11 @@
-import { type LostEvent, NoAuthError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
+import {
+  type CallOptions,
+  type LostEvent,
+  NoAuthError,
+  type Watch,
+  type WatchEvent,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { Deadline, isSessionReplaced, NO_TIMEOUT, onAuthAdded, retryInSession } from "@vivarium/client/internal";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
@@ -60,7 +67,8 @@ export class Mirror<T> {
   #hasGap = false;
   /** The session has ended and will not be renewed. */
   #isLost = false;
-  #stop: AbortSignal | undefined;
+  /** The options of requests that are repeated until they succeed. Their signal stops the mirror. */
+  #limits: CallOptions = NO_TIMEOUT;
   #onView: ViewListener = () => undefined;
   /** The monotonic time since which the view may be stale, or null while it is current. */
   #staleSinceMs: number | null = null;
@@ -119,7 +127,7 @@ export class Mirror<T> {
   async run(stop: AbortSignal, onView: ViewListener): Promise<void> {
     const zk = this.#zk;
     const path = this.#path;
-    this.#stop = stop;
+    this.#limits = { signal: stop, ...NO_TIMEOUT };
     this.#onView = onView;
     const deadline = new Deadline(zk, { signal: stop }, { op: "start", path });
     const stopListening = zk.onSessionEvent(({ type }) => {
@@ -162,7 +170,7 @@ export class Mirror<T> {
   }
 
   get #isEnded(): boolean {
-    return this.#stop?.aborted === true || this.#isLost;
+    return this.#limits.signal?.aborted === true || this.#isLost;
   }
 
   #onWatchEvent(event: WatchEvent | LostEvent): void {
@@ -210,7 +218,7 @@ export class Mirror<T> {
       copy.since = Math.max(copy.since, mzxid, pzxid);
       set(copy, path, this.#reuseValue(path, reading));
       if (reading.stat.numChildren === 0 || this.#levelOf(path) >= this.#options.depth) return undefined;
-      return this.#reader.childrenOf(path).then((names) => {
+      return this.#reader.childrenOf(path, this.#limits).then((names) => {
         for (const name of names) {
           // join() creates a flat string. With a template literal, V8 would also retain the parts.
           const child = [path === "/" ? "" : path, name].join("/");
@@ -269,7 +277,7 @@ export class Mirror<T> {
 
   async #roundTrip(): Promise<void> {
     try {
-      await retryInSession(this.#zk, () => this.#zk.exists(this.#path, NO_TIMEOUT));
+      await retryInSession(this.#zk, () => this.#zk.exists(this.#path, this.#limits));
     } catch (error) {
       // Any response proves that earlier events have arrived, even a NoAuth error.
       if (!(error instanceof NoAuthError)) throw error;

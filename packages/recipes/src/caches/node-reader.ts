@@ -1,5 +1,6 @@
 import { crc32 } from "node:zlib";
 import {
+  type CallOptions,
   CodecError,
   type DataCodec,
   NoAuthError,
@@ -110,9 +111,9 @@ export class NodeReader<T> {
    * Returns the names of the children. Returns an empty list if the node is deleted or unreadable, because the read of
    * the node's data already reports both cases.
    */
-  async childrenOf(path: string): Promise<string[]> {
+  async childrenOf(path: string, limits: CallOptions): Promise<string[]> {
     try {
-      return (await allChildren(this.#zk, path, NO_TIMEOUT)).children;
+      return (await allChildren(this.#zk, path, limits)).children;
     } catch (error) {
       if (error instanceof NoNodeError || error instanceof NoAuthError) return [];
       throw error;

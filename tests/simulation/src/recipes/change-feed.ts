@@ -13,7 +13,12 @@ async function writeRandomNode({ zk, rng }: RecipeTestContext): Promise<void> {
   const path = `${PATH}/${rng.int(5)}`;
   try {
     // A checkpoint must not lie between the two changes of a transaction.
-    const move = () => zk.multi().delete(path).create(`${PATH}/${rng.int(5)}`).commit();
+    const move = () =>
+      zk
+        .multi()
+        .delete(path)
+        .create(`${PATH}/${rng.int(5)}`)
+        .commit();
     await rng.pick([() => zk.create(path), () => zk.delete(path), () => zk.setData(path, ""), move])();
   } catch (error) {
     if (!(error instanceof NodeExistsError || error instanceof NoNodeError)) throw error;
