@@ -179,7 +179,9 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     bug: "the client reports no gap when the replay fails",
-    mutations: [{ file: "client/extensions/watch-replay.ts", from: "position.zxid !== progress.zxid", to: "false" }],
+    mutations: [
+      { file: "client/extensions/watch-replay.ts", from: "position.zxid !== progress.latestZxid", to: "false" },
+    ],
     servers: 1,
     plan: only(["kill"]),
     fails: WRONG_EVENTS,
