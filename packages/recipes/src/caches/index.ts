@@ -3,6 +3,7 @@ export { Cache, type CacheListener } from "./cache.ts";
 export type { CacheOptions } from "./cache-options.ts";
 export type { ChangeGap } from "./changes/change-tracker.ts";
 export { type ChangeEvent, type ChangesOptions, changes } from "./changes/changes.ts";
+export type { CaughtUp } from "./changes/checkpoints.ts";
 export type { NodeChange } from "./changes/differences.ts";
 export { ChildrenCache } from "./children-cache.ts";
 export { NodeCache } from "./node-cache.ts";

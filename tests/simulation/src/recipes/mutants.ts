@@ -253,8 +253,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "events that the initial load reflects are skipped node by node, although a deletion is recursive",
         file: "caches/timeline.ts",
-        from: "begin(): void {",
-        to: `begin(loaded): void {
+        from: "begin() {",
+        to: `begin(loaded) {
           const isNew = ({ type, path, zxid }) => zxid > (type === "deleted" ? loaded.czxid(path) : loaded.mzxid(path));
           this.#steps = this.#steps.filter(isNew);`,
         also: [{ file: "caches/mirror.ts", from: "this.#timeline.begin();", to: "this.#timeline.begin(copy.nodes);" }],
