@@ -1,4 +1,6 @@
+import { crc32 } from "node:zlib";
 import {
+  type CallOptions,
   CodecError,
   type DataCodec,
   NoAuthError,
@@ -82,7 +84,10 @@ export class NodeReader<T> {
 
   #read(path: string): Promise<ReadResult<T> | null> {
     return this.#zk.getData(path, NO_TIMEOUT).then(
-      (reading) => (this.#codec === undefined ? (reading as ReadResult<T>) : this.#decode(path, reading, this.#codec)),
+      ({ data, stat }) => {
+        const raw = { data, stat, checksum: data === null ? -1 : crc32(data) };
+        return this.#codec === undefined ? (raw as ReadResult<T>) : this.#decode(path, raw, this.#codec);
+      },
       (error) => {
         if (error instanceof NoNodeError) return null;
         if (error instanceof NoAuthError) return { data: undefined, stat: UNREADABLE_STAT, problem: error };
@@ -91,14 +96,14 @@ export class NodeReader<T> {
     );
   }
 
-  async #decode(path: string, { data, stat }: ReadResult<Buffer | null>, codec: DataCodec<T>): Promise<ReadResult<T>> {
+  async #decode(path: string, raw: ReadResult<Buffer | null>, codec: DataCodec<T>): Promise<ReadResult<T>> {
     try {
-      return { data: await codec.decode(data ?? null, path), stat };
+      return { ...raw, data: await codec.decode(raw.data ?? null, path) };
     } catch (cause) {
       // An empty node that only serves as a parent is not an error.
-      if (stat.dataLength === 0) return { data: undefined, stat };
+      if (raw.stat.dataLength === 0) return { ...raw, data: undefined };
       const problem = cause instanceof CodecError ? cause : new CodecError(path, String(cause), { cause });
-      return { data: undefined, stat, problem };
+      return { ...raw, data: undefined, problem };
     }
   }
 
@@ -106,9 +111,9 @@ export class NodeReader<T> {
    * Returns the names of the children. Returns an empty list if the node is deleted or unreadable, because the read of
    * the node's data already reports both cases.
    */
-  async childrenOf(path: string): Promise<string[]> {
+  async childrenOf(path: string, limits: CallOptions): Promise<string[]> {
     try {
-      return (await allChildren(this.#zk, path, NO_TIMEOUT)).children;
+      return (await allChildren(this.#zk, path, limits)).children;
     } catch (error) {
       if (error instanceof NoNodeError || error instanceof NoAuthError) return [];
       throw error;
