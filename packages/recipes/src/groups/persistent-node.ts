@@ -52,6 +52,8 @@ interface Update {
   /** The data to restore if the servers reject this update. Set when the update is first sent. */
   replaced?: Data;
   outcome?: "written" | { readonly error: unknown };
+  /** Whether an attempt has had an unknown outcome, or the node has been created with this data. */
+  mayBeApplied?: boolean;
 }
 
 /** The minimum interval between creations, in case another client keeps deleting the node. */
@@ -307,6 +309,8 @@ export class PersistentNode implements AsyncDisposable {
     }
     if (!this.#isCurrentSession(sessionId)) return;
     this.#own = { sessionId };
+    const [update] = this.#updates;
+    if (update?.replaced !== undefined) update.mayBeApplied = true;
     this.#replaceableSessions?.add(sessionId);
     try {
       const options = { mode: CreateMode.EPHEMERAL, ...aclOption(this.#parents.acl) };
@@ -348,7 +352,16 @@ export class PersistentNode implements AsyncDisposable {
     } catch (error) {
       // Data that exceeds a quota is rejected, so that it does not hold up later updates.
       const isFinal = error instanceof QuotaExceededError || !isRetried(this.#zk, error);
-      if (update === undefined || limits.signal?.aborted === true || !isFinal) throw error;
+      if (update === undefined || limits.signal?.aborted === true) throw error;
+      if (!isFinal) {
+        if (error instanceof RequestError && error.mayHaveHappened) update.mayBeApplied = true;
+        throw error;
+      }
+      if (update.mayBeApplied === true && error instanceof RequestError) {
+        // Other clients may have seen the data, so it is kept and written in the background.
+        this.#finish(update, { error: markMayHaveHappened(error) });
+        return;
+      }
       this.#data = update.replaced ?? null;
       this.#isWritten = wasWritten;
       this.#finish(update, { error });
