@@ -21,4 +21,4 @@ export {
   SEND_ONCE,
   untilConnected,
 } from "./retry.ts";
-export { canSendNow } from "./zookeeper.ts";
+export { canSendNow, rejectsCalls } from "./zookeeper.ts";

@@ -299,6 +299,8 @@ export class SessionMachine implements ExchangeOwner {
 
   submit(request: Request, nowMs: number): void {
     this.#checkClock(nowMs);
+    // A listener of `maybeExpired` may have aborted the request, which has then reported that it was not sent.
+    if (request.settled) return;
     request.submittedAtMs = nowMs;
     if (this.rejectsCalls) request.fail(() => this.terminatedError(contextOf(request)));
     else this.#exchange.submit(request, this.#phase === "open", nowMs);

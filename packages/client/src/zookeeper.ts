@@ -785,6 +785,11 @@ export class ZooKeeper implements AsyncDisposable {
     return this.state === "connected" && exchange.canSendNow && !exchange.resolver.needsStream;
   }
 
+  /** Whether the client has terminated or is closing. @internal */
+  get rejectsCalls(): boolean {
+    return this.#core.machine.rejectsCalls;
+  }
+
   /** Running totals of requests, bytes and connections. */
   get counters(): Readonly<Counters> {
     return this.#core.machine.exchange.counters;
@@ -940,4 +945,9 @@ export async function connect(connectString: string, options: ClientOptions & Ca
 /** Whether the next write would be sent on the current connection without being queued. */
 export function canSendNow(zk: ZooKeeper): boolean {
   return zk.canSendNow;
+}
+
+/** Whether the client has terminated or is closing, so that every call fails immediately. */
+export function rejectsCalls(zk: ZooKeeper): boolean {
+  return zk.rejectsCalls;
 }

@@ -47,7 +47,12 @@ export { Group, type GroupOptions } from "./groups/group.ts";
 export { PersistentNode, type PersistentNodeOptions } from "./groups/persistent-node.ts";
 export { type PartitionTask, SetPartitioner, type SetPartitionerOptions } from "./groups/set-partitioner.ts";
 export { TtlDisabledError, TtlNode, type TtlNodeOptions } from "./groups/ttl-node.ts";
-export { ClusterJob, type ClusterJobOptions, type JobSchedule } from "./leadership/cluster-job.ts";
+export {
+  ClusterJob,
+  type ClusterJobOptions,
+  type JobLatenessOptions,
+  type JobSchedule,
+} from "./leadership/cluster-job.ts";
 export type { Election } from "./leadership/election.ts";
 export type { HealthCheckOptions } from "./leadership/health-gate.ts";
 export { LeaderLatch } from "./leadership/leader-latch.ts";

@@ -117,7 +117,9 @@ export class DoubleBarrier {
         const { ownNode } = await queue.join(request, deadline);
         try {
           const round = await this.#waitForRound(ownNode, deadline);
-          const handle = round && (await takeOwnNode(queue, ownNode, this.#options, deadline));
+          // Deleting the node of a member that is still working would let the others leave early.
+          const options = { stopAt: this.#options.stopAt, keepsLostNode: true };
+          const handle = round && (await takeOwnNode(queue, ownNode, options, deadline));
           if (round !== null && handle !== null) return new BarrierMembership(queue, handle, round);
         } catch (error) {
           queue.cleanUp(queue.remove(ownNode));

@@ -8,7 +8,7 @@
 import { type Deadline, untilConnected } from "@vivarium/client/internal";
 import { awaitCleanUpBriefly } from "./clean-up.ts";
 import { EvictedError } from "./errors.ts";
-import { LockHandle, type LockHandleOptions } from "./lock-handle.ts";
+import { type HoldOptions, LockHandle } from "./lock-handle.ts";
 import { traceLock } from "./lock-trace.ts";
 import { compareSequence, type Member } from "./node-names.ts";
 import { retryWhileRefused } from "./retry-delay.ts";
@@ -37,7 +37,7 @@ export function nearestPredecessor<Kind extends string>(blocks: (ahead: Member<K
 }
 
 /** Describes how to take part in a wait queue. */
-export interface LockMode<Kind extends string> extends Omit<JoinRequest<Kind>, "data"> {
+export interface LockMode<Kind extends string> extends Omit<JoinRequest<Kind>, "data">, Omit<HoldOptions, "stopAt"> {
   readonly rule: BlockingRule<Kind>;
   /** Awaited each time before the queue is joined, also in a new session. It returns false to give up. */
   readonly beforeJoin?: (() => Promise<boolean>) | undefined;
@@ -45,7 +45,7 @@ export interface LockMode<Kind extends string> extends Omit<JoinRequest<Kind>, "
   readonly afterJoin?: (() => void | Promise<void>) | undefined;
 }
 
-export interface AcquireRequest<Kind extends string> extends LockMode<Kind>, JoinRequest<Kind>, LockHandleOptions {
+export interface AcquireRequest<Kind extends string> extends LockMode<Kind>, JoinRequest<Kind>, HoldOptions {
   /** If false, return null instead of waiting. */
   readonly waits: boolean;
 }
@@ -108,7 +108,7 @@ async function joinAndWait<Kind extends string>(
 export async function takeOwnNode(
   queue: WaitQueue,
   ownNode: OwnNode,
-  options: LockHandleOptions,
+  options: HoldOptions,
   deadline: Deadline,
 ): Promise<LockHandle | null> {
   const { zk } = queue;

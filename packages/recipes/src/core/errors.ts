@@ -66,6 +66,8 @@ export function nullIfMissing(error: unknown): null {
 export class NotHeldError extends RecipeError {
   /** Why it is no longer held. */
   readonly reason: LossReason;
+  /** Always false: a write that fails with this error was not applied. */
+  readonly mayHaveHappened = false;
 
   /** Creates the error for the formerly held node at `path`. */
   constructor(path: string, reason: LossReason) {

@@ -1,31 +1,85 @@
-import { NoNodeError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import {
+  AbortError,
+  ClosedError,
+  ErrorCode,
+  NoNodeError,
+  SessionExpiredError,
+  type WaitOptions,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { checkWaitOptions } from "@vivarium/client/internal";
+import { linkedAbortController } from "./abort.ts";
 import { checkFunction } from "./arguments.ts";
 import { NotHeldError } from "./errors.ts";
 import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.ts";
 
 /**
- * Commits a transaction only if all nodes in `lockPaths` still exist.
- * @throws NotHeldError if one of them is gone; nothing is written
+ * Commits a transaction only if all nodes in `lockPaths` still exist, and stops waiting when `lost` is aborted.
+ * @throws NotHeldError if one of the nodes is gone; nothing is written
+ * @throws The same errors as `untilLost`.
  */
 export async function guarded<Results extends readonly unknown[]>(
   zk: ZooKeeper,
   lockPaths: readonly string[],
+  lost: AbortSignal,
   build: TransactionBuilder<Results>,
   options: WaitOptions = {},
 ): Promise<Results> {
   checkFunction("guard: build", build);
   checkWaitOptions(options, { op: "guard", path: lockPaths[0] ?? "/" });
-  const { signal, timeoutMs } = options;
+  const { timeoutMs } = options;
   // The client's calls do not accept a timeout of 0.
-  const limits = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs: Math.max(1, timeoutMs) }) };
+  const limits = timeoutMs === undefined ? {} : { timeoutMs: Math.max(1, timeoutMs) };
   const prefix = zk.multi();
   for (const path of lockPaths) prefix.check(path);
   try {
-    return await commitWithPrefix(prefix, build, limits);
+    return await untilLost(lost, options.signal, (signal) => commitWithPrefix(prefix, build, { signal, ...limits }));
   } catch (error) {
+    // Responses arrive in order, so a write that was still pending follows the read that found the node deleted.
+    if (
+      error instanceof AbortError &&
+      lost.aborted &&
+      error.cause === lost.reason &&
+      lost.reason.reason === "deleted"
+    ) {
+      throw lost.reason;
+    }
     const index = error instanceof NoNodeError ? error.index : undefined;
     const lostPath = index !== undefined && index < 0 ? lockPaths.at(index) : undefined;
     throw lostPath === undefined ? error : new NotHeldError(lostPath, "deleted");
   }
+}
+
+/**
+ * Runs a write that depends on a lock. The write gets a signal that withdraws it, or ends the wait for its response,
+ * when the lock is lost or the caller's signal is aborted.
+ * @param lost Aborted with a NotHeldError when the lock is lost.
+ * @throws That NotHeldError if the write was not applied
+ * @throws AbortError with `mayHaveHappened`, and that NotHeldError as its `cause`, if the write was in flight
+ */
+export async function untilLost<T>(
+  lost: AbortSignal,
+  callerSignal: AbortSignal | undefined,
+  write: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const either = callerSignal === undefined ? undefined : linkedAbortController([lost, callerSignal]);
+  try {
+    return await write(either?.signal ?? lost);
+  } catch (error) {
+    throw lost.aborted ? explainLoss(error, lost.reason) : error;
+  } finally {
+    // The default reason would be a new error with a stack trace.
+    either?.abort(null);
+  }
+}
+
+function explainLoss(error: unknown, loss: NotHeldError): unknown {
+  const isAborted = error instanceof AbortError && error.cause === loss;
+  const isExpired = error instanceof SessionExpiredError && !(error instanceof ClosedError);
+  if (!(isAborted || isExpired)) return error;
+  if (!error.mayHaveHappened) return loss;
+  if (isExpired) return error;
+  const detail = `stopped waiting for the response, because ${loss.message}`;
+  const context = { op: error.op, path: loss.path, mayHaveHappened: true, detail, cause: loss };
+  return new AbortError(ErrorCode.OPERATIONTIMEOUT, context);
 }

@@ -9,7 +9,7 @@ import {
 import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { reportError } from "./background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "./clean-up.ts";
-import { type LossReason, NotHeldError } from "./errors.ts";
+import { type LossReason, NotHeldError, RecipeError } from "./errors.ts";
 import { guarded } from "./guarded.ts";
 import { traceLock } from "./lock-trace.ts";
 import { isRevocationRequest } from "./revocation.ts";
@@ -24,36 +24,47 @@ export interface LockHandleOptions {
   stopAt?: "suspended" | "loss" | undefined;
 }
 
+/** The options of a handle, including those that only recipes set. */
+export interface HoldOptions extends LockHandleOptions {
+  /** Whether the node of a lost handle always stays until `release`, without a report. Default: false. */
+  readonly keepsLostNode?: boolean | undefined;
+}
+
 /**
  * A disconnected holder treats its lock as lost when only this fraction of the session timeout remains, so that it has
  * time to stop its work.
  */
 const MARGIN = 0.1;
 
-/** The controllers behind a handle's signals, created on first use. */
-interface Signals {
-  readonly lost: AbortController;
-  /** Aborted when another client requests revocation. */
-  readonly revocation: AbortController;
-}
-
-/** The state of one held node, shared by one or more handles. */
+/**
+ * The state of one held node, shared by one or more handles.
+ *
+ * A handle can count as lost although its session survives, and its node would then block all other contenders. When the
+ * session resumes, the node is deleted if the time for which the holder was promised the lock has passed. Before that
+ * time, the holder may still be stopping its work, so the node stays until `release`, and that is reported.
+ */
 class HeldNode {
   readonly queue: WaitQueue;
   readonly ownNode: OwnNode;
   handles = 0;
   /** Set once the node is lost. */
   lost: NotHeldError | undefined;
-  readonly options: LockHandleOptions;
+  readonly options: HoldOptions;
   readonly #stopListening: () => void;
   #timer: { cancel(): void } | undefined;
   readonly #sinceMs: number;
   #isEnded = false;
-  #signals: Signals | undefined;
+  #lostController: AbortController | undefined;
+  /** Aborted when another client requests revocation. It exists once the node is watched. */
+  #revocation: AbortController | undefined;
+  /** The earliest expiry of the session as of the latest disconnection. Undefined if the session resumed before it. */
+  #promisedUntilMs: number | undefined;
+  #hasReportedNode = false;
+  #removal: Promise<void> | undefined;
   /** Called when the last handle is released. */
   onRelease: (() => void) | undefined;
 
-  constructor(queue: WaitQueue, ownNode: OwnNode, options: LockHandleOptions) {
+  constructor(queue: WaitQueue, ownNode: OwnNode, options: HoldOptions) {
     this.#sinceMs = queue.zk.environment.clock.monotonicMs();
     this.queue = queue;
     this.ownNode = ownNode;
@@ -65,13 +76,21 @@ class HeldNode {
    * Starts watching the node for deletion and revocation. This is lazy, so that a briefly held lock that only guards a
    * write needs no watch.
    */
-  observe(): Signals {
-    if (this.#signals === undefined) {
-      this.#signals = { lost: new AbortController(), revocation: new AbortController() };
-      if (this.lost !== undefined) this.#signals.lost.abort(this.lost);
-      else if (!this.#isEnded) this.#watch();
+  observe(): AbortController {
+    if (this.#revocation === undefined) {
+      this.#revocation = new AbortController();
+      if (!this.#isEnded) this.#watch();
     }
-    return this.#signals;
+    return this.#revocation;
+  }
+
+  /** Aborted when the node is lost. It reports a deletion only after `observe`. */
+  get lostSignal(): AbortSignal {
+    if (this.#lostController === undefined) {
+      this.#lostController = new AbortController();
+      if (this.lost !== undefined) this.#lostController.abort(this.lost);
+    }
+    return this.#lostController.signal;
   }
 
   /**
@@ -84,29 +103,75 @@ class HeldNode {
   }
 
   #onSession(event: SessionEvent): void {
+    const { zk } = this.queue;
+    const nowMs = zk.environment.clock.monotonicMs();
     switch (event.type) {
       case "suspended":
+        // A later disconnection from a read-only server promises nothing.
+        this.#promisedUntilMs ??= nowMs + event.remainingMs;
         if (this.options.stopAt === "suspended") this.lose("suspended");
-        else this.#loseIn(event.remainingMs - MARGIN * this.queue.zk.sessionTimeoutMs);
+        else this.#loseIn(event.remainingMs - MARGIN * zk.sessionTimeoutMs);
         break;
-      case "connected":
-        this.#timer?.cancel();
-        if (!event.resumed) this.lose("session");
+      case "maybeExpired":
+        this.#promisedUntilMs = Number.NEGATIVE_INFINITY;
+        this.lose("session");
         break;
       // A read-only server responds to pings but cannot keep a session alive.
       case "readOnly":
-      case "maybeExpired":
+        this.lose("session");
+        break;
+      case "connected":
+        this.#timer?.cancel();
+        if (!event.resumed) this.#onSessionEnd();
+        else if (this.lost === undefined) this.#promisedUntilMs = undefined;
+        else this.#onResumedAfterLoss(nowMs);
+        break;
       case "expired":
       case "authFailed":
       case "closed":
-        this.lose("session");
+        this.#onSessionEnd();
         break;
       default:
     }
   }
 
+  #onSessionEnd(): void {
+    this.#stopListening();
+    this.lose("session");
+  }
+
+  #onResumedAfterLoss(nowMs: number): void {
+    if (nowMs < (this.#promisedUntilMs ?? Number.POSITIVE_INFINITY)) this.#promisedUntilMs = undefined;
+    this.#handleLostNode();
+  }
+
+  /** Deletes or reports the node of a lost handle, if its session has resumed. */
+  #handleLostNode(): void {
+    const { queue, ownNode, lost } = this;
+    // Without handles, the node was released, or a write is about to delete it and must find out whether it did.
+    if (lost === undefined || lost.reason === "deleted" || this.handles === 0 || this.options.keepsLostNode) return;
+    if (queue.zk.state !== "connected" || queue.zk.session.id !== ownNode.sessionId) return;
+    if (this.#removal !== undefined) return;
+    if (this.#promisedUntilMs !== undefined) {
+      queue.cleanUp(this.remove());
+    } else if (!this.#hasReportedNode) {
+      this.#hasReportedNode = true;
+      const problem = "counts as lost, but its session has resumed, so the node still blocks other clients";
+      const message = `${ownNode.path} ${problem}; call release() when the work has stopped`;
+      reportError(queue, "a lost lock was not released", new RecipeError(ownNode.path, message, { cause: lost }));
+    }
+  }
+
+  /** Deletes the node, at most once. */
+  remove(): Promise<void> {
+    this.#stopListening();
+    this.#removal ??= this.queue.remove(this.ownNode);
+    return this.#removal;
+  }
+
   #loseIn(ms: number): void {
     this.#timer?.cancel();
+    if (this.#isEnded) return;
     if (ms <= 0) this.lose("session");
     else this.#timer = this.queue.zk.environment.clock.setTimer(ms, () => this.lose("session"), { background: true });
   }
@@ -124,7 +189,7 @@ class HeldNode {
           // Another client can create a node at a shared path between the watch event and this read.
           const isReplaced = this.ownNode.remove !== undefined && stat.czxid !== this.ownNode.token;
           if (isReplaced) this.#onReplaced(path);
-          else if (isRevocationRequest(data)) this.#signals?.revocation.abort();
+          else if (isRevocationRequest(data)) this.#revocation?.abort();
         },
         (error) => this.#onWatchFailure(error),
       );
@@ -151,20 +216,23 @@ class HeldNode {
     this.handles--;
     try {
       const result = await write();
+      this.#stopListening();
       this.end();
       return result;
     } catch (error) {
       this.handles++;
       // Watch events were ignored during the write, so read the node again.
-      if (this.#signals !== undefined && !this.#isEnded) this.#watch();
+      if (this.#revocation !== undefined && !this.#isEnded) this.#watch();
+      this.#handleLostNode();
       throw error;
     }
   }
 
   lose(reason: LossReason): void {
     this.lost ??= new NotHeldError(this.ownNode.path, reason);
+    if (reason === "deleted" || this.options.keepsLostNode) this.#stopListening();
     this.end("lost", this.lost);
-    this.#signals?.lost.abort(this.lost);
+    this.#lostController?.abort(this.lost);
   }
 
   /** Ends the hold. Only the first call has an effect, because a lost handle may still be released. */
@@ -172,7 +240,6 @@ class HeldNode {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#timer?.cancel();
-    this.#stopListening();
     const { queue, ownNode } = this;
     traceLock(event, { queue, kind: ownNode.kind, node: ownNode.path, sinceMs: this.#sinceMs, error });
     if (event === "released") this.onRelease?.();
@@ -189,6 +256,9 @@ function isCertain({ state, session, sessionRemainingMs }: ZooKeeper, { sessionI
  * It is lost when its session ends, its node is deleted, or the connection is down for too long. `signal` reports the
  * loss, but a paused process may notice it late. Protect writes to ZooKeeper with {@link LockHandle.guard}, which does
  * not depend on clocks, and pass {@link LockHandle.token} to other systems as a fencing token.
+ *
+ * Release a lost handle too. If its session resumes before it could have expired, the node stays until then, and `onError`
+ * is told so. If the session resumes later than that, the node is deleted automatically.
  *
  * @example
  * const lock = await new Mutex(zk, "/locks/report").acquire();
@@ -208,7 +278,7 @@ export class LockHandle implements AsyncDisposable {
   }
 
   /** Creates a handle, or returns null if the node's session may no longer be the client's current one. @internal */
-  static take(queue: WaitQueue, ownNode: OwnNode, options: LockHandleOptions): LockHandle | null {
+  static take(queue: WaitQueue, ownNode: OwnNode, options: HoldOptions): LockHandle | null {
     if (queue.zk.state !== "connected" || !isCertain(queue.zk, ownNode)) return null;
     return new LockHandle(new HeldNode(queue, ownNode, options));
   }
@@ -233,12 +303,18 @@ export class LockHandle implements AsyncDisposable {
 
   /** Aborted with a `NotHeldError` when the handle is lost. A normal release does not abort it. */
   get signal(): AbortSignal {
-    return this.#node.observe().lost.signal;
+    this.#node.observe();
+    return this.#node.lostSignal;
+  }
+
+  /** Like `signal`, but it sets no watch, and so may not report a deletion. @internal */
+  get lostSignal(): AbortSignal {
+    return this.#node.lostSignal;
   }
 
   /** Aborted when another client asks the holder to release. Revocation is cooperative: the handle stays valid. */
   get revocationSignal(): AbortSignal {
-    return this.#node.observe().revocation.signal;
+    return this.#node.observe().signal;
   }
 
   /**
@@ -259,12 +335,16 @@ export class LockHandle implements AsyncDisposable {
   }
 
   /**
-   * Commits writes only if the handle is still held. The transaction includes a check that the held node exists.
+   * Commits writes only if the handle is still held. The transaction includes a check that the held node exists. When
+   * the handle is lost, the call stops waiting, and a write that was not sent yet is withdrawn.
    * @param build Adds the writes to the given transaction and returns it.
    * @param options `timeoutMs` defaults to the client's `requestTimeoutMs`.
    * @returns The results of the writes.
    * @throws NotHeldError if the handle was lost or released; nothing is written
-   * @throws AbortError, RequestTimeoutError or ConnectionLossError; check `mayHaveHappened` before retrying
+   * @throws AbortError with `mayHaveHappened` if the handle was lost while the write was in flight; its `cause` is the
+   *   NotHeldError
+   * @throws AbortError, RequestTimeoutError, ConnectionLossError or SessionExpiredError; check `mayHaveHappened` before
+   *   retrying
    * @throws The error of the failing operation otherwise.
    */
   async guard<Results extends readonly unknown[]>(
@@ -273,7 +353,7 @@ export class LockHandle implements AsyncDisposable {
   ): Promise<Results> {
     const { queue, ownNode } = this.#node;
     this.assertHeld();
-    return guarded(queue.zk, pathsOf(ownNode), build, options);
+    return guarded(queue.zk, pathsOf(ownNode), this.lostSignal, build, options);
   }
 
   /**
@@ -340,11 +420,10 @@ export class LockHandle implements AsyncDisposable {
   }
 
   async #release(): Promise<void> {
-    const { queue, ownNode } = this.#node;
     this.#node.handles--;
     if (this.#node.handles > 0) return;
     this.#node.end();
-    await queue.remove(ownNode);
+    await this.#node.remove();
   }
 
   /** Calls `release`, for use with `await using`. */

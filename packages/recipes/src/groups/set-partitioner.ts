@@ -10,6 +10,7 @@ import type { LockHandle } from "../core/lock-handle.ts";
 import { LockInternals } from "../core/lock-internals.ts";
 import { retryDelayMs } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
+import { TaskRunner } from "../core/task-runner.ts";
 import { assignedItems } from "./assignment.ts";
 import { checkNodeOptions } from "./node-options.ts";
 import { PersistentNode } from "./persistent-node.ts";
@@ -104,8 +105,9 @@ export class SetPartitioner {
   /**
    * Runs `work` for each item assigned to this member. When `signal` is aborted, it stops all tasks and resolves after
    * they have finished. `timeoutMs` has the same effect, but the call then rejects.
-   * @throws The first error of `work`, unless it was caused by `stop` or by the loss of the item's lock. Errors of
-   * other tasks are passed to `onError`.
+   *
+   * An error of `work` affects only its item. It is passed to `onError`, unless it was caused by `stop` or by the loss
+   * of the item's lock. The lock is released, and the task starts again after a backoff.
    * @throws SessionExpiredError if the session ends and is not renewed
    * @throws RequestTimeoutError, NoAuthError, MissingChrootError
    */
@@ -155,11 +157,12 @@ export class SetPartitioner {
     if (failure !== undefined) throw failure.error;
   }
 
-  /** Acquires the item's lock and runs `work`, again after each loss of the lock, until `stop` is aborted. */
+  /** Acquires the item's lock and runs `work`, again after each failure or loss of the lock, until `stop` is aborted. */
   async #workOn(item: string, work: PartitionTask, stop: AbortSignal): Promise<void> {
     const { zk, onError } = this.#source;
     const options = { recipe: RECIPE, root: this.path, holder: this.name, acl: this.#acl, onError };
     const mutex = new LockInternals(zk, this.#lockPaths.get(item) as string, LOCK_NAMES, options);
+    const runner = new TaskRunner(this.#source);
     for (let evictions = 0; !stop.aborted; ) {
       const lock = await mutex.enter(EXCLUSIVE, { signal: stop }).catch((error) => {
         // If the waiting node was deleted, the item is still assigned to this member.
@@ -167,25 +170,30 @@ export class SetPartitioner {
         throw error;
       });
       evictions = lock === null ? evictions + 1 : 0;
-      if (lock !== null) await this.#workWith(item, lock, work, stop);
+      if (lock !== null) await this.#workWith(item, lock, work, runner, stop);
       else if (retryDelayMs(evictions) > 0) await pause(zk.environment.clock, retryDelayMs(evictions), stop);
+      await runner.backOff(stop);
     }
   }
 
-  async #workWith(item: string, lock: LockHandle, work: PartitionTask, taskStop: AbortSignal): Promise<void> {
+  async #workWith(
+    item: string,
+    lock: LockHandle,
+    work: PartitionTask,
+    runner: TaskRunner,
+    taskStop: AbortSignal,
+  ): Promise<void> {
     const stop = linkedAbortController([lock.signal, taskStop]);
     const { signal } = stop;
     this.#held.add(item);
-    try {
-      if (!signal.aborted) await work(item, lock, signal);
-      await untilAborted(signal);
-    } catch (error) {
-      if (!isCancellation(error, signal, lock.path)) throw error;
-    } finally {
-      this.#held.delete(item);
-      stop.abort();
-      await lock.releaseBriefly();
+    if (!signal.aborted) {
+      const isStop = (error: unknown): boolean => isCancellation(error, signal, lock.path);
+      const outcome = await runner.run(`the task of ${item} failed`, () => work(item, lock, signal), isStop);
+      if (outcome.type === "returned") await untilAborted(signal);
     }
+    this.#held.delete(item);
+    stop.abort();
+    await lock.releaseBriefly();
   }
 }
 

@@ -1,4 +1,4 @@
-import type { WaitOptions, ZooKeeper } from "@vivarium/client";
+import { BadArgumentsError, RequestError, type Transaction, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import {
   checkOptions,
   checkWaitOptions,
@@ -8,14 +8,18 @@ import {
   type OptionNames,
   WAIT_OPTIONS,
 } from "@vivarium/client/internal";
-import { isCancellation, pauseUnlessTerminated } from "../core/abort.ts";
+import { isCancellation, linkedAbortController, pauseUnlessTerminated } from "../core/abort.ts";
 import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
-import { reportError } from "../core/background-errors.ts";
+import { type ErrorSource, reportCallbackError } from "../core/background-errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
-import { retryWhileRefused } from "../core/retry-delay.ts";
+import { parentOf, withParent } from "../core/parents.ts";
+import { REFUSALS, retryWhileRefused } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { ServerClock } from "../core/server-clock.ts";
-import { AtomicLong } from "../counters/atomic-long.ts";
+import { runTask } from "../core/task-runner.ts";
+import { withIndex } from "../core/transaction-prefix.ts";
+import { decimal } from "../counters/numbers.ts";
+import { TransactionAttempt } from "../transactions/transaction-attempt.ts";
 
 /** When a job runs: at a fixed interval, or at times computed by a function, for example from a cron expression. */
 export type JobSchedule =
@@ -28,23 +32,53 @@ export type JobSchedule =
       readonly next: (after: Date) => Date;
     };
 
-/** Options for {@link ClusterJob.run}. `signal` and `timeoutMs` stop the schedule. A job in progress finishes first. */
+/** Limits how late a {@link ClusterJob} starts. */
+export interface JobLatenessOptions {
+  /**
+   * How long after its tick a job may start, in milliseconds: more than 0, or Infinity. A tick that is later, for example
+   * after an outage, is skipped. Default: the time until the next tick, but at least 1,000 and at most 60,000.
+   */
+  maxLatenessMs?: number | undefined;
+}
+
+/** Options for {@link ClusterJob.run}. `signal` and `timeoutMs` stop the schedule, and `run` waits for a job in progress. */
 export interface ClusterJobOptions extends WaitOptions {
-  /** Receives the job's errors, after which the schedule continues. By default, `run` rejects. */
+  /**
+   * Adds writes to the transaction that claims a tick, so that they are applied exactly once for each claimed tick. It
+   * must be synchronous. It may be called repeatedly and in several processes, so it must have no other side effects. If
+   * it throws or one of its writes fails, this process does not claim the tick, and the error is passed to `onError`.
+   */
+  claim?: ((tx: Transaction, tick: Date) => unknown) | undefined;
+  /**
+   * Receives each error of the job or of `claim`, after which the schedule continues. Default: a warning on the client's
+   * `logger`, or a Node.js process warning if the client has none.
+   */
   onError?: ((error: unknown, tick: Date) => void) | undefined;
+}
+
+/** A tick that has become due. */
+interface DueTick {
+  readonly atMs: number;
+  /** Whether it is too late by now to start the job. */
+  readonly isMissed: () => boolean;
+  /** Receives the errors of the user's functions. */
+  readonly source: ErrorSource;
 }
 
 const RECIPE = "ClusterJob";
 const EXAMPLE = 'new ClusterJob(zk, "/jobs/report", { everyMs: 60_000 })';
-const RUN_OPTIONS: OptionNames<ClusterJobOptions> = { ...WAIT_OPTIONS, onError: true };
+const RUN_OPTIONS: OptionNames<ClusterJobOptions> = { ...WAIT_OPTIONS, claim: true, onError: true };
 /** The longest wait before the leader's clock is read again, because the local clock drifts. */
 const MAX_SLEEP_MS = 3_600_000;
+/** The bounds of the default `maxLatenessMs`. The lower one leaves time for the claim if the interval is very short. */
+const DEFAULT_LATENESS_MS = { min: 1000, max: 60_000 } as const;
 
 /**
  * A scheduled job (a distributed cron) that runs on at most one process per tick.
  *
  * The node stores the last claimed tick, and the process that advances it runs the job. A tick is claimed before the
- * job starts, so it is not repeated after a crash. Missed ticks are skipped. Times come from the leader's clock.
+ * job starts, so it is not repeated after a crash. A tick whose job cannot start within `maxLatenessMs` is skipped. Times
+ * come from the leader's clock.
  *
  * @example
  * const job = new ClusterJob(zk, "/jobs/report", { everyMs: 60_000 });
@@ -55,95 +89,167 @@ export class ClusterJob {
   readonly path: string;
   readonly #zk: ZooKeeper;
   readonly #clock: ServerClock;
-  readonly #lastClaimed: AtomicLong;
+  readonly #journal: Journal;
+  readonly #options: JournalOptions & JobLatenessOptions;
   readonly #next: (afterMs: number) => number;
 
   /**
    * Sends no request. All processes must use the same schedule.
    * @throws TypeError if an argument is invalid, or unless exactly one of `everyMs` and `next` is given
    */
-  constructor(zk: ZooKeeper, path: string, options: JobSchedule & JournalOptions) {
+  constructor(zk: ZooKeeper, path: string, options: JobSchedule & JobLatenessOptions & JournalOptions) {
     checkRecipeArguments(RECIPE, zk, path);
-    checkOptions(RECIPE, options, { everyMs: true, next: true, ...JOURNAL_OPTIONS });
+    checkOptions(RECIPE, options, { everyMs: true, next: true, maxLatenessMs: true, ...JOURNAL_OPTIONS });
     checkJournalOptions(RECIPE, options);
-    const { acl, journalPath } = options;
+    const { acl, journalPath, maxLatenessMs } = options;
+    if (maxLatenessMs !== undefined && !(typeof maxLatenessMs === "number" && maxLatenessMs > 0)) {
+      const expected = "more than 0 milliseconds, as in { maxLatenessMs: 60_000 }";
+      throw new TypeError(`${RECIPE}: maxLatenessMs is ${describeValue(maxLatenessMs)}; expected ${expected}`);
+    }
     this.path = path;
     this.#zk = zk;
     this.#next = nextTickOf(options);
-    this.#clock = new ServerClock(Journal.forRecipe({ zk, recipe: RECIPE, path }, options));
-    this.#lastClaimed = new AtomicLong(zk, path, { format: "kazoo", acl, journalPath });
+    this.#options = { acl, journalPath, maxLatenessMs };
+    this.#journal = Journal.forRecipe({ zk, recipe: RECIPE, path }, options);
+    this.#clock = new ServerClock(this.#journal);
   }
 
   /**
-   * Runs `job` at each tick that this process claims. Resolves when `signal` is aborted.
-   * @throws The error of `job`, unless `onError` is set or the error was caused by `signal`.
+   * Runs `job` at each tick that this process claims. Resolves when `signal` is aborted and a job in progress has finished.
+   * @param job Its `stop` is aborted when `run` is aborted or times out, or the client terminates. An error of `job` is
+   *   passed to `onError`, unless it was caused by `stop`, and the schedule continues.
    * @throws SessionExpiredError if the session ends and is not renewed
    * @throws RequestTimeoutError after `timeoutMs`
    * @throws NoAuthError, MissingChrootError, or TypeError if the schedule does not return a later time
    */
-  async run(job: (tick: Date) => unknown, options: ClusterJobOptions = {}): Promise<void> {
+  async run(job: (tick: Date, stop: AbortSignal) => unknown, options: ClusterJobOptions = {}): Promise<void> {
     const zk = this.#zk;
     const context = { op: "run", path: this.path, optionNames: RUN_OPTIONS };
     checkFunction("run: job", job);
     checkWaitOptions(options, context);
-    const { onError } = options;
+    const { claim, onError } = options;
+    if (claim !== undefined) checkFunction("run: claim", claim);
     if (onError !== undefined) checkFunction("run: onError", onError);
-    const runJob = async (tick: Date, stop: AbortSignal): Promise<void> => {
-      try {
-        await job(tick);
-      } catch (error) {
-        if (onError === undefined || isCancellation(error, stop, undefined)) throw error;
-        const source = { zk, recipe: RECIPE, path: this.path, onError: () => onError(error, tick) };
-        reportError(source, "the job failed", error);
-      }
-    };
     await runUntilStopped(zk, options, context, async (stop) => {
       const deadline = new Deadline(zk, { signal: stop }, context);
+      const jobStop = linkedAbortController([stop]);
+      const unsubscribe = zk.onSessionEvent(() => {
+        if (isClientTerminated(zk)) jobStop.abort();
+      });
+      const isStop = (error: unknown): boolean => isCancellation(error, jobStop.signal, undefined);
       try {
-        let tickMs = 0;
-        const claimNextTick = async (): Promise<boolean> => {
-          tickMs = await this.#nextTick(tickMs, deadline);
-          return this.#claim(tickMs, stop);
-        };
-        for (;;) {
-          if (await retryWhileRefused(deadline, claimNextTick)) await runJob(new Date(tickMs), stop);
+        for (let lastMs = 0; ; ) {
+          const tick = await this.#nextTick(lastMs, onError, deadline);
+          lastMs = tick.atMs;
+          // The response to the claim can arrive long after the claim was applied.
+          if (!(await this.#claim(tick, claim, deadline)) || tick.isMissed()) continue;
+          await runTask(tick.source, "the job failed", () => job(new Date(tick.atMs), jobStop.signal), isStop);
         }
       } catch (error) {
         if (!isCancellation(error, stop, undefined)) throw error;
       } finally {
+        unsubscribe();
+        jobStop.abort();
         deadline.stop();
       }
     });
   }
 
-  /** Waits for the next tick and returns its time. Returns early if the client terminates, so that the claim fails. */
-  async #nextTick(lastMs: number, deadline: Deadline): Promise<number> {
+  /** Waits for the next tick. Returns early if the client terminates, so that the claim fails. */
+  async #nextTick(lastMs: number, onError: ClusterJobOptions["onError"], deadline: Deadline): Promise<DueTick> {
     const zk = this.#zk;
-    const tickMs = this.#next(Math.max(await this.#clock.nowMs(deadline), lastMs));
-    while (!isClientTerminated(zk)) {
-      const leftMs = tickMs - (await this.#clock.nowMs(deadline));
-      if (leftMs <= 0) break;
-      await pauseUnlessTerminated(zk, Math.min(leftMs, MAX_SLEEP_MS), deadline.signal);
+    const readOffset = (): Promise<number> => retryWhileRefused(deadline, () => this.#clock.offsetMs(deadline));
+    let offsetMs = await readOffset();
+    const nowMs = (): number => Math.round(zk.environment.clock.monotonicMs() + offsetMs);
+    const atMs = this.#next(Math.max(nowMs(), lastMs));
+    while (nowMs() < atMs && !isClientTerminated(zk)) {
+      await pauseUnlessTerminated(zk, Math.min(atMs - nowMs(), MAX_SLEEP_MS), deadline.signal);
+      offsetMs = await readOffset();
     }
-    return tickMs;
+    const source = {
+      ...this.#journal.source,
+      onError: onError && ((error: unknown) => onError(error, new Date(atMs))),
+    };
+    return { atMs, source, isMissed: () => this.#isMissed(atMs, nowMs()) };
+  }
+
+  #isMissed(tickMs: number, nowMs: number): boolean {
+    const { maxLatenessMs } = this.#options;
+    const lateMs = nowMs - tickMs;
+    if (maxLatenessMs !== undefined) return lateMs > maxLatenessMs;
+    return lateMs > DEFAULT_LATENESS_MS.max || (lateMs > DEFAULT_LATENESS_MS.min && nowMs > this.#next(tickMs));
   }
 
   /**
-   * Tries to claim a tick. If the outcome is unknown, returns false, so the tick may be skipped but never runs twice.
+   * Tries to claim a tick until it is claimed or missed. After an attempt with an unknown outcome, the tick may look as
+   * if another process had claimed it, so it may be skipped but never runs twice.
    */
-  async #claim(tickMs: number, signal: AbortSignal): Promise<boolean> {
-    let isClaimed = false;
-    const claim = (lastClaimed: number): number => {
-      isClaimed = lastClaimed < tickMs;
-      return Math.max(lastClaimed, tickMs);
-    };
-    try {
-      await this.#lastClaimed.update(claim, { signal });
-      return isClaimed;
-    } catch (error) {
-      if (isSessionReplaced(this.#zk, error)) return false;
-      throw error;
+  async #claim(tick: DueTick, addWrites: ClusterJobOptions["claim"], deadline: Deadline): Promise<boolean> {
+    const zk = this.#zk;
+    const attempt = () =>
+      withParent(zk, parentOf(this.path), { deadline }, () => this.#tryClaim(tick, addWrites, deadline));
+    for (;;) {
+      try {
+        const isClaimed = await retryWhileRefused(deadline, attempt);
+        if (isClaimed !== undefined) return isClaimed;
+      } catch (error) {
+        if (!isSessionReplaced(zk, error)) throw error;
+      }
     }
+  }
+
+  /** Returns whether this process has claimed the tick, or undefined if nothing was written and it must try again. */
+  async #tryClaim(
+    tick: DueTick,
+    addWrites: ClusterJobOptions["claim"],
+    deadline: Deadline,
+  ): Promise<boolean | undefined> {
+    const { path } = this;
+    await deadline.untilConnected();
+    const tx = new TransactionAttempt(this.#journal.source, this.#options, deadline);
+    try {
+      tx.reserveMarker(this.#journal);
+      const node = await tx.get(path);
+      const lastClaimedMs = node?.data?.length ? await decimal.decode(node.data, path) : 0;
+      if (lastClaimedMs >= tick.atMs || tick.isMissed()) return false;
+      if (node === null) tx.create(path, tick.atMs, { codec: decimal });
+      else tx.set(path, tick.atMs, { codec: decimal });
+      if (!(await tx.prepare())) return undefined;
+      return tick.isMissed() ? false : await commitClaim(tx, tick, addWrites);
+    } finally {
+      tx.end();
+    }
+  }
+}
+
+/** Commits a claim together with the user's writes. If those fail, it reports the error and returns false. */
+async function commitClaim(
+  attempt: TransactionAttempt,
+  tick: DueTick,
+  addWrites: ClusterJobOptions["claim"],
+): Promise<boolean | undefined> {
+  let hasThrown = false;
+  const append = (tx: Transaction): void => {
+    hasThrown = true;
+    const result = addWrites?.(tx, new Date(tick.atMs));
+    if (result instanceof Promise) {
+      // The TypeError takes the place of any error of that promise.
+      result.catch(() => undefined);
+      throw new TypeError('run: claim must be synchronous, as in { claim: (tx) => tx.setData("/report", data) }');
+    }
+    hasThrown = false;
+  };
+  try {
+    return (await attempt.commit(append)) || undefined;
+  } catch (error) {
+    const index = error instanceof RequestError && error.index !== undefined ? error.index - attempt.size : -1;
+    const isRefused = REFUSALS.some((refusal) => error instanceof refusal);
+    // A transaction that is too large has no failing operation.
+    const isTooLarge = addWrites !== undefined && error instanceof BadArgumentsError;
+    if (!(hasThrown || isTooLarge || (index >= 0 && !isRefused))) throw error;
+    const reported = index >= 0 && !hasThrown ? withIndex(error as RequestError, index) : error;
+    reportCallbackError(tick.source, "the writes of the claim failed", reported);
+    return false;
   }
 }
 

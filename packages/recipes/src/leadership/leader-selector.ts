@@ -8,6 +8,7 @@ import type { LockHandle } from "../core/lock-handle.ts";
 import { LOCK_OPTIONS, type LockOptions } from "../core/lock-internals.ts";
 import { retryDelayMs } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
+import { TaskRunner } from "../core/task-runner.ts";
 import { CANDIDATE, Election, type ElectionKind } from "./election.ts";
 import { type HealthCheckOptions, HealthGate } from "./health-gate.ts";
 
@@ -75,7 +76,9 @@ export class LeaderSelector extends Election {
   /**
    * Takes part in the election and runs `work` in each term. When `signal` is aborted, it stops `work` and resolves
    * after `work` has finished. `timeoutMs` has the same effect, but the call then rejects.
-   * @throws The error of `work`, unless it was caused by `stop` or by the loss of this leadership.
+   *
+   * An error of `work` ends only the term. It is passed to `onError`, unless it was caused by `stop` or by the loss of
+   * this leadership, and the process rejoins the election after a backoff.
    * @throws SessionExpiredError if the session ends and is not renewed
    * @throws NoAuthError if an ACL denies creating or deleting the candidate's node
    * @throws RequestTimeoutError, MissingChrootError, ForeignNodeError
@@ -94,13 +97,15 @@ export class LeaderSelector extends Election {
   /** Takes part in the election until `stop` is aborted. @internal */
   async participate(participant: Participant, stop: AbortSignal): Promise<void> {
     const { clock } = this.internals.queue.zk.environment;
+    const runner = new TaskRunner(this.internals.queue);
     let isHealthy = await this.#gate.isHealthy(stop);
     for (let evictions = 0; !stop.aborted; ) {
       if (!isHealthy) {
         participant.onWaiting?.();
         await this.#gate.untilRecovered(stop);
       }
-      const outcome = await this.#runCandidacy(participant, stop);
+      const outcome = await this.#runCandidacy(participant, runner, stop);
+      await runner.backOff(stop);
       evictions = outcome === "evicted" ? evictions + 1 : 0;
       if (retryDelayMs(evictions) > 0) await pause(clock, retryDelayMs(evictions), stop);
       isHealthy = outcome !== "unhealthy" && (await this.#gate.isHealthy(stop));
@@ -113,7 +118,11 @@ export class LeaderSelector extends Election {
   }
 
   /** Joins the election, and leads for at most one term. */
-  async #runCandidacy(participant: Participant, stop: AbortSignal): Promise<"ended" | "evicted" | "unhealthy"> {
+  async #runCandidacy(
+    participant: Participant,
+    runner: TaskRunner,
+    stop: AbortSignal,
+  ): Promise<"ended" | "evicted" | "unhealthy"> {
     const candidacy = linkedAbortController([stop]);
     const { signal } = candidacy;
     let outcome: "ended" | "evicted" | "unhealthy" = "ended";
@@ -126,7 +135,7 @@ export class LeaderSelector extends Election {
     try {
       leadership = await this.#campaign(participant, signal);
       if (leadership === null) return signal.aborted ? outcome : "evicted";
-      if (await this.#gate.isHealthy(signal)) await lead(leadership, participant.lead, signal);
+      if (await this.#gate.isHealthy(signal)) await lead(leadership, participant.lead, runner, signal);
       else onUnhealthy();
       return outcome;
     } finally {
@@ -151,17 +160,18 @@ export class LeaderSelector extends Election {
   }
 }
 
-async function lead(leadership: LockHandle, work: LeaderTask, candidacy: AbortSignal): Promise<void> {
+async function lead(
+  leadership: LockHandle,
+  work: LeaderTask,
+  runner: TaskRunner,
+  candidacy: AbortSignal,
+): Promise<void> {
   const stop = linkedAbortController([leadership.signal, leadership.revocationSignal, candidacy]);
   leadership.onRelease(() => {
     if (!stop.signal.aborted) stop.abort(new NotHeldError(leadership.path, "released"));
   });
-  try {
-    // The term may have ended during the health check.
-    if (!stop.signal.aborted) await work(leadership, stop.signal);
-  } catch (error) {
-    if (!isCancellation(error, stop.signal, leadership.path)) throw error;
-  } finally {
-    stop.abort();
-  }
+  const isStop = (error: unknown): boolean => isCancellation(error, stop.signal, leadership.path);
+  // The term may have ended during the health check.
+  if (!stop.signal.aborted) await runner.run("the leader's task failed", () => work(leadership, stop.signal), isStop);
+  stop.abort();
 }

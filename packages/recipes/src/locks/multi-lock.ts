@@ -44,7 +44,7 @@ export class MultiLockHandle implements AsyncDisposable {
   ): Promise<Results> {
     for (const handle of this.handles) handle.assertHeld();
     const paths = this.handles.map(({ path }) => path);
-    return guarded(this.#source.zk, paths, build, options);
+    return guarded(this.#source.zk, paths, this.signal, build, options);
   }
 
   /** Releases all locks; see {@link LockHandle.release}. */

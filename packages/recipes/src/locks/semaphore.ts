@@ -102,10 +102,11 @@ export class Semaphore extends Lock<LockHandle, LeaseOptions> {
   async #acquire(count: number, deadline: Deadline): Promise<LockHandle | null> {
     let lock: LockHandle | null | undefined;
     // Curator's waiter also counts the lease nodes behind its own, so a second waiter there would deadlock with it. A
-    // waiter that joins again in a new session therefore needs the mutex again.
+    // waiter that joins again in a new session therefore needs the mutex again, and one whose session resumes must
+    // still have it.
     const beforeJoin = async (): Promise<boolean> => {
       lock?.releaseInBackground();
-      lock = await this.#mutex.acquire(EXCLUSIVE, deadline);
+      lock = await this.#mutex.acquire({ ...EXCLUSIVE, keepsLostNode: true }, deadline);
       return true;
     };
     const afterJoin = async (): Promise<void> => void (await this.#checkLimit(deadline));

@@ -148,6 +148,11 @@ export class Claim<T> {
     return this.#controller.signal;
   }
 
+  /** Aborted when the lock is lost. Unlike `signal`, it needs no watch. */
+  get lostSignal(): AbortSignal {
+    return this.#lock.lostSignal;
+  }
+
   /** Returns the error that stands for the abandoned previous attempt. */
   abandonmentError(): RecipeError {
     const { entryPath } = this.nodes;

@@ -1,7 +1,8 @@
 import type { Transaction, WaitOptions } from "@vivarium/client";
-import { type Deadline, withDeadline } from "@vivarium/client/internal";
+import { checkWaitOptions, type Deadline, withDeadline } from "@vivarium/client/internal";
 import { checkFunction } from "../core/arguments.ts";
 import { awaitCleanUp } from "../core/clean-up.ts";
+import { untilLost } from "../core/guarded.ts";
 import type { Claim } from "./claim.ts";
 
 /**
@@ -48,7 +49,7 @@ export class QueueItem<T> implements AsyncDisposable {
   }
 
   /**
-   * Removes the item from the queue.
+   * Removes the item from the queue. Like `guard` of a lock, it stops waiting when the lock is lost.
    * @throws NotHeldError if the lock was lost; nothing is written
    * @throws AbortError, RequestTimeoutError or SessionExpiredError; see their `mayHaveHappened`
    */
@@ -105,7 +106,12 @@ export class QueueItem<T> implements AsyncDisposable {
     return this.release();
   }
 
-  #within(op: string, options: WaitOptions = {}, work: (deadline: Deadline) => Promise<void>): Promise<void> {
-    return withDeadline(this.#claim.nodes.store.settings.zk, options, { op, path: this.path }, work);
+  async #within(op: string, options: WaitOptions = {}, work: (deadline: Deadline) => Promise<void>): Promise<void> {
+    const { zk } = this.#claim.nodes.store.settings;
+    const context = { op, path: this.path };
+    checkWaitOptions(options, context);
+    await untilLost(this.#claim.lostSignal, options.signal, (signal) =>
+      withDeadline(zk, { signal, timeoutMs: options.timeoutMs }, context, work),
+    );
   }
 }

@@ -9,10 +9,11 @@ import {
 } from "@vivarium/client/internal";
 import { isCancellation, linkedAbortController, untilAborted } from "../core/abort.ts";
 import { checkFunction } from "../core/arguments.ts";
-import { reportError } from "../core/background-errors.ts";
+import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { RecipeError } from "../core/errors.ts";
 import { retryWhileRefused } from "../core/retry-delay.ts";
+import { runTask } from "../core/task-runner.ts";
 import type { Claim } from "./claim.ts";
 import { QueueItem } from "./queue-item.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
@@ -183,23 +184,32 @@ export class Worker<T> {
     }
     if (claim.isEnded) return null;
     this.#running.set(claim, item);
-    try {
-      await this.#work(item.value, item);
-    } catch (error) {
+    const outcome = await runTask(
+      this.#sourceFor(item),
+      describeFailure(item),
+      () => this.#work(item.value, item),
       // A cancelled job was already reported.
-      if (this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath)) return null;
-      this.#report(error, item);
-      // An earlier delivery of this entry had the same lock path, so the error alone does not prove a loss.
-      const isLost = claim.isOwnLoss(error) && !claim.isHeld;
-      return claim.isEnded || isLost ? null : () => claim.fail(error, claim.attempt, deadline);
-    }
-    return claim.isEnded ? null : () => claim.acknowledge();
+      (error) => this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath),
+    );
+    if (claim.isEnded || outcome.type === "stopped") return null;
+    if (outcome.type !== "failed") return () => claim.acknowledge();
+    const { error } = outcome;
+    // An earlier delivery of this entry had the same lock path, so the error alone does not prove a loss.
+    const isLost = claim.isOwnLoss(error instanceof AbortError ? error.cause : error) && !claim.isHeld;
+    return isLost ? null : () => claim.fail(error, claim.attempt, deadline);
   }
 
   #report(error: unknown, item: QueueItem<T> | null): void {
+    reportError(this.#sourceFor(item), describeFailure(item), error);
+  }
+
+  #sourceFor(item: QueueItem<T> | null): ErrorSource {
     const { zk, recipe, path } = this.#settings;
     const { onError } = this.#options;
-    const source = onError === undefined ? this.#settings : { zk, recipe, path, onError: () => onError(error, item) };
-    reportError(source, item === null ? "an item failed" : `attempt ${item.attempt} of ${item.path} failed`, error);
+    return onError === undefined ? this.#settings : { zk, recipe, path, onError: (error) => onError(error, item) };
   }
+}
+
+function describeFailure(item: Pick<QueueItem<unknown>, "attempt" | "path"> | null): string {
+  return item === null ? "an item failed" : `attempt ${item.attempt} of ${item.path} failed`;
 }

@@ -41,6 +41,11 @@ const UNGUARDED = {
   to: 'prefix.check("/")',
   also: [
     {
+      file: "recipes/core/guarded.ts",
+      from: "{ signal, ...limits }",
+      to: "limits",
+    },
+    {
       file: "recipes/core/lock-handle.ts",
       from: "if (this.#node.lost !== undefined) throw this.#node.lost;",
       to: "",
@@ -330,8 +335,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a second client also runs the job",
         file: "recipes/leadership/cluster-job.ts",
-        from: "isClaimed = lastClaimed < tickMs",
-        to: "isClaimed = lastClaimed <= tickMs",
+        from: "lastClaimedMs >= tick.atMs",
+        to: "lastClaimedMs > tick.atMs",
         fails: /a job runs once per tick/,
       },
     ],
