@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { AbortError, SessionExpiredError } from "@vivarium/client";
+import { AbortError, NoNodeError, SessionExpiredError, type Transaction } from "@vivarium/client";
+import { untilAborted } from "../core/abort.ts";
 import { ClusterJob } from "../index.ts";
 import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
@@ -49,7 +50,6 @@ recipeTest(
       [0, 3000, 6000].concat(ticks.length > 3 ? [9000] : []),
     );
     assert.equal(errors.length, ticks.length);
-    await assert.rejects(server.advanceUntil(new ClusterJob(zk, PATH, { next }).run(job)), /^Error: no$/);
     const stuck = new ClusterJob(zk, PATH, { next: () => new Date(0) }).run(job);
     await assert.rejects(server.advanceUntil(stuck), /the schedule returned/);
   },
@@ -65,9 +65,122 @@ recipeTest("a job reports the end of its session without waiting for the next ti
 
 recipeTest("another operation's AbortError is a failure of the job, even while it stops", async ({ server, zk }) => {
   const controller = new AbortController();
-  const run = new ClusterJob(zk, PATH, { everyMs: 100 }).run(() => {
+  const errors: unknown[] = [];
+  const job = (): Promise<unknown> => {
     controller.abort();
     return zk.exists("/", { signal: AbortSignal.abort() });
-  }, controller);
-  await assert.rejects(server.advanceUntil(run), AbortError);
+  };
+  const options = { signal: controller.signal, onError: (error: unknown) => errors.push(error) };
+  await server.advanceUntil(new ClusterJob(zk, PATH, { everyMs: 100 }).run(job, options));
+  assert.ok(errors.length === 1 && errors[0] instanceof AbortError);
 });
+
+const DAY_MS = 86_400_000;
+const LATE_TICKS = [
+  { intervalMs: DAY_MS, lateMs: 20_000, runs: true },
+  { intervalMs: DAY_MS, lateMs: 70_000, runs: false },
+  { intervalMs: 10_000, lateMs: 5000, runs: true },
+  { intervalMs: 10_000, lateMs: 20_000, runs: false },
+  { intervalMs: DAY_MS, lateMs: 5000, maxLatenessMs: 2000, runs: false },
+  { intervalMs: DAY_MS, lateMs: 70_000, maxLatenessMs: Number.POSITIVE_INFINITY, runs: true },
+];
+
+for (const { intervalMs, lateMs, runs, ...options } of LATE_TICKS) {
+  for (const delayed of ["claim", "response to the claim"]) {
+    const schedule = `every ${intervalMs} ms, ${JSON.stringify(options)}`;
+    const title = `a tick ${runs ? "runs" : "is skipped"} if its ${delayed} is ${lateMs} ms late (${schedule})`;
+    recipeTest(title, async ({ server, connect, advance }) => {
+      const zk = await connect({ giveUpAfterMs: 100_000, resolveWrites: false });
+      const firstMs = zk.environment.clock.wallMs() + 2000;
+      const next = (after: Date): Date =>
+        new Date(firstMs + Math.max(0, Math.floor((after.getTime() - firstMs) / intervalMs) + 1) * intervalMs);
+      const controller = new AbortController();
+      const ticks: number[] = [];
+      const run = new ClusterJob(zk, PATH, { next, ...options }).run((tick) => ticks.push(tick.getTime()), controller);
+      await advance(1000);
+      if (delayed !== "claim") {
+        server.dropNextReply("multi");
+        const unsubscribe = zk.onSessionEvent(() => server.pause());
+        await advance(1100);
+        unsubscribe();
+        assert.equal(server.dump()[PATH], String(firstMs));
+      }
+      await server.kill();
+      await advance(firstMs + lateMs - zk.environment.clock.wallMs());
+      await server.restart();
+      await advance(3000);
+      assert.equal(ticks.includes(firstMs), runs);
+      controller.abort();
+      await server.advanceUntil(run);
+    });
+  }
+}
+
+for (const cause of ["signal", "timeout", "close"]) {
+  recipeTest(`the job's signal is aborted by ${cause}, and its reason is not reported`, async ({ server, zk }) => {
+    const controller = new AbortController();
+    const events: unknown[] = [];
+    const job = async (_: Date, stop: AbortSignal): Promise<void> => {
+      if (cause === "signal") controller.abort();
+      if (cause === "close") void zk.close();
+      await untilAborted(stop);
+      events.push("stopped");
+      stop.throwIfAborted();
+    };
+    const run = new ClusterJob(zk, PATH, { everyMs: 100 }).run(job, {
+      signal: controller.signal,
+      timeoutMs: cause === "timeout" ? 500 : undefined,
+      onError: (error) => events.push(error),
+    });
+    await server.advanceUntil(Promise.allSettled([run]), { limitMs: 1000 });
+    assert.deepEqual(events, ["stopped"]);
+  });
+}
+
+interruptedWriteTest("the writes of a claim are applied once per tick", async ({ server, connect, advance }) => {
+  await server.seed({ ticks: "" });
+  const controller = new AbortController();
+  const errors: unknown[] = [];
+  const options = {
+    signal: controller.signal,
+    claim: (tx: Transaction, tick: Date) => tx.create(`/ticks/${tick.getTime()}`),
+    onError: (error: unknown) => errors.push(error),
+  };
+  const ticks: string[] = [];
+  const runs = [await connect(), await connect()].map((zk) =>
+    new ClusterJob(zk, PATH, { everyMs: 5000 }).run((tick) => ticks.push(`/ticks/${tick.getTime()}`), options),
+  );
+  for (const fault of ["dropNextReply", "dropNextRequest", "dropNextReply"] as const) {
+    server[fault]("multi");
+    await advance(10_000);
+  }
+  controller.abort();
+  await server.advanceUntil(Promise.all(runs));
+  assert.ok(ticks.length >= 5);
+  assert.deepEqual(
+    Object.keys(server.dump()).filter((path) => path.startsWith("/ticks/")),
+    ticks,
+  );
+  assert.deepEqual(errors, []);
+});
+
+const FAILING_CLAIMS: Record<string, [(tx: Transaction) => unknown, (error: unknown) => boolean]> = {
+  throws: [() => assert.fail("no"), (error) => error instanceof assert.AssertionError],
+  "is asynchronous": [async () => assert.fail("no"), (error) => error instanceof TypeError],
+  "has a failing write": [(tx) => tx.delete("/missing"), (error) => error instanceof NoNodeError && error.index === 0],
+  "is too large": [(tx) => tx.create("/large", Buffer.alloc(2 ** 21)), (error) => /bytes/.test(String(error))],
+};
+
+for (const [problem, [claim, isExpected]] of Object.entries(FAILING_CLAIMS)) {
+  recipeTest(`a claim that ${problem} is reported, and claims nothing`, async ({ server, zk, advance }) => {
+    const controller = new AbortController();
+    const errors: unknown[] = [];
+    const options = { signal: controller.signal, claim, onError: (error: unknown) => errors.push(error) };
+    const run = new ClusterJob(zk, PATH, { everyMs: 1000 }).run(() => errors.push("the job ran"), options);
+    await advance(2000);
+    controller.abort();
+    await server.advanceUntil(run);
+    assert.deepEqual(errors.map(isExpected), [true, true]);
+    assert.equal(server.node(PATH), undefined);
+  });
+}

@@ -77,10 +77,12 @@ const clusterJob = defineEntry<ClusterJob>({
     onError: (job, onError, { wait }) => job.run(() => assert.fail("the job fails"), { ...wait, onError }),
   },
   synchronousCallbacks: {
+    claim: (job, claim, { wait }) => job.run(() => undefined, { ...wait, claim }),
     next: (_, next, { create, wait }) => create({ everyMs: undefined, next }).run(() => undefined, wait),
   },
   invalidCalls: {
     "no schedule": (_, { create }) => create({ everyMs: undefined }),
+    "a lateness of 0": (_, { create }) => create({ maxLatenessMs: 0 }),
     "two schedules": (_, { create }) => create({ next: () => new Date() }),
     "a schedule that returns a number": (_, { create }) =>
       create({ everyMs: undefined, next: () => 1 }).run(() => undefined),

@@ -1,0 +1,276 @@
+/** Checks what every kind of holder does when it loses its lock. */
+import assert from "node:assert/strict";
+import { AbortError, type ClientOptions, type Clock, text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import {
+  DoubleBarrier,
+  LeaderLatch,
+  LeaderSelector,
+  type LockHandle,
+  type LockOptions,
+  MultiLock,
+  Mutex,
+  NotHeldError,
+  Queue,
+  ReadWriteLock,
+  Semaphore,
+  SetPartitioner,
+} from "../index.ts";
+import { recipeTest, remainingEphemerals, type TestContext, unresolvedWriteTest } from "../testing/recipe-test.ts";
+
+type Options = Pick<LockOptions, "stopAt" | "onError">;
+
+interface Holder {
+  readonly signal: AbortSignal;
+  /** Sets /report to "written" if the lock is still held. */
+  write(options?: WaitOptions): Promise<unknown>;
+  release(): Promise<void>;
+}
+
+function holderOf(handle: Pick<LockHandle, "signal" | "guard" | "release">): Holder {
+  return {
+    signal: handle.signal,
+    write: (options) => handle.guard((tx) => tx.setData("/report", "written"), options),
+    release: () => handle.release(),
+  };
+}
+
+const HOLDERS: Record<string, (zk: ZooKeeper, options: Options) => Promise<Holder>> = {
+  "a mutex": async (zk, options) => holderOf(await new Mutex(zk, "/lock", options).acquire()),
+  "a downgraded lock": async (zk, options) => {
+    const lock = new ReadWriteLock(zk, "/lock", options);
+    return holderOf(await lock.downgrade(await lock.write.acquire()));
+  },
+  "a multi-lock": async (zk, options) => holderOf(await new MultiLock(zk, ["/lock/a", "/lock/b"], options).acquire()),
+  "a pair of leases": async (zk, options) =>
+    holderOf(await new Semaphore(zk, "/lock", { limit: 2, ...options }).acquire({ leases: 2 })),
+  leadership: async (zk, options) => holderOf(await new LeaderSelector(zk, "/lock", options).campaign()),
+  "a queue item": async (zk, options) => {
+    const queue = new Queue(zk, "/lock", { codec: text, ...options });
+    await queue.put("item");
+    const item = await queue.take();
+    return {
+      signal: item.signal,
+      write: (limits) => item.done((tx) => tx.setData("/report", "written"), limits),
+      release: () => item.release(),
+    };
+  },
+};
+
+/** Connects a client with a session timeout of 10 s. `pause` makes its clock jump, as after a pause of its process. */
+async function setUp({ server, connect, advance }: TestContext, options: ClientOptions = {}) {
+  await server.seed({ report: "" });
+  const base = server.clientOptions.clock;
+  let pausedMs = 0;
+  const clock: Clock = {
+    monotonicMs: () => base.monotonicMs() + pausedMs,
+    wallMs: () => base.wallMs(),
+    setTimer: (...args) => base.setTimer(...args),
+    defer: (callback) => base.defer(callback),
+  };
+  const zk = await connect({ clock, giveUpAfterMs: 60_000, onSessionEvent: () => undefined, ...options });
+  const errors: unknown[] = [];
+  const pause = (ms: number): void => {
+    pausedMs += ms;
+  };
+  const outage = async (ms: number): Promise<void> => {
+    await server.kill();
+    await advance(ms);
+    await server.restart();
+    await server.advanceUntil(zk.exists("/"));
+    await advance(100);
+  };
+  return { zk, errors, onError: (error: unknown) => void errors.push(error), pause, outage };
+}
+
+for (const [name, hold] of Object.entries(HOLDERS)) {
+  for (const cause of ["an outage", "a process pause"]) {
+    recipeTest(`${name} is removed when its session resumes after ${cause} that outlasts it`, async (context) => {
+      const { server, advance } = context;
+      const { zk, errors, onError, pause, outage } = await setUp(context);
+      const holder = await hold(zk, { onError });
+      await advance(100);
+      const sessionId = zk.session.id;
+      if (cause === "an outage") await outage(11_000);
+      else pause(11_000);
+      await advance(5000);
+      assert.equal(zk.session.id, sessionId);
+      assert.ok(holder.signal.aborted);
+      assert.deepEqual(remainingEphemerals(server), []);
+
+      const successor = await hold(zk, { onError });
+      await holder.release();
+      await successor.write();
+      await successor.release();
+      assert.deepEqual(errors, []);
+    });
+  }
+
+  recipeTest(`${name} that is lost in a short outage stays until its release, and is reported`, async (context) => {
+    const { server, advance } = context;
+    const { zk, errors, onError, outage } = await setUp(context);
+    const holder = await hold(zk, { stopAt: "suspended", onError });
+    await advance(100);
+    const nodes = remainingEphemerals(server);
+    await outage(500);
+    await outage(500);
+    await advance(30_000);
+    assert.ok(holder.signal.aborted);
+    assert.deepEqual(remainingEphemerals(server).sort(), nodes.sort());
+    assert.equal(errors.length, name === "a multi-lock" ? 2 : 1);
+    assert.match(String(errors[0]), /still blocks other clients; call release\(\)/);
+    await holder.release();
+  });
+
+  recipeTest(`${name} of an abandoned session is not removed by the next session`, async (context) => {
+    const { server, advance } = context;
+    const { zk, errors, onError, outage } = await setUp(context, { giveUpAfterMs: 12_000, renewSession: true });
+    await hold(zk, { onError });
+    await advance(100);
+    const nodes = remainingEphemerals(server);
+    await outage(15_000);
+    assert.equal(zk.state, "connected");
+    assert.deepEqual(remainingEphemerals(server).sort(), nodes.sort());
+    await advance(15_000);
+    assert.deepEqual(errors, []);
+  });
+
+  for (const options of [{}, { signal: new AbortController().signal }]) {
+    const variant = "signal" in options ? " (with a signal)" : "";
+
+    recipeTest(`the loss of ${name} withdraws an unsent write${variant}`, async (context) => {
+      const { server, advance } = context;
+      const { zk, onError } = await setUp(context);
+      const holder = await hold(zk, { onError });
+      await server.kill();
+      await advance(0);
+      const writing = server.advanceUntil(holder.write(options), { limitMs: 9500 });
+      await assert.rejects(writing, { name: "NotHeldError", mayHaveHappened: false });
+      await server.restart();
+      await advance(2000);
+      assert.equal(server.dump()["/report"], "");
+      await holder.release();
+    });
+
+    recipeTest(`the loss of ${name} ends the wait for a sent write${variant}`, async (context) => {
+      const { server, advance } = context;
+      const { zk, onError } = await setUp(context);
+      const holder = await hold(zk, { onError });
+      await advance(0);
+      server.pause();
+      await assert.rejects(
+        server.advanceUntil(holder.write(options), { limitMs: 9500 }),
+        (error) => error instanceof AbortError && error.mayHaveHappened && error.cause instanceof NotHeldError,
+      );
+      server.resume();
+      await server.advanceUntil(holder.release());
+      await advance(2000);
+    });
+  }
+}
+
+recipeTest("a write is not sent if the process pauses while it is being built", async (context) => {
+  const { zk, pause } = await setUp(context);
+  const lock = await new Mutex(zk, "/lock").acquire();
+  await context.advance(0);
+  const writing = lock.guard((tx) => {
+    pause(11_000);
+    return tx.setData("/report", "written");
+  });
+  await assert.rejects(writing, NotHeldError);
+  await context.advance(5000);
+  assert.equal(context.server.dump()["/report"], "");
+});
+
+recipeTest("a write that follows the discovery of a deletion is known to have failed", async (context) => {
+  const { server, zk } = context;
+  const lock = await new Mutex(zk, "/lock").acquire();
+  await zk.delete(lock.path);
+  server.delay(10);
+  assert.ok(!lock.signal.aborted);
+  await context.advance(1);
+  await assert.rejects(server.advanceUntil(lock.guard((tx) => tx.create("/report"))), NotHeldError);
+});
+
+/** Each recipe runs a task that ignores the loss of its lock, and returns the path of that lock. */
+const STUCK_RUNS: Record<
+  string,
+  (zk: ZooKeeper, task: (path: string) => Promise<void>, options: WaitOptions) => Promise<void>
+> = {
+  LeaderSelector: (zk, task, options) => new LeaderSelector(zk, "/lock").run(({ path }) => task(path), options),
+  SetPartitioner: (zk, task, options) =>
+    new SetPartitioner(zk, "/lock", ["a"]).run((_, { path }) => task(path), options),
+};
+
+for (const [recipe, run] of Object.entries(STUCK_RUNS)) {
+  recipeTest(`a task of a ${recipe} that ignores the loss of its lock does not keep it`, async (context) => {
+    const { server, advance } = context;
+    const { zk, outage } = await setUp(context);
+    const controller = new AbortController();
+    let lockPath = "";
+    const task = (path: string): Promise<void> => {
+      lockPath = path;
+      return new Promise((resolve) => controller.signal.addEventListener("abort", () => resolve()));
+    };
+    const running = run(zk, task, { signal: controller.signal });
+    await advance(100);
+    assert.notEqual(server.node(lockPath), undefined);
+    await outage(11_000);
+    assert.equal(server.node(lockPath), undefined);
+    controller.abort();
+    await server.advanceUntil(running);
+  });
+}
+
+for (const outageMs of [500, 11_000]) {
+  recipeTest(`a latch leads again without a report after an outage of ${outageMs} ms`, async (context) => {
+    const { zk, errors, onError, outage } = await setUp(context);
+    const latch = new LeaderLatch(zk, "/lock", { stopAt: "suspended", onError });
+    const { token } = await latch.waitForLeadership();
+    await outage(outageMs);
+    assert.ok((latch.leadership?.token ?? 0) > token);
+    assert.deepEqual(errors, []);
+    await latch.close();
+  });
+}
+
+unresolvedWriteTest("the removal of a lost claim does not overtake its acknowledgement", async (context) => {
+  const { server, advance } = context;
+  const { zk, errors, onError, outage } = await setUp(context);
+  const queue = new Queue(zk, "/lock", { codec: text, onError });
+  await queue.put("item");
+  const controller = new AbortController();
+  let jobs = 0;
+  const job = (): void => {
+    if (++jobs === 1) server.pause();
+  };
+  const running = queue.run(job, { signal: controller.signal });
+  await advance(100);
+  await outage(11_000);
+  assert.deepEqual({ jobs, size: await queue.size(), errors }, { jobs: 1, size: 0, errors: [] });
+  controller.abort();
+  await server.advanceUntil(running);
+});
+
+recipeTest("a waiter for a lease keeps its place at the semaphore's mutex through an outage", async (context) => {
+  const { server, connect, advance } = context;
+  const { zk, errors, onError, outage } = await setUp(context);
+  const other = await connect({ sessionTimeoutMs: 30_000 });
+  const lease = await new Semaphore(other, "/lock", { limit: 1 }).acquire();
+  const waiting = new Semaphore(zk, "/lock", { limit: 1, onError }).acquire();
+  await advance(100);
+  const nodes = remainingEphemerals(server);
+  await outage(11_000);
+  assert.deepEqual(remainingEphemerals(server).sort(), nodes.sort());
+  await lease.release();
+  await (await waiting).release();
+  assert.deepEqual(errors, []);
+});
+
+recipeTest("a member of a double barrier stays until it leaves, although it counts as lost", async (context) => {
+  const { zk, outage } = await setUp(context);
+  const membership = await new DoubleBarrier(zk, "/barrier", { members: 1 }).enter();
+  await outage(11_000);
+  assert.ok(membership.signal.aborted);
+  assert.notEqual(context.server.node(membership.path), undefined);
+  await membership.leave();
+});
