@@ -1,7 +1,6 @@
-import { ConnectionLossError, json, NoNodeError, RequestTimeoutError, SessionExpiredError } from "@vivarium/client";
+import { json, NoNodeError } from "@vivarium/client";
 
 const CLEANUP_INTERVAL_MS = 10_000;
-const TRANSIENT_ERRORS = [ConnectionLossError, RequestTimeoutError, SessionExpiredError, NoNodeError];
 const codec = json();
 
 /** Records which notifications were sent, with one node for each. */
@@ -37,7 +36,8 @@ export class Receipts {
   }
 
   /**
-   * The leader's task: periodically deletes expired receipts until `stop` is aborted.
+   * The leader's task: periodically deletes expired receipts until `stop` is aborted. It needs no error handling,
+   * because the selector logs an error and runs the task again in a later term.
    * @param {AbortSignal} stop
    * @param {import("@vivarium/recipes").LockHandle} leadership
    * @param {() => number} retentionMs Returns the current retention period.
@@ -45,12 +45,7 @@ export class Receipts {
   async deleteExpiredUntil(stop, leadership, retentionMs) {
     const { clock } = this.#zk.environment;
     while (!stop.aborted) {
-      try {
-        await this.#deleteOlderThan(clock.wallMs() - retentionMs(), leadership, { signal: stop });
-      } catch (error) {
-        // The next round repeats the work.
-        if (!TRANSIENT_ERRORS.some((errorClass) => error instanceof errorClass)) throw error;
-      }
+      await this.#deleteOlderThan(clock.wallMs() - retentionMs(), leadership, { signal: stop });
       await sleep(clock, CLEANUP_INTERVAL_MS, stop);
     }
   }

@@ -236,12 +236,17 @@ recipeTest(
   },
 );
 
-recipeTest("a task error stops the partitioner without leaking nodes", async ({ server, zk }) => {
-  const partitioner = new SetPartitioner(zk, "/shards", ["a", "b"]);
-  const run = partitioner.run((item) => {
-    if (item === "b") throw new RangeError("no b");
-  });
-  await assert.rejects(server.advanceUntil(run), RangeError);
+recipeTest("a task error restarts only the task of its item, and leaks no nodes", async ({ server, zk }) => {
+  const controller = new AbortController();
+  const errors: unknown[] = [];
+  const started: string[] = [];
+  const run = new SetPartitioner(zk, "/shards", ["a", "b"], { onError: (error) => errors.push(error) }).run((item) => {
+    if (started.push(item) === 3) controller.abort();
+    else if (item === "b") throw new RangeError("no b");
+  }, controller);
+  await server.advanceUntil(run);
+  assert.deepEqual(started.sort(), ["a", "b", "b"]);
+  assert.deepEqual(errors.map(String), ["RangeError: no b"]);
 });
 
 recipeTest(
@@ -337,12 +342,15 @@ for (const [format, isDeleted] of [
 }
 
 for (const foreignError of [new NotHeldError("/other/lock", "deleted"), new EvictedError("/other/lock")]) {
-  recipeTest(`another lock's ${foreignError.name} stops the partitioner`, async ({ server, zk }) => {
-    let calls = 0;
-    const run = new SetPartitioner(zk, "/shards", ["a"]).run(() => {
-      throw ++calls === 1 ? foreignError : new Error("the task was run again");
-    });
-    await assert.rejects(server.advanceUntil(run), foreignError);
+  recipeTest(`a partitioner reports another lock's ${foreignError.name}`, async ({ server, zk }) => {
+    const controller = new AbortController();
+    const errors: unknown[] = [];
+    const run = new SetPartitioner(zk, "/shards", ["a"], { onError: (error) => errors.push(error) }).run(() => {
+      if (errors.length === 0) throw foreignError;
+      controller.abort();
+    }, controller);
+    await server.advanceUntil(run);
+    assert.deepEqual(errors, [foreignError]);
   });
 }
 
@@ -356,7 +364,7 @@ recipeTest("a partitioner passes on the errors of tasks that fail while it stops
   }, controller);
   await advance(100);
   controller.abort();
-  await server.advanceUntil(run).catch((error) => errors.push(error));
+  await server.advanceUntil(run);
   assert.deepEqual(errors.map(String).sort(), ["RangeError: a", "RangeError: b"]);
 });
 

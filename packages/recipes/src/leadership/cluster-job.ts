@@ -4,8 +4,9 @@ import {
   checkWaitOptions,
   Deadline,
   isClientTerminated,
-  isSessionReplaced,
+  isTransient,
   type OptionNames,
+  retry,
   WAIT_OPTIONS,
 } from "@vivarium/client/internal";
 import { isCancellation, linkedAbortController, pauseUnlessTerminated } from "../core/abort.ts";
@@ -13,7 +14,6 @@ import { checkFunction, checkRecipeArguments, describeValue } from "../core/argu
 import { type ErrorSource, reportCallbackError } from "../core/background-errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
 import { parentOf, withParent } from "../core/parents.ts";
-import { REFUSALS, retryWhileRefused } from "../core/retry-delay.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { ServerClock } from "../core/server-clock.ts";
 import { runTask } from "../core/task-runner.ts";
@@ -158,7 +158,7 @@ export class ClusterJob {
   /** Waits for the next tick. Returns early if the client terminates, so that the claim fails. */
   async #nextTick(lastMs: number, onError: ClusterJobOptions["onError"], deadline: Deadline): Promise<DueTick> {
     const zk = this.#zk;
-    const readOffset = (): Promise<number> => retryWhileRefused(deadline, () => this.#clock.offsetMs(deadline));
+    const readOffset = (): Promise<number> => retry(zk, () => this.#clock.offsetMs(deadline), { deadline });
     let offsetMs = await readOffset();
     const nowMs = (): number => Math.round(zk.environment.clock.monotonicMs() + offsetMs);
     const atMs = this.#next(Math.max(nowMs(), lastMs));
@@ -189,12 +189,8 @@ export class ClusterJob {
     const attempt = () =>
       withParent(zk, parentOf(this.path), { deadline }, () => this.#tryClaim(tick, addWrites, deadline));
     for (;;) {
-      try {
-        const isClaimed = await retryWhileRefused(deadline, attempt);
-        if (isClaimed !== undefined) return isClaimed;
-      } catch (error) {
-        if (!isSessionReplaced(zk, error)) throw error;
-      }
+      const isClaimed = await retry(zk, attempt, { deadline });
+      if (isClaimed !== undefined) return isClaimed;
     }
   }
 
@@ -243,10 +239,9 @@ async function commitClaim(
     return (await attempt.commit(append)) || undefined;
   } catch (error) {
     const index = error instanceof RequestError && error.index !== undefined ? error.index - attempt.size : -1;
-    const isRefused = REFUSALS.some((refusal) => error instanceof refusal);
     // A transaction that is too large has no failing operation.
     const isTooLarge = addWrites !== undefined && error instanceof BadArgumentsError;
-    if (!(hasThrown || isTooLarge || (index >= 0 && !isRefused))) throw error;
+    if (!(hasThrown || isTooLarge || (index >= 0 && !isTransient(tick.source.zk, error)))) throw error;
     const reported = index >= 0 && !hasThrown ? withIndex(error as RequestError, index) : error;
     reportCallbackError(tick.source, "the writes of the claim failed", reported);
     return false;
