@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { AbortError, NoNodeError, SessionExpiredError, type Transaction } from "@vivarium/client";
+import { AbortError, NoNodeError, SessionExpiredError } from "@vivarium/client";
 import { untilAborted } from "../core/abort.ts";
-import { ClusterJob } from "../index.ts";
+import { ClusterJob, type OptimisticTransaction } from "../index.ts";
 import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/jobs/report";
@@ -143,7 +143,10 @@ interruptedWriteTest("the writes of a claim are applied once per tick", async ({
   const errors: unknown[] = [];
   const options = {
     signal: controller.signal,
-    claim: (tx: Transaction, tick: Date) => tx.create(`/ticks/${tick.getTime()}`),
+    claim: async (tx: OptimisticTransaction, tick: Date): Promise<void> => {
+      tx.set("/ticks", `${(await tx.get("/ticks"))?.data}.`);
+      tx.create(`/ticks/${tick.getTime()}`);
+    },
     onError: (error: unknown) => errors.push(error),
   };
   const ticks: string[] = [];
@@ -157,6 +160,7 @@ interruptedWriteTest("the writes of a claim are applied once per tick", async ({
   controller.abort();
   await server.advanceUntil(Promise.all(runs));
   assert.ok(ticks.length >= 5);
+  assert.equal(server.dump()["/ticks"], ".".repeat(ticks.length));
   assert.deepEqual(
     Object.keys(server.dump()).filter((path) => path.startsWith("/ticks/")),
     ticks,
@@ -164,10 +168,10 @@ interruptedWriteTest("the writes of a claim are applied once per tick", async ({
   assert.deepEqual(errors, []);
 });
 
-const FAILING_CLAIMS: Record<string, [(tx: Transaction) => unknown, (error: unknown) => boolean]> = {
+const FAILING_CLAIMS: Record<string, [(tx: OptimisticTransaction) => unknown, (error: unknown) => boolean]> = {
   throws: [() => assert.fail("no"), (error) => error instanceof assert.AssertionError],
-  "is asynchronous": [async () => assert.fail("no"), (error) => error instanceof TypeError],
-  "has a failing write": [(tx) => tx.delete("/missing"), (error) => error instanceof NoNodeError && error.index === 0],
+  rejects: [async () => assert.fail("no"), (error) => error instanceof assert.AssertionError],
+  "has a failing write": [(tx) => tx.delete("/missing"), (error) => error instanceof NoNodeError],
   "is too large": [(tx) => tx.create("/large", Buffer.alloc(2 ** 21)), (error) => /bytes/.test(String(error))],
 };
 

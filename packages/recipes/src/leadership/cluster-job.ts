@@ -1,4 +1,4 @@
-import { BadArgumentsError, RequestError, type Transaction, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { RequestError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import {
   checkOptions,
   checkWaitOptions,
@@ -17,9 +17,9 @@ import { parentOf, withParent } from "../core/parents.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { ServerClock } from "../core/server-clock.ts";
 import { runTask } from "../core/task-runner.ts";
-import { withIndex } from "../core/transaction-prefix.ts";
 import { decimal } from "../counters/numbers.ts";
-import { TransactionAttempt } from "../transactions/transaction-attempt.ts";
+import type { OptimisticTransaction } from "../transactions/optimistic-transaction.ts";
+import { backOff, TransactionAttempt } from "../transactions/transaction-attempt.ts";
 
 /** When a job runs: at a fixed interval, or at times computed by a function, for example from a cron expression. */
 export type JobSchedule =
@@ -44,11 +44,12 @@ export interface JobLatenessOptions {
 /** Options for {@link ClusterJob.run}. `signal` and `timeoutMs` stop the schedule, and `run` waits for a job in progress. */
 export interface ClusterJobOptions extends WaitOptions {
   /**
-   * Adds writes to the transaction that claims a tick, so that they are applied exactly once for each claimed tick. It
-   * must be synchronous. It may be called repeatedly and in several processes, so it must have no other side effects. If
-   * it throws or one of its writes fails, this process does not claim the tick, and the error is passed to `onError`.
+   * Adds writes to the transaction that claims a tick, so that they are applied exactly once for each claimed tick. Like
+   * the callback of `transact`, it may be asynchronous and may read through `tx`. It may be called repeatedly and in
+   * several processes, so it must have no other side effects. If it throws or one of its writes fails, this process does
+   * not claim the tick, and the error is passed to `onError`.
    */
-  claim?: ((tx: Transaction, tick: Date) => unknown) | undefined;
+  claim?: ((tx: OptimisticTransaction, tick: Date) => unknown) | undefined;
   /**
    * Receives each error of the job or of `claim`, after which the schedule continues. Default: a warning on the client's
    * `logger`, or a Node.js process warning if the client has none.
@@ -72,6 +73,8 @@ const RUN_OPTIONS: OptionNames<ClusterJobOptions> = { ...WAIT_OPTIONS, claim: tr
 const MAX_SLEEP_MS = 3_600_000;
 /** The bounds of the default `maxLatenessMs`. The lower one leaves time for the claim if the interval is very short. */
 const DEFAULT_LATENESS_MS = { min: 1000, max: 60_000 } as const;
+/** The longest wait after a claim has conflicted with another write. */
+const MAX_BACKOFF_MS = 50;
 
 /**
  * A scheduled job (a distributed cron) that runs on at most one process per tick.
@@ -188,9 +191,10 @@ export class ClusterJob {
     const zk = this.#zk;
     const attempt = () =>
       withParent(zk, parentOf(this.path), { deadline }, () => this.#tryClaim(tick, addWrites, deadline));
-    for (;;) {
+    for (let conflicts = 1; ; conflicts++) {
       const isClaimed = await retry(zk, attempt, { deadline });
       if (isClaimed !== undefined) return isClaimed;
+      await backOff(tick.source, deadline, conflicts, MAX_BACKOFF_MS);
     }
   }
 
@@ -210,41 +214,23 @@ export class ClusterJob {
       if (lastClaimedMs >= tick.atMs || tick.isMissed()) return false;
       if (node === null) tx.create(path, tick.atMs, { codec: decimal });
       else tx.set(path, tick.atMs, { codec: decimal });
-      if (!(await tx.prepare())) return undefined;
-      return tick.isMissed() ? false : await commitClaim(tx, tick, addWrites);
+      try {
+        if (addWrites !== undefined) await deadline.wait(Promise.resolve(addWrites(tx, new Date(tick.atMs))));
+        if (!(await tx.prepare())) return undefined;
+        if (tick.isMissed()) return false;
+        return (await tx.commit()) || undefined;
+      } catch (error) {
+        deadline.check();
+        const isOwnError = addWrites === undefined || (error instanceof RequestError && error.path === path);
+        if (isOwnError || isTransient(this.#zk, error)) throw error;
+        // The error may only be the result of reads that were inconsistent.
+        if (!(await tx.isConsistent())) return undefined;
+        reportCallbackError(tick.source, "the writes of the claim failed", error);
+        return false;
+      }
     } finally {
       tx.end();
     }
-  }
-}
-
-/** Commits a claim together with the user's writes. If those fail, it reports the error and returns false. */
-async function commitClaim(
-  attempt: TransactionAttempt,
-  tick: DueTick,
-  addWrites: ClusterJobOptions["claim"],
-): Promise<boolean | undefined> {
-  let hasThrown = false;
-  const append = (tx: Transaction): void => {
-    hasThrown = true;
-    const result = addWrites?.(tx, new Date(tick.atMs));
-    if (result instanceof Promise) {
-      // The TypeError takes the place of any error of that promise.
-      result.catch(() => undefined);
-      throw new TypeError('run: claim must be synchronous, as in { claim: (tx) => tx.setData("/report", data) }');
-    }
-    hasThrown = false;
-  };
-  try {
-    return (await attempt.commit(append)) || undefined;
-  } catch (error) {
-    const index = error instanceof RequestError && error.index !== undefined ? error.index - attempt.size : -1;
-    // A transaction that is too large has no failing operation.
-    const isTooLarge = addWrites !== undefined && error instanceof BadArgumentsError;
-    if (!(hasThrown || isTooLarge || (index >= 0 && !isTransient(tick.source.zk, error)))) throw error;
-    const reported = index >= 0 && !hasThrown ? withIndex(error as RequestError, index) : error;
-    reportCallbackError(tick.source, "the writes of the claim failed", reported);
-    return false;
   }
 }
 

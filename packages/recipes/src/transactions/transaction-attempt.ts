@@ -262,24 +262,17 @@ export class TransactionAttempt implements OptimisticTransaction {
     return this.#writes.length > 0;
   }
 
-  /** The number of operations in the multi, after `prepare`. */
-  get size(): number {
-    return this.#operations.length;
-  }
-
   /**
    * Sends the multi once. Returns false if nothing was written and the transaction must run again.
-   * @param append Adds further operations to the end of the multi.
    * @throws The error of a failing write, or an error with `mayHaveHappened`.
    */
-  async commit(append?: (tx: Transaction) => void): Promise<boolean> {
+  async commit(): Promise<boolean> {
     const operations = this.#operations;
     if (this.#journalAttempt === undefined || operations.length === 0) return true;
     const { clock } = this.#source.zk.environment;
     const sentAtMs = clock.monotonicMs();
     const build = (tx: Transaction): Transaction => {
       for (const { add } of operations) add(tx);
-      append?.(tx);
       return tx;
     };
     try {

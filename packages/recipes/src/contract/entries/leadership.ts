@@ -74,10 +74,10 @@ const clusterJob = defineEntry<ClusterJob>({
   },
   callbacks: {
     job: (job, callback, { wait }) => job.run(callback, wait),
+    claim: (job, claim, { wait }) => job.run(() => undefined, { ...wait, claim }),
     onError: (job, onError, { wait }) => job.run(() => assert.fail("the job fails"), { ...wait, onError }),
   },
   synchronousCallbacks: {
-    claim: (job, claim, { wait }) => job.run(() => undefined, { ...wait, claim }),
     next: (_, next, { create, wait }) => create({ everyMs: undefined, next }).run(() => undefined, wait),
   },
   invalidCalls: {
