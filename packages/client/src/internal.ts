@@ -24,4 +24,4 @@ export {
   SEND_ONCE,
 } from "./retry.ts";
 export { chrootOf } from "./transaction.ts";
-export { canSendNow } from "./zookeeper.ts";
+export { canSendNow, rejectsCalls } from "./zookeeper.ts";

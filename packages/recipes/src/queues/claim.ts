@@ -195,6 +195,11 @@ export class Claim<T> {
     return this.#controller.signal;
   }
 
+  /** Aborted when the lock is lost. Unlike `signal`, it needs no watch. */
+  get lostSignal(): AbortSignal {
+    return this.#lock.lostSignal;
+  }
+
   /** Returns the error of the abandoned previous attempt. It is known only if this queue object has postponed it. */
   previousError(): unknown {
     const { store, entryPath } = this.nodes;

@@ -30,13 +30,13 @@ export class PreparedPut {
   }
 
   /**
-   * Adds the creation of the item to a transaction of `zk.multi()`, `guard`, `done` or the claim of a `ClusterJob`,
-   * and returns that transaction. Each call adds one operation.
+   * Adds the creation of the item to a transaction of `zk.multi()`, `guard` or `done`, and returns that transaction.
+   * Each call adds one operation.
    * @throws TypeError if the transaction belongs to a client with another chroot
    */
   addTo<Results extends readonly unknown[]>(tx: Transaction<Results>): Transaction<[...Results, CreateResult]>;
   /**
-   * Adds the creation of the item to a transaction of `transact`.
+   * Adds the creation of the item to a transaction of `transact`, or to the claim of a `ClusterJob`.
    * @throws TypeError if the transaction belongs to a client with another chroot
    */
   addTo(tx: OptimisticTransaction): void;

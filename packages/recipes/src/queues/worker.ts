@@ -8,7 +8,7 @@ import {
 import {
   checkWaitOptions,
   Deadline,
-  isSessionReplaced,
+  isTransient,
   type OptionNames,
   retry,
   WAIT_OPTIONS,
@@ -16,9 +16,10 @@ import {
 } from "@vivarium/client/internal";
 import { isCancellation, linkedAbortController, untilAborted } from "../core/abort.ts";
 import { checkFunction } from "../core/arguments.ts";
-import { reportError } from "../core/background-errors.ts";
+import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { RecipeError } from "../core/errors.ts";
+import { runTask } from "../core/task-runner.ts";
 import type { Claim } from "./claim.ts";
 import { QueueItem } from "./queue-item.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
@@ -166,7 +167,7 @@ export class Worker<T> {
       const recordOutcome = await this.#attempt(claim, unlimited);
       if (recordOutcome !== null) await retry(zk, recordOutcome, { onUnknownOutcome: "throw" });
     } catch (error) {
-      if (!(claim.isOwnLoss(error) || isSessionReplaced(zk, error))) throw error;
+      if (!(claim.isOwnLoss(error) || isTransient(zk, error))) throw error;
       if (!this.#hasEnded) this.#report(error, this.#running.get(claim) ?? null);
     }
   }
@@ -189,19 +190,19 @@ export class Worker<T> {
     }
     if (claim.isEnded) return null;
     this.#running.set(claim, item);
-    try {
-      await this.#work(item.value, item);
-    } catch (error) {
+    const outcome = await runTask(
+      this.#sourceFor(item),
+      describeFailure(item),
+      () => this.#work(item.value, item),
       // A cancelled job was already reported.
-      if (this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath)) return null;
-      this.#report(error, item);
-      // An earlier delivery of this entry had the same lock path, so the error alone does not prove a loss.
-      const isLost = claim.isOwnLoss(error) && !claim.isHeld;
-      return claim.isEnded || isLost
-        ? null
-        : () => this.#record(claim, error, claim.fail(error, claim.attempt, deadline));
-    }
-    return claim.isEnded ? null : () => claim.acknowledge();
+      (error) => this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath),
+    );
+    if (claim.isEnded || outcome.type === "stopped") return null;
+    if (outcome.type !== "failed") return () => claim.acknowledge();
+    const { error } = outcome;
+    // An earlier delivery of this entry had the same lock path, so the error alone does not prove a loss.
+    const isLost = claim.isOwnLoss(error instanceof AbortError ? error.cause : error) && !claim.isHeld;
+    return isLost ? null : () => this.#record(claim, error, claim.fail(error, claim.attempt, deadline));
   }
 
   /** Waits for the write that records a failure. At a quota it gives up, because only the other jobs can make room. */
@@ -216,9 +217,16 @@ export class Worker<T> {
   }
 
   #report(error: unknown, item: QueueItem<T> | null): void {
+    reportError(this.#sourceFor(item), describeFailure(item), error);
+  }
+
+  #sourceFor(item: QueueItem<T> | null): ErrorSource {
     const { zk, recipe, path } = this.#settings;
     const { onError } = this.#options;
-    const source = onError === undefined ? this.#settings : { zk, recipe, path, onError: () => onError(error, item) };
-    reportError(source, item === null ? "an item failed" : `attempt ${item.attempt} of ${item.path} failed`, error);
+    return onError === undefined ? this.#settings : { zk, recipe, path, onError: (error) => onError(error, item) };
   }
+}
+
+function describeFailure(item: Pick<QueueItem<unknown>, "attempt" | "path"> | null): string {
+  return item === null ? "an item failed" : `attempt ${item.attempt} of ${item.path} failed`;
 }
