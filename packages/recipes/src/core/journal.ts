@@ -127,7 +127,7 @@ export class Journal {
    * Commits a transaction, and sends it again if a connection loss or a refusal prevented it from being applied.
    * @param build Called immediately before each send, which may be in a renewed session. It can throw to prevent that.
    * @param deadline Nothing is sent after it. Default: no limit.
-   * @param options With `freesRoom`, the transaction is sent without a marker if a quota leaves no room for one.
+   * @param options With `freesCapacity`, the transaction is sent without a marker if a quota leaves no capacity for one.
    * @returns The results, or null if the transaction was applied but its response was lost.
    * @throws The error of the failing operation, with its `index`; nothing is written.
    * @throws An error with `mayHaveHappened` if the deadline or the session ended before the outcome was known.
@@ -135,11 +135,11 @@ export class Journal {
   async commit<Results extends readonly unknown[]>(
     build: TransactionBuilder<Results>,
     deadline = new Deadline(this.source.zk, {}, { op: "multi", path: this.source.path }),
-    { freesRoom = false } = {},
+    { freesCapacity = false } = {},
   ): Promise<Results | null> {
     const commitOnce = async (): Promise<Results | null | typeof NOT_APPLIED> => {
       await deadline.untilConnected();
-      const attempt = this.begin(deadline, freesRoom);
+      const attempt = this.begin(deadline, freesCapacity);
       try {
         await attempt.ready;
         return await attempt.commit(build);
@@ -154,7 +154,7 @@ export class Journal {
   }
 
   /** Reserves a marker for one send, for callers that must read again before they resend. Call `end` afterwards. */
-  begin(deadline: Deadline, freesRoom = false): JournalAttempt {
+  begin(deadline: Deadline, freesCapacity = false): JournalAttempt {
     const { zk } = this.source;
     const skipped = this.#skipped;
     if (skipped !== undefined && zk.environment.clock.monotonicMs() - skipped.atMs > SKIP_PLACES_MS) {
@@ -162,12 +162,12 @@ export class Journal {
     }
     const place = this.#places[this.#skipped?.count ?? 0];
     const idleMarker = place === undefined ? this.#skipped?.error : markerPoolOf(zk).take(place);
-    const marker = idleMarker ?? this.#createMarker(deadline, freesRoom);
+    const marker = idleMarker ?? this.#createMarker(deadline, freesCapacity);
     return new JournalAttempt(zk, deadline, marker, this.#layout.reusesMarkers);
   }
 
   /** Creates a marker in the first possible place. If there is none, returns the error of the first place. */
-  async #createMarker(deadline: Deadline, freesRoom: boolean): Promise<Marker | RequestError> {
+  async #createMarker(deadline: Deadline, freesCapacity: boolean): Promise<Marker | RequestError> {
     const { zk } = this.source;
     let firstError = this.#skipped?.error;
     const skippedCount = this.#skipped?.count ?? 0;
@@ -176,7 +176,7 @@ export class Journal {
       try {
         return await this.#createIn(place, index === 0 ? this.#layout.firstParent : undefined, deadline);
       } catch (error) {
-        if (freesRoom && error instanceof QuotaExceededError) return error;
+        if (freesCapacity && error instanceof QuotaExceededError) return error;
         const isUnusable =
           error instanceof NoAuthError || error instanceof NoNodeError || error instanceof NoChildrenForEphemeralsError;
         if (!isUnusable || this.#layout.isExplicit) throw error;
@@ -265,7 +265,7 @@ export class JournalAttempt {
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       if (error.mayHaveHappened) return this.#recover(error, isUnapplied);
-      // An idle marker could occupy the last free node, which a queue's consumer needs to make room.
+      // An idle marker could occupy the last free node, which a queue's consumer needs to free capacity.
       if (error instanceof QuotaExceededError) this.#discardMarker();
       if (error.index !== undefined && error.index < 0) {
         // The marker was deleted, or an ACL denies its update.

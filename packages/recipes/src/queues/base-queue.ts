@@ -187,7 +187,7 @@ export abstract class BaseQueue<T> {
 
   /**
    * Takes the next item if one is available, and otherwise returns null.
-   * @throws QuotaExceededError if a quota leaves no room for the lock
+   * @throws QuotaExceededError if a quota leaves no capacity for the lock
    * @throws The same errors as `take`.
    */
   tryTake(options: WaitOptions = {}): Promise<QueueItem<T> | null> {

@@ -82,7 +82,7 @@ const isChanged = (error: unknown): error is RequestError =>
  * - The lock's version is 1. It is 0 if an operator deleted the lock and Curator or kazoo took the entry.
  *
  * Taking an entry makes its version odd, and releasing it makes the version even. An unlocked entry with an odd version
- * was thus abandoned by a consumer that crashed, or that had no room to record a failure.
+ * was thus abandoned by a consumer that crashed, or that a quota kept from recording a failure.
  *
  * A queue must be able to drain at a hard quota. The servers check each operation against the usage before its
  * transaction, so one free node is enough for all nodes of a claim, and a claim without data passes any byte limit.
@@ -220,7 +220,7 @@ export class Claim<T> {
     return this.release();
   }
 
-  /** Leaves a failure to a later claim, because a quota has no room for its record. The caller must release the entry. */
+  /** Leaves a failure to a later claim, because a quota has no capacity for its record. The caller must release the entry. */
   postponeFailure(error: unknown): void {
     const { store, entryPath } = this.nodes;
     this.nodes.hasUnrecordedFailure = true;
@@ -238,7 +238,7 @@ export class Claim<T> {
    * @throws NotHeldError, or the error of the failing operation
    */
   done(deadline: Deadline, build?: (tx: Transaction) => void): Promise<void> {
-    return this.#end(() => this.#commit(deadline, build, { freesRoom: true }));
+    return this.#end(() => this.#commit(deadline, build, { freesCapacity: true }));
   }
 
   /**
@@ -324,7 +324,11 @@ export class Claim<T> {
     return tx;
   }
 
-  async #commit(deadline: Deadline, build?: (tx: Transaction) => void, options = { freesRoom: false }): Promise<void> {
+  async #commit(
+    deadline: Deadline,
+    build?: (tx: Transaction) => void,
+    options = { freesCapacity: false },
+  ): Promise<void> {
     const { store, lockPath } = this.nodes;
     try {
       await store.settings.journal.commit(

@@ -139,7 +139,7 @@ export async function removeDeadLetter<T>(
         return tx;
       },
       deadline,
-      { freesRoom: build === undefined },
+      { freesCapacity: build === undefined },
     );
     return true;
   } catch (error) {

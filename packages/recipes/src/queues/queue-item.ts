@@ -81,7 +81,7 @@ export class QueueItem<T> implements AsyncDisposable {
   /**
    * Records a failed attempt. The item becomes available again after a backoff, or becomes a dead letter with this error
    * if it has failed `maxAttempts` times.
-   * @throws QuotaExceededError if a quota leaves no room for the new node. The item is then still held.
+   * @throws QuotaExceededError if a quota leaves no capacity for the new node. The item is then still held.
    * @throws The same errors as `done`.
    */
   fail(error: unknown, options?: WaitOptions): Promise<void> {

@@ -205,7 +205,7 @@ export class Worker<T> {
     return isLost ? null : () => this.#record(claim, error, claim.fail(error, claim.attempt, deadline));
   }
 
-  /** Waits for the write that records a failure. At a quota it gives up, because only the other jobs can make room. */
+  /** Waits for the write that records a failure. At a quota it gives up, because only the other jobs can free capacity. */
   async #record(claim: Claim<T>, failure: unknown, write: Promise<void>): Promise<void> {
     try {
       await write;
