@@ -1,6 +1,14 @@
 /** Checks what every kind of holder does when it loses its lock. */
 import assert from "node:assert/strict";
-import { AbortError, type ClientOptions, type Clock, text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import {
+  AbortError,
+  type ClientOptions,
+  type Clock,
+  ThrottledOpError,
+  text,
+  type WaitOptions,
+  type ZooKeeper,
+} from "@vivarium/client";
 import {
   DoubleBarrier,
   LeaderLatch,
@@ -190,6 +198,25 @@ recipeTest("a write that follows the discovery of a deletion is known to have fa
   await context.advance(1);
   await assert.rejects(server.advanceUntil(lock.guard((tx) => tx.create("/report"))), NotHeldError);
 });
+
+recipeTest(
+  "a holder keeps watching its node after its reads were refused",
+  async (context) => {
+    const { server, connect, advance } = context;
+    const { zk, errors, onError } = await setUp(context);
+    const lock = await server.advanceUntil(new Mutex(zk, "/lock", { onError }).acquire());
+    const reads = await Promise.allSettled([1, 2, 3].map(() => zk.exists(lock.path)));
+    assert.ok(reads.some((read) => read.status === "rejected" && read.reason instanceof ThrottledOpError));
+    const { signal } = lock;
+    await advance(5000);
+    assert.ok(!signal.aborted);
+    await (await connect()).delete(lock.path);
+    await advance(5000);
+    assert.equal(signal.reason?.reason, "deleted");
+    assert.deepEqual(errors, []);
+  },
+  { settings: { "rateLimit.lock": "1 reads below /lock", "rateLimit.maxWait": 0 } },
+);
 
 /** Each recipe runs a task that ignores the loss of its lock, and returns the path of that lock. */
 const STUCK_RUNS: Record<
