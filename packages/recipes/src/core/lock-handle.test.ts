@@ -260,6 +260,20 @@ for (const outageMs of [500, 11_000]) {
   });
 }
 
+recipeTest("a queue item is released if its loss ends the wait of done", async (context) => {
+  const { server } = context;
+  const { zk, errors, onError } = await setUp(context);
+  const item = await HOLDERS["a queue item"]?.(zk, { stopAt: "suspended", onError });
+  server.pause();
+  const rejected = assert.rejects(async () => item?.write(), AbortError);
+  await context.advance(0);
+  await server.kill();
+  await rejected;
+  await server.restart();
+  await context.advance(3000);
+  assert.deepEqual({ nodes: remainingEphemerals(server), errors }, { nodes: [], errors: [] });
+});
+
 unresolvedWriteTest("the removal of a lost claim does not overtake its acknowledgement", async (context) => {
   const { server, advance } = context;
   const { zk, errors, onError, outage } = await setUp(context);

@@ -1,4 +1,5 @@
 import {
+  AbortError,
   type ACL,
   BadVersionError,
   ConnectionLossError,
@@ -166,9 +167,10 @@ export class Claim<T> {
     return new RecipeError(entryPath, `the consumer of ${entryPath} crashed or lost its session or lock`);
   }
 
-  /** Whether `error` reports the loss of this claim's lock, as opposed to any other lock. */
+  /** Whether `error` reports, or was caused by, the loss of this claim's lock, as opposed to any other lock. */
   isOwnLoss(error: unknown): boolean {
-    return error instanceof NotHeldError && error.path === this.nodes.lockPath;
+    const loss = error instanceof AbortError ? error.cause : error;
+    return loss instanceof NotHeldError && loss.path === this.nodes.lockPath;
   }
 
   /** Aborts `signal` and releases the entry. */
