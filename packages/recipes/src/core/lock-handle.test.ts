@@ -1,6 +1,14 @@
 /** Checks what every kind of holder does when it loses its lock. */
 import assert from "node:assert/strict";
-import { AbortError, type ClientOptions, type Clock, text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import {
+  AbortError,
+  type ClientOptions,
+  type Clock,
+  ThrottledOpError,
+  text,
+  type WaitOptions,
+  type ZooKeeper,
+} from "@vivarium/client";
 import {
   DoubleBarrier,
   LeaderLatch,
@@ -191,6 +199,25 @@ recipeTest("a write that follows the discovery of a deletion is known to have fa
   await assert.rejects(server.advanceUntil(lock.guard((tx) => tx.create("/report"))), NotHeldError);
 });
 
+recipeTest(
+  "a holder keeps watching its node after its reads were refused",
+  async (context) => {
+    const { server, connect, advance } = context;
+    const { zk, errors, onError } = await setUp(context);
+    const lock = await server.advanceUntil(new Mutex(zk, "/lock", { onError }).acquire());
+    const reads = await Promise.allSettled([1, 2, 3].map(() => zk.exists(lock.path)));
+    assert.ok(reads.some((read) => read.status === "rejected" && read.reason instanceof ThrottledOpError));
+    const { signal } = lock;
+    await advance(5000);
+    assert.ok(!signal.aborted);
+    await (await connect()).delete(lock.path);
+    await advance(5000);
+    assert.equal(signal.reason?.reason, "deleted");
+    assert.deepEqual(errors, []);
+  },
+  { settings: { "rateLimit.lock": "1 reads below /lock", "rateLimit.maxWait": 0 } },
+);
+
 /** Each recipe runs a task that ignores the loss of its lock, and returns the path of that lock. */
 const STUCK_RUNS: Record<
   string,
@@ -232,6 +259,20 @@ for (const outageMs of [500, 11_000]) {
     await latch.close();
   });
 }
+
+recipeTest("a queue item is released if its loss ends the wait of done", async (context) => {
+  const { server } = context;
+  const { zk, errors, onError } = await setUp(context);
+  const item = await HOLDERS["a queue item"]?.(zk, { stopAt: "suspended", onError });
+  server.pause();
+  const rejected = assert.rejects(async () => item?.write(), AbortError);
+  await context.advance(0);
+  await server.kill();
+  await rejected;
+  await server.restart();
+  await context.advance(3000);
+  assert.deepEqual({ nodes: remainingEphemerals(server), errors }, { nodes: [], errors: [] });
+});
 
 unresolvedWriteTest("the removal of a lost claim does not overtake its acknowledgement", async (context) => {
   const { server, advance } = context;
