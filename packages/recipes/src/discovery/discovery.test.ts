@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CodecError, RequestTimeoutError, type StandardSchema, worldAcl } from "@vivarium/client";
+import { ObservedClient } from "../contract/observed-client.ts";
 import {
   NoInstanceError,
   RecipeClosedError,
@@ -286,4 +287,21 @@ recipeTest("with a schema, every instance has a valid payload", async ({ zk }) =
   const zones = (await discovery.instances("api")).map((instance) => instance.payload.zone);
   assert.deepEqual(zones, ["eu"]);
   await Promise.all([valid.close(), invalid.close()]);
+});
+
+recipeTest("close waits for the old node if its replacement was not applied", async (context) => {
+  const { server, advance, assertPending } = context;
+  const client = new ObservedClient(1000);
+  await client.connect(server, { ...RENEWING, sessionTimeoutMs: 10_000, resolveWrites: false });
+  const registration = await new ServiceDiscovery(client.zk, "/services").register({ name: "api", id: "one" });
+  await abandonSessions(context);
+  server.dropNextRequest("multi");
+  let closing: Promise<void> | undefined;
+  client.zk.onSessionEvent(({ type }) => {
+    if (type === "suspended") closing ??= registration.close();
+  });
+  await advance(2000);
+  await assertPending(closing ?? assert.fail("the replacement was not sent"));
+  await server.advanceUntil(closing ?? assert.fail());
+  assert.equal(server.node("/services/api/one"), undefined);
 });

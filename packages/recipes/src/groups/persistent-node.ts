@@ -352,12 +352,14 @@ export class PersistentNode implements AsyncDisposable {
     const zk = this.#zk;
     const own = this.#own;
     this.#own = undefined;
-    if (own === undefined) return;
+    if (own === undefined && !this.#replaceableSessions?.size) return;
     const deleteOwn = async (limits: CallOptions): Promise<boolean> => {
       this.#hasChanged = false;
-      const watch = own.sessionId === zk.session.id ? {} : { watch: this.#wake };
+      const isOnlySession = own?.sessionId === zk.session.id && (this.#replaceableSessions?.size ?? 1) === 1;
+      const watch = isOnlySession ? {} : { watch: this.#wake };
       const stat = (await readAfterSync(zk, this.path, { ...watch, ...limits }))?.stat;
-      if (stat?.ephemeralOwner !== own.sessionId) return true;
+      if (stat !== undefined && this.#isReplaceable(stat)) return false;
+      if (own === undefined || stat?.ephemeralOwner !== own.sessionId) return true;
       own.czxid ??= stat.czxid;
       if (stat.czxid !== own.czxid) return true;
       if (!this.#isCurrentSession(own.sessionId)) return false;
