@@ -62,7 +62,7 @@ export function createApp({ servers, instance, send, startSignal, clientOptions,
     }
   }
 
-  /** The tasks survive outages. They end only on a permanent error, such as a denied ACL, which fails the health check. */
+  /** `run` survives outages and the errors of its task. A permanent error, such as a denied ACL, fails the health check. */
   function onTaskFailure(error) {
     hasFailed = true;
     app.log.error({ err: error }, "a background task failed");

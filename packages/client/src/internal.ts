@@ -25,4 +25,4 @@ export {
   SEND_ONCE,
 } from "./retry.ts";
 export { chrootOf } from "./transaction.ts";
-export { canSendNow, onAuthAdded } from "./zookeeper.ts";
+export { canSendNow, onAuthAdded, rejectsCalls } from "./zookeeper.ts";

@@ -792,6 +792,11 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#core.machine.exchange.credentials.onAdded(listener);
   }
 
+  /** Whether the client has terminated or is closing. @internal */
+  get rejectsCalls(): boolean {
+    return this.#core.machine.rejectsCalls;
+  }
+
   /** Running totals of requests, bytes and connections. */
   get counters(): Readonly<Counters> {
     return this.#core.machine.exchange.counters;
@@ -954,4 +959,9 @@ export function canSendNow(zk: ZooKeeper): boolean {
 /** Calls `listener` when a server has accepted a new credential. Returns a function that removes the listener. */
 export function onAuthAdded(zk: ZooKeeper, listener: () => void): () => void {
   return zk.onAuthAdded(listener);
+}
+
+/** Whether the client has terminated or is closing, so that every call fails immediately. */
+export function rejectsCalls(zk: ZooKeeper): boolean {
+  return zk.rejectsCalls;
 }

@@ -1,4 +1,5 @@
 import {
+  AbortError,
   type ACL,
   BadVersionError,
   ConnectionLossError,
@@ -82,7 +83,7 @@ const isChanged = (error: unknown): error is RequestError =>
  * - The lock's version is 1. It is 0 if an operator deleted the lock and Curator or kazoo took the entry.
  *
  * Taking an entry makes its version odd, and releasing it makes the version even. An unlocked entry with an odd version
- * was thus abandoned by a consumer that crashed, or that had no room to record a failure.
+ * was thus abandoned by a consumer that crashed, or that a quota kept from recording a failure.
  *
  * A queue must be able to drain at a hard quota. The servers check each operation against the usage before its
  * transaction, so one free node is enough for all nodes of a claim, and a claim without data passes any byte limit.
@@ -195,6 +196,11 @@ export class Claim<T> {
     return this.#controller.signal;
   }
 
+  /** Aborted when the lock is lost. Unlike `signal`, it needs no watch. */
+  get lostSignal(): AbortSignal {
+    return this.#lock.lostSignal;
+  }
+
   /** Returns the error of the abandoned previous attempt. It is known only if this queue object has postponed it. */
   previousError(): unknown {
     const { store, entryPath } = this.nodes;
@@ -203,9 +209,10 @@ export class Claim<T> {
     return new RecipeError(entryPath, `the consumer of ${entryPath} crashed or lost its session or lock`);
   }
 
-  /** Whether `error` reports the loss of this claim's lock, as opposed to any other lock. */
+  /** Whether `error` reports, or was caused by, the loss of this claim's lock, as opposed to any other lock. */
   isOwnLoss(error: unknown): boolean {
-    return error instanceof NotHeldError && error.path === this.nodes.lockPath;
+    const loss = error instanceof AbortError ? error.cause : error;
+    return loss instanceof NotHeldError && loss.path === this.nodes.lockPath;
   }
 
   /** Aborts `signal` and releases the entry. */
@@ -215,7 +222,7 @@ export class Claim<T> {
     return this.release();
   }
 
-  /** Leaves a failure to a later claim, because a quota has no room for its record. The caller must release the entry. */
+  /** Leaves a failure to a later claim, because a quota has no capacity for its record. The caller must release the entry. */
   postponeFailure(error: unknown): void {
     const { store, entryPath } = this.nodes;
     this.nodes.hasUnrecordedFailure = true;
@@ -233,7 +240,7 @@ export class Claim<T> {
    * @throws NotHeldError, or the error of the failing operation
    */
   done(deadline: Deadline, build?: (tx: Transaction) => void): Promise<void> {
-    return this.#end(() => this.#commit(deadline, build, { freesRoom: true }));
+    return this.#end(() => this.#commit(deadline, build, { freesCapacity: true }));
   }
 
   /**
@@ -319,7 +326,11 @@ export class Claim<T> {
     return tx;
   }
 
-  async #commit(deadline: Deadline, build?: (tx: Transaction) => void, options = { freesRoom: false }): Promise<void> {
+  async #commit(
+    deadline: Deadline,
+    build?: (tx: Transaction) => void,
+    options = { freesCapacity: false },
+  ): Promise<void> {
     const { store, lockPath } = this.nodes;
     try {
       await store.settings.journal.commit(

@@ -8,11 +8,13 @@ import {
   text,
   type ZooKeeper,
 } from "@vivarium/client";
+import type { TestServer } from "@vivarium/testkit";
 import { ObservedClient } from "../contract/observed-client.ts";
 import {
   type BaseQueue,
   ClusterJob,
   DelayQueue,
+  LeaderSelector,
   Mutex,
   NotHeldError,
   type PreparedPut,
@@ -128,3 +130,75 @@ recipeTest("addTo accepts only a transaction with the queue's chroot", async ({ 
     /the chroot of the transaction/,
   );
 });
+
+const FAULTS: Readonly<Record<string, (server: TestServer, zk: ZooKeeper) => unknown>> = {
+  "a lost reply": () => undefined,
+  "a lost reply and an expiry": (server, zk) => server.expireSession(zk),
+};
+
+/** Each advances the cursor and adds a job in one transaction, again and again until `signal` is aborted. */
+const SCHEDULERS: Readonly<
+  Record<string, (zk: ZooKeeper, prepare: ReturnType<Open>["prepare"], signal: AbortSignal) => Promise<void>>
+> = {
+  "a cron claim": (zk, prepare, signal) =>
+    new ClusterJob(zk, "/cron", { everyMs: 500 }).run(() => undefined, {
+      signal,
+      claim: async (tx) => {
+        const next = String(Number((await tx.get("/cursor"))?.data) + 1);
+        (await prepare(next)).addTo(tx);
+        tx.set("/cursor", next);
+      },
+    }),
+  guard: (zk, prepare, signal) =>
+    new LeaderSelector(zk, "/leader", { onError: () => undefined }).run(
+      async (lock, stop) => {
+        while (!stop.aborted) {
+          const { data, stat } = await zk.getData("/cursor");
+          const next = String(Number(data) + 1);
+          const put = await prepare(next);
+          await lock.guard((tx) => put.addTo(tx).setData("/cursor", next, { version: stat.version }));
+          await new Promise<void>((resolve) => zk.environment.clock.setTimer(500, resolve));
+        }
+      },
+      { signal },
+    ),
+};
+
+for (const [name, schedule] of Object.entries(SCHEDULERS)) {
+  for (const [fault, inject] of Object.entries(FAULTS)) {
+    recipeTest(`with ${name}, the cursor advances once per job after ${fault} at any request`, async (context) => {
+      const { server, zk, advance } = context;
+      for (let lostAt = 1; lostAt <= 25; lostAt++) {
+        await zk.create(`/${lostAt}/cursor`, "0", { makeParents: true });
+        const client = new ObservedClient(Number.POSITIVE_INFINITY);
+        await client.connect(server, { resolveWrites: false, backoff: { maxMs: 50 } });
+        client.onReply = () => {
+          if (client.replies !== lostAt) return undefined;
+          queueMicrotask(() => inject(server, client.zk));
+          return "drop";
+        };
+        const view = client.zk.chroot(`/${lostAt}`);
+        const queue = new Queue(view, PATH, { codec });
+        const stop = new AbortController();
+        const running = schedule(view, (value) => queue.preparePut(value), stop.signal);
+        await advance(4000);
+        stop.abort();
+        await server.advanceUntil(running);
+        assert.ok(client.replies > lostAt);
+        const jobs: number[] = [];
+        for (let item = await queue.tryTake(); item !== null; item = await queue.tryTake()) {
+          jobs.push(Number(item.value));
+          await item.done();
+        }
+        const cursor = Number(server.node(`/${lostAt}/cursor`)?.data);
+        assert.ok(cursor >= 3, `reply ${lostAt}: the scheduler stopped at ${cursor}`);
+        assert.deepEqual(
+          jobs,
+          Array.from({ length: cursor }, (_, index) => index + 1),
+          `reply ${lostAt}`,
+        );
+        await client.zk.close();
+      }
+    });
+  }
+}

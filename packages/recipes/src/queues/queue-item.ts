@@ -1,7 +1,8 @@
 import type { Transaction, WaitOptions } from "@vivarium/client";
-import { type Deadline, withDeadline } from "@vivarium/client/internal";
+import { checkWaitOptions, type Deadline, withDeadline } from "@vivarium/client/internal";
 import { checkFunction } from "../core/arguments.ts";
 import { awaitCleanUp } from "../core/clean-up.ts";
+import { untilLost } from "../core/guarded.ts";
 import type { Claim } from "./claim.ts";
 
 /**
@@ -51,7 +52,7 @@ export class QueueItem<T> implements AsyncDisposable {
   }
 
   /**
-   * Removes the item from the queue.
+   * Removes the item from the queue. Like `guard` of a lock, it stops waiting when the lock is lost.
    * @throws NotHeldError if the lock was lost; nothing is written
    * @throws AbortError, RequestTimeoutError or SessionExpiredError; see their `mayHaveHappened`
    */
@@ -80,7 +81,7 @@ export class QueueItem<T> implements AsyncDisposable {
   /**
    * Records a failed attempt. The item becomes available again after a backoff, or becomes a dead letter with this error
    * if it has failed `maxAttempts` times.
-   * @throws QuotaExceededError if a quota leaves no room for the new node. The item is then still held.
+   * @throws QuotaExceededError if a quota leaves no capacity for the new node. The item is then still held.
    * @throws The same errors as `done`.
    */
   fail(error: unknown, options?: WaitOptions): Promise<void> {
@@ -109,7 +110,12 @@ export class QueueItem<T> implements AsyncDisposable {
     return this.release();
   }
 
-  #within(op: string, options: WaitOptions = {}, work: (deadline: Deadline) => Promise<void>): Promise<void> {
-    return withDeadline(this.#claim.nodes.store.settings.zk, options, { op, path: this.path }, work);
+  async #within(op: string, options: WaitOptions = {}, work: (deadline: Deadline) => Promise<void>): Promise<void> {
+    const { zk } = this.#claim.nodes.store.settings;
+    const context = { op, path: this.path };
+    checkWaitOptions(options, context);
+    await untilLost(this.#claim.lostSignal, options.signal, (signal) =>
+      withDeadline(zk, { signal, timeoutMs: options.timeoutMs }, context, work),
+    );
   }
 }

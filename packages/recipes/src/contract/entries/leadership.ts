@@ -126,6 +126,7 @@ const clusterJob = defineEntry<ClusterJob>({
   },
   callbacks: {
     job: (job, callback, { wait }) => job.run(callback, wait),
+    claim: (job, claim, { wait }) => job.run(() => undefined, { ...wait, claim }),
     onError: (job, onError, { wait }) => job.run(() => assert.fail("the job fails"), { ...wait, onError }),
   },
   synchronousCallbacks: {
@@ -133,6 +134,7 @@ const clusterJob = defineEntry<ClusterJob>({
   },
   invalidCalls: {
     "no schedule": (_, { create }) => create({ everyMs: undefined }),
+    "a lateness of 0": (_, { create }) => create({ maxLatenessMs: 0 }),
     "two schedules": (_, { create }) => create({ next: () => new Date() }),
     "a schedule that returns a number": (_, { create }) =>
       create({ everyMs: undefined, next: () => 1 }).run(() => undefined),

@@ -137,7 +137,7 @@ export class BusyContext<Recipe> {
       throw error;
     });
 
-  /** Marks a call that stores the caller's data. It reports an exceeded quota, whereas other calls wait for room. */
+  /** Marks a call that stores the caller's data. It reports an exceeded quota, whereas other calls retry. */
   readonly storing = <T>(call: Promise<T>): Promise<T> =>
     call.catch((error) => {
       if (error instanceof QuotaExceededError) this.#allowedErrors.add(error);
