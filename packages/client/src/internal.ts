@@ -23,4 +23,4 @@ export {
   retryInSession,
   SEND_ONCE,
 } from "./retry.ts";
-export { canSendNow, rejectsCalls } from "./zookeeper.ts";
+export { canSendNow, onAuthAdded, rejectsCalls } from "./zookeeper.ts";
