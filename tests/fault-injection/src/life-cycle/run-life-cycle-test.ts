@@ -161,9 +161,11 @@ class LifeCycleRun {
     const [before = [], after = []] = heaps;
     const heapGrowthBytes = Math.max(...after.map((bytes, index) => bytes - (before[index] ?? 0)));
     if (heapGrowthBytes > MAX_HEAP_GROWTH_BYTES) throw new Error(`a heap has grown by ${heapGrowthBytes} bytes`);
-    for (const [name, { answered }] of this.#counts) {
-      if (answered === 0) throw new Error(`no connection to the ${name} port was answered, so it was not tested`);
+    // This shows that the conversations are valid. On a busy machine, the concurrent ones may all have stalled.
+    for (const port of ports) {
+      await this.#until(`an answer on the ${port.name} port`, () => this.#fuzzer.fuzz(port, this.#options.random));
     }
+    this.#checkRunning();
     // The election connections are idle while there is a leader. Only an election shows that they still work.
     await ensemble.kill(leader);
     await ensemble.leader();
