@@ -787,14 +787,14 @@ export class ZooKeeper implements AsyncDisposable {
     return this.state === "connected" && exchange.canSendNow && !exchange.resolver.needsStream;
   }
 
-  /** @internal */
-  onAuthAdded(listener: () => void): () => void {
-    return this.#core.machine.exchange.credentials.onAdded(listener);
-  }
-
   /** Whether the client has terminated or is closing. @internal */
   get rejectsCalls(): boolean {
     return this.#core.machine.rejectsCalls;
+  }
+
+  /** @internal */
+  onAuthAdded(listener: () => void): () => void {
+    return this.#core.machine.exchange.credentials.onAdded(listener);
   }
 
   /** Running totals of requests, bytes and connections. */
@@ -956,12 +956,12 @@ export function canSendNow(zk: ZooKeeper): boolean {
   return zk.canSendNow;
 }
 
-/** Calls `listener` when a server has accepted a new credential. Returns a function that removes the listener. */
-export function onAuthAdded(zk: ZooKeeper, listener: () => void): () => void {
-  return zk.onAuthAdded(listener);
-}
-
 /** Whether the client has terminated or is closing, so that every call fails immediately. */
 export function rejectsCalls(zk: ZooKeeper): boolean {
   return zk.rejectsCalls;
+}
+
+/** Calls `listener` when a server has accepted a new credential. Returns a function that removes the listener. */
+export function onAuthAdded(zk: ZooKeeper, listener: () => void): () => void {
+  return zk.onAuthAdded(listener);
 }
