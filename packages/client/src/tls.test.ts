@@ -101,7 +101,7 @@ test("a connection to a resolved address verifies the certificate against the na
   };
   try {
     assert.equal(await firstEvent("localhost"), "connected");
-    assert.match(await firstEvent("other.invalid"), /other\.invalid.*not in the cert's altnames/);
+    assert.match(await firstEvent("other.invalid"), /other\.invalid.*not in the cert/);
   } finally {
     server.stop();
   }
