@@ -24,4 +24,4 @@ export {
   retryInSession,
   SEND_ONCE,
 } from "./retry.ts";
-export { canSendNow } from "./zookeeper.ts";
+export { canSendNow, onAuthAdded } from "./zookeeper.ts";

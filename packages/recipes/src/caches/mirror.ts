@@ -1,5 +1,12 @@
-import { type LostEvent, NoAuthError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import { Deadline, isSessionReplaced, NO_TIMEOUT, retryInSession } from "@vivarium/client/internal";
+import {
+  type CallOptions,
+  type LostEvent,
+  NoAuthError,
+  type Watch,
+  type WatchEvent,
+  type ZooKeeper,
+} from "@vivarium/client";
+import { Deadline, isSessionReplaced, NO_TIMEOUT, onAuthAdded, retryInSession } from "@vivarium/client/internal";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { checkChroot } from "../core/parents.ts";
@@ -42,8 +49,8 @@ const MAX_READS = 500;
  *
  * A view is published within one event-loop turn, so readers never see a partial update. After a reconnect, a Vivarium
  * server replays the missed events, which are handled like live ones. If the watch reports a gap instead,
- * the subtree is reloaded into a second table and the two are compared by czxid and mzxid. This detects re-created
- * nodes, which a comparison of versions (as in Curator's `CuratorCache`) would miss.
+ * the subtree is reloaded into a second table and the two are compared by czxid, mzxid and checksum. This detects
+ * re-created nodes, which a comparison of versions (as in Curator's `CuratorCache`) would miss.
  */
 export class Mirror<T> {
   /** The zxid of the published copy, or 0 until the initial load has completed. */
@@ -60,10 +67,12 @@ export class Mirror<T> {
   #hasGap = false;
   /** The session has ended and will not be renewed. */
   #isLost = false;
-  #stop: AbortSignal | undefined;
+  /** The options of requests that are repeated until they succeed. Their signal stops the mirror. */
+  #limits: CallOptions = NO_TIMEOUT;
   #onView: ViewListener = () => undefined;
   /** The monotonic time since which the view may be stale, or null while it is current. */
   #staleSinceMs: number | null = null;
+  /** Whether an event has arrived or the session's state has changed since `#catchUp` sent its last requests. */
   #isAwake = false;
   #wake: () => void = () => undefined;
 
@@ -87,7 +96,8 @@ export class Mirror<T> {
   }
 
   get isCurrent(): boolean {
-    return this.zxid > 0 && this.#staleSinceMs === null && !this.#isEnded;
+    // Reading the state makes the client notice a process pause.
+    return this.#zk.state === "connected" && this.zxid > 0 && this.#staleSinceMs === null && !this.#isEnded;
   }
 
   /** An upper bound on the staleness of the view, in milliseconds. */
@@ -117,22 +127,29 @@ export class Mirror<T> {
   async run(stop: AbortSignal, onView: ViewListener): Promise<void> {
     const zk = this.#zk;
     const path = this.#path;
-    this.#stop = stop;
+    this.#limits = { signal: stop, ...NO_TIMEOUT };
     this.#onView = onView;
     const deadline = new Deadline(zk, { signal: stop }, { op: "start", path });
     const stopListening = zk.onSessionEvent(({ type }) => {
-      if (type === "suspended") this.#markStale();
+      if (type === "suspended" || type === "maybeExpired" || type === "connected") this.#markStale();
+    });
+    // The server has sent no events for the nodes that the client could not read, so any node may be missing.
+    const stopListeningToAuth = onAuthAdded(zk, () => {
+      this.#hasGap = true;
+      this.#markStale();
     });
     const listener = (event: WatchEvent | LostEvent): void => this.#onWatchEvent(event);
     let watch: Watch | undefined;
     try {
       watch = await addPersistentWatch(zk, deadline, path, { recursive: this.#options.depth > 0, listener });
+      this.#markStale();
       await deadline.wait(this.#follow(watch));
     } catch (error) {
       if (!stop.aborted) throw error;
     } finally {
       deadline.stop();
       stopListening();
+      stopListeningToAuth();
       this.#markStale();
       if (watch !== undefined) await awaitCleanUpBriefly(this.#source, watch.close());
     }
@@ -153,7 +170,7 @@ export class Mirror<T> {
   }
 
   get #isEnded(): boolean {
-    return this.#stop?.aborted === true || this.#isLost;
+    return this.#limits.signal?.aborted === true || this.#isLost;
   }
 
   #onWatchEvent(event: WatchEvent | LostEvent): void {
@@ -175,21 +192,15 @@ export class Mirror<T> {
 
   #markStale(): void {
     this.#staleSinceMs ??= this.#nowMs - this.#msSinceLastContact;
-    this.#wakeUp();
-  }
-
-  #wakeUp(): void {
     this.#isAwake = true;
     this.#wake();
   }
 
   async #waitForEvent(): Promise<void> {
-    if (!this.#isAwake) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
-    this.#isAwake = false;
+    if (this.#isAwake) return;
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+    });
   }
 
   get #shouldAbandonReads(): boolean {
@@ -207,7 +218,7 @@ export class Mirror<T> {
       copy.since = Math.max(copy.since, mzxid, pzxid);
       set(copy, path, this.#reuseValue(path, reading));
       if (reading.stat.numChildren === 0 || this.#levelOf(path) >= this.#options.depth) return undefined;
-      return this.#reader.childrenOf(path).then((names) => {
+      return this.#reader.childrenOf(path, this.#limits).then((names) => {
         for (const name of names) {
           // join() creates a flat string. With a template literal, V8 would also retain the parts.
           const child = [path === "/" ? "" : path, name].join("/");
@@ -222,17 +233,20 @@ export class Mirror<T> {
     // A missing root has no Stat to date its deletion. All events up to this zxid have arrived, so the view includes them.
     copy.since = Math.max(copy.since, watch.zxid);
     copy.nodes.shrinkToFit();
-    this.#timeline.begin(copy.nodes);
+    this.#timeline.begin();
     this.#next = copy;
   }
 
   /** Reuses the published value of an unchanged node, so that its object identity is stable. */
   #reuseValue(path: string, reading: ReadResult<T>): ReadResult<T> {
-    const { nodes } = this.#published;
-    const { stat, problem } = reading;
+    const { nodes, problems } = this.#published;
+    const { stat, checksum, problem } = reading;
     const { codec, keepLast = false } = this.#options;
-    const isSame = nodes.czxid(path) === stat.czxid && nodes.mzxid(path) === stat.mzxid;
-    if (codec === undefined || !(isSame || (keepLast && problem !== undefined))) return reading;
+    if (codec === undefined) return reading;
+    const hasSameZxids = nodes.czxid(path) === stat.czxid && nodes.mzxid(path) === stat.mzxid;
+    // Zxids can repeat in a replaced ensemble.
+    const isSame = hasSameZxids && nodes.checksum(path) === checksum && !problems.has(path);
+    if (!(isSame || (keepLast && problem !== undefined))) return reading;
     return { ...reading, data: nodes.get(path)?.data };
   }
 
@@ -243,6 +257,7 @@ export class Mirror<T> {
   async #catchUp(): Promise<void> {
     const timeline = this.#timeline;
     while (!this.#shouldAbandonReads) {
+      this.#isAwake = false;
       const pushedAtRequest = timeline.pushed;
       const confirmedZxid = this.#zk.session.lastZxid ?? 0;
       const onResult = (path: string, reading: ReadResult<T> | null): undefined => {
@@ -253,16 +268,16 @@ export class Mirror<T> {
       else await this.#reader.readAll(pathsToRead, onResult, () => this.#shouldAbandonReads);
       if (this.#shouldAbandonReads) return;
       const steps = timeline.take(pushedAtRequest);
+      // If the client has reconnected meanwhile, the responses may be from before the events that it missed.
+      if (timeline.length === 0 && this.#zk.state === "connected" && !this.#isAwake) this.#staleSinceMs = null;
       if (steps !== null) this.#publish(steps, timeline.length === 0 ? confirmedZxid : 0);
-      if (timeline.length > 0) continue;
-      if (this.#zk.state === "connected") this.#staleSinceMs = null;
-      return;
+      if (timeline.length === 0) return;
     }
   }
 
   async #roundTrip(): Promise<void> {
     try {
-      await retryInSession(this.#zk, () => this.#zk.exists(this.#path, NO_TIMEOUT));
+      await retryInSession(this.#zk, () => this.#zk.exists(this.#path, this.#limits));
     } catch (error) {
       // Any response proves that earlier events have arrived, even a NoAuth error.
       if (!(error instanceof NoAuthError)) throw error;
@@ -292,8 +307,9 @@ export class Mirror<T> {
   }
 }
 
-function set<T>({ nodes, problems }: SubtreeCopy<T>, path: string, { data, stat, problem }: ReadResult<T>): void {
-  nodes.set(path, data, stat);
+function set<T>({ nodes, problems }: SubtreeCopy<T>, path: string, reading: ReadResult<T>): void {
+  const { data, stat, checksum, problem } = reading;
+  nodes.set(path, data, stat, checksum);
   if (problem !== undefined) problems.set(path, problem);
   else if (problems.size > 0) problems.delete(path);
 }
@@ -303,9 +319,8 @@ function apply<T>(copy: SubtreeCopy<T>, steps: readonly Step<T>[], keepsLast = f
   const stats = new Map(steps.flatMap(({ path, reading }) => (reading ? [[path, reading.stat]] : [])));
   /** Created nodes whose data a later step provides. They are inserted early, because a parent must precede its children. */
   const placeholders = new Set<string>();
-  for (const { type, path, zxid, reading, isOld } of steps) {
+  for (const { type, path, zxid, reading } of steps) {
     const change = { path, zxid, observed: true };
-    if (isOld) continue;
     if (type === "deleted" || reading === null) {
       copy.problems.delete(path);
       const wasPlaceholder = placeholders.delete(path);
