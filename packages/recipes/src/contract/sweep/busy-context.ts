@@ -160,7 +160,10 @@ export class BusyContext<Recipe> {
   isExpected(error: unknown): boolean {
     if (this.#allowedErrors.has(error)) return true;
     if (error instanceof NotHeldError || error instanceof RequestTimeoutError) return true;
-    if (error instanceof AbortError) return this.signal.aborted;
+    if (error instanceof AbortError) {
+      // A write that is in flight when its lock is lost stops waiting for the response.
+      return this.signal.aborted || (error.mayHaveHappened && error.cause instanceof NotHeldError);
+    }
     if (error instanceof SessionExpiredError) return error.mayHaveHappened;
     return this.hasReplacedSubtree && error instanceof RecipeError;
   }
