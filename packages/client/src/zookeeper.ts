@@ -787,6 +787,11 @@ export class ZooKeeper implements AsyncDisposable {
     return this.state === "connected" && exchange.canSendNow && !exchange.resolver.needsStream;
   }
 
+  /** Whether the client has terminated or is closing. @internal */
+  get rejectsCalls(): boolean {
+    return this.#core.machine.rejectsCalls;
+  }
+
   /** @internal */
   onAuthAdded(listener: () => void): () => void {
     return this.#core.machine.exchange.credentials.onAdded(listener);
@@ -949,6 +954,11 @@ export async function connect(connectString: string, options: ClientOptions & Ca
 /** Whether the next write would be sent on the current connection without being queued. */
 export function canSendNow(zk: ZooKeeper): boolean {
   return zk.canSendNow;
+}
+
+/** Whether the client has terminated or is closing, so that every call fails immediately. */
+export function rejectsCalls(zk: ZooKeeper): boolean {
+  return zk.rejectsCalls;
 }
 
 /** Calls `listener` when a server has accepted a new credential. Returns a function that removes the listener. */

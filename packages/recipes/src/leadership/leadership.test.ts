@@ -111,7 +111,7 @@ recipeTest("only a healthy process is the leader", async ({ server, zk, connect,
   await other.close();
 });
 
-recipeTest("a selector runs its task in each term and propagates its errors", async ({ server, zk, advance }) => {
+recipeTest("a selector runs its task in each term", async ({ server, zk, advance }) => {
   const selector = new LeaderSelector(zk, PATH);
   const controller = new AbortController();
   const terms: number[] = [];
@@ -135,12 +135,6 @@ recipeTest("a selector runs its task in each term and propagates its errors", as
   controller.abort();
   await running;
   assert.deepEqual(server.leaks().ephemerals, []);
-  await assert.rejects(
-    selector.run(() => {
-      throw new Error("a bug");
-    }),
-    /a bug/,
-  );
 });
 
 recipeTest("a listener that throws is reported, and the candidacy continues", async ({ zk, advance }) => {
@@ -216,15 +210,17 @@ for (const error of [
 ]) {
   for (const isStopping of [false, true]) {
     recipeTest(
-      `a selector rethrows an unrelated ${error.name}${isStopping ? " while it stops" : ""}`,
-      async ({ zk }) => {
+      `a selector reports an unrelated ${error.name}${isStopping ? " while it stops" : ""}`,
+      async ({ server, zk }) => {
         const controller = new AbortController();
+        const errors: unknown[] = [];
         let terms = 0;
-        const running = new LeaderSelector(zk, PATH).run(() => {
+        const running = new LeaderSelector(zk, PATH, { onError: (reported) => errors.push(reported) }).run(() => {
           if (isStopping || ++terms > 1) controller.abort();
           if (terms < 2) throw error;
         }, controller);
-        await assert.rejects(running, error);
+        await server.advanceUntil(running);
+        assert.deepEqual(errors, [error]);
       },
     );
   }

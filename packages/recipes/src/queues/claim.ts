@@ -1,4 +1,5 @@
 import {
+  AbortError,
   type ACL,
   BadVersionError,
   ConnectionLossError,
@@ -155,15 +156,21 @@ export class Claim<T> {
     return this.#controller.signal;
   }
 
+  /** Aborted when the lock is lost. Unlike `signal`, it needs no watch. */
+  get lostSignal(): AbortSignal {
+    return this.#lock.lostSignal;
+  }
+
   /** Returns the error that stands for the abandoned previous attempt. */
   abandonmentError(): RecipeError {
     const { entryPath } = this.nodes;
     return new RecipeError(entryPath, `the consumer of ${entryPath} crashed or lost its session or lock`);
   }
 
-  /** Whether `error` reports the loss of this claim's lock, as opposed to any other lock. */
+  /** Whether `error` reports, or was caused by, the loss of this claim's lock, as opposed to any other lock. */
   isOwnLoss(error: unknown): boolean {
-    return error instanceof NotHeldError && error.path === this.nodes.lockPath;
+    const loss = error instanceof AbortError ? error.cause : error;
+    return loss instanceof NotHeldError && loss.path === this.nodes.lockPath;
   }
 
   /** Aborts `signal` and releases the entry. */
