@@ -791,6 +791,11 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#core.machine.rejectsCalls;
   }
 
+  /** @internal */
+  onAuthAdded(listener: () => void): () => void {
+    return this.#core.machine.exchange.credentials.onAdded(listener);
+  }
+
   /** Running totals of requests, bytes and connections. */
   get counters(): Readonly<Counters> {
     return this.#core.machine.exchange.counters;
@@ -951,4 +956,9 @@ export function canSendNow(zk: ZooKeeper): boolean {
 /** Whether the client has terminated or is closing, so that every call fails immediately. */
 export function rejectsCalls(zk: ZooKeeper): boolean {
   return zk.rejectsCalls;
+}
+
+/** Calls `listener` when a server has accepted a new credential. Returns a function that removes the listener. */
+export function onAuthAdded(zk: ZooKeeper, listener: () => void): () => void {
+  return zk.onAuthAdded(listener);
 }

@@ -208,8 +208,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a callback that throws after a torn read is not run again",
         file: "recipes/transactions/transact.ts",
-        from: "if (await tx.isConsistent())",
-        to: "if (true)",
+        from: "(await tx.isConsistent()) ?",
+        to: "true ?",
         fails: /a callback that had a torn read/,
       },
       {
@@ -254,6 +254,16 @@ export const scenarios: readonly Scenario[] = [
         from: "const step = exact ?? (isDeletedLater ? undefined : before);",
         to: "const step = before;",
         fails: /a cache matches the tree at its zxid/,
+      },
+      {
+        bug: "events that the initial load reflects are skipped node by node, although a deletion is recursive",
+        file: "caches/timeline.ts",
+        from: "begin() {",
+        to: `begin(loaded) {
+          const isNew = ({ type, path, zxid }) => zxid > (type === "deleted" ? loaded.czxid(path) : loaded.mzxid(path));
+          this.#steps = this.#steps.filter(isNew);`,
+        also: [{ file: "caches/mirror.ts", from: "this.#timeline.begin();", to: "this.#timeline.begin(copy.nodes);" }],
+        fails: /a cache says isCurrent with/,
       },
     ],
   },
