@@ -12,7 +12,7 @@
  */
 import type { Stat } from "@vivarium/core/protocol";
 import { childPath } from "./child-path.ts";
-import { type DeadlineClient, type DeadlineContext, withDeadline } from "./deadline.ts";
+import { Deadline, type DeadlineClient, type DeadlineContext } from "./deadline.ts";
 import {
   AbortError,
   BadVersionError,
@@ -72,12 +72,13 @@ function retryUntilDeadline<T>(
     ...(signal && { signal }),
     timeoutMs: Math.max(1, untilMs - clock.monotonicMs()),
   });
-  return withDeadline(client, { signal, timeoutMs }, context, (deadline) =>
-    retry(client, (isInDoubt) => attempt(limits(), isInDoubt), { deadline, except: REPORTED_ERRORS }),
-  );
+  const deadline = new Deadline(client, { signal, timeoutMs }, context);
+  const result = retry(client, (isInDoubt) => attempt(limits(), isInDoubt), { deadline, except: REPORTED_ERRORS });
+  // `withDeadline` would add a stack frame, and push the caller's out of an error's stack.
+  return result.finally(() => deadline.stop());
 }
 
-export async function protectedCreate<Options extends CallLimits>(
+export function protectedCreate<Options extends CallLimits>(
   zk: SafeWriteClient<Options>,
   path: string,
   data: Data,
@@ -89,27 +90,25 @@ export async function protectedCreate<Options extends CallLimits>(
   const name = path.slice(slash + 1);
   let marker = `_c_${zk.guid()}-`;
   let session = zk.sessionId();
-  try {
-    return await retryUntilDeadline(zk.client, { op: "create", path }, options, async (limits, isInDoubt) => {
-      const existingNode = isInDoubt ? await findMarked(zk, parent, marker, limits) : undefined;
-      if (existingNode !== undefined) {
-        const { ephemeralOwner } = existingNode.stat;
-        if (ephemeralOwner === 0n || ephemeralOwner === zk.sessionId()) return existingNode;
-        // The node belongs to the previous session and would be deleted with it.
-        await zk.delete(existingNode.path, limits).catch(ignoreMissing);
-      }
-      if (session !== zk.sessionId()) {
-        session = zk.sessionId();
-        marker = `_c_${zk.guid()}-`;
-      }
-      return zk.create(`${directory}/${marker}${name}`, data, { ...options, ...limits });
-    });
-  } catch (error) {
+  return retryUntilDeadline(zk.client, { op: "create", path }, options, async (limits, isInDoubt) => {
+    const existingNode = isInDoubt ? await findMarked(zk, parent, marker, limits) : undefined;
+    if (existingNode !== undefined) {
+      const { ephemeralOwner } = existingNode.stat;
+      if (ephemeralOwner === 0n || ephemeralOwner === zk.sessionId()) return existingNode;
+      // The node belongs to the previous session and would be deleted with it.
+      await zk.delete(existingNode.path, limits).catch(ignoreMissing);
+    }
+    if (session !== zk.sessionId()) {
+      session = zk.sessionId();
+      marker = `_c_${zk.guid()}-`;
+    }
+    return zk.create(`${directory}/${marker}${name}`, data, { ...options, ...limits });
+  }).catch((error: unknown) => {
     if (error instanceof RequestError && error.mayHaveHappened && !zk.isTerminated()) {
       deleteInBackground(zk, `${directory}/${marker}${name}`, () => deleteMarked(zk, parent, marker, NO_TIMEOUT));
     }
     throw error;
-  }
+  });
 }
 
 /** Finds the child whose name starts with `marker`, after syncing with the leader. */

@@ -41,7 +41,7 @@ import { ClientCore } from "./client-core.ts";
 import type { DataCodec } from "./codec.ts";
 import { normalizeChroot, parseConnectString, parseHosts } from "./connect-string.ts";
 import type { Counters } from "./counters.ts";
-import type { AuthCredential } from "./credentials.ts";
+import type { AuthCredential, Credentials } from "./credentials.ts";
 import type { WaitOptions } from "./deadline.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
 import { abortError, NodeExistsError, NoNodeError, RequestError, requestError } from "./errors.ts";
@@ -793,8 +793,8 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /** @internal */
-  onAuthAdded(listener: () => void): () => void {
-    return this.#core.machine.exchange.credentials.onAdded(listener);
+  get credentials(): Pick<Credentials, "onAdded"> {
+    return this.#core.machine.exchange.credentials;
   }
 
   /** Running totals of requests, bytes and connections. */
@@ -963,5 +963,5 @@ export function rejectsCalls(zk: ZooKeeper): boolean {
 
 /** Calls `listener` when a server has accepted a new credential. Returns a function that removes the listener. */
 export function onAuthAdded(zk: ZooKeeper, listener: () => void): () => void {
-  return zk.onAuthAdded(listener);
+  return zk.credentials.onAdded(listener);
 }
