@@ -1,5 +1,6 @@
 import type { Reader, Writer } from "@vivarium/core/jute";
 import type { CallerContext } from "./caller-context.ts";
+import { RequestError } from "./errors.ts";
 
 /** Node data: bytes, a string (sent as UTF-8), or null. Null (no data) is distinct from empty data. */
 export type Data = Uint8Array | string | null;
@@ -142,11 +143,13 @@ export class Request {
 export function rejectInCallersStack(resolve: (value: unknown) => void, source: ErrorSource): void {
   const start = new Promise(captureResolve);
   const trigger = capturedResolve;
-  resolve(
-    start.then(() => {
-      throw source();
-    }),
-  );
+  const reject = (): never => {
+    const error = source();
+    // A stack has ten frames by default, and those that created the error would take half of them.
+    if (error instanceof RequestError) Error.captureStackTrace(error, reject);
+    throw error;
+  };
+  resolve(start.then(reject));
   // Fake timers replace `queueMicrotask`, but not promises.
   void Promise.resolve().then(trigger);
 }
