@@ -98,3 +98,17 @@ for (const [options, answers, outcome, isReported] of deletes) {
     );
   });
 }
+
+test("a long wait for a rate limit slows the retries down, and still ends soon after the client is closed", async () => {
+  const harness = await startHarness();
+  const { zk, run } = harness;
+  answerDeletes(harness, [THROTTLEDOP]);
+  let outcome: string | undefined;
+  void outcomeOf(retry(zk, () => zk.delete("/a", NO_TIMEOUT))).then((result) => (outcome = result));
+  await run(300_000);
+  assert.ok(deletesOf(harness) < 100, `${deletesOf(harness)} requests`);
+  for (const count = deletesOf(harness); deletesOf(harness) === count; ) await run(1000);
+  void zk.close();
+  await run(2000);
+  assert.equal(outcome, "ClosedError");
+});

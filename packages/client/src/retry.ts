@@ -45,6 +45,8 @@ export interface RetryOptions {
   readonly deadline?: { sleep(ms: number): Promise<void> } | undefined;
   /** Transient errors that are thrown, because the caller handles them. */
   readonly except?: ErrorClasses;
+  /** The number of refusals after which a QuotaExceededError is thrown. Default: no limit. */
+  readonly maxQuotaRefusals?: number | undefined;
   /** Further errors that are retried, because the attempt reads again: conflicts with the writes of other clients. */
   readonly conflicts?: ErrorClasses;
   /**
@@ -65,6 +67,11 @@ const REFUSALS: ErrorClasses = [NotReadOnlyError, QuotaExceededError, SessionMov
 /** A few conflicts in a row are normal, and a request waits for a connection anyway, so these retries are not delayed. */
 const IMMEDIATE_RETRIES = 4;
 const BACKOFF = { firstMs: 50, maxMs: 1000 };
+/**
+ * Under a rate limit, the delay keeps growing with the time spent waiting. Many clients that each retry every second could
+ * use up a shared limit, so that no attempt with several requests would ever succeed.
+ */
+const THROTTLED_BACKOFF = { shareOfWait: 0.1, maxMs: 30_000 };
 /** About five seconds of backoff. */
 const REFUSALS_BEFORE_WARNING = 12;
 
@@ -86,10 +93,17 @@ export function isTransient(zk: Pick<RetryClient, "state">, error: unknown): boo
 export async function retry<T>(
   zk: RetryClient,
   attempt: (isInDoubt: boolean) => Promise<T>,
-  { deadline, except = [], conflicts = [], onUnknownOutcome = "repeat" }: RetryOptions = {},
+  {
+    deadline,
+    except = [],
+    conflicts = [],
+    onUnknownOutcome = "repeat",
+    maxQuotaRefusals = Number.POSITIVE_INFINITY,
+  }: RetryOptions = {},
 ): Promise<T> {
   let isInDoubt = false;
   let backoff: Backoff | undefined;
+  let throttledMs = 0;
   const final = (error: unknown): unknown =>
     isInDoubt && onUnknownOutcome === "repeat" && error instanceof RequestError ? markMayHaveHappened(error) : error;
   for (let failures = 1, refusals = 0; ; failures++) {
@@ -101,6 +115,7 @@ export async function retry<T>(
       if (error.mayHaveHappened && onUnknownOutcome === "throw") throw error;
       isInDoubt ||= error.mayHaveHappened;
       if (isAnyOf(REFUSALS, error)) refusals++;
+      if (refusals >= maxQuotaRefusals && error instanceof QuotaExceededError) throw final(error);
       if (refusals === REFUSALS_BEFORE_WARNING && error instanceof QuotaExceededError) {
         warn(
           zk,
@@ -109,11 +124,23 @@ export async function retry<T>(
         );
       }
       backoff ??= new Backoff(zk.environment.random, BACKOFF);
-      const delayMs = failures > IMMEDIATE_RETRIES || refusals > 1 ? backoff.nextMs() : 0;
-      await (deadline?.sleep(delayMs) ?? sleep(zk, delayMs)).catch((reason: Error) => {
-        if (refusals > 0) reason.cause ??= error;
+      let delayMs = failures > IMMEDIATE_RETRIES || refusals > 1 ? backoff.nextMs() : 0;
+      if (error instanceof ThrottledOpError) {
+        const limitMs = Math.min(throttledMs * THROTTLED_BACKOFF.shareOfWait, THROTTLED_BACKOFF.maxMs);
+        delayMs = Math.round(delayMs * Math.max(1, limitMs / BACKOFF.maxMs));
+        throttledMs += delayMs;
+      }
+      try {
+        // A long delay is split, so that it does not outlast the client.
+        do {
+          const ms = Math.min(delayMs, BACKOFF.maxMs);
+          delayMs -= ms;
+          await (deadline?.sleep(ms) ?? sleep(zk, ms));
+        } while (delayMs > 0 && !isClientTerminated(zk));
+      } catch (reason) {
+        if (refusals > 0) (reason as Error).cause ??= error;
         throw final(reason);
-      });
+      }
     }
   }
 }

@@ -104,3 +104,17 @@ test("lock requests time out while ZooKeeper does not respond", async (t) => {
     [504, 504],
   );
 });
+
+for (const wait of [0, 1]) {
+  test(`a lock at a hard quota reports the quota with wait=${wait}`, async (t) => {
+    const fixture = await startGateway(t, {}, { settings: { enforceQuota: true } });
+    const zk = await fixture.server.connect();
+    await zk.create("/team");
+    await zk.create("/zookeeper/quota/team/zookeeper_limits", "count=-1,bytes=-1,countHardLimit=1", {
+      makeParents: true,
+    });
+    await zk.create("/zookeeper/quota/team/zookeeper_stats", "count=1,bytes=0");
+    const response = await fixture.send("POST", `/v1/locks/team/a?wait=${wait}`, { headers: await sessionOf(fixture) });
+    assert.deepEqual(await errorOf(response), { status: 507, code: "QUOTAEXCEEDED", type: "application/problem+json" });
+  });
+}

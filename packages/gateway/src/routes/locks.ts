@@ -1,6 +1,6 @@
 /** Routes that acquire, release and inspect distributed locks, with deadlock detection. */
 
-import { RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
+import { RequestError, RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
 import { pathProblem } from "@vivarium/core/protocol";
 import {
   ForeignNodeError,
@@ -121,6 +121,8 @@ async function acquireWithin(mutex: Mutex, timeoutMs: number, signal: AbortSigna
   try {
     return await mutex.acquire({ timeoutMs, signal });
   } catch (error) {
+    // The servers have refused the requests, for example at a quota, so the lock may well be free.
+    if (error instanceof RequestTimeoutError && error.cause instanceof RequestError) throw error.cause;
     if (error instanceof RequestTimeoutError || signal.aborted) return null;
     throw error;
   }

@@ -22,6 +22,9 @@ import { ForeignNodeError } from "./errors.ts";
 import { compareSequence, type Member, NodeNames } from "./node-names.ts";
 import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, type ParentOptions } from "./parents.ts";
 
+/** A caller that does not wait still outlasts a quota that is exceeded only for a moment. */
+const MAX_QUOTA_REFUSALS = 4;
+
 /** This client's node in a wait queue. */
 export interface OwnNode<Kind extends string = string> extends Member<Kind> {
   readonly path: string;
@@ -45,6 +48,8 @@ export interface JoinRequest<Kind extends string> {
   readonly data: Data;
   /** The number of consecutive nodes to create atomically. Default 1. */
   readonly count?: number | undefined;
+  /** If false, a quota that stays exceeded is an error. Default: true. */
+  readonly waits?: boolean;
 }
 
 export interface Joined<Kind extends string> {
@@ -112,7 +117,8 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, MissingChrootError, NoAuthError
    */
   async join(request: JoinRequest<Kind>, deadline: Deadline): Promise<Joined<Kind>> {
-    const joining = retry(this.zk, () => this.#join(request, deadline), { deadline });
+    const maxQuotaRefusals = request.waits === false ? MAX_QUOTA_REFUSALS : undefined;
+    const joining = retry(this.zk, () => this.#join(request, deadline), { deadline, maxQuotaRefusals });
     try {
       return await deadline.wait(joining);
     } catch (error) {

@@ -40,6 +40,7 @@ export abstract class Lock<
   /**
    * Acquires the lock if it is free, and otherwise returns null. It does not wait for other holders, but it does wait
    * for a connection; limit that with `timeoutMs` or `signal`.
+   * @throws QuotaExceededError if a quota leaves no capacity for the lock's node
    * @throws The same errors as {@link Lock.acquire}.
    */
   tryAcquire(options?: Options): Promise<Held | null> {
