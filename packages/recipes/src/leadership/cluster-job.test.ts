@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { AbortError, NoNodeError, SessionExpiredError } from "@vivarium/client";
+import { AbortError, NoNodeError, QuotaExceededError, SessionExpiredError } from "@vivarium/client";
 import { untilAborted } from "../core/abort.ts";
 import { ClusterJob, type OptimisticTransaction } from "../index.ts";
 import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
@@ -188,3 +188,26 @@ for (const [problem, [claim, isExpected]] of Object.entries(FAILING_CLAIMS)) {
     assert.equal(server.node(PATH), undefined);
   });
 }
+
+recipeTest(
+  "a tick that is missed because of a quota is reported",
+  async ({ server, zk, advance }) => {
+    await zk.create("/team");
+    await zk.create("/zookeeper/quota/team/zookeeper_limits", "count=-1,bytes=-1,countHardLimit=1", {
+      makeParents: true,
+    });
+    await zk.create("/zookeeper/quota/team/zookeeper_stats", "count=1,bytes=0");
+    const controller = new AbortController();
+    const errors: unknown[] = [];
+    const run = new ClusterJob(zk, PATH, { everyMs: 1000 }).run(() => errors.push("the job ran"), {
+      signal: controller.signal,
+      claim: (tx) => tx.create("/team/item"),
+      onError: (error) => errors.push(error),
+    });
+    await advance(10_000);
+    controller.abort();
+    await server.advanceUntil(run);
+    assert.ok(errors.length >= 2 && errors.every((error) => error instanceof QuotaExceededError), String(errors));
+  },
+  { settings: { enforceQuota: true } },
+);

@@ -1,4 +1,4 @@
-import { RequestError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { QuotaExceededError, RequestError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import {
   checkOptions,
   checkWaitOptions,
@@ -189,10 +189,20 @@ export class ClusterJob {
    */
   async #claim(tick: DueTick, addWrites: ClusterJobOptions["claim"], deadline: Deadline): Promise<boolean> {
     const zk = this.#zk;
+    let quotaError: QuotaExceededError | undefined;
     const attempt = () =>
-      withParent(zk, parentOf(this.path), { deadline }, () => this.#tryClaim(tick, addWrites, deadline));
+      withParent(zk, parentOf(this.path), { deadline }, () => this.#tryClaim(tick, addWrites, deadline)).catch(
+        (error) => {
+          quotaError = error instanceof QuotaExceededError ? error : undefined;
+          throw error;
+        },
+      );
     for (let conflicts = 1; ; conflicts++) {
       const isClaimed = await retry(zk, attempt, { deadline });
+      // Unlike an outage, a quota can last for good without any other sign.
+      if (isClaimed === false && quotaError !== undefined && tick.isMissed()) {
+        reportCallbackError(tick.source, "the tick is skipped", quotaError);
+      }
       if (isClaimed !== undefined) return isClaimed;
       await backOff(tick.source, deadline, conflicts, MAX_BACKOFF_MS);
     }
