@@ -61,7 +61,7 @@ export interface RetryOptions {
 /** For writes of a caller's data. A quota may be exceeded for good, and the caller can react to that. */
 export const REPORT_QUOTA = { except: [QuotaExceededError] } as const satisfies RetryOptions;
 
-/** The errors of a request that cannot be served at present: there is no quorum or no room, or either side is overloaded. */
+/** The errors of a request that cannot be served at present: there is no quorum or no capacity, or either side is overloaded. */
 const REFUSALS: ErrorClasses = [NotReadOnlyError, QuotaExceededError, SessionMovedError, ThrottledOpError];
 
 /** A few conflicts in a row are normal, and a request waits for a connection anyway, so these retries are not delayed. */
@@ -119,7 +119,7 @@ export async function retry<T>(
       if (refusals === REFUSALS_BEFORE_WARNING && error instanceof QuotaExceededError) {
         warn(
           zk,
-          "a write waits until there is room; raise the quota or the servers' memoryLimit, or delete data",
+          "a write waits until there is capacity; raise the quota or the servers' memoryLimit, or delete data",
           error,
         );
       }

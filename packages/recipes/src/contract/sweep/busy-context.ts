@@ -14,7 +14,7 @@ import type { Context } from "../entry.ts";
 import { Outcome } from "../scenario.ts";
 
 /** The pause between two steps of a task. */
-export const ROUND_MS = 1000;
+const ROUND_MS = 1000;
 /** The timeout in `BusyContext.wait`. Some faults last longer, so that calls time out during them. */
 export const CALL_TIMEOUT_MS = 2500;
 /** The parent of the nodes that prove that a write was applied. No fault changes it. */

@@ -175,7 +175,7 @@ async function runOnce({ entry, task, extensions }: Workload, injection?: Inject
   return requests;
 }
 
-export function workloadsOf(entry: AnyEntry): Workload[] {
+function workloadsOf(entry: AnyEntry): Workload[] {
   return Object.keys(entry.busy).flatMap((task) => [true, false].map((extensions) => ({ entry, task, extensions })));
 }
 
