@@ -188,6 +188,7 @@ const faultlessRuns = new WeakMap<Workload, Promise<SentRequest[]>>();
 /**
  * Injects a fault at each request for which `isSelected` returns true.
  * @throws Error at the first run that fails
+ * @public
  */
 export async function sweep(workload: Workload, fault: Fault, isSelected = (_at: number) => true): Promise<void> {
   const faultless = faultlessRuns.get(workload) ?? runOnce(workload);
