@@ -38,6 +38,7 @@ const vivariumOnlyMetrics = [
   ...["known", "unknown", "outcomes", "fenced"].map((name) => `write_resolution_${name}_count`),
   "write_history_retention_ms",
   "auth_delayed_count",
+  "handshake_exceptions",
   "wall_time_ms",
   "main_thread_utilization",
   "io_threads",
