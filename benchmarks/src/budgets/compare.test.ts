@@ -17,7 +17,7 @@ const budget: MetricValues = {
   turns: 2,
 };
 const allocators = [
-  { where: "prepare tree/prepare.js:51", bytes: 700 },
+  { where: "prepare tree/prepare/prepare.js:51", bytes: 700 },
   { where: "subarray", bytes: 200 },
 ];
 
@@ -66,7 +66,7 @@ test("a finding names the workload, metric, measured value, budget and top alloc
     worse.map(({ text }) => text),
     [
       "setData: heap 1100, budget 1000 (bytes allocated on the JavaScript heap per request)" +
-        "\n    700 prepare tree/prepare.js:51\n    200 subarray",
+        "\n    700 prepare tree/prepare/prepare.js:51\n    200 subarray",
     ],
   );
   assert.deepEqual(

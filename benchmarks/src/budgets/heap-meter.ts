@@ -42,7 +42,7 @@ function inUse(): Allocated {
 }
 
 export interface Allocator {
-  /** The function and its location, such as "prepare tree/prepare.js:51". */
+  /** The function and its location, such as "prepare tree/prepare/prepare.js:51". */
   readonly where: string;
   readonly bytes: number;
 }

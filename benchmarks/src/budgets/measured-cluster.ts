@@ -1,7 +1,7 @@
 import { MemoryDisk, MemoryNetwork, type Network, SeededRandom, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
-import { loadEnsembleModule, startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer, ServerEnvironment } from "@vivarium/server/internal/service";
+import { loadEnsembleModule, startServer } from "@vivarium/server/internal/startup";
 import { CopyMeter } from "./copy-meter.ts";
 import { CountedClock, countedDisk, noCounts } from "./counts.ts";
 import { FakeConnection } from "./fake-connection.ts";

@@ -1,4 +1,5 @@
 /** The public API of the embeddable server. */
-export { type LoadConfigOptions, loadConfig, type StartServerOptions, startServer } from "./ensemble/index.ts";
+
 export type { RunningServer, StopOptions } from "./service/index.ts";
+export { type LoadConfigOptions, loadConfig, type StartServerOptions, startServer } from "./startup/index.ts";
 export type { AuthProvider } from "./tree/index.ts";

@@ -12,8 +12,8 @@ import {
   SeededRandom,
   silentLogger,
 } from "@vivarium/core/runtime";
-import { startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer } from "@vivarium/server/internal/service";
+import { startServer } from "@vivarium/server/internal/startup";
 import { FaultNetwork } from "./fault-network.ts";
 import { KillableClock } from "./killable-clock.ts";
 import { KillableDisk } from "./killable-disk.ts";

@@ -22,7 +22,7 @@ const bugs: readonly Bug[] = [
     title: "the memory of log entries is reused while they still wait for a reconfig to be stored",
     edits: [
       {
-        file: "ensemble/release-watermark.ts",
+        file: "ensemble/term/release-watermark.ts",
         from: "return Math.min(logged, applied, committedLog.before);",
         to: "return committedLog.before;",
       },
@@ -86,7 +86,7 @@ const bugs: readonly Bug[] = [
     title: "a damaged member moves its files away before it has found a leader",
     edits: [
       {
-        file: "ensemble/member-repair.ts",
+        file: "ensemble/integrity/member-repair.ts",
         from: "epochsLost, error.file);",
         to: "epochsLost, error.file); await this.start();",
       },
@@ -110,14 +110,18 @@ const bugs: readonly Bug[] = [
   },
   {
     title: "one wrong digest opens an alarm although later digests match",
-    edits: [{ file: "tree/judge-mismatches.ts", from: "runs.filter((run) => !isWrongDigest(run));", to: "runs;" }],
+    edits: [
+      { file: "tree/digest/judge-mismatches.ts", from: "runs.filter((run) => !isWrongDigest(run));", to: "runs;" },
+    ],
     from: 117,
     fails: /the digest alarms close/,
     isSuitable: ({ faults }) => faults.apacheFiles !== undefined,
   },
   {
     title: "servers that each ran standalone once refuse to form an ensemble",
-    edits: [{ file: "ensemble/unused-standalone-data.ts", from: "acceptedEpoch > 0)", to: "acceptedEpoch >= 0)" }],
+    edits: [
+      { file: "ensemble/integrity/unused-standalone-data.ts", from: "acceptedEpoch > 0)", to: "acceptedEpoch >= 0)" },
+    ],
     from: 1,
     fails: /the first client prepares the tree/,
     isSuitable: ({ beginning }) => beginning === "standaloneFirst",
@@ -147,7 +151,7 @@ const bugs: readonly Bug[] = [
   },
   {
     title: "an observer master holds the answer to a sync behind a large transaction",
-    edits: [{ file: "ensemble/learner-term.ts", from: "done?.();", to: "if (done) this.#afterCommits(done);" }],
+    edits: [{ file: "ensemble/learner/learner-term.ts", from: "done?.();", to: "if (done) this.#afterCommits(done);" }],
     from: 943,
     fails: /an Apache member gets its answers in order/,
     isSuitable: ({ apacheMember, knobs }) =>
@@ -182,7 +186,7 @@ const bugs: readonly Bug[] = [
   },
   {
     title: "recover keeps the sessions of the old history",
-    edits: [{ file: "ensemble/recover-member.ts", from: "salt: random.", to: "keepSessions: true, salt: random." }],
+    edits: [{ file: "startup/recover-member.ts", from: "salt: random.", to: "keepSessions: true, salt: random." }],
     from: 2,
     fails: /a new history expires the old sessions/,
     isSuitable: ({ ending }) => ending === "recover",

@@ -1,6 +1,6 @@
 import { errorMessage, setInternalSizes } from "@vivarium/core/base";
 import { OpCode } from "@vivarium/core/protocol";
-import type { Rules } from "@vivarium/server/internal/ensemble";
+import type { Rules } from "@vivarium/server/internal/startup";
 import { checkAlarms } from "./checkers/check-alarms.ts";
 import { checkBackups } from "./checkers/check-backups.ts";
 import { checkDuplicateSessions } from "./checkers/check-duplicate-sessions.ts";

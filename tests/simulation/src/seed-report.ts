@@ -1,5 +1,5 @@
 /** The input and the result of one simulation run. */
-import type { Rules } from "@vivarium/server/internal/ensemble";
+import type { Rules } from "@vivarium/server/internal/startup";
 import type { Violation } from "./checkers/violation.ts";
 import type { TraceLine } from "./environment/trace.ts";
 import type { DetectorsChoice } from "./faults/detectors.ts";

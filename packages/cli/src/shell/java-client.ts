@@ -55,7 +55,7 @@ export async function javaClientOptions(options: JavaClientOptions): Promise<Cli
 
 async function loadClientConfig(options: JavaClientOptions): Promise<ClientConfig> {
   const { file, overridden, requiresTls, onWarning } = options;
-  const { jvmProperties, loadJaasFile } = await import("@vivarium/server/internal/ensemble");
+  const { jvmProperties, loadJaasFile } = await import("@vivarium/server/internal/startup");
   const from = (source: string, entries: readonly (readonly [string, string])[]) =>
     entries.map(([name, value]) => ({ name, value, source }));
   const inFile = file === undefined ? [] : parseProperties(await readText(file));

@@ -1,7 +1,7 @@
 import { MemoryDisk, NodeClock, NodeRandom, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
-import { startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer } from "@vivarium/server/internal/service";
+import { startServer } from "@vivarium/server/internal/startup";
 
 /** Starts a real server on a free local port, with an in-memory disk. */
 export function startLiveServer(settings: Record<string, string | number> = {}): Promise<RunningServer> {

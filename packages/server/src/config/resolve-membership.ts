@@ -105,7 +105,7 @@ export function readJoiner(
 /**
  * Detects a dynamic file that was truncated to this server's line, which would cause a split brain. The first dynamic
  * file must agree with the lines in zoo.cfg.bak. A later file may list a single voter only with
- * standaloneEnabled=false; `ensemble/configured-membership.ts` then checks that file against the stored data.
+ * standaloneEnabled=false; `ensemble/membership/configured-membership.ts` then checks that file against the stored data.
  */
 function isTruncated({ members, version }: VersionedMembership, { id, backup, values }: ConfigInput): boolean {
   if (version === 0 || !isOnlyVoter(members, id)) return false;

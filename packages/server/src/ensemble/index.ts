@@ -1,13 +1,23 @@
-/** Loads a configuration and starts a server from it, either standalone or as a member of an ensemble. */
-export type { Rules } from "../zab/index.ts";
-export { jvmProperties, type LoadConfigOptions, loadConfig, loadJaasFile } from "./load-config.ts";
-export type { QuorumPeer } from "./quorum-peer.ts";
-export { type RecoveredMember, type RecoverMemberOptions, recoverMember } from "./recover-member.ts";
-export {
-  checkServer,
-  loadEnsembleModule,
-  type StartServerOptions,
-  startServer,
-  startServerWithRules,
-  withTls,
-} from "./start-server.ts";
+/** The entry point of the ensemble code. It is imported lazily, so that a standalone server does not load it. */
+import type { ServerConfig } from "../config/index.ts";
+import type { StandaloneServerOptions } from "../service/index.ts";
+import { allRules, type Rules } from "../zab/index.ts";
+import { ensembleSettings } from "./ensemble-settings.ts";
+import { canPeersRepair } from "./integrity/member-repair.ts";
+import { configuredMembership } from "./membership/configured-membership.ts";
+import { QuorumPeer } from "./quorum-peer.ts";
+
+export { surveyMembers } from "./integrity/member-survey.ts";
+export type { QuorumPeer };
+
+/** Creates a QuorumPeer without starting it. @throws ConfigError */
+export function newPeer(options: StandaloneServerOptions, rules: Partial<Rules> = {}): QuorumPeer {
+  const { config } = options;
+  const settings = ensembleSettings(config, { ...allRules, ...rules });
+  return new QuorumPeer({ ...options, settings, membership: configuredMembership(config) });
+}
+
+/** Whether the other voters of a configured ensemble can form a quorum without this server. */
+export function hasPeersToRepairFrom(config: ServerConfig): boolean {
+  return canPeersRepair(configuredMembership(config));
+}

@@ -28,10 +28,10 @@ import type {
   Rules,
   Vote,
 } from "../zab/index.ts";
-import type { ForwardedCxids } from "./forwarded-cxids.ts";
-import type { HistoryMarks } from "./history-marks.ts";
-import type { MemberIdentity } from "./member-identity.ts";
-import type { MemberRepair } from "./member-repair.ts";
+import type { HistoryMarks } from "./integrity/history-marks.ts";
+import type { MemberIdentity } from "./integrity/member-identity.ts";
+import type { MemberRepair } from "./integrity/member-repair.ts";
+import type { ForwardedCxids } from "./learner/forwarded-cxids.ts";
 import type { ReplicationLimits } from "./replication-limits.ts";
 
 export interface PeerContext {

@@ -3,8 +3,8 @@ import type { ServerConfig } from "../config/index.ts";
 import type { Database, ServerStats, ServerStatus, ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
-import type { MemberIdentity } from "./member-identity.ts";
-import type { MemberRepair } from "./member-repair.ts";
+import type { MemberIdentity } from "./integrity/member-identity.ts";
+import type { MemberRepair } from "./integrity/member-repair.ts";
 import type { Term } from "./peer-context.ts";
 
 export interface PeerState {

@@ -9,7 +9,7 @@ import { collectLogs, LogThrottle, VirtualClock } from "@vivarium/core/runtime";
 import { parseConfig } from "../config/index.ts";
 import { createEnvironment } from "../service/index.ts";
 import { openHandshakes } from "../tls/index.ts";
-import { configuredMembership } from "./configured-membership.ts";
+import { configuredMembership } from "./membership/configured-membership.ts";
 import { PeerHandshakes } from "./peer-handshakes.ts";
 
 const testdata = (name: string) => fileURLToPath(new URL(`../../src/tls/testdata/${name}`, import.meta.url));

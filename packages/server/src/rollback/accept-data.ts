@@ -3,8 +3,8 @@ import { type Member, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
 import type { Disk, Logger } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { DigestReplay, zxidText } from "../data-files/index.ts";
-import { loadEnsembleModule, withTls } from "../ensemble/index.ts";
 import { createEnvironment, type ServerEnvironment } from "../service/index.ts";
+import { loadEnsembleModule, withTls } from "../startup/index.ts";
 import {
   checkDataDirectory,
   checkForMissingFiles,

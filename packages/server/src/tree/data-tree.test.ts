@@ -16,8 +16,8 @@ import {
   ZERO_STAT,
 } from "@vivarium/core/protocol";
 import { DataTree, type DataTreeOptions } from "./data-tree.ts";
-import { NONE, ROOT } from "./node-store.ts";
-import { SnapshotLoader } from "./snapshot-loader.ts";
+import { SnapshotLoader } from "./snapshot/snapshot-loader.ts";
+import { NONE, ROOT } from "./store/node-store.ts";
 import { ApacheDirectory, type Expected, type ExpectedNode, readNodes } from "./testing/apache-files.ts";
 
 const options: DataTreeOptions = {

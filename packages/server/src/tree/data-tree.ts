@@ -25,25 +25,25 @@ import {
   type Zxid,
   type ZxidDigest,
 } from "@vivarium/core/protocol";
-import { type AclTable, OPEN_ACL_ID } from "./acl-table.ts";
-import type { Roles } from "./auth/roles.ts";
-import type { ChangeRecorder } from "./change-recorder.ts";
-import type { Crc32 } from "./crc32.ts";
-import { DigestHistory, type DigestMismatch } from "./digest-history.ts";
-import type { DigestScan } from "./digest-scan.ts";
-import { Exactness } from "./exactness.ts";
-import type { HighCounters } from "./high-counters.ts";
+import { type AclTable, OPEN_ACL_ID } from "./acl/acl-table.ts";
+import type { Roles } from "./acl/roles.ts";
+import type { Crc32 } from "./digest/crc32.ts";
+import { DigestHistory, type DigestMismatch } from "./digest/digest-history.ts";
+import type { DigestScan } from "./digest/digest-scan.ts";
+import { Exactness } from "./digest/exactness.ts";
 import type { Hints } from "./hints.ts";
-import type { NodeList } from "./node-list.ts";
-import { NONE, type NodeStore, ROOT } from "./node-store.ts";
-import type { OwnedNodes } from "./owned-nodes.ts";
 import type { QuotaStats } from "./quota-stats.ts";
 import { endsSlice, runToEnd, type Slices } from "./slices.ts";
-import { SnapshotWalk } from "./snapshot-walk.ts";
-import type { WatchTable } from "./watch-table.ts";
-import { type OnRoles, type TxnResult, Znodes } from "./znodes.ts";
+import { SnapshotWalk } from "./snapshot/snapshot-walk.ts";
+import type { HighCounters } from "./store/high-counters.ts";
+import type { NodeList } from "./store/node-list.ts";
+import { NONE, type NodeStore, ROOT } from "./store/node-store.ts";
+import type { OwnedNodes } from "./store/owned-nodes.ts";
+import { type OnRoles, type TxnResult, Znodes } from "./store/znodes.ts";
+import type { ChangeRecorder } from "./watches/change-recorder.ts";
+import type { WatchTable } from "./watches/watch-table.ts";
 
-export type { TxnResult } from "./znodes.ts";
+export type { TxnResult } from "./store/znodes.ts";
 
 export interface DataTreeOptions extends OwnerRules {
   /** Whether digests are kept and compared (`zookeeper.digest.enabled`). */

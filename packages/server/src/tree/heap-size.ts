@@ -4,7 +4,7 @@
  * a limit.
  */
 import type { ACL } from "@vivarium/core/protocol";
-import { LONG_ACL_ENTRIES } from "./auth/grants.ts";
+import { LONG_ACL_ENTRIES } from "./acl/grants.ts";
 
 /** One character outside Latin-1 makes V8 use two bytes for every character of a string. */
 const CHAR_BYTES = 2;

@@ -1,4 +1,4 @@
-import type { NodeId } from "./node-memory.ts";
+import type { NodeId } from "./store/node-memory.ts";
 
 /**
  * Values computed while preparing a transaction, passed along so that applying it need not recompute them. Hints stay

@@ -1,42 +1,53 @@
 /** The replicated state: znodes, watches, ACLs, quotas, digest. Pure: no I/O, no clock. */
-export { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
-export type { AuthContext, AuthProvider, AuthResult } from "./auth/auth-provider.ts";
-export { AuthRegistry, bytesOfIds, maskDigests, withIds } from "./auth/auth-registry.ts";
-export { DigestProvider, type DigestProviderOptions } from "./auth/digest-provider.ts";
-export { EnsembleProvider } from "./auth/ensemble-provider.ts";
-export { KeyProvider } from "./auth/key-provider.ts";
-export { Roles, RolesError, type Rule } from "./auth/roles.ts";
-export { SaslProvider, type SaslProviderOptions } from "./auth/sasl-provider.ts";
-export { type AlternativeNameRule, X509Provider, type X509ProviderOptions } from "./auth/x509-provider.ts";
-export type { ChangeRecorder } from "./change-recorder.ts";
-export type { ChangeRecord } from "./change-records.ts";
-export { type Crc32, crc32 } from "./crc32.ts";
+export { AclTable, OPEN_ACL_ID } from "./acl/acl-table.ts";
+export type { AuthContext, AuthProvider, AuthResult } from "./acl/auth-provider.ts";
+export { AuthRegistry, bytesOfIds, maskDigests, withIds } from "./acl/auth-registry.ts";
+export { DigestProvider, type DigestProviderOptions } from "./acl/digest-provider.ts";
+export { EnsembleProvider } from "./acl/ensemble-provider.ts";
+export { KeyProvider } from "./acl/key-provider.ts";
+export { Roles, RolesError, type Rule } from "./acl/roles.ts";
+export { SaslProvider, type SaslProviderOptions } from "./acl/sasl-provider.ts";
+export { type AlternativeNameRule, X509Provider, type X509ProviderOptions } from "./acl/x509-provider.ts";
 export { DataTree, type DataTreeOptions, isLargeTxn, type TxnResult, ZNODE_BYTES } from "./data-tree.ts";
-export type { DigestScan, RecomputedDigest } from "./digest-scan.ts";
-export { EntryMemory } from "./entry-memory.ts";
-export type { ExactnessListener } from "./exactness.ts";
+export { type Crc32, crc32 } from "./digest/crc32.ts";
+export type { DigestScan, RecomputedDigest } from "./digest/digest-scan.ts";
+export type { ExactnessListener } from "./digest/exactness.ts";
+export {
+  type DigestEvidence,
+  judgeMismatches,
+  type Mismatch,
+  type MismatchVerdict,
+} from "./digest/judge-mismatches.ts";
+export { TreeDigest } from "./digest/tree-digest.ts";
 export { heapOfAcl } from "./heap-size.ts";
 export type { Hints } from "./hints.ts";
-export { type DigestEvidence, judgeMismatches, type Mismatch, type MismatchVerdict } from "./judge-mismatches.ts";
-export { MultiDraft, type PrepareContext } from "./multi-draft.ts";
-export { Kind } from "./node-record.ts";
-export { writeChildren, writeData, writeStat } from "./node-reply.ts";
-export { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";
-export { MAX_PAGE_CHILDREN, WHOLE_LIST } from "./page-weight.ts";
-export { PathMap } from "./path-map.ts";
-export { Prepare, type PrepareOptions } from "./prepare.ts";
+export { PathMap } from "./maps/path-map.ts";
+export { SubtreeMap } from "./maps/subtree-map.ts";
+export { mixHash } from "./maps/text-hash.ts";
+export type { ChangeRecord } from "./prepare/change-records.ts";
+export { EntryMemory } from "./prepare/entry-memory.ts";
+export { MultiDraft, type PrepareContext } from "./prepare/multi-draft.ts";
+export { Prepare, type PrepareOptions } from "./prepare/prepare.ts";
+export type { Prepared } from "./prepare/txn-draft.ts";
+export {
+  createsEphemeral,
+  readMultiOp,
+  readWriteOp,
+  type WriteOp,
+  type WriteRequest,
+} from "./prepare/write-request.ts";
+export type { WriteRules } from "./prepare/write-rules.ts";
 export { type QuotaChange, quotaExceeded } from "./quota.ts";
-export { PARSED_BYTE_WEIGHT, readWeight } from "./read-weight.ts";
-export { type Caller, type ReadableTree, Reads } from "./reads.ts";
+export { writeChildren, writeData, writeStat } from "./reads/node-reply.ts";
+export { MAX_PAGE_CHILDREN, WHOLE_LIST } from "./reads/page-weight.ts";
+export { PARSED_BYTE_WEIGHT, readWeight } from "./reads/read-weight.ts";
+export { type Caller, type ReadableTree, Reads } from "./reads/reads.ts";
 export { endsSlice, runToEnd, type Slices } from "./slices.ts";
-export { SnapshotLoader } from "./snapshot-loader.ts";
-export type { ChildKey } from "./sorted-children.ts";
-export { SubtreeMap } from "./subtree-map.ts";
-export { mixHash } from "./text-hash.ts";
-export { TreeDigest } from "./tree-digest.ts";
-export type { Prepared } from "./txn-draft.ts";
-export { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-index.ts";
-export { WatchTable } from "./watch-table.ts";
-export { createsEphemeral, readMultiOp, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
+export { SnapshotLoader } from "./snapshot/snapshot-loader.ts";
+export { Kind } from "./store/node-record.ts";
+export { NONE, type NodeId, type NodeStore, ROOT } from "./store/node-store.ts";
+export type { ChildKey } from "./store/sorted-children.ts";
+export type { ChangeRecorder } from "./watches/change-recorder.ts";
+export { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watches/watch-index.ts";
+export { WatchTable } from "./watches/watch-table.ts";
 export { type AppliedTxn, writeResult } from "./write-result.ts";
-export type { WriteRules } from "./write-rules.ts";

@@ -17,9 +17,9 @@ import {
   StatsTrack,
 } from "@vivarium/core/protocol";
 import { heapOfSubtree } from "./heap-size.ts";
-import type { NodeChanges } from "./node-changes.ts";
-import { NONE, type NodeStore } from "./node-store.ts";
-import { SubtreeMap } from "./subtree-map.ts";
+import { SubtreeMap } from "./maps/subtree-map.ts";
+import type { NodeChanges } from "./store/node-changes.ts";
+import { NONE, type NodeStore } from "./store/node-store.ts";
 
 export class QuotaStats {
   readonly #nodes: NodeStore;

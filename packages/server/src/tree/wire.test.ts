@@ -27,12 +27,12 @@ import {
   WhoAmIResponse,
 } from "@vivarium/core/protocol";
 import { IpProvider } from "../auth/ip-provider.ts";
-import { AuthRegistry, withIds } from "./auth/auth-registry.ts";
-import { DigestProvider } from "./auth/digest-provider.ts";
+import { AuthRegistry, withIds } from "./acl/auth-registry.ts";
+import { DigestProvider } from "./acl/digest-provider.ts";
 import { DataTree } from "./data-tree.ts";
-import { Prepare } from "./prepare.ts";
-import { Reads } from "./reads.ts";
-import type { WatchEvent } from "./watch-index.ts";
+import { Prepare } from "./prepare/prepare.ts";
+import { Reads } from "./reads/reads.ts";
+import type { WatchEvent } from "./watches/watch-index.ts";
 import { writeResult } from "./write-result.ts";
 
 interface Entry {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, Writer } from "@vivarium/core/jute";
 import { CreateMode, ErrorCode, MultiResponse, type MultiResult, OpCode } from "@vivarium/core/protocol";
-import { NONE } from "./node-store.ts";
+import { NONE } from "./store/node-store.ts";
 import { encodeRequest, type Fields, PrepareFixture } from "./testing/prepare-fixture.ts";
 import { writeResult } from "./write-result.ts";
 

@@ -7,8 +7,8 @@
 import { unreachable } from "@vivarium/core/base";
 import type { Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, MultiHeader, OpCode } from "@vivarium/core/protocol";
-import { writeData, writeStat } from "./node-reply.ts";
-import { NONE, type NodeId, type NodeStore } from "./node-store.ts";
+import { writeData, writeStat } from "./reads/node-reply.ts";
+import { NONE, type NodeId, type NodeStore } from "./store/node-store.ts";
 
 /** The result of applying a transaction. @see TxnResult */
 export interface AppliedTxn {

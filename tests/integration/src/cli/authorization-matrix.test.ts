@@ -15,7 +15,7 @@ import { CONFIG_PATH, CreateMode, OPEN_ACL_UNSAFE, sessionHex } from "@vivarium/
 import { silentLogger } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
 import { allCommands } from "@vivarium/server/internal/admin";
-import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { loadConfig } from "@vivarium/server/internal/startup";
 import { startFullServer } from "../../../../packages/cli/dist/commands/server/start-full-server.js";
 import { consoleOptionsFor } from "../../../../packages/cli/dist/console-files.js";
 import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";

@@ -13,8 +13,8 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
-import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer } from "@vivarium/server/internal/service";
+import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const page = await readFile(new URL("../../../../docs/operations/membership.md", import.meta.url), "utf8");

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
-import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { loadConfig } from "@vivarium/server/internal/startup";
 import { DataDirectories } from "@vivarium/server/internal/storage";
 import { hasSessionSecret } from "../../../../packages/cli/dist/commands/doctor/session-passwords.js";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";

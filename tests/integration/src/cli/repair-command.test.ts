@@ -5,7 +5,7 @@ import { cp, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
-import { loadConfig, recoverMember, startServer } from "@vivarium/server/internal/ensemble";
+import { loadConfig, recoverMember, startServer } from "@vivarium/server/internal/startup";
 import { listLogs, listSnapshots } from "@vivarium/server/internal/storage";
 import { verifyData } from "../../../../packages/cli/dist/commands/migration/verify-data.js";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";

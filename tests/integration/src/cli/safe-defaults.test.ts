@@ -13,7 +13,7 @@ import { promisify } from "node:util";
 import { CreateMode, connect, fourLetterWord, OPEN_ACL_UNSAFE } from "@vivarium/client";
 import { createLogger, jsonFormat, silentLogger, textFormat } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
-import { startServer } from "@vivarium/server/internal/ensemble";
+import { startServer } from "@vivarium/server/internal/startup";
 import { run } from "../../../../packages/cli/dist/run.js";
 import { runShell } from "../../../../packages/cli/dist/shell/index.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";

@@ -19,7 +19,7 @@ import {
 import { sessionPassword } from "@vivarium/core/protocol";
 import { silentLogger } from "@vivarium/core/runtime";
 import { ConfigError } from "@vivarium/server/internal/config";
-import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
+import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
 import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";

@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
 import { collectLogs } from "@vivarium/core/runtime";
-import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
+import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 

@@ -2,15 +2,14 @@ import { errorMessage } from "@vivarium/core/base";
 import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
 import { createLogger, HANDSHAKE_EXCEPTION_MESSAGE, type LogRecord, unlimitedMemory } from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
+import type { RunningServer } from "@vivarium/server/internal/service";
 import {
   loadConfig,
   loadEnsembleModule,
   type QuorumPeer,
   type Rules,
   startServerWithRules,
-} from "@vivarium/server/internal/ensemble";
-
-import type { RunningServer } from "@vivarium/server/internal/service";
+} from "@vivarium/server/internal/startup";
 import { StorageError, writeFileAtomically } from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
 import type { CommittedHistory } from "../checkers/committed-history.ts";

@@ -22,27 +22,27 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a follower matches transactions to its clients' requests by session and xid only",
-        file: "ensemble/learner-path.ts",
+        file: "ensemble/learner/learner-path.ts",
         from: "const cxid = this.#cxids.next();",
         to: "const cxid = write.cxid;",
         also: [
           {
-            file: "ensemble/learner-path.ts",
+            file: "ensemble/learner/learner-path.ts",
             from: "this.#waiting.set(cxid,",
             to: 'this.#waiting.set(sessionId + " " + cxid,',
           },
           {
-            file: "ensemble/learner-path.ts",
+            file: "ensemble/learner/learner-path.ts",
             from: "const waiting = this.#waiting.get(cxid);",
             to: 'const waiting = this.#waiting.get(clientId + " " + cxid);',
           },
           {
-            file: "ensemble/learner-path.ts",
+            file: "ensemble/learner/learner-path.ts",
             from: "if (type !== waiting.type && type !== OpCode.error) return undefined;",
             to: "",
           },
           {
-            file: "ensemble/learner-path.ts",
+            file: "ensemble/learner/learner-path.ts",
             from: "this.#waiting.delete(forwardedCxid);",
             to: 'this.#waiting.delete(header.clientId + " " + forwardedCxid);',
           },

@@ -8,7 +8,7 @@ import { Role, type Txn, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import { createLogger } from "@vivarium/core/runtime";
 import { endOf, findRestorePoint, loadBackup, restoreDirectory } from "@vivarium/server/internal/backup";
 import { withOnlyServer } from "@vivarium/server/internal/config";
-import { recoverMember } from "@vivarium/server/internal/ensemble";
+import { recoverMember } from "@vivarium/server/internal/startup";
 import { checkNoSessionsRemain } from "../checkers/check-sessions.ts";
 import { checkTree } from "../checkers/check-tree.ts";
 import type { CommittedHistory } from "../checkers/committed-history.ts";

@@ -1,4 +1,4 @@
-import type { QuorumPeer } from "@vivarium/server/internal/ensemble";
+import type { QuorumPeer } from "@vivarium/server/internal/startup";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Simulation } from "../environment/simulation.ts";
 import type { PhaseOptions } from "./phase-options.ts";

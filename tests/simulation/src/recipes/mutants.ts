@@ -398,7 +398,7 @@ export const scenarios: readonly Scenario[] = [
     title: "values can still be updated when their version wraps around to -1",
     setupEdits: [
       {
-        file: "tree/write-validator.ts",
+        file: "tree/prepare/write-validator.ts",
         from: "const version = (node.version + 1) | 0; if",
         to: 'const version = node.version === 0 && node.path === "/play/words" && node.dataLength < 60 ? -5 : (node.version + 1) | 0; if',
       },

@@ -171,7 +171,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "the error reuses the zxid of the last transaction",
-        file: "tree/prepare.ts",
+        file: "tree/prepare/prepare.ts",
         from: "const header = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
         to: "const header = { clientId, cxid, zxid: this.#tree.lastProcessedZxid, time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
         fails: /proposes consecutive zxids/,
@@ -251,7 +251,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "its connection stays open",
-        file: "ensemble/learner-term.ts",
+        file: "ensemble/learner/learner-term.ts",
         from: 'this.#stream?.close("this server is starting a new election");',
         to: "",
         fails: /the leader detects the loss of its quorum: not within/,

@@ -51,7 +51,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a malformed notification stops the election driver",
-        file: "ensemble/election-driver.ts",
+        file: "ensemble/election/election-driver.ts",
         from: 'log.warn("dropped a malformed election notification"',
         to: 'this.#driver.stop(); log.warn("dropped a malformed election notification"',
         fails: /serve: not within/,

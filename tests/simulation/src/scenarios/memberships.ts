@@ -64,7 +64,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a server keeps using the membership of its first start",
-        file: "ensemble/configured-membership.ts",
+        file: "ensemble/membership/configured-membership.ts",
         from: "const { id, joiner, membership: active } = config;",
         to: `const { id, joiner, membership } = config;
           const active =
@@ -177,7 +177,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a reconfiguration waits until the election port is free",
-        file: "ensemble/membership-applier.ts",
+        file: "ensemble/membership/membership-applier.ts",
         from: "this.#movePorts();",
         to: "this.#write(() => this.#options.moveElectionPort());",
         fails: /a reply|answer/,
@@ -204,7 +204,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a server's own line is missing in its file",
-        file: "ensemble/membership-files.ts",
+        file: "ensemble/membership/membership-files.ts",
         from: "bytesOf(dynamicFileText(membership))",
         to: "bytesOf(dynamicFileText({ ...membership, members: membership.members.filter(({ id }) => id !== self.id) }))",
         fails: /the same file on all servers/,
@@ -236,7 +236,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "they continue without the membership on disk",
-        file: "ensemble/membership-applier.ts",
+        file: "ensemble/membership/membership-applier.ts",
         from: "if (!READ_ONLY_CODES.includes(code)) throw error;",
         to: "if (!READ_ONLY_CODES.includes(code)) return;",
         fails: /serv/,
@@ -264,7 +264,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a server that is not a member cannot start",
-        file: "ensemble/membership-files.ts",
+        file: "ensemble/membership/membership-files.ts",
         from: "if (listed === undefined) {",
         to: "if (false) {",
         fails: /a server starts from its own files/,

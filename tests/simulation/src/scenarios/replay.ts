@@ -7,8 +7,8 @@ import { NONE } from "@vivarium/server/internal/tree";
 import { type CreateType, FuzzySnapshot } from "./fuzzy-snapshot.ts";
 import type { Scenario } from "./scenario.ts";
 
-const ZNODES = "tree/znodes.ts";
-const WALK = "tree/snapshot-walk.ts";
+const ZNODES = "tree/store/znodes.ts";
+const WALK = "tree/snapshot/snapshot-walk.ts";
 const SAME_TREE = /the same (tree|digest) after a restart/;
 const PRIVATE: ACL[] = [{ perms: 31, id: { scheme: "digest", id: "me:secret" } }];
 const OTHER: ACL[] = [{ perms: 1, id: { scheme: "ip", id: "10.0.0.1" } }];
@@ -89,7 +89,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "its pzxid decreases, and deleting a missing child does not advance it",
-        file: "tree/node-changes.ts",
+        file: "tree/store/node-changes.ts",
         from: "if (cversion > before) this.setChildrenChanged(parent, cversion, zxid, digest);",
         to: "this.setChildrenChanged(parent, cversion, zxid, digest);",
         also: [
@@ -188,7 +188,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "an ACL id that nodes in the snapshot use is assigned to another ACL",
-        file: "tree/acl-table.ts",
+        file: "tree/acl/acl-table.ts",
         from: "use(id) { if (id > this.#lastId) this.#lastId = id;",
         to: "use(id) {",
         also: [
@@ -217,7 +217,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "an ACL counts as used once, however many nodes share it",
-        file: "tree/acl-table.ts",
+        file: "tree/acl/acl-table.ts",
         from: "if (entry !== undefined) entry.uses++;",
         to: "if (entry !== undefined) entry.uses = 1;",
         fails: /Expected values to be strictly deep-equal/,

@@ -1,4 +1,4 @@
-import type { Rules as AllRules } from "@vivarium/server/internal/ensemble";
+import type { Rules as AllRules } from "@vivarium/server/internal/startup";
 
 /** Protocol rules to switch off. */
 export type Rules = Partial<AllRules>;

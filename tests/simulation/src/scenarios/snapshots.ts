@@ -12,7 +12,7 @@ const APPLY_MS = 20;
 
 /** Makes a leader apply committed transactions after a delay. */
 const slowToApply: Edit = {
-  file: "ensemble/leader-term.ts",
+  file: "ensemble/leader/leader-term.ts",
   from: "if (zxid !== -1) this.#path?.committed(zxid);",
   to: `if (zxid !== -1) this.#peer.environment.clock.setTimer(${APPLY_MS}, () => this.#path?.committed(zxid));`,
 };

@@ -10,7 +10,7 @@ import { CreateMode, connect } from "@vivarium/client";
 import { makeZxid } from "@vivarium/core/protocol";
 import { NodeClock, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
-import { startServer } from "@vivarium/server/internal/ensemble";
+import { startServer } from "@vivarium/server/internal/startup";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { restoreSingleMember } from "./restore-command.ts";

@@ -12,7 +12,7 @@ import { connect } from "@vivarium/client";
 import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
 import { NodeClock, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
 import { Mutex } from "@vivarium/recipes";
-import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
+import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { LoadSession } from "../../load-generator/index.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { isWildcardAddress } from "@vivarium/core/runtime";
 import { ConfigError, type ConfigProblem, formatProblem, type ServerConfig } from "@vivarium/server/internal/config";
-import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { loadConfig } from "@vivarium/server/internal/startup";
 import { environmentFilesBeside } from "../environment/environment-files.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
-import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
+import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
 import { ExitCode } from "../../exit-code.ts";
 import { cliCommand } from "../../testing/cli-command.ts";

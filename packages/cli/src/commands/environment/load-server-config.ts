@@ -5,7 +5,7 @@ import {
   type ParsedConfig,
   type SystemProperty,
 } from "@vivarium/server/internal/config";
-import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { loadConfig } from "@vivarium/server/internal/startup";
 import { evaluateEnvironmentFiles } from "./environment-files.ts";
 import { KRB5_PROPERTY, kerberosVariablesOf, systemPropertiesIn } from "./jvm-flags.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { loadConfig } from "@vivarium/server/internal/startup";
 import { readSettings } from "../server/server-command.ts";
 import { allowsAnonymousTransfer } from "./ensemble-console.ts";
 import { EnsembleSettings } from "./ensemble-settings.ts";

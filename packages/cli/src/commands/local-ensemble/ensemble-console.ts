@@ -4,7 +4,7 @@ import { errorMessage } from "@vivarium/core/base";
 import { createLogger, textFormat } from "@vivarium/core/runtime";
 import { type Gateway, openGateway } from "@vivarium/gateway";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { loadConfig } from "@vivarium/server/internal/startup";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import type { Terminal } from "../../terminal.ts";
 import { gatewayOptionsOf } from "../gateway/gateway-options.ts";

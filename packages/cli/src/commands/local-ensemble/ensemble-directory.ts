@@ -4,7 +4,7 @@ import { join, sep } from "node:path";
 import { digestId, type EnsembleMember } from "@vivarium/client";
 import { formatServerLine, Role } from "@vivarium/core/protocol";
 import { FileMode, renameWithRetry } from "@vivarium/core/runtime";
-import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { loadConfig } from "@vivarium/server/internal/startup";
 
 const HOST = "127.0.0.1";
 /** Offsets from a server's client port to its quorum and election ports. */

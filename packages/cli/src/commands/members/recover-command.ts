@@ -1,7 +1,7 @@
 import { type Member, readTxn, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import { collectLogs, type Disk, type DiskLock, NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { recoverMember } from "@vivarium/server/internal/ensemble";
+import { recoverMember } from "@vivarium/server/internal/startup";
 import {
   DataDirectories,
   listLogs,

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { type Disk, NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { loadEnsembleModule } from "@vivarium/server/internal/ensemble";
+import { loadEnsembleModule } from "@vivarium/server/internal/startup";
 import {
   areEpochsLost,
   DataDirectories,

@@ -10,7 +10,7 @@ import { type TestContext, test } from "node:test";
 import { connect } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
-import { startServer } from "@vivarium/server/internal/ensemble";
+import { startServer } from "@vivarium/server/internal/startup";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import type { Diagnosis } from "../doctor/finding.ts";

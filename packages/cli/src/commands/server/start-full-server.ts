@@ -1,8 +1,8 @@
 import { zxidHex } from "@vivarium/core/protocol";
 import { InProcessNetwork, type LogFields, NodeClock } from "@vivarium/core/runtime";
 import type { Admin } from "@vivarium/server/internal/admin";
-import { type StartServerOptions, startServer } from "@vivarium/server/internal/ensemble";
 import type { ServerStatus } from "@vivarium/server/internal/service";
+import { type StartServerOptions, startServer } from "@vivarium/server/internal/startup";
 import { watchLastBackup } from "../backup/watch-last-backup.ts";
 import { openServerGateway } from "../gateway/server-gateway.ts";
 import type { StartServer } from "./server-command.ts";

@@ -2,7 +2,7 @@ import { access, constants, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import type { Logger } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "@vivarium/server/internal/config";
-import { checkServer } from "@vivarium/server/internal/ensemble";
+import { checkServer } from "@vivarium/server/internal/startup";
 
 /**
  * `vivarium server --config-check`: validates a configuration without starting a server. It is safe to run while the

@@ -1,7 +1,7 @@
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { FileMode, silentLogger } from "@vivarium/core/runtime";
-import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { loadConfig } from "@vivarium/server/internal/startup";
 import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { platformHints } from "../../platform-hints.ts";

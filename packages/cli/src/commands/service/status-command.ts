@@ -1,5 +1,5 @@
 import { fourLetterWord } from "@vivarium/client";
-import { loadConfig } from "@vivarium/server/internal/ensemble";
+import { loadConfig } from "@vivarium/server/internal/startup";
 import type { Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { clientEnvironment } from "../environment/client-properties.ts";

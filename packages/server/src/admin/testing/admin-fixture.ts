@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { after, type TestContext } from "node:test";
 import { collectLogs, type LogRecord } from "@vivarium/core/runtime";
 import { parseConfig } from "../../config/index.ts";
-import { startServer } from "../../ensemble/index.ts";
 import type { RunningServer } from "../../service/index.ts";
+import { startServer } from "../../startup/index.ts";
 import type { Traffic } from "../../traffic/index.ts";
 import { type Admin, openAdmin } from "../open-admin.ts";
 

@@ -12,12 +12,12 @@ import {
 } from "@vivarium/core/runtime";
 import { type Override, parseConfig, type ServerConfig } from "../../config/index.ts";
 import type { StopOptions } from "../../service/index.ts";
+import { loadConfig } from "../../startup/load-config.ts";
+import { loadEnsembleModule, startServerWithRules } from "../../startup/start-server.ts";
 import { readSmallFile, writeFileAtomically } from "../../storage/index.ts";
 import type { DataTree } from "../../tree/index.ts";
 import type { Rules } from "../../zab/index.ts";
-import { loadConfig } from "../load-config.ts";
 import { QuorumPeer } from "../quorum-peer.ts";
-import { loadEnsembleModule, startServerWithRules } from "../start-server.ts";
 import { KillableNetwork } from "./killable-network.ts";
 
 // Load the ensemble code in advance, because the import takes real time, which a virtual clock does not wait for.

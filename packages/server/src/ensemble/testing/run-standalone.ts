@@ -1,7 +1,7 @@
 import { collectLogs, SeededRandom } from "@vivarium/core/runtime";
 import { parseConfig } from "../../config/index.ts";
 import type { RunningServer } from "../../service/index.ts";
-import { startServer } from "../start-server.ts";
+import { startServer } from "../../startup/start-server.ts";
 import type { Ensemble } from "./ensemble.ts";
 import { CLIENT_PORT, type Member } from "./member.ts";
 

@@ -5,8 +5,8 @@
  */
 import { encode, Reader, Writer } from "@vivarium/core/jute";
 import { OpCode, PathRequest } from "@vivarium/core/protocol";
-import { AuthRegistry } from "../auth/auth-registry.ts";
-import { Reads } from "../reads.ts";
+import { AuthRegistry } from "../acl/auth-registry.ts";
+import { Reads } from "../reads/reads.ts";
 import { localIpId, PrepareFixture } from "./prepare-fixture.ts";
 
 const [nodes = 1_000_000, ephemerals = 100_000, watches = 1_000_000] = process.argv.slice(2).map(Number);

@@ -7,8 +7,8 @@ import { crc32 as zlibCrc32 } from "node:zlib";
 import { Writer } from "@vivarium/core/jute";
 import { OpCode, SnapshotNode, type Txn, ZERO_STAT } from "@vivarium/core/protocol";
 import { DataTree } from "../data-tree.ts";
-import { NONE } from "../node-store.ts";
-import { SnapshotLoader } from "../snapshot-loader.ts";
+import { SnapshotLoader } from "../snapshot/snapshot-loader.ts";
+import { NONE } from "../store/node-store.ts";
 
 const count = Number(process.argv[2] ?? 1_000_000);
 const data = new Uint8Array(100).fill(0x78);

@@ -1,8 +1,8 @@
 /** `node packages/server/dist/tree/testing/measure-prepare.js` prints the cost of preparing, applying and reading. */
 import { Reader, Writer } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
-import { AuthRegistry } from "../auth/auth-registry.ts";
-import { Reads } from "../reads.ts";
+import { AuthRegistry } from "../acl/auth-registry.ts";
+import { Reads } from "../reads/reads.ts";
 import { encodeRequest, localIpId, PrepareFixture } from "./prepare-fixture.ts";
 
 const ROUNDS = 200_000;

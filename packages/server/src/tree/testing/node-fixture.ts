@@ -1,6 +1,6 @@
-import { NodeChanges } from "../node-changes.ts";
-import { type NodeOptions, NodeParts } from "../node-parts.ts";
-import type { NodeId, NodeStore } from "../node-store.ts";
+import { NodeChanges } from "../store/node-changes.ts";
+import { type NodeOptions, NodeParts } from "../store/node-parts.ts";
+import type { NodeId, NodeStore } from "../store/node-store.ts";
 
 const encoder = new TextEncoder();
 

@@ -15,13 +15,13 @@ import {
   SetDataRequest,
 } from "@vivarium/core/protocol";
 import { IpProvider } from "../../auth/ip-provider.ts";
-import { AuthRegistry } from "../auth/auth-registry.ts";
-import { DigestProvider } from "../auth/digest-provider.ts";
+import { AuthRegistry } from "../acl/auth-registry.ts";
+import { DigestProvider } from "../acl/digest-provider.ts";
 import { DataTree, type TxnResult } from "../data-tree.ts";
-import { Prepare, type PrepareOptions } from "../prepare.ts";
-import type { Prepared } from "../txn-draft.ts";
-import type { WriteRequest } from "../write-request.ts";
-import type { WriteRules } from "../write-rules.ts";
+import { Prepare, type PrepareOptions } from "../prepare/prepare.ts";
+import type { Prepared } from "../prepare/txn-draft.ts";
+import type { WriteRequest } from "../prepare/write-request.ts";
+import type { WriteRules } from "../prepare/write-rules.ts";
 
 export const localIpId: Id = { scheme: "ip", id: "127.0.0.1" };
 export const digestProvider = new DigestProvider({

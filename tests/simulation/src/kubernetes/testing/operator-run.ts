@@ -1,6 +1,6 @@
 import { errorStack } from "@vivarium/core/base";
 import { createLogger } from "@vivarium/core/runtime";
-import { recoverMember } from "@vivarium/server/internal/ensemble";
+import { recoverMember } from "@vivarium/server/internal/startup";
 import { podName } from "../../../../../packages/cli/dist/commands/kubernetes/release.js";
 import type { Phase } from "../../../../../packages/cli/dist/commands/kubernetes/scale/planner.js";
 import { CommittedHistory } from "../../checkers/committed-history.ts";

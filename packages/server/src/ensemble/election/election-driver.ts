@@ -1,0 +1,380 @@
+import { ProtocolError } from "@vivarium/core/jute";
+import {
+  Capability,
+  type ClusterId,
+  decodeNotification,
+  encodeNotification,
+  hasCapability,
+  type Notification,
+  ownCapabilities,
+  type QuorumExtension,
+  Role,
+  ServerState,
+} from "@vivarium/core/protocol";
+import { type Clock, type Logger, LogThrottle, type Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../../config/index.ts";
+import { ElectionTransport, isHostName } from "../../quorum-transport/index.ts";
+import type { ServerEnvironment } from "../../service/index.ts";
+import {
+  type ElectionInput,
+  type ElectionOutput,
+  FastLeaderElection,
+  type History,
+  type Membership,
+  misdirection,
+  Reachability,
+  type Vote,
+  type Voter,
+  VoteScreen,
+} from "../../zab/index.ts";
+import type { EnsembleSettings } from "../ensemble-settings.ts";
+import { SEPARATE_HISTORIES_ADVICE } from "../integrity/member-identity.ts";
+import { MachineDriver } from "../machine-driver.ts";
+import type { PeerHandshakes } from "../peer-handshakes.ts";
+import { OracleFile } from "./oracle-file.ts";
+
+/** The number of bind attempts that means "retry forever". */
+const UNLIMITED_ATTEMPTS = 0;
+
+/** How often servers that have not answered are dialled again, independently of the election's own backoff. */
+const REDIAL_INTERVAL_MS = 1000;
+
+/** How often an observer asks the voters without protocol extensions whether they have been upgraded. */
+const UPGRADE_POLL_INTERVAL_MS = 30_000;
+
+export interface ElectionDriverOptions {
+  readonly config: ServerConfig;
+  readonly environment: ServerEnvironment;
+  readonly handshakes: PeerHandshakes;
+  readonly logger: Logger;
+  readonly settings: EnsembleSettings;
+  readonly membership: Membership;
+  /** Returns this server's current state, against which incoming votes are screened. */
+  voter(): Voter;
+  /** Returns how far this server's data reaches, even if it abstains; undefined if it cannot tell. */
+  history(): History | undefined;
+  elected(state: Exclude<ServerState, 0>, vote: Vote): void;
+  /** Called for each notification from a server whose history is compatible with this server's. */
+  notified(from: number, notification: Notification): void;
+  /** Returns what a notification to that server says about this server's disk and term. */
+  termFields(to: number): Pick<QuorumExtension, "isDiskStalled" | "hasLearner">;
+}
+
+/**
+ * Connects the leader election state machine to the election port. It runs for the lifetime of the server, because a
+ * server that already has a leader must still respond to notifications from LOOKING servers.
+ *
+ *   ElectionTransport ⇄ notifications ⇄ FastLeaderElection ─ elected ─► QuorumPeer
+ */
+export class ElectionDriver {
+  readonly #transport: ElectionTransport;
+  readonly #machine: FastLeaderElection;
+  readonly #driver: MachineDriver<ElectionInput, ElectionOutput>;
+  readonly #elected: ElectionDriverOptions["elected"];
+  readonly #notified: ElectionDriverOptions["notified"];
+  readonly #termFields: ElectionDriverOptions["termFields"];
+  readonly #membership: Membership;
+  readonly #voter: () => Voter;
+  readonly #screen = new VoteScreen();
+  readonly #now: () => number;
+  readonly #declineMs: number;
+  #foreignLeader: string | undefined;
+  readonly #oracle: OracleFile | null;
+  readonly #config: ServerConfig;
+  readonly #clock: Clock;
+  /** Null until the election port is open. */
+  #reachability: Reachability | null = null;
+  #redialTimer: Timer | null = null;
+  /** The members whose latest notification did not announce the protocol extensions. */
+  readonly #withoutExtensions = new Set<number>();
+  /** The members whose latest notification had no extension at all. They ignore a request for a reply. */
+  readonly #ignoresPolls = new Set<number>();
+  /** The voters whose next notification from this server asks for a reply. */
+  readonly #polled = new Set<number>();
+  readonly #history: () => History | undefined;
+  /** The server whose request for a reply is being answered. See `surveyMembers`. */
+  #askingServer: number | null = null;
+  #upgradePollTimer: Timer | null = null;
+
+  constructor({
+    config,
+    environment,
+    handshakes,
+    logger,
+    settings,
+    membership,
+    voter,
+    history,
+    elected,
+    notified,
+    termFields,
+  }: ElectionDriverOptions) {
+    this.#config = config;
+    this.#clock = environment.clock;
+    this.#elected = elected;
+    this.#notified = notified;
+    this.#termFields = termFields;
+    this.#membership = membership;
+    this.#voter = voter;
+    this.#history = history;
+    this.#now = () => environment.clock.monotonicMs();
+    // How long a declined vote is ignored: long enough for that leader to time out, and for another leader to be
+    // established.
+    this.#declineMs = 2 * settings.timeouts.initTimeoutMs;
+    const log = new LogThrottle({ logger, clock: environment.clock });
+    const { timeouts } = settings;
+    this.#transport = new ElectionTransport({
+      ...environment,
+      handshake: handshakes.election,
+      ...(handshakes.electionLogin && { login: handshakes.electionLogin }),
+      log,
+      id: membership.id,
+      members: membership.members,
+      onAllAddresses: settings.listenOnAllAddresses,
+      keepAlive: settings.keepAlive,
+      redialAfterMs: settings.redialAfterMs,
+      bindAttempts: settings.bindAttempts,
+      cnxTimeoutMs: timeouts.cnxTimeoutMs,
+      attemptIntervalMs: config.connectAttemptIntervalMs,
+      usesSourceAddress: config.quorumUseSourceAddress,
+      greetingTimeoutMs: timeouts.syncTimeoutMs,
+      onDisconnected: () => this.#driver.input({ type: "disconnected" }),
+      onMessage: (from, payload) => this.#onNotification(from, payload, log),
+    });
+    this.#machine = new FastLeaderElection({
+      id: membership.id,
+      // A getter, because a reconfiguration can change the role.
+      get participant() {
+        return membership.role !== Role.observer;
+      },
+      membership,
+      rules: settings.rules,
+      isReachable: (id) => this.#transport.mayBeReachable(id),
+      minNotificationIntervalMs: settings.minNotificationIntervalMs,
+      maxNotificationIntervalMs: settings.maxNotificationIntervalMs,
+    });
+    this.#driver = new MachineDriver<ElectionInput, ElectionOutput>({
+      machine: this.#machine,
+      clock: environment.clock,
+      tick: { type: "tick" },
+      perform: (output) => this.#perform(output),
+    });
+    const changed = () => this.#driver.input({ type: "oracle" });
+    this.#oracle = OracleFile.of({ ...environment, path: config.oraclePath, logger, membership, changed });
+  }
+
+  /** Returns the history that a voter reported in its latest LOOKING notification. */
+  historyOf(serverId: number): History | undefined {
+    return this.#machine.historyOf(serverId);
+  }
+
+  /**
+   * Whether every other voter has named `leader` as its leader in an election notification. Used while this server
+   * abstains from voting.
+   */
+  isUnanimous(leader: number): boolean {
+    return this.#machine.isUnanimous(leader);
+  }
+
+  /** The confirmed cluster ID in a server's latest notification. */
+  clusterIdOf(serverId: number): ClusterId | undefined {
+    return this.#screen.clusterIdOf(serverId);
+  }
+
+  /** Whether a voter runs Apache ZooKeeper or has the protocol extensions disabled, according to its latest notification. */
+  get hasVoterWithoutExtensions(): boolean {
+    return this.#membership.voters.some((id) => this.#withoutExtensions.has(id));
+  }
+
+  /** A voter that restarts notifies only the other voters, so an observer has to ask. */
+  #scheduleUpgradePoll(): void {
+    const isNeeded = this.#config.extensionsEnabled && this.#membership.role === Role.observer;
+    if (this.#upgradePollTimer !== null || !isNeeded || !this.hasVoterWithoutExtensions) return;
+    const poll = (): void => {
+      this.#upgradePollTimer = null;
+      for (const to of this.#membership.voters.filter((id) => this.#withoutExtensions.has(id))) this.poll(to);
+      this.#scheduleUpgradePoll();
+    };
+    this.#upgradePollTimer = this.#clock.setTimer(UPGRADE_POLL_INTERVAL_MS, poll, { background: true });
+  }
+
+  /** Sends this server's notification to another server, and asks for one in return. */
+  poll(to: number): void {
+    this.#polled.add(to);
+    this.#driver.input({ type: "announce", to });
+  }
+
+  /** Whether a server responds to `poll`. True if it has sent no notification yet. */
+  isPollable(serverId: number): boolean {
+    return !this.#ignoresPolls.has(serverId);
+  }
+
+  /** Stops reporting the leader of the term that has ended. */
+  withdraw(): void {
+    this.#driver.input({ type: "withdraw" });
+    this.#transport.forgetVotes();
+  }
+
+  /** The IP address at which a server last answered, if it can be dialled there. */
+  knownIp(serverId: number): string | undefined {
+    return this.#transport.knownIp(serverId);
+  }
+
+  /** The voters that readiness still waits for. See {@link Reachability}. */
+  awaitedVoters(isServing: boolean): number[] {
+    return this.#reachability?.awaited(this.#now(), isServing) ?? [];
+  }
+
+  /** Opens the election port. @throws Error if the port cannot be bound */
+  async listen(): Promise<void> {
+    await this.#transport.listen();
+    this.#reachability = new Reachability(this.#membership, this.#now() + this.#config.adminReachabilityTimeoutMs);
+    this.#oracle?.start();
+  }
+
+  /** Enters LOOKING and starts an election. `zxid` is the last zxid on this server's disk. */
+  lookForLeader(basis: { zxid: number; peerEpoch: number; abstains?: boolean }): void {
+    this.#driver.input({ type: "look", ...basis });
+    this.#scheduleRedial();
+  }
+
+  /** Whether this server keeps contacting voters that have never answered, even outside an election. */
+  get #probesVoters(): boolean {
+    return this.#config.quorumUseSourceAddress || this.#config.adminReachabilityTimeoutMs > 0;
+  }
+
+  /** The other voters that have not answered since this server started; undefined if it does not probe them. */
+  get unreachedVoters(): number[] | undefined {
+    return this.#probesVoters ? this.#reachability?.unreached : undefined;
+  }
+
+  /**
+   * The election resends its vote at intervals of up to a minute, which is enough if a server that starts can dial this
+   * one. With host names, both directions can fail until a DNS cache expires, and nothing announces that.
+   */
+  #scheduleRedial(): void {
+    const addresses = [...this.#membership.members.values()].flatMap((member) => member.addresses);
+    const isLookingByName =
+      this.#machine.state === ServerState.LOOKING && addresses.some(({ host }) => isHostName(host));
+    if (this.#redialTimer !== null || !(isLookingByName || this.#probesVoters)) return;
+    const redial = (): void => {
+      this.#redialTimer = null;
+      for (const to of this.unreachedVoters ?? []) this.#driver.input({ type: "announce", to });
+      if (this.#machine.state === ServerState.LOOKING) this.#transport.connectByName();
+      this.#scheduleRedial();
+    };
+    this.#redialTimer = this.#clock.setTimer(REDIAL_INTERVAL_MS, redial, { background: true });
+  }
+
+  /**
+   * The reason why this server ignores a leader of another cluster in the current election; undefined if there is no
+   * such leader.
+   */
+  get foreignLeader(): string | undefined {
+    return this.#foreignLeader;
+  }
+
+  /** Ignores this vote for twice initLimit, because this server could not follow the elected leader. */
+  decline(vote: Vote): void {
+    this.#screen.decline(vote, this.#now() + this.#declineMs);
+  }
+
+  /** Accepts the leader that a reconfiguration has designated, without an election. */
+  appoint(leader: number, basis: { zxid: number; peerEpoch: number }): void {
+    this.#driver.input({ type: "appointed", leader, ...basis });
+  }
+
+  /** Rebinds the election port after this server's address has changed, and retries until that succeeds. */
+  async rebind(): Promise<void> {
+    await this.#transport.listen(UNLIMITED_ATTEMPTS);
+  }
+
+  /** Records the epoch of the established leader, which is reported to servers that start an election later. */
+  established(epoch: number): void {
+    this.#driver.input({ type: "established", epoch });
+  }
+
+  async close(): Promise<void> {
+    this.#driver.stop();
+    this.#redialTimer?.cancel();
+    this.#upgradePollTimer?.cancel();
+    this.#oracle?.stop();
+    await this.#transport.close();
+  }
+
+  /** Handles a notification from another server. A malformed notification is dropped, and the connection stays open. */
+  #onNotification(from: number, payload: Uint8Array, log: LogThrottle): void {
+    // Observers of old ZooKeeper versions have no server ID, and are assigned a negative one.
+    if (from >= 0 && !this.#membership.members.has(from)) {
+      const message = this.#membership.mayChange
+        ? "a server that no server.N line lists is looking for the leader; it has no vote until it is added with reconfig. If it is not joining, correct its myid"
+        : "ignored an election notification from a server that no server.N line lists; correct its myid, or add a server.N line for it";
+      log.warn(message, { server: from });
+    }
+    let notification: Notification;
+    try {
+      notification = decodeNotification(payload);
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      log.warn("dropped a malformed election notification", { server: from, problem: error.message });
+      return;
+    }
+    const wrongServer = misdirection(from, notification, {
+      members: this.#membership.members,
+      clusterId: this.#voter().clusterId,
+      sharesHostNames: this.#config.quorumUseSourceAddress,
+    });
+    if (wrongServer !== null) return this.#transport.closeMisdirected(from, wrongServer);
+    const { problem, ...screened } = this.#screen.screen(from, notification, this.#voter(), this.#now());
+    if (problem !== null) {
+      log.warn(
+        `ignored the vote of a server whose history is incompatible with this server's. ${SEPARATE_HISTORIES_ADVICE}`,
+        {
+          problem,
+        },
+      );
+    }
+    if (problem !== null && notification.state === ServerState.LEADING && this.#machine.state === ServerState.LOOKING) {
+      this.#foreignLeader = `server ${from} leads a cluster with a different history (${problem}). If that cluster's data is correct, run \`vivarium repair\` on this server; see docs/operations/cluster-identity.md`;
+    }
+    if (problem === null) this.#transport.confirm(from);
+    this.#reachability?.recordAnswer(from);
+    if (hasCapability(notification.extension, Capability.protocolExtensions)) this.#withoutExtensions.delete(from);
+    else if (this.#membership.members.has(from)) this.#withoutExtensions.add(from);
+    if (notification.extension) this.#ignoresPolls.delete(from);
+    else if (this.#membership.members.has(from)) this.#ignoresPolls.add(from);
+    this.#scheduleUpgradePoll();
+    if (problem === null) this.#notified(from, screened.notification);
+    this.#driver.input({ type: "notification", from, ...screened });
+    // This reply cannot ask for another one, because its recipient has now answered.
+    if (!notification.extension?.wantsReply) return;
+    this.#askingServer = from;
+    this.#driver.input({ type: "announce", to: from });
+    this.#askingServer = null;
+  }
+
+  #notify(to: number, notification: Notification): void {
+    const extension = {
+      capabilities: ownCapabilities(this.#config.extensionsEnabled),
+      clusterId: this.#voter().clusterId ?? undefined,
+      serverId: this.#membership.id,
+      history: to === this.#askingServer ? this.#history() : undefined,
+      wantsReply: this.#polled.delete(to) || this.unreachedVoters?.includes(to) || undefined,
+      ...this.#termFields(to),
+    };
+    this.#transport.send(to, encodeNotification({ ...notification, extension }));
+  }
+
+  #perform(output: ElectionOutput): void {
+    switch (output.type) {
+      case "notify":
+        return this.#notify(output.to, output.notification);
+      case "reconnect":
+        return this.#transport.connectAll();
+      case "elected":
+        this.#foreignLeader = undefined;
+        this.#transport.forgetVotes();
+        return this.#elected(output.state, output.vote);
+    }
+  }
+}

@@ -1,0 +1,80 @@
+import type { Timer } from "@vivarium/core/runtime";
+import { FlowControl, type Leader, type LearnerBacklog, THROTTLE_THRESHOLD } from "../../zab/index.ts";
+import type { PeerContext } from "../peer-context.ts";
+import type { LearnerStreams } from "./learner-streams.ts";
+
+/**
+ * How often the queues are checked while commits are held. Polling is needed because a draining queue sends no input to
+ * the state machine.
+ */
+const POLL_MS = 5;
+
+export interface LeaderFlowOptions {
+  readonly peer: PeerContext;
+  readonly leader: Leader;
+  readonly streams: LearnerStreams;
+  /** The size of the forwarded requests that wait to be proposed. */
+  forwardedBytes(): number;
+  holdCommits(isHeld: boolean): void;
+}
+
+/**
+ * Applies backpressure to keep a leader's replication buffers within their limits, and charges them to the memory
+ * budget. It holds commits while learners (see {@link FlowControl}) or the leader's own disk are too far behind.
+ */
+export class LeaderFlow {
+  readonly #options: LeaderFlowOptions;
+  readonly #control: FlowControl;
+  #holdsCommits = false;
+  #poll: Timer | null = null;
+
+  constructor(options: LeaderFlowOptions) {
+    const { limits, config, initLimit } = options.peer;
+    this.#options = options;
+    const { tickTimeMs, syncThrottleLimitMs } = config;
+    this.#control = new FlowControl({ backlogBytes: limits.backlogBytes, tickTimeMs, initLimit, syncThrottleLimitMs });
+  }
+
+  /** Call this once per turn of the event loop in which the leader had input. */
+  check(): void {
+    const { peer, leader, streams, forwardedBytes } = this.#options;
+    const { limits } = peer;
+    const inFlightBytes = leader.outstandingBytes + forwardedBytes();
+    const { bufferedBytes } = streams;
+    peer.chargeBuffers(inFlightBytes + bufferedBytes);
+    streams.throttleNonVoters(inFlightBytes > limits.outstandingBytes);
+    const isDiskBehind = peer.unflushedBytes() - leader.outstandingBytes > limits.diskBacklogBytes;
+    if (!isDiskBehind && !this.#holdsCommits && bufferedBytes <= THROTTLE_THRESHOLD * limits.backlogBytes) return;
+
+    streams.shedNonVoters();
+    const nowMs = peer.environment.clock.monotonicMs();
+    const { holdsCommits, shed } = this.#control.decide(this.#backlogs(), leader.hasHeldCommit, nowMs);
+    for (const { link, reason } of shed) streams.shed(link, reason);
+    this.#hold(holdsCommits || isDiskBehind);
+  }
+
+  stop(): void {
+    this.#poll?.cancel();
+  }
+
+  #backlogs(): LearnerBacklog[] {
+    const { leader, streams } = this.#options;
+    return [...streams.entries()].flatMap(([link, { queuedBytes, progressMs, closeReason }]) => {
+      const status = leader.learnerOn(link);
+      if (status === undefined || closeReason !== null) return [];
+      const bytes = Math.max(0, queuedBytes - (status.isFollower ? leader.outstandingBytes : 0));
+      return [{ ...status, link, bytes, progressMs }];
+    });
+  }
+
+  #hold(isHeld: boolean): void {
+    const { peer, holdCommits } = this.#options;
+    this.#poll?.cancel();
+    // While commits are held, repeat the input periodically. Each input to the state machine triggers another `check`
+    // after the sockets have been read.
+    this.#poll = isHeld ? peer.environment.clock.setTimer(POLL_MS, () => holdCommits(true)) : null;
+    if (isHeld === this.#holdsCommits) return;
+    this.#holdsCommits = isHeld;
+    holdCommits(isHeld);
+  }
+}

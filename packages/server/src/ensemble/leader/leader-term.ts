@@ -1,0 +1,656 @@
+import { ProtocolError, Reader } from "@vivarium/core/jute";
+import {
+  Capability,
+  CLUSTER_ID_BYTES,
+  ErrorCode,
+  ExtendedOp,
+  ForwardedRequestHeader,
+  formatClusterId,
+  formatMembership,
+  OpCode,
+  opName,
+  type QuorumPacket,
+  QuorumPacketType,
+  ReconfigRequest,
+  readSessionTouches,
+  StreamWriteHeader,
+  sessionHex,
+  type Txn,
+  type Zxid,
+  zxidEpoch,
+} from "@vivarium/core/protocol";
+import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
+import {
+  ContainerReaper,
+  crc32,
+  type LeaderMetrics,
+  LeaderPath,
+  leaderSessionCheck,
+  type ObserverLink,
+  type OwnedWrite,
+  type Session,
+  SessionExpiry,
+  SessionTracker,
+  type ZooKeeperServer,
+} from "../../service/index.ts";
+import type { WriteRequest } from "../../tree/index.ts";
+import {
+  applyReconfig,
+  Leader,
+  type LeaderInput,
+  type LeaderOutput,
+  type LeaderWait,
+  type Link,
+} from "../../zab/index.ts";
+import { LeaderDigests } from "../integrity/leader-digests.ts";
+import { MachineDriver } from "../machine-driver.ts";
+import { proposedMembership } from "../membership/membership-applier.ts";
+import type { PeerContext, Term } from "../peer-context.ts";
+import { HeartbeatSchedule } from "../term/heartbeat-schedule.ts";
+import { machineOptions, storeEpoch } from "../term/machine-epochs.ts";
+import { FlushTimes, ProposalSizes, ProposalTimes } from "../term/proposal-metrics.ts";
+import { releaseWatermark } from "../term/release-watermark.ts";
+import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
+import { TermWork } from "../term/term-work.ts";
+import { TurnSlice } from "../term/turn-slice.ts";
+import { canRefuse, exceedsWriteLimit, RELAYED_FOR_APACHE, TOO_MANY_IDENTITIES } from "./forwarded-limits.ts";
+import { type Forwarded, ForwardedQueue } from "./forwarded-queue.ts";
+import { LeaderFlow } from "./leader-flow.ts";
+import { LearnerStreams, withCopiedPacket } from "./learner-streams.ts";
+import { ReportedSessions } from "./reported-sessions.ts";
+
+/** The forwarded request types that the leader turns into transactions. `sync` is handled separately. */
+const FORWARDED_TYPES: ReadonlySet<number> = new Set([
+  OpCode.create,
+  OpCode.create2,
+  OpCode.createContainer,
+  OpCode.createTTL,
+  OpCode.delete,
+  OpCode.deleteContainer,
+  OpCode.setData,
+  OpCode.setACL,
+  OpCode.reconfig,
+  OpCode.multi,
+  OpCode.createSession,
+  OpCode.closeSession,
+  ExtendedOp.extendedWrite,
+]);
+
+/** The limit on queued forwarded requests, as a multiple of the bytes that one learner may have in flight. */
+const QUEUE_LIMIT_FACTOR = 4;
+
+const UNCONFIRMED = "no quorum has confirmed this server's tree";
+
+const EMPTY = new Uint8Array(0);
+
+/**
+ * One term as leader. Connects the Leader state machine to the learners' links, the transaction log and this server's
+ * clients.
+ *
+ *   learners ⇄ links ⇄ Leader machine ─► log, epochs
+ *                          ▲    └─ commit ─► LeaderPath ─► tree, replies
+ *                          └─ propose ◄─ LeaderPath ◄─ local clients, forwarded requests
+ */
+export class LeaderTerm implements Term {
+  readonly #reader = new Reader(EMPTY);
+  readonly name = "leader";
+  readonly leaderId: number;
+  readonly lagMs = 0;
+  readonly #peer: PeerContext;
+  readonly #leader: Leader;
+  readonly #driver: MachineDriver<LeaderInput, LeaderOutput>;
+  readonly #streams: LearnerStreams;
+  readonly #flow: LeaderFlow;
+  readonly #digests: LeaderDigests;
+  readonly #sessions: SessionTracker;
+  readonly #reportedSessions: ReportedSessions;
+  readonly #syncs = new Map<number, () => void>();
+  readonly #work: TermWork;
+  readonly #sizes = new ProposalSizes();
+  readonly #heartbeats: HeartbeatSchedule;
+  readonly #sessionSecret: string | undefined;
+  readonly #times: ProposalTimes;
+  readonly #flushTimes: FlushTimes;
+  /** The learners that were refused a copy of an unconfirmed tree. */
+  readonly #refusedLearners = new Set<number>();
+  #isEnded = false;
+  #canTransfer = true;
+  /** True if the leadership transfer is due to an unconfirmed tree rather than a shutdown. */
+  #isResigning = false;
+  /** Set during a leadership transfer. See {@link LeaderTerm.transferLeadership}. */
+  #transfer: { onLeaving(successor: number | undefined): void; onEnded(): void } | null = null;
+  #listener: QuorumListener | null = null;
+  #server: ZooKeeperServer | null = null;
+  #path: LeaderPath | null = null;
+  #forwardedQueue: ForwardedQueue | null = null;
+  #slice: TurnSlice | null = null;
+  #expiry: SessionExpiry | null = null;
+  #containerReaper: ContainerReaper | null = null;
+  #nextSync = 1;
+  /**
+   * The successor named by the most recently validated reconfig. A reconfig is proposed immediately after its
+   * validation, so `#propose` reads the matching value.
+   */
+  #namedLeader: number | undefined;
+  /** The last zxid assigned to a transaction. */
+  #zxid: Zxid = -1;
+  /**
+   * The last committed zxid that has not been passed to LeaderPath, or -1. All commits from one run of the state
+   * machine are applied as a batch.
+   */
+  #committedZxid: Zxid = -1;
+
+  constructor(peer: PeerContext) {
+    this.#peer = peer;
+    this.leaderId = peer.membership.id;
+    this.#work = new TermWork(peer.fault);
+    this.#times = new ProposalTimes(peer.stats);
+    this.#flushTimes = new FlushTimes(peer.stats);
+    const { config } = peer;
+    this.#heartbeats = new HeartbeatSchedule(config.tickTimeMs);
+    this.#sessions = new SessionTracker({ ...config, ids: peer.sessionIds, listening: peer.listening });
+    this.#reportedSessions = new ReportedSessions({
+      tickTimeMs: config.tickTimeMs,
+      exists: (id) => this.#sessions.get(id) !== undefined,
+      keepAlive: (id, { remainingMs }) => {
+        const session = this.#sessions.get(id);
+        if (session !== undefined) this.#sessions.keepAlive(session, remainingMs, this.#nowMs);
+      },
+    });
+    this.#sessionSecret = peer.sessionSecret.propose(peer.identity.clusterId);
+    this.#leader = new Leader({
+      ...machineOptions(peer),
+      sessionSecret: this.#sessionSecret,
+      membership: peer.membership,
+      syncFromDisk: peer.syncFromDisk,
+      gapBefore: () => peer.database.digestAlarm.gapBefore,
+      concurrentSyncs: peer.concurrentSyncs,
+      maxEpochJump: config.maxEpochJump,
+      identity: {
+        clusterId: peer.identity.clusterId,
+        freshId: formatClusterId(peer.environment.random.bytes(CLUSTER_ID_BYTES)),
+      },
+      historyOf: (serverId) => peer.historyOf(serverId),
+    });
+    this.#driver = new MachineDriver<LeaderInput, LeaderOutput>({
+      machine: this.#leader,
+      clock: peer.environment.clock,
+      tick: { type: "tick" },
+      perform: (output) => this.#perform(output),
+      onIdle: () => this.#onIdle(),
+      copyInput: withCopiedPacket,
+    });
+    const digestLinks = () => this.#leader.activeWith(Capability.digestComparison);
+    this.#digests = new LeaderDigests({
+      peer,
+      links: digestLinks,
+      serverOf: (link) => this.#leader.serverOf(link),
+      lastZxid: () => this.#zxid,
+      broadcast: (packet) => this.#streams.broadcastDigest(packet),
+      resign: () => {
+        const timeoutMs = config.leaderTransferTimeoutMs;
+        if (timeoutMs === 0) peer.endTerm({ reason: UNCONFIRMED, reload: false });
+        else if (this.#transfer === null) this.transferLeadership(timeoutMs, { staysUp: true });
+      },
+    });
+    this.#streams = new LearnerStreams({
+      peer,
+      work: this.#work,
+      input: (input) => {
+        this.#driver.input(input);
+        if (input.type === "disconnected") this.#digests.disconnected(input.link);
+      },
+      isVoter: (link) => this.#leader.learnerOn(link)?.isVoter === true,
+      digestLinks,
+      digestReceived: (link, packet) => this.#digests.onPacket(link, packet),
+      counts: () => this.#leader.learnerCounts,
+      serverOf: (link) => this.#leader.serverOf(link),
+      reportedSessions: this.#reportedSessions,
+      onPacket: (link, { type, zxid }) => {
+        if (type === QuorumPacketType.ACK) this.#recordAck(link, zxid);
+      },
+      onWrite: (link, packets, waitedMs) => {
+        const serverId = this.#leader.serverOf(link);
+        // Any peer can claim any ID, so only members get a series.
+        if (serverId === undefined || !peer.membership.members.has(serverId)) return;
+        peer.stats.recordLearnerWrite(serverId, packets, waitedMs);
+      },
+    });
+    this.#flow = new LeaderFlow({
+      peer,
+      leader: this.#leader,
+      streams: this.#streams,
+      forwardedBytes: () => this.#forwardedQueue?.waitingBytes ?? 0,
+      holdCommits: (isHeld) => this.#driver.input({ type: "holdCommits", isHeld }),
+    });
+  }
+
+  async begin(): Promise<void> {
+    const listener = await this.#peer.listenForLearners((stream) => this.#streams.connected(stream));
+    if (this.#isEnded) return listener.close();
+    this.#listener = listener;
+    this.#driver.input({ type: "start" });
+  }
+
+  /**
+   * Pings the learners while a long synchronous operation blocks the event loop. This calls the state machine directly,
+   * because the driver may be executing that operation and would only queue the input.
+   */
+  sendHeartbeat(): void {
+    const nowMs = this.#peer.environment.clock.monotonicMs();
+    if (!this.#heartbeats.isDue(nowMs)) return;
+    for (const output of this.#leader.step({ type: "busy" }, nowMs)) this.#perform(output);
+    this.#streams.flush();
+  }
+
+  /**
+   * Hands leadership to a follower, because this server is shutting down or its tree is unconfirmed. Call it only
+   * while this leader serves.
+   *
+   * @returns `successor`, which resolves when the leader has stopped committing (to undefined if the other servers must
+   *   hold an election), and `ended`, which resolves when the followers have left. Each takes at most `timeoutMs`.
+   */
+  transferLeadership(
+    timeoutMs: number,
+    { staysUp = false } = {},
+  ): { successor: Promise<number | undefined>; ended: Promise<void> } {
+    const transfer = { onLeaving: (_successor: number | undefined) => {}, onEnded: () => {} };
+    const successor = new Promise<number | undefined>((resolve) => {
+      transfer.onLeaving = resolve;
+    });
+    const ended = new Promise<void>((resolve) => {
+      transfer.onEnded = resolve;
+    });
+    this.#transfer = transfer;
+    this.#isResigning = staysUp;
+    if (!this.#canTransfer) this.endTransfer();
+    else this.#driver.input({ type: "transfer", timeoutMs, staysUp });
+    return { successor, ended };
+  }
+
+  /** Releases the caller of `transferLeadership`, now or later. Also called if the server fails. */
+  endTransfer(): void {
+    this.#canTransfer = false;
+    this.#transfer?.onLeaving(this.#leader.successor);
+    this.#transfer?.onEnded();
+  }
+
+  async end(): Promise<void> {
+    this.#isEnded = true;
+    this.#driver.stop();
+    this.#flow.stop();
+    this.#digests.end();
+    this.#path?.stop();
+    this.#forwardedQueue?.stop();
+    this.#expiry?.stop();
+    this.#containerReaper?.stop();
+    this.#server?.barrier.stop();
+    this.#streams.end("this server is no longer the leader");
+    await this.#listener?.close();
+    await this.#work.end();
+  }
+
+  #onIdle(): void {
+    this.#applyCommitted();
+    this.#server?.endOfTurn();
+    if (this.#leader.isLeaving) this.#transfer?.onLeaving(this.#leader.successor);
+    if (this.#leader.isLeaving) this.#peer.beginHandover();
+    else leaveIfDiskIsBehind(this.#peer);
+    if (!this.#isEnded) this.#flow.check();
+  }
+
+  #applyCommitted(): void {
+    const zxid = this.#committedZxid;
+    this.#committedZxid = -1;
+    if (zxid !== -1) this.#path?.committed(zxid);
+  }
+
+  flushed(zxid: Zxid): void {
+    this.#flushTimes.flushed(zxid, this.#peer.environment.clock.wallMs());
+    this.#times.acked(this.#peer.membership.id, zxid, this.#turnMs);
+    this.#driver.input({ type: "flushed", zxid });
+  }
+
+  get server(): ZooKeeperServer | null {
+    return this.#server;
+  }
+
+  get epoch(): number {
+    return this.#leader.epoch;
+  }
+
+  get wait(): LeaderWait | null {
+    const leader = this.#leader;
+    const { diskMonitor, membership } = this.#peer;
+    const isBlockedByDisk =
+      diskMonitor.isStalled &&
+      (leader.isStoringEpoch || membership.voters.some((id) => this.#streams.isReadingLogFor(id)));
+    if (!leader.isEstablishing && !isBlockedByDisk) return null;
+    return { role: "leader", isBlockedByDisk, learner: (serverId) => leader.progressOf(serverId) };
+  }
+
+  abandon(reason: string): void {
+    this.#peer.endTerm({ reason, reload: false });
+  }
+
+  hasLearner(serverId: number): boolean {
+    return this.#streams.hasLearner(serverId);
+  }
+
+  get masterId(): number {
+    return this.leaderId;
+  }
+
+  get observers(): ObserverLink[] {
+    return this.#streams.observerStats(this.#leader.observers);
+  }
+
+  get metrics(): LeaderMetrics {
+    return {
+      ...this.#leader.learnerCounts,
+      pendingSyncs: this.#syncs.size,
+      proposalSizes: this.#sizes,
+    };
+  }
+
+  /** The start time of the current event-loop turn; 0 until the leader serves. */
+  get #turnMs(): number {
+    return this.#server?.listener.turn.monotonicMs ?? 0;
+  }
+
+  #recordAck(link: Link, zxid: Zxid): void {
+    const serverId = this.#leader.serverOf(link);
+    if (serverId !== undefined) this.#times.acked(serverId, zxid, this.#turnMs);
+  }
+
+  #perform(output: LeaderOutput): void {
+    switch (output.type) {
+      case "append":
+        this.#sizes.add(output.entry.length);
+        this.#peer.stats.proposals++;
+        this.#times.proposed(output.zxid, this.#turnMs);
+        return this.#peer.append(output);
+      case "commit":
+        this.#committedZxid = output.zxid;
+        return this.#times.committed(output.zxid, this.#turnMs);
+      case "storeAcceptedEpoch":
+      case "storeCurrentEpoch":
+        return storeEpoch(output, {
+          peer: this.#peer,
+          work: this.#work,
+          clusterId: this.#leader.clusterId,
+          sessionSecret: this.#sessionSecret,
+          done: (stored) => this.#driver.input(stored),
+        });
+      case "clusterIdConfirmed":
+        return this.#peer.identity.confirm(output.clusterId, this.#leader.epoch);
+      case "activate":
+        return this.#activate(output.epoch);
+      case "request":
+      case "revalidate":
+        return this.#forward(output);
+      case "touch":
+        return this.#handleLearnerMessage(output);
+      case "synced":
+        return this.#completeSync(output.id);
+      case "send":
+        if (output.packet.type === QuorumPacketType.UPTODATE) this.#path?.learnerJoined();
+        return this.#streams.perform(output);
+      case "sendSnapshot":
+        if (this.#digests.isUnconfirmed) return this.#refuseSnapshot(output.to);
+        this.#digests.onSnapshotSend(output.to);
+        return this.#streams.perform(output);
+      case "stepDown":
+        this.endTransfer();
+        return this.#peer.endTerm({ ...output, ...(this.#isResigning && { reason: UNCONFIRMED }), reload: false });
+      default:
+        return this.#streams.perform(output);
+    }
+  }
+
+  /**
+   * Disconnects a learner that needs a copy of an unconfirmed tree: it would serve that copy, and later confirm the
+   * original with it. A leader that has no quorum without such learners lets the other voters elect another one.
+   */
+  #refuseSnapshot(link: Link): void {
+    const { environment, config, membership } = this.#peer;
+    const serverId = this.#leader.serverOf(link);
+    this.#streams.close(link, `it needs a snapshot or a DIFF across a possible gap, but ${UNCONFIRMED}`);
+    if (this.#server !== null || serverId === undefined || !membership.voters.includes(serverId)) return;
+    this.#refusedLearners.add(serverId);
+    const canSync = (id: number): boolean =>
+      id === this.leaderId || (this.hasLearner(id) && !this.#refusedLearners.has(id));
+    const resignIfAlone = (): void => {
+      if (this.#isEnded || this.#server !== null || membership.hasQuorum(canSync)) return;
+      this.#peer.endTerm({ reason: UNCONFIRMED, reload: false });
+    };
+    // The voters that can confirm the tree may connect a little later.
+    environment.clock.setTimer(config.tickTimeMs, resignIfAlone, { background: true });
+  }
+
+  #forward(forwarded: Forwarded): void {
+    // An earlier request of the same batch may have closed the connection.
+    if (!this.#streams.isOpen(forwarded.link)) return;
+    if (forwarded.type === "revalidate") {
+      // The client is active now, even if its revalidation has to wait in the queue.
+      const session = this.#sessions.get(forwarded.sessionId);
+      if (session !== undefined) this.#sessions.keepAlive(session, forwarded.timeOut, this.#nowMs);
+    }
+    if (this.#forwardedQueue === null) this.#handleLearnerMessage(forwarded);
+    else this.#forwardedQueue.push(forwarded);
+  }
+
+  /** Decodes and handles a learner's message. Closes the learner's connection if the message is malformed. */
+  #handleLearnerMessage(output: LeaderOutput & { type: "request" | "revalidate" | "touch" }): void {
+    try {
+      if (output.type === "request") this.#request(output.link, output.packet);
+      else if (output.type === "revalidate") this.#revalidate(output);
+      else this.#touch(output.link, output.data);
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      this.#streams.close(output.link, error.message);
+    }
+  }
+
+  /** Starts serving once a quorum has acknowledged NEWLEADER. */
+  #activate(epoch: number): void {
+    const sessions = this.#sessions;
+    const server = this.#peer.newServer(epoch, sessions, true);
+    const { local } = server.sessions;
+    this.#zxid = this.#leader.nextZxid - 1;
+    const checkSession: (write: OwnedWrite, isEphemeral: boolean) => number =
+      local === null
+        ? ({ sessionId, owner }) => sessions.check(sessionId, owner)
+        : leaderSessionCheck({ local, global: sessions, serverId: this.leaderId });
+    this.#path = new LeaderPath(server, {
+      crc32,
+      sessions,
+      checkSession: (write, isEphemeral) =>
+        this.#digests.isUnconfirmed ? ErrorCode.THROTTLEDOP : checkSession(write, isEphemeral),
+      replication: {
+        nextZxid: () => ++this.#zxid,
+        released: () => releaseWatermark(this.#peer),
+        propose: (entry, txn) => this.#propose(entry, txn),
+        sync: (done) => this.#sync(done),
+        reconfig: (request, zxid) => this.#validateReconfig(request, zxid),
+      },
+      applied: (zxid) => this.#driver.inputFirst({ type: "applied", zxid }),
+    });
+    server.path = this.#path;
+    this.#slice = new TurnSlice(server.clock, server.listener.turn);
+    this.#forwardedQueue = new ForwardedQueue({
+      clock: server.clock,
+      stats: server.stats,
+      slice: this.#slice,
+      barrier: server.barrier,
+      limitBytes: Math.min(
+        QUEUE_LIMIT_FACTOR * server.config.globalOutstandingBytes,
+        this.#peer.limits.outstandingBytes,
+      ),
+      handle: (forwarded) => this.#handleLearnerMessage(forwarded),
+      isConnected: ({ link }) => this.#streams.isOpen(link),
+      endOfTurn: () => server.endOfTurn(),
+    });
+    sessions.adopt(server.tree.sessions, this.#nowMs);
+    server.tree.markExact();
+    this.#peer.database.resumeSnapshots();
+    this.#digests.activate(epoch);
+    this.#server = server;
+    this.#expiry = new SessionExpiry(server, () => this.#reportedSessions.creditStalls(this.#nowMs));
+    this.#expiry.start();
+    this.#containerReaper = new ContainerReaper(server, () => this.#digests.isUnconfirmed);
+    this.#containerReaper.start();
+    server.sessionCloser.closeOrphaned();
+    this.#peer.serve(this.name, server, epoch);
+  }
+
+  /**
+   * Proposes a transaction. A reconfig is recorded as pending here, so that a second reconfig is refused even while the
+   * first is still queued in the driver.
+   */
+  #propose(entry: Uint8Array, txn: Txn): void {
+    // The leader drops proposals during a transfer, so a reconfig would stay pending forever.
+    if (this.#transfer !== null) return;
+    const membership = proposedMembership(txn);
+    // It also drops the rest of a batch that exhausts the zxid counter.
+    if (membership !== null && zxidEpoch(txn.header.zxid) !== this.epoch) return;
+    if (membership !== null) this.#peer.membership.propose(membership);
+    const successor = membership === null ? undefined : this.#namedLeader;
+    this.#flushTimes.appended(txn.header);
+    const proposal = { zxid: txn.header.zxid, entry };
+    // The proposals for a batch of forwarded requests become one input.
+    const queued = this.#driver.lastQueued;
+    if (queued?.type === "propose" && successor === undefined) queued.proposals.push(proposal);
+    else this.#driver.input({ type: "propose", proposals: [proposal], successor });
+  }
+
+  #validateReconfig({ reader }: WriteRequest, zxid: Zxid): Uint8Array | number {
+    const { membership, config } = this.#peer;
+    const result = applyReconfig(ReconfigRequest.read(reader), {
+      lastSeen: membership.lastSeen,
+      isInProgress: membership.proposed !== null,
+      zxid,
+      standaloneEnabled: config.standaloneEnabled,
+      multiAddressEnabled: config.multiAddressEnabled,
+      hasSyncedQuorum: (requested) => this.#leader.canCommit(requested, this.#nowMs),
+    });
+    if (typeof result === "number") return result;
+    this.#namedLeader = result.leader;
+    return Buffer.from(formatMembership(result));
+  }
+
+  /** Handles a client request that a learner has forwarded in a REQUEST packet. */
+  #request(link: Link, packet: QuorumPacket): void {
+    const reader = this.#reader;
+    reader.resetTo(packet.data ?? EMPTY);
+    const { sessionId, cxid, type } = ForwardedRequestHeader.read(reader);
+    if (type === OpCode.sync) {
+      this.#driver.input({ type: "sync", link, id: this.#nextSync++ });
+      return;
+    }
+    const owner = this.#streams.get(link);
+    const write = { sessionId, cxid, type, owner, stream: null, authInfo: packet.authinfo ?? [], reader };
+    if (this.#peer.config.extensionsEnabled) {
+      if (type === ExtendedOp.openStream) return this.#path?.submit(write, null, null);
+      if (type === ExtendedOp.streamWrite) return this.#submitForwarded(unwrapStreamWrite(write));
+    }
+    if (!FORWARDED_TYPES.has(type)) return this.#path?.refuse(write, ErrorCode.UNIMPLEMENTED);
+    const refusal = this.#refusalOf(link, packet, write);
+    if (refusal !== ErrorCode.OK) return this.#path?.refuse(write, refusal);
+    if (type === OpCode.createSession) this.#trackNewSession(link, sessionId, reader);
+    this.#submitForwarded(write);
+  }
+
+  /** Returns OK, or logs why a write from a client of an Apache server is refused and returns the error code. */
+  #refusalOf(link: Link, packet: QuorumPacket, { sessionId, type }: OwnedWrite): number {
+    if (!canRefuse(type)) return ErrorCode.OK;
+    const { log, stats } = this.#peer;
+    if (packet.authinfo === SKIPPED_IDENTITIES) {
+      log.warn(TOO_MANY_IDENTITIES, { session: `0x${sessionHex(sessionId)}` });
+      return ErrorCode.AUTHFAILED;
+    }
+    if (packet.zxid !== RELAYED_FOR_APACHE && this.#leader.hasExtension(link)) return ErrorCode.OK;
+    const load = {
+      inFlightBytes: this.#path?.inFlightBytes ?? 0,
+      limitBytes: this.#peer.limits.inFlightBytes,
+      isFromVoter: this.#leader.learnerOn(link)?.isVoter === true,
+    };
+    if (!exceedsWriteLimit(packet, load)) return ErrorCode.OK;
+    stats.throttledOps++;
+    log.warn("refused a write that an Apache server forwarded: too many writes are in flight", {
+      session: `0x${sessionHex(sessionId)}`,
+      inFlightBytes: load.inFlightBytes,
+      limitBytes: load.limitBytes,
+      advice: "lower globalOutstandingLimit on the Apache servers, or raise replicationMemoryLimit",
+    });
+    return ErrorCode.THROTTLEDOP;
+  }
+
+  #submitForwarded(write: OwnedWrite): void {
+    // A recursive delete can take milliseconds, however small its request is.
+    if (write.type === ExtendedOp.extendedWrite) this.#slice?.markSlow();
+    this.#path?.submit(write, null, null);
+  }
+
+  get #nowMs(): number {
+    return this.#peer.environment.clock.monotonicMs();
+  }
+
+  #trackNewSession(link: Link, sessionId: bigint, reader: Reader): void {
+    if (this.#server === null || reader.remaining < 4) return;
+    const timeoutMs = reader.view.getInt32(reader.offset);
+    const session = this.#sessions.track(sessionId, timeoutMs, this.#nowMs);
+    session.owner = this.#streams.get(link);
+    this.#recordSessionActivity(link, session, this.#nowMs);
+  }
+
+  #touch(link: Link, data: Uint8Array | null): void {
+    const nowMs = this.#nowMs;
+    this.#reportedSessions.onPingResponse(link, nowMs);
+    for (const { sessionId, timeOut } of readSessionTouches(data)) {
+      const session = this.#sessions.get(sessionId);
+      if (session !== undefined && this.#sessions.touch(session, timeOut, nowMs))
+        this.#recordSessionActivity(link, session, nowMs);
+    }
+  }
+
+  #recordSessionActivity(link: Link, { id, maxSilenceMs }: Session, nowMs: number): void {
+    this.#reportedSessions.recordActiveSession(link, { id, timeoutMs: maxSilenceMs }, nowMs);
+  }
+
+  #revalidate({ link, sessionId, timeOut }: { link: Link; sessionId: bigint; timeOut: number }): void {
+    this.#peer.stats.revalidationsReceived++;
+    const owner = this.#streams.get(link);
+    const session = this.#sessions.claim({ id: sessionId, timeoutMs: timeOut, nowMs: this.#nowMs, owner });
+    if (session !== null) this.#recordSessionActivity(link, session, this.#nowMs);
+    this.#driver.input({ type: "revalidated", link, sessionId, valid: session !== null });
+  }
+
+  #sync(done: () => void): void {
+    const id = this.#nextSync++;
+    this.#syncs.set(id, done);
+    this.#driver.input({ type: "sync", link: null, id });
+  }
+
+  /** Completes a local client's sync once the leader's tree has applied all transactions that precede it. */
+  #completeSync(id: number): void {
+    const done = this.#syncs.get(id);
+    this.#syncs.delete(id);
+    if (done === undefined) return;
+    this.#applyCommitted();
+    this.#path?.whenApplied(done);
+  }
+}
+
+/**
+ * Returns the write that a forwarded streamWrite request contains, with the client's xid as its cxid.
+ * @throws ProtocolError if that write cannot be part of a stream
+ */
+function unwrapStreamWrite({ sessionId, cxid, owner, authInfo, reader }: OwnedWrite): OwnedWrite {
+  const { streamId, sequence, clientXid, type } = StreamWriteHeader.read(reader);
+  if (!FORWARDED_TYPES.has(type) || type === OpCode.createSession || type === OpCode.closeSession || clientXid <= 0) {
+    throw new ProtocolError(`a write stream cannot contain ${opName(type)} with xid ${clientXid}`);
+  }
+  const stream = { streamId, sequence, refusalCxid: cxid };
+  return { sessionId, cxid: clientXid, type, owner, stream, authInfo, reader };
+}

@@ -1,0 +1,16 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SessionIds } from "../../service/index.ts";
+import { LearnerSessions } from "./learner-sessions.ts";
+
+test("a session is reported in every ping response until the leader has responded to its revalidation", () => {
+  const sessions = new LearnerSessions({
+    ids: new SessionIds({ first: 1n, isTaken: () => false }),
+    sendRevalidate() {},
+  });
+  sessions.resume({ id: 7n, timeoutMs: 4000, nowMs: 0 }, () => {});
+  const reported = [{ sessionId: 7n, timeOut: 4000 }];
+  assert.deepEqual([sessions.takeTouches(), sessions.takeTouches()], [reported, reported]);
+  sessions.revalidated(7n, true);
+  assert.deepEqual([sessions.takeTouches(), sessions.takeTouches()], [reported, []]);
+});

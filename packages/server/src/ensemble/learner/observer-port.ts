@@ -1,0 +1,267 @@
+import { copyOf, ProtocolError, Reader } from "@vivarium/core/jute";
+import {
+  Capability,
+  ForwardedRequestHeader,
+  OpCode,
+  ownCapabilities,
+  type QuorumPacket,
+  readSessionTouches,
+  sessionHex,
+} from "@vivarium/core/protocol";
+import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
+import type { ObserverLink } from "../../service/index.ts";
+import {
+  type CommittedEntry,
+  type Link,
+  type LinkOutput,
+  ObserverMaster,
+  type ObserverMasterInput,
+} from "../../zab/index.ts";
+import { canRefuse, failingRequest, RELAYED_FOR_APACHE, TOO_MANY_IDENTITIES } from "../leader/forwarded-limits.ts";
+import { LearnerStreams, withCopiedPacket } from "../leader/learner-streams.ts";
+import { ReportedSessions } from "../leader/reported-sessions.ts";
+import { MachineDriver } from "../machine-driver.ts";
+import type { ObserverListening, PeerContext } from "../peer-context.ts";
+import { machineOptions } from "../term/machine-epochs.ts";
+import type { TermWork } from "../term/term-work.ts";
+import type { Forwarding } from "./learner-path.ts";
+import type { LearnerSessions } from "./learner-sessions.ts";
+
+export interface ObserverPortOptions {
+  /** Applies the committed transactions that wait behind a large one. */
+  applyCommitted(): void;
+  readonly peer: PeerContext;
+  readonly work: TermWork;
+  /** See `PeerContext.listenForObservers`. */
+  listen(options: ObserverListening): Promise<QuorumListener | null>;
+  readonly epoch: number;
+  /** Whether both this server and its leader offer the protocol extensions. */
+  readonly hasExtensions: boolean;
+  /** Whether the leader runs digest comparisons. If it does not, observers must not wait for one. */
+  readonly hasDigestComparison: boolean;
+  readonly forwarding: Forwarding;
+  readonly sessions: LearnerSessions;
+  /** Handles a DIGEST packet from an observer. @throws ProtocolError */
+  digestReceived(packet: QuorumPacket): void;
+}
+
+const EMPTY = new Uint8Array(0);
+const CLOSE_REASON = "this server is no longer a follower";
+
+interface Service {
+  readonly listener: QuorumListener;
+  readonly machine: ObserverMaster;
+  readonly driver: MachineDriver<ObserverMasterInput, LinkOutput>;
+  readonly streams: LearnerStreams;
+}
+
+/**
+ * Serves observers on a follower's `observerMasterPort`. Connects the ObserverMaster state machine to the observers'
+ * connections and this server's committed transactions, and forwards the observers' requests to the leader.
+ *
+ *   observers ⇄ streams ⇄ ObserverMaster machine ◄─ committed ─ LearnerTerm
+ *                                └─ requests, syncs, session touches ─► Forwarding, LearnerSessions ─► leader
+ *
+ * If the port cannot be bound, the server still follows the leader, and retries until the term ends.
+ */
+export class ObserverPort {
+  readonly #options: ObserverPortOptions;
+  readonly #reader = new Reader(EMPTY);
+  readonly #reportedSessions: ReportedSessions;
+  /** The listener, state machine and connections that serve the observers; null until the port is open. */
+  #service: Service | null = null;
+  #isEnded = false;
+
+  constructor(options: ObserverPortOptions) {
+    const { peer, sessions } = options;
+    this.#options = options;
+    this.#reportedSessions = new ReportedSessions({
+      tickTimeMs: peer.config.tickTimeMs,
+      exists: (id) => peer.database.tree.sessions.has(id),
+      keepAlive: (id, { timeoutMs }) => sessions.recordTouch(id, timeoutMs),
+    });
+  }
+
+  /** Resolves when the port is open or the term has ended. */
+  async open(): Promise<void> {
+    const listener = await this.#options.listen({
+      onStream: (stream) => {
+        if (this.#service === null) stream.close("this server is not ready for observers yet");
+        else this.#service.streams.connected(stream);
+      },
+      isCancelled: () => this.#isEnded,
+    });
+    if (listener === null) return;
+    if (this.#isEnded) return listener.close();
+    this.#service = this.#serve(listener);
+  }
+
+  #serve(listener: QuorumListener): Service {
+    const { peer, work, epoch, hasExtensions, hasDigestComparison } = this.#options;
+    const { membership, syncFromDisk, concurrentSyncs } = peer;
+    const machine = new ObserverMaster({
+      ...machineOptions(peer),
+      capabilities: ownCapabilities(hasExtensions) & ~(hasDigestComparison ? 0 : Capability.digestComparison),
+      epoch,
+      membership,
+      syncFromDisk,
+      concurrentSyncs,
+      clusterId: () => peer.identity.clusterId,
+      sessionSecret: peer.sessionSecret.current,
+    });
+    const driver = new MachineDriver<ObserverMasterInput, LinkOutput>({
+      machine,
+      clock: peer.environment.clock,
+      tick: { type: "tick" },
+      perform: (output) => this.#perform(output),
+      copyInput: withCopiedPacket,
+    });
+    const input = (input: ObserverMasterInput): void => driver.input(input);
+    const streams = new LearnerStreams({
+      peer,
+      work,
+      input,
+      counts: () => machine.counts,
+      serverOf: (link) => machine.serverOf(link),
+      isVoter: () => false,
+      followedEpoch: epoch,
+      reportedSessions: this.#reportedSessions,
+      digestLinks: () => machine.activeWith(Capability.digestComparison),
+      digestReceived: (_, packet) => this.#options.digestReceived(packet),
+    });
+    return { listener, machine, driver, streams };
+  }
+
+  /** The synced observers, for the admin command `observers`. */
+  get observers(): ObserverLink[] {
+    const service = this.#service;
+    if (service === null) return [];
+    return service.streams.observerStats(service.machine.observers);
+  }
+
+  /** See {@link LearnerStreams.hasLearner}. */
+  hasLearner(serverId: number): boolean {
+    return this.#service?.streams.hasLearner(serverId) ?? false;
+  }
+
+  /**
+   * Disconnects the observers that lag too far behind, because a follower cannot slow down writes for them.
+   *
+   * @param isThrottled whether to stop reading from observers, because too many requests wait to be sent to the leader
+   * @returns the bytes buffered on the remaining connections
+   */
+  limitBuffers(isThrottled: boolean): number {
+    const streams = this.#service?.streams;
+    streams?.shedNonVoters();
+    streams?.throttleNonVoters(isThrottled);
+    return streams?.bufferedBytes ?? 0;
+  }
+
+  /** Passes a transaction to the observers once it is committed. This follower may still be applying it. */
+  committed({ zxid, entry, designatedLeader }: CommittedEntry): void {
+    const leaderChange = designatedLeader === undefined ? {} : { designatedLeader };
+    this.#service?.driver.input({ type: "committed", zxid, entry, ...leaderChange });
+    this.#service?.streams.committed();
+  }
+
+  /** Relays a DIGEST packet from the leader to the observers. */
+  relayDigest(packet: QuorumPacket): void {
+    this.#service?.streams.broadcastDigest(packet);
+  }
+
+  /**
+   * Keeps alive the sessions of observers whose ping responses are overdue, by adding those sessions to this follower's
+   * next ping response. The leader cannot detect such a stall itself. See {@link ReportedSessions}.
+   */
+  creditStalls(): void {
+    this.#reportedSessions.creditStalls(this.#nowMs);
+  }
+
+  get #nowMs(): number {
+    return this.#options.peer.environment.clock.monotonicMs();
+  }
+
+  /** Pings the observers during a long synchronous step. */
+  sendHeartbeat(): void {
+    if (this.#service === null) return;
+    const { machine, streams } = this.#service;
+    for (const output of machine.step({ type: "busy" }, this.#nowMs)) {
+      this.#perform(output);
+    }
+    streams.flush();
+  }
+
+  async end(): Promise<void> {
+    this.#isEnded = true;
+    if (this.#service === null) return;
+    const { driver, streams, listener } = this.#service;
+    driver.stop();
+    streams.end(CLOSE_REASON);
+    await listener.close();
+  }
+
+  #perform(output: LinkOutput): void {
+    const { sessions } = this.#options;
+    switch (output.type) {
+      case "request":
+        // An earlier request of the same batch may have closed the connection.
+        if (!this.#service?.streams.isOpen(output.link)) return;
+        return this.#closeIfMalformed(output.link, () => this.#forward(output.link, output.packet));
+      case "touch":
+        return this.#closeIfMalformed(output.link, () => this.#touch(output.link, output.data));
+      case "revalidate": {
+        const { link, sessionId, timeOut } = output;
+        this.#reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, this.#nowMs);
+        return sessions.revalidate(sessionId, timeOut, (valid) =>
+          this.#respond({ type: "revalidated", link, sessionId, valid }),
+        );
+      }
+      case "sendSnapshot":
+        // The snapshot must contain every transaction that has been passed to the observers.
+        this.#options.applyCommitted();
+        return this.#service?.streams.perform(output);
+      default:
+        return this.#service?.streams.perform(output);
+    }
+  }
+
+  #touch(link: Link, data: Uint8Array | null): void {
+    const nowMs = this.#nowMs;
+    this.#reportedSessions.onPingResponse(link, nowMs);
+    for (const { sessionId, timeOut } of readSessionTouches(data)) {
+      this.#options.sessions.recordTouch(sessionId, timeOut);
+      this.#reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, nowMs);
+    }
+  }
+
+  #respond(input: ObserverMasterInput): void {
+    this.#service?.driver.input(input);
+  }
+
+  /** Runs the handler for an observer's message, and closes the observer's connection if the message is malformed. */
+  #closeIfMalformed(link: Link, handle: () => void): void {
+    try {
+      handle();
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      this.#service?.streams.close(link, error.message);
+    }
+  }
+
+  #forward(link: Link, { data, authinfo }: QuorumPacket): void {
+    const { forwarding, peer } = this.#options;
+    const borrowed = data ?? EMPTY;
+    const request = forwarding.consumesImmediately ? borrowed : copyOf(borrowed, 0, borrowed.length);
+    this.#reader.resetTo(request);
+    const header = ForwardedRequestHeader.read(this.#reader);
+    if (header.type === OpCode.sync) {
+      // The answer must not wait for this server's tree, because later commits are passed on without waiting.
+      return forwarding.sync(request, authinfo ?? [], () => this.#respond({ type: "synced", link }));
+    }
+    if (authinfo === SKIPPED_IDENTITIES && canRefuse(header.type)) {
+      peer.log.warn(TOO_MANY_IDENTITIES, { session: `0x${sessionHex(header.sessionId)}` });
+      return forwarding.request(failingRequest(header), []);
+    }
+    forwarding.request(request, authinfo ?? [], this.#service?.machine.hasExtension(link) ? -1 : RELAYED_FOR_APACHE);
+  }
+}

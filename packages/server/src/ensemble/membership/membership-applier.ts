@@ -1,0 +1,212 @@
+import { Fifo } from "@vivarium/core/base";
+import { utf8Read } from "@vivarium/core/jute";
+import { formatHostAndPort, type HostAndPort, type Member, OpCode, type Txn } from "@vivarium/core/protocol";
+import type { Logger } from "@vivarium/core/runtime";
+import type { LogEntry, Membership } from "../../zab/index.ts";
+import type { MembershipFiles } from "./membership-files.ts";
+
+export interface MembershipApplierOptions {
+  readonly membership: Membership;
+  /** Null if the server has no zoo.cfg or reconfiguration is disabled. */
+  readonly files: MembershipFiles | null;
+  readonly logger: Logger;
+  /** The client address to use unless this server's `server.N` line specifies one. */
+  readonly clientAddress: HostAndPort;
+  /** Appends an entry to the transaction log. */
+  append(entry: LogEntry): void;
+  /**
+   * Rebinds the client listener to the address in this server's current `server.N` line. Waits while the new port is in
+   * use.
+   */
+  moveClientPort(): Promise<void>;
+  /**
+   * Rebinds the election listener to the address in this server's current `server.N` line. Waits while the new port is
+   * in use.
+   */
+  moveElectionPort(): Promise<void>;
+  /** Called on a fatal write error. Shuts the server down. */
+  readonly fail: (message: string, error: Error) => void;
+}
+
+/** Error codes that mean the configuration directory is read-only. A full or failing disk is fatal instead. */
+const READ_ONLY_CODES: readonly unknown[] = ["EACCES", "EPERM", "EROFS", "EBUSY"];
+
+/**
+ * Applies a dynamic reconfiguration on this server: persists the new membership, and rebinds the client and election
+ * listeners if their addresses changed.
+ *
+ *   proposed  ─► zoo.cfg.dynamic.next ─► the transaction may be logged, and the leader's epoch may become currentEpoch
+ *   committed ─► listeners are rebound ─► zoo.cfg.dynamic.VERSION, zoo.cfg
+ *
+ * Invariant: `zoo.cfg.dynamic.next` is durable before the reconfig transaction is appended to the log. Otherwise a
+ * server could restart with that transaction in its log and still count votes with the old quorum. The log only waits
+ * for the write of one small file.
+ */
+export class MembershipApplier {
+  readonly #options: MembershipApplierOptions;
+  /**
+   * The versions of the active and the proposed membership in the files. The initial values were read from those files.
+   */
+  #activeVersion: number;
+  #nextVersion: number;
+  #storedVersion: number;
+  #clientAddress: string;
+  #electionAddresses: string;
+  readonly #moveClientPort: () => void;
+  readonly #moveElectionPort: () => void;
+  /** The chain of pending file writes, which run one at a time. */
+  #writing: Promise<void> = Promise.resolve();
+  /**
+   * Log entries that wait for a membership to be stored. They need no copy, because their memory is not reused until
+   * they are logged: see `releaseWatermark`.
+   */
+  readonly #delayedEntries = new Fifo<LogEntry>();
+  #heldBytes = 0;
+  #pendingMembershipWrites = 0;
+  #logged: Promise<void> = Promise.resolve();
+
+  constructor(options: MembershipApplierOptions) {
+    const { membership, clientAddress } = options;
+    this.#options = options;
+    this.#activeVersion = membership.version;
+    this.#storedVersion = membership.version;
+    this.#nextVersion = membership.lastSeen.version;
+    this.#clientAddress = formatHostAndPort(clientAddress);
+    this.#electionAddresses = electionAddresses(membership.self);
+    const failed = (error: Error): void => options.fail("cannot rebind a port after a reconfiguration", error);
+    this.#moveClientPort = serializeCalls(() => options.moveClientPort(), failed);
+    this.#moveElectionPort = serializeCalls(() => options.moveElectionPort(), failed);
+    membership.onChange = () => this.#onMembershipChange();
+  }
+
+  /** The version of the committed membership that is durable in the files, and that a restart would use. */
+  get storedVersion(): number {
+    return this.#storedVersion;
+  }
+
+  /** Resolves when the membership known so far is on disk. @throws StorageError, which also shuts the server down */
+  stored(): Promise<void> {
+    return this.#writing;
+  }
+
+  /**
+   * Resolves when all appended entries have been passed to the log. Unrelated membership files may still be pending.
+   */
+  logged(): Promise<void> {
+    return this.#logged;
+  }
+
+  /** Resolves when no write is pending. It does not reject, because a failed write has already shut the server down. */
+  async drained(): Promise<void> {
+    await Promise.allSettled([this.#writing, this.#logged]);
+  }
+
+  begin(): void {
+    this.#write((files) => files.backUp());
+  }
+
+  /** Total size of the entries that wait for a membership to be stored. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  append(entry: LogEntry): void {
+    if (this.#pendingMembershipWrites === 0) return this.#options.append(entry);
+    this.#delayedEntries.push(entry);
+    this.#heldBytes += entry.entry.length;
+  }
+
+  #onMembershipChange(): void {
+    const { membership, files, logger } = this.#options;
+    const { active, lastSeen, self } = membership;
+    const isNewVersion = active.version !== this.#activeVersion;
+    const hasNoProposal = membership.proposed === null;
+    if (isNewVersion) {
+      this.#activeVersion = active.version;
+      const version = active.version.toString(16);
+      logger.info("a new membership is active", { version, voters: membership.voters.length });
+    }
+    // A joining server rebinds as soon as the change is proposed.
+    if (isNewVersion || !active.members.includes(self)) this.#movePorts();
+    // The proposed membership may be the one that just became active, so remove its file only after the new dynamic
+    // file is written.
+    this.#write(async (files) => {
+      if (isNewVersion) {
+        await files.storeActive(active, self);
+        this.#storedVersion = active.version;
+      }
+      if (hasNoProposal) await files.removeNext();
+    });
+    if (hasNoProposal) {
+      if (this.#nextVersion !== this.#activeVersion)
+        logger.debug("a proposed membership was discarded", { version: this.#nextVersion.toString(16) });
+      this.#nextVersion = this.#activeVersion;
+    } else if (lastSeen.version !== this.#nextVersion && files !== null) {
+      this.#nextVersion = lastSeen.version;
+      this.#pendingMembershipWrites++;
+      this.#write((files) => files.storeNext(lastSeen));
+      this.#logged = this.#writing.then(() => this.#release()).catch(this.#onWriteError);
+    }
+  }
+
+  #release(): void {
+    if (--this.#pendingMembershipWrites > 0) return;
+    this.#heldBytes = 0;
+    for (let entry = this.#delayedEntries.shift(); entry !== undefined; entry = this.#delayedEntries.shift())
+      this.#options.append(entry);
+  }
+
+  /**
+   * Queues a file write. If the configuration directory is read-only, logs an error and continues. Any other failure
+   * shuts the server down before it logs a transaction whose membership is missing from the files.
+   */
+  #write(work: (files: MembershipFiles) => Promise<void>): void {
+    const { files, logger } = this.#options;
+    if (files === null) return;
+    this.#writing = this.#writing
+      .then(() => work(files))
+      .catch((error: Error) => {
+        const { code = (error.cause as { code?: string } | undefined)?.code } = error as { code?: string };
+        if (!READ_ONLY_CODES.includes(code)) throw error;
+        logger.error(
+          "the membership cannot be written, so this server will restart with the previous membership; make the directory of zoo.cfg writable, or update the files manually",
+          { problem: error.message },
+        );
+      });
+    this.#writing.catch(this.#onWriteError);
+  }
+
+  readonly #onWriteError = (error: Error): void => this.#options.fail("the membership cannot be written", error);
+
+  #movePorts(): void {
+    const { self } = this.#options.membership;
+    if (self.client !== undefined && formatHostAndPort(self.client) !== this.#clientAddress) {
+      this.#clientAddress = formatHostAndPort(self.client);
+      this.#moveClientPort();
+    }
+    if (electionAddresses(self) === this.#electionAddresses) return;
+    this.#electionAddresses = electionAddresses(self);
+    this.#moveElectionPort();
+  }
+}
+
+/**
+ * Serializes calls of `move`. Otherwise a listener that moves again while it waits for its new port could be bound to
+ * both addresses.
+ */
+function serializeCalls(move: () => Promise<void>, failed: (error: Error) => void): () => void {
+  let last = Promise.resolve();
+  return () => {
+    last = last.then(move).catch(failed);
+  };
+}
+
+function electionAddresses({ addresses }: Member): string {
+  return addresses.map(({ host, electionPort }) => formatHostAndPort({ host, port: electionPort })).join();
+}
+
+/** Returns the membership text that a reconfig transaction proposes, or null for any other transaction. */
+export function proposedMembership({ body }: Txn): string | null {
+  if (body.type !== OpCode.reconfig || body.data === null) return null;
+  return utf8Read(body.data, 0, body.data.length);
+}

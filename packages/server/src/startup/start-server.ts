@@ -1,0 +1,159 @@
+/** Starts a server from its configuration, either standalone or as a member of an ensemble. */
+
+import { type Logger, setNodeInternalsEnabled } from "@vivarium/core/runtime";
+import { buildAuth } from "../auth/index.ts";
+import { ConfigError, type ServerConfig } from "../config/index.ts";
+import type * as EnsembleModule from "../ensemble/index.ts";
+import {
+  CpuMonitor,
+  createEnvironment,
+  type RunningServer,
+  type ServerEnvironment,
+  StandaloneServer,
+  startOrCleanUp,
+  watchForPauses,
+} from "../service/index.ts";
+import type { Traffic } from "../traffic/index.ts";
+import type { Rules } from "../zab/index.ts";
+
+/** Options for {@link startServer}. */
+export interface StartServerOptions {
+  /** The validated configuration, from `loadConfig`. */
+  readonly config: ServerConfig;
+  /** Receives the server's log. Create one with `createLogger` from `@vivarium/core/runtime`. */
+  readonly logger: Logger;
+  /** Replaces the clock, disk, network or source of randomness, for tests. Default: those of this machine. */
+  readonly environment?: Partial<ServerEnvironment>;
+  /**
+   * Called and awaited after the server is created but before it reads its files, so that monitoring can cover the
+   * startup.
+   */
+  readonly onCreated?: (server: RunningServer, traffic: Traffic | undefined) => Promise<void>;
+}
+
+let ensembleModule: typeof EnsembleModule | null = null;
+
+/**
+ * Loads the ensemble code, about a fifth of the server, which a standalone server does not need. Tests with virtual
+ * time must call this first, because loading takes real time.
+ */
+export async function loadEnsembleModule(): Promise<typeof EnsembleModule> {
+  ensembleModule ??= await import("../ensemble/index.ts");
+  return ensembleModule;
+}
+
+/**
+ * Starts a standalone server or an ensemble member, depending on the configuration. It recovers the data from disk and
+ * binds the ports. An ensemble member serves clients only after it has joined a quorum.
+ *
+ * @throws StorageError if the data cannot be recovered, ConfigError if a key store or plug-in cannot be loaded, or a
+ *   system error such as EADDRINUSE if a port cannot be bound.
+ * @example
+ * import { createLogger } from "@vivarium/core/runtime";
+ *
+ * const { config } = await loadConfig({ file: "zoo.cfg" });
+ * const logger = createLogger({ now: Date.now, write: (record) => console.log(record) });
+ * const server = await startServer({ config, logger });
+ * console.log(`listening on port ${server.address.port}`);
+ * await server.stop();
+ */
+export function startServer(options: StartServerOptions): Promise<RunningServer> {
+  return startServerWithRules(options, {});
+}
+
+/**
+ * Starts a server with some ZAB safety rules disabled. Only for tests that show which failure each rule prevents: such
+ * a server can lose data.
+ *
+ * @param rules the rules set to false are disabled
+ */
+export async function startServerWithRules(options: StartServerOptions, rules: Partial<Rules>): Promise<RunningServer> {
+  const { config, logger, environment } = options;
+  if (!config.useNodeInternals) setNodeInternalsEnabled(false);
+  const baseEnvironment =
+    config.ioThreads > 0
+      ? await withIoThreads(options)
+      : await withTls(config, logger, createEnvironment(environment), environment?.handshakes);
+  try {
+    return await startIn(baseEnvironment, options, rules);
+  } catch (error) {
+    await baseEnvironment.ioThreads?.close();
+    throw error;
+  }
+}
+
+async function startIn(
+  baseEnvironment: ServerEnvironment,
+  { config, logger, environment, onCreated }: StartServerOptions,
+  rules: Partial<Rules>,
+): Promise<RunningServer> {
+  const needsTrafficMonitoring =
+    config.isMonitored || config.namespaceMetricsEnabled || config.pathStatsEnabled || config.rateRules.length > 0;
+  const traffic = needsTrafficMonitoring
+    ? new (await import("../traffic/index.ts")).Traffic({ ...baseEnvironment, config, logger })
+    : undefined;
+  const options = { config, logger, environment: traffic?.installIn(baseEnvironment) ?? baseEnvironment };
+  const server = config.isDistributed
+    ? (ensembleModule ?? (await loadEnsembleModule())).newPeer(options, rules)
+    : new StandaloneServer(options);
+  if (traffic !== undefined) void server.stopped.catch(() => {}).then(() => traffic.close());
+  await onCreated?.(server, traffic);
+  await startOrCleanUp(server);
+  if (config.pauseMonitor) {
+    const stop = watchForPauses({ config, logger, clock: options.environment.clock, stats: server.status().stats });
+    server.stopped.then(stop, stop);
+  }
+  // CPU time has no meaning on a replaced clock.
+  if (environment?.clock === undefined) {
+    const cpu = new CpuMonitor(baseEnvironment.clock, baseEnvironment.ioThreads);
+    server.status().stats.cpu = cpu;
+    void server.stopped.catch(() => {}).then(() => cpu.stop());
+  }
+  return server;
+}
+
+/**
+ * Validates a configuration by reading its key stores and loading its plug-ins, without opening any port or data
+ * directory.
+ *
+ * @throws ConfigError
+ */
+export async function checkServer({ config, logger }: Pick<StartServerOptions, "config" | "logger">): Promise<void> {
+  const environment = await withTls(config, logger, createEnvironment(), undefined);
+  environment.handshakes.close?.();
+  await buildAuth({ config, environment, logger });
+}
+
+/** Creates an environment whose client ports, including their TLS, run on I/O threads. */
+async function withIoThreads({ config, logger, environment }: StartServerOptions): Promise<ServerEnvironment> {
+  if (environment?.network !== undefined || environment?.handshakes !== undefined) {
+    const message = "I/O threads use real sockets, and would bypass the replaced network or handshakes";
+    throw new ConfigError([{ file: config.file, line: undefined, key: "ioThreads", message, hint: "Set it to 0." }]);
+  }
+  const withoutClientTls = { ...config, secureClientPort: undefined, clientPortUnification: false };
+  const mainThread = await withTls(withoutClientTls, logger, createEnvironment(environment), undefined);
+  try {
+    const { startIoThreads } = await import("../io-threads/index.ts");
+    const ioThreads = await startIoThreads({ config, logger, clock: mainThread.clock });
+    return { ...mainThread, ioThreads, handshakes: { ...mainThread.handshakes, ...ioThreads.handshakes } };
+  } catch (error) {
+    mainThread.handshakes.close();
+    throw error;
+  }
+}
+
+/**
+ * Adds TLS handshakes to the environment if the configuration enables TLS. The TLS code is only loaded in that case.
+ */
+export async function withTls(
+  config: ServerConfig,
+  logger: Logger,
+  environment: ServerEnvironment,
+  customHandshakes: ServerEnvironment["handshakes"] | undefined,
+): Promise<ServerEnvironment> {
+  const { secureClientPort, clientPortUnification, sslQuorum, portUnification } = config;
+  const usesTls = secureClientPort !== undefined || clientPortUnification || sslQuorum || portUnification;
+  if (!usesTls || customHandshakes !== undefined) return environment;
+  const { openHandshakes } = await import("../tls/index.ts");
+  return { ...environment, handshakes: await openHandshakes({ config, logger, clock: environment.clock }) };
+}

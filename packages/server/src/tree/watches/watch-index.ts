@@ -1,0 +1,242 @@
+import { invariant } from "@vivarium/core/base";
+import { heapOfPath, heapOfSubtree } from "../heap-size.ts";
+import { PathMap } from "../maps/path-map.ts";
+import { SubtreeMap } from "../maps/subtree-map.ts";
+
+/** A receiver of watch events, normally a client connection. */
+export interface Watcher {
+  readonly id: number;
+  process(event: WatchEvent): void;
+}
+
+export interface WatchEvent {
+  /** One of EventType. */
+  readonly type: number;
+  readonly path: string;
+  /** The transaction that triggered it; -1 for events replayed when a client restores its watches. */
+  readonly zxid: number;
+  /** The ACL that a watcher must satisfy to receive the event; OPEN_ACL_ID if it is unrestricted. */
+  readonly aclId: number;
+  /** The serialized event, cached by the first watcher that needs it and shared with all others. */
+  packet?: Uint8Array;
+}
+
+/** Bit flags for the kind of watch. Modes can coexist on one path, and an event removes only STANDARD. */
+export const WatchMode = { STANDARD: 1, PERSISTENT: 2, RECURSIVE: 4, ANY: 7 } as const;
+export type WatchMode = (typeof WatchMode)[keyof typeof WatchMode];
+
+/** The size of one removal batch: about a thousand watches, or fewer if their paths are long. */
+const REMOVED_AT_A_TIME_BYTES = 1024 * heapOfPath(16);
+
+/** One watcher's modes, by path. */
+class WatchedPaths extends PathMap<number> {
+  heapBytes = 0;
+}
+
+/**
+ * One table of watches, indexed both by path and by watcher. A change finds the watchers of a path, and a closing
+ * connection finds its paths, without a scan.
+ *
+ * Invariants: a watcher is listed under a path exactly when it has at least one mode there, and a path without watchers
+ * is not listed. A path with a single watcher (by far the most common case) has no Set, which saves memory.
+ */
+export class WatchIndex {
+  readonly #hashSeed: number;
+  readonly #watchers: PathMap<Watcher | Set<Watcher>>;
+  readonly #modes = new Map<Watcher, WatchedPaths>();
+  /** A second index of the recursive watches. */
+  readonly #recursive: SubtreeMap<Set<Watcher>>;
+  #watches = 0;
+  #heapBytes = 0;
+
+  constructor(hashSeed = 0) {
+    this.#hashSeed = hashSeed;
+    this.#watchers = new PathMap(hashSeed);
+    this.#recursive = new SubtreeMap(hashSeed);
+  }
+
+  get heapBytes(): number {
+    return this.#heapBytes;
+  }
+
+  heapBytesOf(watcher: Watcher): number {
+    return this.#modes.get(watcher)?.heapBytes ?? 0;
+  }
+
+  /** The number of watches, counting each pair of path and watcher once regardless of its modes. */
+  get size(): number {
+    return this.#watches;
+  }
+
+  get pathCount(): number {
+    return this.#watchers.size;
+  }
+
+  get watcherCount(): number {
+    let count = 0;
+    for (const paths of this.#modes.values()) if (paths.size > 0) count++;
+    return count;
+  }
+
+  add(path: string, watcher: Watcher, mode: WatchMode): void {
+    const paths = this.#pathsOf(watcher);
+    const before = paths.get(path) ?? 0;
+    const after = before | mode;
+    if (after === before) return;
+    paths.set(path, after);
+    if (mode & WatchMode.RECURSIVE) this.#listRecursive(path, watcher);
+    if (before !== 0) return;
+    this.#watches++;
+    this.#charge(paths, heapOfPath(path.length));
+    this.#list(path, watcher);
+  }
+
+  has(path: string, watcher: Watcher, mode: WatchMode): boolean {
+    return ((this.#modes.get(watcher)?.get(path) ?? 0) & mode) !== 0;
+  }
+
+  /** Removes the given modes. Returns false if the watcher had none of them. */
+  remove(path: string, watcher: Watcher, mode: WatchMode): boolean {
+    const paths = this.#modes.get(watcher);
+    const before = paths?.get(path) ?? 0;
+    if (paths === undefined || (before & mode) === 0) return false;
+    if (before & mode & WatchMode.RECURSIVE) this.#unlistRecursive(path, watcher);
+    const after = before & ~mode;
+    if (after !== 0) {
+      paths.set(path, after);
+    } else {
+      this.#forget(paths, path);
+      this.#unlist(path, watcher);
+    }
+    return true;
+  }
+
+  /** Removes all watches of a watcher, yielding after each batch. The remaining watches stay active between batches. */
+  *removal(watcher: Watcher): Generator<void, void, void> {
+    let removedBytes = 0;
+    for (const path of this.#modes.get(watcher)?.keys() ?? []) {
+      this.remove(path, watcher, WatchMode.ANY);
+      removedBytes += heapOfPath(path.length);
+      if (removedBytes < REMOVED_AT_A_TIME_BYTES) continue;
+      removedBytes = 0;
+      yield;
+    }
+    // Watches added in the meantime are left to the next removal.
+    if (this.#modes.get(watcher)?.size === 0) this.#modes.delete(watcher);
+  }
+
+  /**
+   * Returns the distinct watchers for an event on `path`: those on the path itself, whose standard watches are
+   * consumed, and the recursive watchers on its ancestors.
+   */
+  take(path: string): Watcher[] {
+    const triggered: Watcher[] = [];
+    this.#takeAt(path, triggered);
+    if (this.#recursive.isEmpty) return triggered;
+    const seen = new Set(triggered);
+    for (const { top, value: watchers } of this.#recursive.candidates(path)) {
+      for (const watcher of watchers) if (!seen.has(watcher) && path.startsWith(top)) seen.add(watcher);
+    }
+    return seen.size === triggered.length ? triggered : [...seen];
+  }
+
+  #takeAt(path: string, triggered: Watcher[]): void {
+    const watchers = this.#watchers.get(path);
+    if (watchers === undefined) return;
+    if (!(watchers instanceof Set)) {
+      triggered.push(watchers);
+      this.remove(path, watchers, WatchMode.STANDARD);
+      return;
+    }
+    // Usually every watch is consumed, so drop the whole set instead of deleting from it one by one.
+    const remainingWatchers: Watcher[] = [];
+    for (const watcher of watchers) {
+      triggered.push(watcher);
+      if (!this.#consume(path, watcher)) remainingWatchers.push(watcher);
+    }
+    if (remainingWatchers.length === watchers.size) return;
+    this.#watchers.delete(path);
+    for (const watcher of remainingWatchers) this.#list(path, watcher);
+  }
+
+  /**
+   * Consumes the standard watch. Returns true if the watcher has no other mode on the path; the caller must then unlist
+   * it.
+   */
+  #consume(path: string, watcher: Watcher): boolean {
+    const paths = this.#pathsOf(watcher);
+    const before = paths.get(path) ?? 0;
+    const after = before & ~WatchMode.STANDARD;
+    if (after !== 0) {
+      if (after !== before) paths.set(path, after);
+      return false;
+    }
+    this.#forget(paths, path);
+    return true;
+  }
+
+  #forget(paths: WatchedPaths, path: string): void {
+    paths.delete(path);
+    this.#watches--;
+    this.#charge(paths, -heapOfPath(path.length));
+  }
+
+  #charge(paths: WatchedPaths, bytes: number): void {
+    paths.heapBytes += bytes;
+    this.#heapBytes += bytes;
+  }
+
+  watchersOf(path: string): Iterable<Watcher> {
+    const watchers = this.#watchers.get(path);
+    if (watchers === undefined) return NO_WATCHERS;
+    return watchers instanceof Set ? watchers : [watchers];
+  }
+
+  /** Every watched path with its watchers. */
+  *byPath(): Iterable<[path: string, watchers: Iterable<Watcher>]> {
+    for (const path of this.#watchers.keys()) yield [path, this.watchersOf(path)];
+  }
+
+  /** Every watcher with its paths. */
+  *byWatcher(): Iterable<[watcher: Watcher, paths: Iterable<string>]> {
+    for (const [watcher, paths] of this.#modes) if (paths.size > 0) yield [watcher, paths.keys()];
+  }
+
+  #pathsOf(watcher: Watcher): WatchedPaths {
+    let paths = this.#modes.get(watcher);
+    if (paths === undefined) {
+      paths = new WatchedPaths(this.#hashSeed);
+      this.#modes.set(watcher, paths);
+    }
+    return paths;
+  }
+
+  #listRecursive(path: string, watcher: Watcher): void {
+    const others = this.#recursive.get(path);
+    if (others === undefined) this.#recursive.set(path, new Set([watcher]));
+    else others.add(watcher);
+    this.#charge(this.#pathsOf(watcher), heapOfSubtree(path));
+  }
+
+  #unlistRecursive(path: string, watcher: Watcher): void {
+    const others = this.#recursive.get(path);
+    if (others?.delete(watcher) && others.size === 0) this.#recursive.delete(path);
+    this.#charge(this.#pathsOf(watcher), -heapOfSubtree(path));
+  }
+
+  #list(path: string, watcher: Watcher): void {
+    const others = this.#watchers.get(path);
+    if (others === undefined) this.#watchers.set(path, watcher);
+    else if (others instanceof Set) others.add(watcher);
+    else this.#watchers.set(path, new Set([others, watcher]));
+  }
+
+  #unlist(path: string, watcher: Watcher): void {
+    const others = this.#watchers.get(path);
+    const isListed = others instanceof Set ? others.delete(watcher) : others === watcher;
+    invariant(isListed, "a watcher of a path is listed under that path");
+    if (!(others instanceof Set) || others.size === 0) this.#watchers.delete(path);
+  }
+}
+
+const NO_WATCHERS: readonly Watcher[] = [];
