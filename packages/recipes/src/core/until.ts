@@ -41,7 +41,7 @@ export class WatchingReader {
   /** Reads a node's data. Returns null and sets no watch if the node does not exist. */
   async data(path: string): Promise<GetDataResult | null> {
     const node = await this.#data(path);
-    if (node === null) await checkChroot(this.#zk);
+    if (node === null) await this.deadline.wait(checkChroot(this.#zk));
     return node;
   }
 
@@ -57,7 +57,7 @@ export class WatchingReader {
   /** Reads a node's Stat. Returns null and watches for its creation if the node does not exist. */
   async stat(path: string): Promise<Stat | null> {
     const stat = await retryInSession(this.#zk, () => this.#zk.exists(path, this.#watching(path)), this.deadline);
-    if (stat === null) await checkChroot(this.#zk);
+    if (stat === null) await this.deadline.wait(checkChroot(this.#zk));
     return stat;
   }
 

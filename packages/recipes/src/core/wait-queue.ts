@@ -211,7 +211,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
    */
   async members(deadline: Deadline): Promise<Member<Kind>[]> {
     const result = await retryIgnoringNoNode(this.zk, () => this.zk.getChildren(this.path, NO_TIMEOUT), deadline);
-    if (result === null) await checkChroot(this.zk);
+    if (result === null) await deadline.wait(checkChroot(this.zk));
     return this.membersOf(result?.children ?? []);
   }
 

@@ -39,7 +39,7 @@ const OPTIONS: OptionNames<ChangesOptions> = { ...WAIT_OPTIONS, since: true };
  * has already reported. Changes that cannot be reconstructed are reported as a `gap`.
  *
  * A `caughtUp` event gives the position from which to resume. It follows the initial replay and each scan, and then
- * comes about once a second while the position advances.
+ * comes about once a second between changes, and five seconds after the last one.
  *
  * During an outage it waits for a connection. The iteration ends when `signal` is aborted, the loop exits, or the client
  * is closed.

@@ -34,7 +34,11 @@ for (const [start, { resumes, settings }] of Object.entries(STARTS)) {
       await advance();
       received.length = 0;
       const changed = await zk.setData("/app", "1");
-      await advance(1000);
+      const before = client.counters.requests;
+      await advance(4000);
+      assert.deepEqual(checkpointsOf(received), []);
+      assert.equal(client.counters.requests, before);
+      await advance(2000);
       assert.deepEqual(checkpointsOf(received.splice(0)), [changed.mzxid]);
 
       const { requests } = client.counters;

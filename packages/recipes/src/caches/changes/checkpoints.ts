@@ -13,6 +13,11 @@ export interface CaughtUp {
 
 /** The least time between two live checkpoints. A consumer may write each one to storage. */
 const INTERVAL_MS = 1000;
+/**
+ * How long a feed must be without events before it reports a checkpoint by itself. That can cost a request, whereas a
+ * checkpoint before the next event is free.
+ */
+const IDLE_MS = 5000;
 
 /**
  * Decides when a change feed reports its position. A checkpoint never lies inside a transaction. A transaction is complete
@@ -26,8 +31,6 @@ export class Checkpoints {
   #zxid = 0;
   #eventZxid = 0;
   #dueAtMs: number;
-  /** Whether a checkpoint is due, but the last transaction may have more events. */
-  #isPending = false;
   #wake: () => void = () => undefined;
 
   constructor(zk: ZooKeeper, watch: Watch, deadline: Deadline) {
@@ -38,7 +41,7 @@ export class Checkpoints {
   }
 
   get isDue(): boolean {
-    return this.#isPending || this.#nowMs >= this.#dueAtMs;
+    return this.#nowMs >= this.#dueAtMs;
   }
 
   get #nowMs(): number {
@@ -49,7 +52,6 @@ export class Checkpoints {
   *report(zxid: number): Generator<CaughtUp, void, undefined> {
     this.#zxid = zxid;
     yield { type: "caughtUp", zxid };
-    this.#isPending = false;
     this.#dueAtMs = this.#nowMs + INTERVAL_MS;
   }
 
@@ -66,14 +68,17 @@ export class Checkpoints {
       this.#wake();
     };
     next.then(onArrival, onArrival);
+    const idleAtMs = this.#nowMs + IDLE_MS;
     for (;;) {
       // The watch's position includes `next` once that has arrived, so read it before checking.
       const { zxid } = this.#watch;
       await undefined;
       if (hasArrived) break;
       const isComplete = zxid >= this.#eventZxid;
-      if (isComplete && this.isDue && zxid > this.#zxid) yield* this.report(zxid);
-      else await this.#waitWhileIdle(isComplete);
+      if (this.#nowMs < idleAtMs) await this.#wait(idleAtMs - this.#nowMs);
+      else if (!isComplete) await this.#waitForResponse();
+      else if (this.isDue && zxid > this.#zxid) yield* this.report(zxid);
+      else await this.#wait(IDLE_MS);
     }
     const result = await next;
     const event = result.value;
@@ -84,19 +89,21 @@ export class Checkpoints {
     return result;
   }
 
-  /** Waits for an event, the end of the interval, or the response that completes the last transaction. */
-  async #waitWhileIdle(isComplete: boolean): Promise<void> {
-    const zk = this.#zk;
-    const nowMs = this.#nowMs;
-    if (nowMs >= this.#dueAtMs) {
-      this.#dueAtMs = nowMs + INTERVAL_MS;
-      this.#isPending = !isComplete;
-      // Any response will do. Without one, the next interval sends another request.
-      const wake = (): void => this.#wake();
-      if (!isComplete && zk.state === "connected") zk.exists(this.#watch.path).then(wake, wake);
-    }
+  /** Waits for a response, which completes the last transaction. Without one, the next call sends another request. */
+  #waitForResponse(): Promise<void> {
+    // A failure does not end the wait, so that a refused request is not repeated at once.
+    if (this.#zk.state === "connected")
+      this.#zk.exists(this.#watch.path).then(
+        () => this.#wake(),
+        () => undefined,
+      );
+    return this.#wait(IDLE_MS);
+  }
+
+  /** Waits for an event, or at most `ms` milliseconds. */
+  async #wait(ms: number): Promise<void> {
     const woken = new Promise<void>((resolve) => (this.#wake = resolve));
-    const timer = zk.environment.clock.setTimer(Math.ceil(this.#dueAtMs - nowMs), this.#wake, { background: true });
+    const timer = this.#zk.environment.clock.setTimer(Math.ceil(ms), this.#wake, { background: true });
     try {
       await this.#deadline.wait(woken);
     } finally {
