@@ -79,8 +79,6 @@ export function goalsOf({ children, sessions }: Scale): readonly Goal[] {
     { key: "large.restart", relativeTo: { key: "large.tenth.restart", per: 10 }, atMost: LINEAR },
     { key: "large.amplification", relativeTo: "none", appliesTo: "median", atMost: 3 },
     { key: "join.failed", relativeTo: "none", appliesTo: "median", atMost: 0 },
-    { key: "close.ping", relativeTo: { key: "close", of: "earlier" }, atMost: 0.1 },
-    { key: "ensemble.close.ping", relativeTo: { key: "ensemble.close", of: "earlier" }, atMost: 0.1 },
     { key: "observers.ofFollowers", relativeTo: { key: "observers.none" }, atMost: EQUAL },
     { key: "sessions.local", relativeTo: { key: "sessions.global" }, atLeast: 2 },
     { key: "changes.remove", relativeTo: apache, appliesTo: "median", atMost: 100 },

@@ -127,13 +127,6 @@ export class TestServer implements AsyncDisposable {
     return this.#currentRun.running.server;
   }
 
-  /** The server, for synchronous reads of its znodes. Completes a large transaction that is half applied. */
-  get #readableServer(): RunningServer["server"] {
-    const server = this.#server;
-    server.barrier.finishSlices();
-    return server;
-  }
-
   // --- clients
 
   /** The client port. It stays the same across restarts. */
@@ -209,12 +202,12 @@ export class TestServer implements AsyncDisposable {
    * @throws Error if `under` does not exist.
    */
   dump(under = "/"): TreeDump {
-    return dumpTree(this.#readableServer.tree, under);
+    return dumpTree(this.#server.tree, under);
   }
 
   /** Returns a node's data, Stat, ACL and children, or undefined if it does not exist. */
   node(path: string): TestNode | undefined {
-    return findNode(this.#readableServer.tree, path);
+    return findNode(this.#server.tree, path);
   }
 
   // --- sessions
@@ -391,7 +384,7 @@ export class TestServer implements AsyncDisposable {
 
   /** Returns the resources currently held on the server, except the sessions and sockets of clients from `connect`. */
   leaks(): Leaks {
-    return findLeaks(this.#readableServer, new Set([...this.#clients].map((client) => client.session.id)));
+    return findLeaks(this.#server, new Set([...this.#clients].map((client) => client.session.id)));
   }
 
   /**

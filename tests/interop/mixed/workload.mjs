@@ -24,7 +24,7 @@ export const refusals = { QUOTAEXCEEDED: -125, THROTTLEDOP: -127 };
 const request = (name, path, fields) => ({ name, fields: { path, ...fields } });
 
 /**
- * Syncs and writes behind a multi with more operations than Vivarium applies in one turn
+ * Syncs and writes behind a multi that is long enough for Vivarium to send heartbeats during it
  * (docs/internals/large-transactions.md). They must keep their order.
  */
 export const behindLargeTransaction = [

@@ -150,14 +150,6 @@ const bugs: readonly Bug[] = [
     isSuitable: ({ apacheMember }) => apacheMember !== "none",
   },
   {
-    title: "an observer master holds the answer to a sync behind a large transaction",
-    edits: [{ file: "ensemble/learner/learner-term.ts", from: "done?.();", to: "if (done) this.#afterCommits(done);" }],
-    from: 943,
-    fails: /an Apache member gets its answers in order/,
-    isSuitable: ({ apacheMember, knobs }) =>
-      apacheMember === "relayedObserver" && knobs.sizes.txnSliceCount !== undefined,
-  },
-  {
     title: "a leader assumes that an Apache learner discards history as Vivarium does",
     edits: [{ file: "zab/sync-decision.ts", from: "if (context.isApache)", to: "if (false)" }],
     from: 550,

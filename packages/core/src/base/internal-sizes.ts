@@ -26,13 +26,10 @@ export interface InternalSizes {
   readonly tailSliceCount: number;
   /** How many queued packets, or transactions of a DIFF, a syncing learner processes per event-loop turn. */
   readonly learnerSlicePackets: number;
-  /** How many operations of a multi, or ephemerals of a closing session, are prepared or applied per event-loop turn. */
-  readonly txnSliceCount: number;
-  /**
-   * The pause before each of those slices; 0 means the next turn. A turn takes no time on a virtual clock, so tests need a
-   * pause for anything to happen between two slices.
-   */
-  readonly txnSlicePauseMs: number;
+  /** How many operations of one transaction a server prepares or applies between two checks for a due heartbeat. */
+  readonly whileBusyCount: number;
+  /** The most paths of a closeSession transaction that are decoded in advance. A longer list is decoded as it is used. */
+  readonly decodedPathCount: number;
 }
 
 const PRODUCTION_SIZES: InternalSizes = {
@@ -45,8 +42,8 @@ const PRODUCTION_SIZES: InternalSizes = {
   minLogWindowBytes: 1 << 20,
   tailSliceCount: 256,
   learnerSlicePackets: 2048,
-  txnSliceCount: 2048,
-  txnSlicePauseMs: 0,
+  whileBusyCount: 2048,
+  decodedPathCount: 2048,
 };
 
 /** The current sizes. Read a size where it is used; a copy made at module load would miss {@link setInternalSizes}. */

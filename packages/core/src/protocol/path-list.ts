@@ -17,7 +17,7 @@ export const pathList: Codec<PathList> = {
   },
   read(reader) {
     const length = reader.count();
-    if (length > internalSizes.txnSliceCount) return readEncoded(reader, length);
+    if (length > internalSizes.decodedPathCount) return readEncoded(reader, length);
     const paths: string[] = [];
     while (paths.length < length) paths.push(reader.ustring());
     return paths;

@@ -51,7 +51,6 @@ export async function authorize(
     return errorResponse(401, authenticationRequired(required));
   if (!isPrivileged) return { ids };
 
-  await server.barrier.opened();
   const isFilteredForCaller = caller.via === "gateway" && access.filtersByAcl === true;
   const refusal = isFilteredForCaller ? undefined : refuseNonAdministrator(server, access, caller, ids);
   if (refusal !== undefined) return refusal;

@@ -35,7 +35,6 @@ export class CommandRunner {
     if (command.always) return { data: await command.run(context) };
     const { server } = status;
     if (server === null) return errorResponse(200, NOT_SERVING);
-    if (!command.isHealthCheck) await server.barrier.opened();
     return "respond" in command ? command.respond(server, context) : { data: await command.run(server, context) };
   }
 }

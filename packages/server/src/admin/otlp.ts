@@ -49,11 +49,7 @@ export function exportByOtlp({ endpoint, intervalMs, logger, status }: OtlpOptio
   const startTime = millisToHrTime(Date.now());
   let isFailing = false;
   let isSending = false;
-  const send = async () => {
-    await status().server?.barrier.opened();
-    await exportMetrics();
-  };
-  const exportMetrics = () =>
+  const send = () =>
     new Promise<void>((resolve) => {
       const times = { startTime, endTime: millisToHrTime(Date.now()) };
       const metrics = [...collectMetrics(status())].map((metric) => asMetricData(metric, times));

@@ -38,7 +38,6 @@ export function prometheusExporter({ status, includesProcessMetrics }: Prometheu
     contentType: process.contentType,
     async text() {
       const diskFamilies = await disks.read();
-      await status().server?.barrier.opened();
       const families = [
         ...diskFamilies,
         ...[...collectMetrics(status())].map((metric) => familyOf(metric, recent)),

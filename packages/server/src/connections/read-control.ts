@@ -9,8 +9,7 @@ export const PauseReason = {
   rate: 16,
   weight: 32,
   shed: 64,
-  barrier: 128,
-  stopping: 256,
+  stopping: 128,
 } as const;
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
 const BLOCKS_BUFFERED_REQUESTS =
@@ -19,9 +18,8 @@ const BLOCKS_BUFFERED_REQUESTS =
   PauseReason.rate |
   PauseReason.weight |
   PauseReason.shed |
-  PauseReason.barrier |
   PauseReason.stopping;
-const WAITS_FOR_CAPACITY = PauseReason.limits | PauseReason.weight | PauseReason.barrier | PauseReason.stopping;
+const WAITS_FOR_CAPACITY = PauseReason.limits | PauseReason.weight | PauseReason.stopping;
 
 /**
  * Applies backpressure to a client's socket. The socket is paused while at least one reason is set. Each reason is set
@@ -34,7 +32,6 @@ const WAITS_FOR_CAPACITY = PauseReason.limits | PauseReason.weight | PauseReason
  *   auth        ClientAuthenticator       an auth packet has been verified
  *   rate        TrafficMonitor            the rate limit allows another request
  *   weight      RequestDispatcher         the limits admit the next request, large write or login
- *   barrier     RequestDispatcher         a large transaction is prepared or applied
  *   shed        ClientConnection          never resumed: the memory budget has dropped the connection
  *   stopping    ClientListener            never resumed: the server is shutting down
  *

@@ -1,29 +1,32 @@
-/** Large transactions in slices. The slices are tiny and slow here, so that 20 znodes take a second of virtual time. */
+/** Large transactions. The server checks for a due heartbeat after every second operation here, so 20 znodes are many. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setInternalSizes } from "@vivarium/core/base";
 import { Reader } from "@vivarium/core/jute";
-import { CreateMode, OpCode, SpecialXid } from "@vivarium/core/protocol";
+import { CreateMode, OpCode, zxidEpoch } from "@vivarium/core/protocol";
 import {
   closeSession,
   create,
   createBody,
+  exists,
   getChildren,
   multi,
   ping,
   type RawClient,
   type Request,
-  setData,
   sync,
 } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 import type { DataTree } from "../tree/index.ts";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
-import type { Member, Settings } from "./testing/member.ts";
+import type { Member } from "./testing/member.ts";
 
 const NODES = 20;
-const PAUSE_MS = 100;
-setInternalSizes({ txnSliceCount: 2, txnSlicePauseMs: PAUSE_MS });
+const STEP_MS = 50;
+/** With this time per znode, applying a transaction takes longer than syncLimit and than a bystander's session timeout. */
+const MS_PER_NODE = 400;
+const BYSTANDER_TIMEOUT_MS = 4000;
+setInternalSizes({ whileBusyCount: 2, decodedPathCount: 2 });
 
 const paths = (prefix: string, count = NODES) => Array.from({ length: count }, (_, index) => `/p/${prefix}${index}`);
 const createAll = (prefix: string, count = NODES): Request =>
@@ -35,17 +38,23 @@ interface Target {
   client(options?: { timeOut?: number }): Promise<RawClient>;
   connect(): Promise<RawClient>;
   run(ms: number): Promise<void>;
+  /** Advances only this server's clock, as a computation does. */
+  compute(ms: number): void;
   end(): Promise<void>;
 }
 
-async function standalone(settings: Settings = {}): Promise<Target & { bed: TestBed }> {
-  const bed = await TestBed.start(settings, { readsFiles: true });
+async function standalone(): Promise<Target> {
+  const bed = await TestBed.start();
   return {
-    bed,
     tree: () => bed.server.tree,
     client: (options) => bed.client(options),
     connect: () => bed.connect(),
     run: (ms) => bed.clock.run(ms),
+    compute: (ms) => {
+      bed.slowDown(ms);
+      bed.server.clock.monotonicMs();
+      bed.slowDown(0);
+    },
     end: async () => {
       assert.deepEqual(bed.logged("error"), []);
       await bed.stop();
@@ -66,6 +75,11 @@ async function member(
     client: (connectOptions) => ensemble.client(picked, connectOptions),
     connect: () => ensemble.connect(picked),
     run: (ms) => ensemble.run(ms),
+    compute: (ms) => {
+      picked.slowDown(ms);
+      picked.peer.server.clock.monotonicMs();
+      picked.slowDown(0);
+    },
     end: async () => {
       await ensemble.assertConverged();
       await ensemble.end();
@@ -76,7 +90,7 @@ async function member(
 async function until(target: Target, condition: () => boolean): Promise<void> {
   for (let steps = 0; !condition(); steps++) {
     assert.ok(steps < 1000, `timed out waiting for ${condition}`);
-    await target.run(PAUSE_MS / 2);
+    await target.run(STEP_MS);
   }
 }
 
@@ -102,77 +116,46 @@ const TARGETS: Record<string, () => Promise<Target>> = {
 };
 
 const TRANSACTIONS = [
-  { name: "a close", ephemerals: NODES, request: closeSession, timeOut: 20_000, childrenAfter: 0 },
-  { name: "an expiry", ephemerals: NODES, request: null, timeOut: 4000, childrenAfter: 0 },
-  { name: "a multi", ephemerals: 0, request: createAll("n"), timeOut: 20_000, childrenAfter: NODES },
+  { name: "a close", prefix: "e", ephemerals: NODES, request: closeSession, childrenAfter: 0 },
+  { name: "a multi", prefix: "n", ephemerals: 0, request: createAll("n"), childrenAfter: NODES },
 ];
 
+/** Returns a client that watches these znodes. Each of its watch events costs the server `MS_PER_NODE`. */
+async function slowWatcher(target: Target, prefix: string): Promise<RawClient> {
+  const client = await target.client({ timeOut: BYSTANDER_TIMEOUT_MS });
+  client.sendBatch(...paths(prefix).map((path) => exists(path, true)));
+  await until(target, () => client.replies.length === NODES);
+  target.tree().watches.onWatched = () => target.compute(MS_PER_NODE);
+  return client;
+}
+
 for (const [targetName, start] of Object.entries(TARGETS)) {
-  for (const { name, ephemerals, request, timeOut, childrenAfter } of TRANSACTIONS) {
-    test(`${targetName} answers pings and probes during ${name}, and reads only after it`, async () => {
+  for (const { name, prefix, ephemerals, request, childrenAfter } of TRANSACTIONS) {
+    test(`${name} that blocks ${targetName} expires no bystander and causes no election`, async () => {
       const target = await start();
-      const [pinger, reader] = [await target.client({ timeOut: 20_000 }), await target.client({ timeOut: 20_000 })];
-      const [ruok, mntr] = [await target.connect(), await target.connect()];
-      const srvr = await target.connect();
-      const writer = await writerOf(target, ephemerals, { timeOut });
-      const tree = target.tree();
-      const before = { zxid: tree.lastProcessedZxid, znodes: tree.nodes.size - ephemerals };
-      if (request !== null) writer.send(request);
-      await until(target, () => tree.isHalfApplied);
-
-      pinger.send(ping);
-      ruok.sendBytes("ruok");
-      srvr.sendBytes("srvr");
-      mntr.sendBytes("mntr");
-      const readXid = reader.send(getChildren("/p"));
-      reader.send(ping);
-      await target.run(PAUSE_MS);
-      assert.ok(tree.isHalfApplied);
-      assert.equal(pinger.replyTo(SpecialXid.ping)?.zxid, before.zxid);
-      assert.deepEqual([ruok.text, mntr.text, reader.replies], ["imok", "", []]);
-      assert.match(srvr.text, new RegExp(`Node count: ${before.znodes + ephemerals}\n`));
-
-      assert.equal(await childCount(target, reader, readXid), childrenAfter);
-      assert.deepEqual(
-        reader.replies.map(({ xid }) => xid),
-        [readXid, SpecialXid.ping],
-      );
-      assert.match(mntr.text, new RegExp(`zk_znode_count\t${before.znodes + childrenAfter}\n`));
+      const writer = await writerOf(target, ephemerals);
+      const bystander = await slowWatcher(target, prefix);
+      const epoch = zxidEpoch(target.tree().lastProcessedZxid);
+      const xid = writer.send(request);
+      await until(target, () => writer.replyTo(xid) !== undefined);
+      // The bystander's next ping is late, because the server has only just started to read again.
+      for (let second = 0; second < 10; second++) {
+        await target.run(1000);
+        bystander.send(ping);
+      }
+      assert.equal(await childCount(target, bystander), childrenAfter);
+      const created = bystander.send(create("/after"));
+      await until(target, () => bystander.replyTo(created) !== undefined);
+      assert.equal(zxidEpoch(bystander.replyTo(created)?.zxid ?? -1), epoch);
       await target.end();
     });
   }
 
-  test(`${targetName} keeps a session alive whose request waits for longer than its timeout`, async () => {
-    const target = await start();
-    const writer = await writerOf(target);
-    const reader = await target.client({ timeOut: 4000 });
-    writer.send(createAll("n", 120));
-    while (!target.tree().isHalfApplied) {
-      reader.send(ping);
-      await target.run(5 * PAUSE_MS);
-    }
-    assert.equal(await childCount(target, reader), 120);
-    assert.equal(await childCount(target, reader), 120);
-    await target.end();
-  });
-
-  test(`${targetName} answers a read between two of a series of large multis`, async () => {
-    const target = await start();
-    const writer = await writerOf(target);
-    const reader = await target.client({ timeOut: 20_000 });
-    writer.sendBatch(createAll("a"), createAll("b"), createAll("c"));
-    await until(target, () => target.tree().isHalfApplied);
-    assert.ok([NODES, 2 * NODES].includes(await childCount(target, reader)));
-    assert.equal(await childCount(target, writer), 3 * NODES);
-    await target.end();
-  });
-
-  test(`${targetName} shows a resumed session the multi that was being prepared when it disconnected`, async () => {
+  test(`${targetName} shows a resumed session the multi that was in flight when it disconnected`, async () => {
     const target = await start();
     const writer = await writerOf(target);
     const resumed = await target.connect();
     writer.send(createAll("n"));
-    await target.run(2 * PAUSE_MS);
     resumed.sendConnectRequest({ ...writer.session, timeOut: 20_000 });
     assert.equal(await childCount(target, resumed), NODES);
     await target.end();
@@ -188,108 +171,61 @@ for (const [targetName, start] of Object.entries(TARGETS)) {
   });
 }
 
-for (const method of ["", "gz", "snappy"]) {
-  test(`a snapshot (compression "${method}") that starts during a multi is consistent with its digest`, async () => {
-    const target = await standalone({ "snapshot.compression.method": method });
-    const { bed } = target;
-    (await writerOf(target)).send(createAll("n"));
-    await until(target, () => target.tree().isHalfApplied);
-    const snapshot = bed.running.status().takeSnapshot();
-    await until(target, () => !target.tree().isHalfApplied);
-    assert.notEqual(await bed.until(snapshot), null);
-    const digest = target.tree().digest();
-    await bed.stop();
-    await bed.start();
-    assert.equal(target.tree().digest(), digest);
-    await target.end();
-  });
+/** Starts an ensemble, and calls `onSend` whenever the picked member writes to a connection to another member. */
+async function observedMember(pick: (ensemble: Ensemble) => Member | undefined, onSend: (to: number) => void) {
+  let target: Awaited<ReturnType<typeof member>> | undefined;
+  const latencyMs = (from: string, to: string): number => {
+    const receiver = target?.ensemble.members.find(({ host }) => host === to);
+    if (from === target?.member.host && receiver !== undefined) onSend(receiver.id);
+    return 0;
+  };
+  target = await member(pick, { latencyMs });
+  return target;
 }
 
-test("a server that stops during a close completes it and replies", async () => {
-  const target = await standalone();
-  const writer = await writerOf(target, NODES);
-  const xid = writer.send(closeSession);
-  await until(target, () => target.tree().isHalfApplied);
-  await target.end();
-  assert.equal(writer.replyTo(xid)?.err, 0);
-});
+const HEARTBEAT_SENDERS = [
+  { role: "the leader", pick: ({ leader }: Ensemble) => leader, receivers: 2 },
+  { role: "a follower", pick: ({ followers }: Ensemble) => followers[0], receivers: 1 },
+];
 
-test("a multi succeeds although its session moves to the leader while it is being prepared", async () => {
-  const target = await member(({ followers }) => followers[0]);
-  const { ensemble } = target;
-  const writer = await writerOf(target);
-  const resumed = await ensemble.connect(ensemble.leader);
-  const xid = writer.send(createAll("n"));
-  await target.run(2 * PAUSE_MS);
-  resumed.sendConnectRequest({ ...writer.session, timeOut: 20_000 });
-  await until(target, () => writer.isClosed || writer.replyTo(xid) !== undefined);
-  assert.equal(await childCount(target, resumed), NODES);
-  await target.end();
-});
+for (const { name, prefix, ephemerals, request } of TRANSACTIONS) {
+  for (const { role, pick, receivers } of HEARTBEAT_SENDERS) {
+    test(`${role} sends heartbeats throughout the step that applies ${name}`, async () => {
+      let onSend = (_to: number): void => {};
+      const target = await observedMember(pick, (to) => onSend(to));
+      const writer = await writerOf(target, ephemerals);
+      await slowWatcher(target, prefix);
+      const { nodes } = target.tree();
+      const sizeBefore = nodes.size;
+      const heartbeats = new Map<number, number>();
+      onSend = (to) => {
+        const changed = Math.abs(nodes.size - sizeBefore);
+        if (changed > 0 && changed < NODES) heartbeats.set(to, (heartbeats.get(to) ?? 0) + 1);
+      };
+      const xid = writer.send(request);
+      await until(target, () => writer.replyTo(xid) !== undefined);
+      assert.deepEqual([...heartbeats.values()], Array(receivers).fill(NODES / 2 - 1));
+      await target.end();
+    });
+  }
 
-test("a server that stops while it prepares a multi replies once that is committed", async () => {
-  const target = await standalone();
-  const writer = await writerOf(target);
-  const xid = writer.send(createAll("n"));
-  await target.run(2 * PAUSE_MS);
-  await target.end();
-  assert.equal(writer.replyTo(xid)?.err, 0);
-});
-
-test("a leader that transfers leadership while it prepares a multi replies once that is committed", async () => {
-  const target = await member(({ leader }) => leader);
-  const writer = await writerOf(target);
-  const xid = writer.send(createAll("n"));
-  await target.run(2 * PAUSE_MS);
-  await target.member.stop({ transferLeadership: true });
-  await target.ensemble.waitUntilServing();
-  assert.equal(writer.replyTo(xid)?.err, 0);
-  await target.ensemble.end();
-});
-
-test("a follower that loses its leader during a multi completes it", async () => {
-  const target = await member(({ followers }) => followers[0]);
-  const { ensemble } = target;
-  (await writerOf(target)).sendBatch(createAll("a"), createAll("b"));
-  await until(target, () => target.tree().isHalfApplied);
-  await ensemble.leader.kill();
-  await ensemble.waitUntilServing();
-  assert.ok((await childCount(target, await target.client())) >= NODES);
-  await target.end();
-});
-
-test("a follower applies the commits behind a multi at once when they exceed globalOutstandingBytes", async () => {
-  const target = await member(({ followers }) => followers[0], { settings: { globalOutstandingBytes: 20_000 } });
-  const writer = await writerOf(target);
-  const small = paths("s", 5).map((path) => create(path, { data: new Uint8Array(10_000) }));
-  writer.sendBatch(createAll("n"), ...small);
-  assert.equal(await childCount(target, writer), NODES + small.length);
-  await target.end();
-});
-
-for (const [name, options, pick] of [
-  ["the leader", { observers: 1 }, ({ leader }: Ensemble) => leader],
-  ["an observer master", OBSERVER_MASTERS, ({ followers }: Ensemble) => followers[0]],
-] as const) {
-  test(`an empty observer gets a complete tree from ${name} during a close`, async () => {
-    const settings = {
-      ...("settings" in options && options.settings),
-      "observerMaster.sizeLimit": 0,
-      snapshotSizeFactor: -1,
+  test(`the leader sends heartbeats while it prepares ${name}`, async () => {
+    let onSend = (_to: number): void => {};
+    const target = await observedMember(
+      ({ leader }) => leader,
+      (to) => onSend(to),
+    );
+    const writer = await writerOf(target, ephemerals);
+    await target.run(1000);
+    const { stats } = target.member.peer.status();
+    const before = { submitted: stats.pipeline.writesSubmitted, proposals: stats.proposals };
+    const receivers = new Set<number>();
+    onSend = (to) => {
+      if (stats.pipeline.writesSubmitted > before.submitted && stats.proposals === before.proposals) receivers.add(to);
     };
-    const target = await member(pick, { ...options, settings });
-    const observer = target.ensemble.member(4);
-    await observer.kill();
-    observer.wipe();
-    const writer = await writerOf(target, 60);
-    // More transactions than the committed log holds, so that the observer needs a snapshot.
-    writer.sendBatch(...Array.from({ length: 500 }, () => setData("/p", "")), closeSession);
-    const other = await target.connect();
-    await until(target, () => target.tree().isHalfApplied);
-    other.sendConnectRequest();
-    await observer.start();
-    await target.ensemble.waitUntilServing();
-    assert.ok(target.ensemble.up.some(({ peer }) => peer.status().stats.snapshotsSent > 0));
+    const xid = writer.send(request);
+    await until(target, () => writer.replyTo(xid) !== undefined);
+    assert.equal(receivers.size, 2);
     await target.end();
   });
 }

@@ -638,7 +638,6 @@ export class QuorumPeer implements RunningServer {
   }
 
   async #shutDown(transfersLeadership: boolean): Promise<void> {
-    this.#term?.server?.barrier.stop();
     this.#memberRepair?.close();
     this.#readOnly?.end();
     this.#termWatch?.timer.cancel();

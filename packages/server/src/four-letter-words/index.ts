@@ -35,8 +35,6 @@ interface Command {
   answer(context: FourLetterWordContext): Answer;
   /** Whether the command also works while the server is not serving clients. */
   worksWhileNotServing?: boolean;
-  /** The command reads no znode, and is answered even while a large transaction is being applied. */
-  isHealthCheck?: boolean;
   /**
    * Whether the command needs authentication on a server that requires it, like the equivalent admin command. Set for
    * commands that show session IDs or znode paths, or that change counters.
@@ -60,8 +58,8 @@ const commands: Record<string, Command> = {
   mntr: { answer: monitor },
   ruok: { answer: () => "imok", worksWhileNotServing: true },
   srst: { answer: resetServer, isRestricted: true },
-  srvr: { answer: (context) => serverStatus(context, { withClients: false }), isHealthCheck: true },
-  stat: { answer: (context) => serverStatus(context, { withClients: true }), isHealthCheck: true },
+  srvr: { answer: (context) => serverStatus(context, { withClients: false }) },
+  stat: { answer: (context) => serverStatus(context, { withClients: true }) },
   stmk: { answer: () => String(trace.mask), worksWhileNotServing: true, isRestricted: true },
   wchc: { answer: watchesBySession, isRestricted: true },
   wchp: { answer: watchesByPath, isRestricted: true },
@@ -97,16 +95,12 @@ export function answerFourLetterWord(
   }
   connection.state = "answering";
   connection.countReceived();
-  const { server } = context;
-  const mayRunNow = commands[name]?.worksWhileNotServing || commands[name]?.isHealthCheck;
   if (refusal !== undefined) finish(connection, name, `${name} is not executed because ${refusal}.\n`);
-  else if (server === null || mayRunNow) respond(context, connection, name);
-  else server.barrier.whenOpen(() => respond(context, connection, name));
+  else respond(context, connection, name);
   return true;
 }
 
 function respond(context: FourLetterWordContext, connection: ClientConnection, name: string): void {
-  if (connection.state !== "answering") return;
   const text = answer(context, name);
   if (typeof text === "string") finish(connection, name, text);
   else if (text instanceof Promise) {
@@ -135,7 +129,7 @@ function streamResponse(
   chunks: Generator<string, void, void>,
   server: ServerInService,
 ): void {
-  const { clock, barrier } = server;
+  const { clock } = server;
   let text = "";
   while (text.length < TURN_CHARACTERS) {
     const chunk = chunks.next();
@@ -146,8 +140,7 @@ function streamResponse(
   connection.sendBuffer.flush();
   const sendNext = () => {
     if (connection.state !== "answering") return;
-    if (barrier.isClosed) barrier.wait(sendNext);
-    else if (connection.sendBuffer.needsBackpressure()) clock.setTimer(SLOW_READER_MS, sendNext);
+    if (connection.sendBuffer.needsBackpressure()) clock.setTimer(SLOW_READER_MS, sendNext);
     else streamResponse(connection, name, chunks, server);
   };
   clock.defer(sendNext);

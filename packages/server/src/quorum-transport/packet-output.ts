@@ -2,7 +2,6 @@ import { Fifo, unreachable } from "@vivarium/core/base";
 import { BufferPool, Writer } from "@vivarium/core/jute";
 import { QuorumPacket, type SnapshotSource } from "@vivarium/core/protocol";
 import { type Clock, type Connection, freeMemory } from "@vivarium/core/runtime";
-import { EMPTY_SLICE_PAUSE_MS } from "../storage/index.ts";
 import { snapshotStream } from "./snapshot-stream.ts";
 
 const FIRST_OUTPUT_BYTES = 4096;
@@ -187,8 +186,6 @@ export class PacketOutput {
       this.snapshotBytes += gathered.length;
       if (gathered.length > 0) this.#isBlocked = !this.#connection.write(gathered.written());
       if (isComplete) this.#finishSnapshot().resolve();
-      else if (gathered.length === 0)
-        return void this.#clock.setTimer(EMPTY_SLICE_PAUSE_MS, () => this.#continueWriting());
     } catch (error) {
       this.#finishSnapshot().reject(error as Error);
       throw error;
@@ -201,7 +198,7 @@ export class PacketOutput {
     gathered.reset();
     for (let slice = slices.next(); !slice.done; slice = slices.next()) {
       gathered.raw(slice.value);
-      // An empty slice means that the source cannot continue in this turn, or has only skipped nodes.
+      // An empty slice means that the source has only skipped nodes.
       const isFull = slice.value.length === 0 || gathered.length >= CHUNK_BYTES;
       if (isFull || this.#clock.monotonicMs() >= untilMs) return false;
     }

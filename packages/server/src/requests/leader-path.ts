@@ -25,10 +25,8 @@ import {
   type AuthRegistry,
   type Crc32,
   type Hints,
-  isLargeTxn,
   Prepare,
   type Prepared,
-  type Slices,
   type TxnResult,
   type WriteRequest,
 } from "../tree/index.ts";
@@ -104,7 +102,7 @@ interface Proposal {
  *
  * Proposals are committed in zxid order, and nothing is applied or answered before it is committed. On a standalone
  * server, committed means durable on disk. A large batch of commits is applied in slices, so that no event-loop turn
- * exceeds its budget. One large transaction is prepared and applied in slices too, behind the server's `Barrier`.
+ * exceeds its budget.
  */
 export class LeaderPath implements WritePath {
   readonly #server: LeaderPathHost;
@@ -125,12 +123,6 @@ export class LeaderPath implements WritePath {
   #proposedZxid: Zxid = -1;
   #inFlightBytes = 0;
   #committedZxid: Zxid = -1;
-  readonly #checkSession: NonNullable<LeaderPathOptions["checkSession"]>;
-  /**
-   * Set while a transaction is being prepared in slices: the results of its session checks, from before the first slice. The
-   * session may move or expire between two slices, but a write that has passed the fence must not fail for that reason.
-   */
-  #preparing: { readonly ephemeralErr: number; readonly otherErr: number } | null = null;
   #isApplying = false;
   /** Whether committed transactions are left for a later turn because the time budget ran out. */
   #hasDeferred = false;
@@ -139,7 +131,6 @@ export class LeaderPath implements WritePath {
   constructor(server: LeaderPathHost, options: LeaderPathOptions) {
     const { replication, sessions, crc32, applied = () => {} } = options;
     const check = options.checkSession ?? (({ sessionId, owner }: OwnedWrite) => sessions.check(sessionId, owner));
-    this.#checkSession = check;
     this.#server = server;
     this.#replication = replication;
     this.#sessions = sessions;
@@ -179,10 +170,7 @@ export class LeaderPath implements WritePath {
           if (kind === "hard") stats.recordQuotaExceeded(path);
           log.warn(`a ${kind} quota is exceeded`, { path });
         },
-        checkSession: (request, isEphemeral) => {
-          if (this.#preparing === null) return check(request as OwnedWrite, isEphemeral);
-          return isEphemeral ? this.#preparing.ephemeralErr : this.#preparing.otherErr;
-        },
+        checkSession: (request, isEphemeral) => check(request as OwnedWrite, isEphemeral),
       },
       nextZxid: () => replication.nextZxid(),
       reconfig: config.reconfigEnabled
@@ -207,23 +195,7 @@ export class LeaderPath implements WritePath {
     return this.#inFlightBytes;
   }
 
-  submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
-    this.#submit(this.#afterSlices(write), connection, request);
-  }
-
-  /**
-   * Finishes a large transaction for a write whose caller could not wait at the barrier. Returns the write with a copy of
-   * its record in that case, because finishing can close the client's connection, which frees the original.
-   */
-  #afterSlices(write: OwnedWrite): OwnedWrite {
-    const { barrier } = this.#server;
-    if (!barrier.isClosed) return write;
-    const copy = withCopiedRecord(write);
-    barrier.finishSlices();
-    return copy;
-  }
-
-  #submit(submitted: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
+  submit(submitted: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
     if (submitted.type === ExtendedOp.openStream) return this.#openStream(submitted, connection, request);
     const write = this.#passFence(submitted, connection, request);
     if (write === null) return;
@@ -231,11 +203,6 @@ export class LeaderPath implements WritePath {
     const nowMs = connection === null ? this.#server.clock.wallMs() : this.#server.listener.turn.wallMs;
     // Later requests of a closing session must fail.
     if (write.type === OpCode.closeSession) this.#sessions.setClosing(write.sessionId);
-    if (this.#prepare.mayBeLarge(write)) {
-      const slices = this.#proposeInSlices(withCopiedRecord(write), nowMs, { connection, request });
-      if (!slices.next().done) this.#server.barrier.run(slices);
-      return;
-    }
     const prepared = this.#prepareTimed(write, nowMs);
     if (prepared === undefined && connection !== null && request !== null) {
       this.#server.dispatcher.answer(connection, request, ErrorCode.MARSHALLINGERROR);
@@ -244,19 +211,6 @@ export class LeaderPath implements WritePath {
     if (prepared === undefined) return this.#proposeError(write, ErrorCode.MARSHALLINGERROR);
     invariant(!isStreamMarker(prepared.err), "no write fails with the error code of a marker");
     this.#propose({ prepared: prepared, connection, request });
-  }
-
-  *#proposeInSlices(write: OwnedWrite, nowMs: number, waiting: Omit<Proposal, "prepared">): Slices {
-    const { clock, stats } = this.#server;
-    stats.pipeline.writesSubmitted++;
-    const startMs = clock.monotonicMs();
-    this.#preparing = { ephemeralErr: this.#checkSession(write, true), otherErr: this.#checkSession(write, false) };
-    const prepared = yield* this.#prepare.prepareInSlices(write, nowMs);
-    this.#preparing = null;
-    const tookMs = clock.monotonicMs() - startMs;
-    stats.pipeline.prepareTime.add(tookMs);
-    if (write.type === OpCode.closeSession) stats.pipeline.closeSessionPrepareTime.add(tookMs);
-    this.#propose({ prepared, connection: waiting.connection, request: waiting.request });
   }
 
   /** Logs the OPEN marker that starts a write stream and fences the session's previous one. */
@@ -305,8 +259,7 @@ export class LeaderPath implements WritePath {
   /**
    * Refuses a write with an error transaction. That is the only way to answer a server that has forwarded the write.
    */
-  refuse(refused: OwnedWrite, err: number): void {
-    const write = this.#afterSlices(refused);
+  refuse(write: OwnedWrite, err: number): void {
     if (this.#passFence(write, null, null) !== null) this.#proposeError(write, err);
   }
 
@@ -332,8 +285,6 @@ export class LeaderPath implements WritePath {
    * session may have sent some of them on a lost connection and may now be checking whether they took effect.
    */
   sync(connection: ClientConnection, request: PendingRequest): boolean {
-    // A session that resumes does not wait at the barrier, and the write that is being prepared may be its own.
-    if (this.#preparing !== null) this.#server.barrier.finishSlices();
     const done = (): void => {
       if (connection.state === "open") this.#server.dispatcher.synced(connection, request);
       this.#server.endOfTurn();
@@ -379,7 +330,6 @@ export class LeaderPath implements WritePath {
 
   #applyTurn(): void {
     const { budget } = this.#server.listener;
-    const { barrier } = this.#server;
     let isOutOfTime = false;
     let applied = 0;
     this.#isApplying = true;
@@ -392,12 +342,10 @@ export class LeaderPath implements WritePath {
       isOutOfTime = (applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isExhausted();
     }
     if (commits > 0) this.#server.meter.endBatch();
-    const isHeld = !isOutOfTime && this.#nextCommitted() !== undefined;
     this.#hasDeferred = isOutOfTime;
     if (isOutOfTime) this.#server.clock.defer(() => this.#applyLater());
-    else if (isHeld) barrier.wait(() => this.#applyAfterBarrier());
     if (applied > 0) this.#onApplied(this.#server.tree.lastProcessedZxid);
-    this.#isApplying = isOutOfTime || isHeld;
+    this.#isApplying = isOutOfTime;
     this.#notifyWaiters();
   }
 
@@ -414,30 +362,6 @@ export class LeaderPath implements WritePath {
     this.#server.listener.budget.beginSlice(this.#server.clock.monotonicMs());
     this.#applyTurn();
     this.#server.endOfTurn();
-  }
-
-  /** Continues with a transaction that is large, or that found the barrier closed. */
-  #applyAfterBarrier(): void {
-    if (this.#isStopped) return;
-    const proposal = this.#nextCommitted();
-    if (proposal === undefined || !isLargeTxn(proposal.prepared.txn)) return this.#applyTurn();
-    const { barrier, meter } = this.#server;
-    barrier.run(this.#applyInSlices(proposal), (result) => {
-      this.#proposals.shift();
-      this.#reply(proposal, result);
-      meter.endBatch();
-      if (!this.#isStopped) this.#applyTurn();
-    });
-  }
-
-  *#applyInSlices(proposal: Proposal): Slices<TxnResult> {
-    const { txn } = proposal.prepared;
-    this.#server.meter.beginBatch(1);
-    const result = yield* this.#server.applyInSlices(txn, this.#beginApply(proposal));
-    this.#server.meter.endApply();
-    this.#onApplied(txn.header.zxid);
-    yield* this.#prepare.appliedInSlices(txn.header.zxid);
-    return result;
   }
 
   #notifyWaiters(): void {
@@ -462,11 +386,11 @@ export class LeaderPath implements WritePath {
     return proposal !== undefined && proposal.prepared.txn.header.zxid <= this.#committedZxid ? proposal : undefined;
   }
 
-  /** Applies the next committed transaction and returns its size; 0 if there is none, or if it must pass the barrier. */
+  /** Applies the next committed transaction and returns its size; 0 if there is none. */
   #applyNext(): number {
     const proposal = this.#nextCommitted();
-    const { tree, meter, barrier } = this.#server;
-    if (proposal === undefined || barrier.isClosed || isLargeTxn(proposal.prepared.txn)) return 0;
+    const { tree, meter } = this.#server;
+    if (proposal === undefined) return 0;
     this.#proposals.shift();
     const { txn, entry } = proposal.prepared;
     const result = tree.apply(txn, this.#beginApply(proposal));

@@ -13,7 +13,6 @@ import type { Session } from "../sessions/session.ts";
 import type { DataTree } from "../tree/index.ts";
 import { AuthThrottle } from "./auth-throttle.ts";
 import { Backlog } from "./backlog.ts";
-import type { Barrier } from "./barrier.ts";
 import type { ClientAuthenticator } from "./client-authenticator.ts";
 import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import type { PipelineMeter } from "./pipeline-meter.ts";
@@ -33,7 +32,6 @@ const REQUESTS_SLICE = 8;
 /** The parts of the server that the dispatcher uses. */
 export interface DispatcherHost {
   readonly tree: DataTree;
-  readonly barrier: Barrier;
   readonly clock: Clock;
   readonly limits: RequestLimits;
   readonly stats: ServerStats;
@@ -217,10 +215,6 @@ export class RequestDispatcher {
     const { sendBuffer } = connection;
     const xid = sendBuffer.hasLongXids ? readLongXid(reader, connection) : reader.int();
     const type = reader.int();
-    if (this.#host.barrier.isClosed && type !== OpCode.ping) {
-      this.#waitAtBarrier(connection);
-      return false;
-    }
     const route = this.#host.extensions === null ? standardRouteOf(type) : routeOf(type);
     const isImmediate = route === "read" && type !== OpCode.sync && connection.receiveBuffer.pending.length === 0;
     const request = isImmediate ? this.#immediate : newRequest();
@@ -242,23 +236,6 @@ export class RequestDispatcher {
       }
     }
     return request.size + request.heavyBytes > LIGHT_WRITE_BYTES || mayTakeLong(type);
-  }
-
-  /** Puts the current frame back until the barrier opens. The requests behind it wait too, so replies stay in order. */
-  #waitAtBarrier(connection: ClientConnection): void {
-    const { receiveBuffer } = connection;
-    const { frames, readControl } = receiveBuffer;
-    frames.putBack();
-    readControl.pause(PauseReason.barrier);
-    this.#host.barrier.wait(() => {
-      const nowMs = this.#host.clock.monotonicMs();
-      readControl.clear(PauseReason.barrier);
-      receiveBuffer.ignoreSilenceUntil(nowMs);
-      // Drain now: by the next turn, another large transaction may have closed the barrier again.
-      this.drain(connection, nowMs);
-      if (receiveBuffer.hasEnded) this.#host.postpone(connection);
-      readControl.resumeIfClear();
-    });
   }
 
   /** Whether the request may proceed now. If not, `#wake` is called when it may. */

@@ -4,8 +4,7 @@ import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { Extensions, StreamPosition } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import type { DataTree, Hints, Slices, TxnResult, WriteRequest } from "../tree/index.ts";
-import type { Barrier } from "./barrier.ts";
+import type { DataTree, WriteRequest } from "../tree/index.ts";
 import type { PipelineMeter } from "./pipeline-meter.ts";
 import type { TrafficMonitor } from "./traffic-monitor.ts";
 
@@ -38,7 +37,6 @@ export interface WritePath {
 /** The parts of the server that a write path uses. */
 export interface WriteHost {
   readonly tree: DataTree;
-  readonly barrier: Barrier;
   readonly stats: ServerStats;
   readonly meter: PipelineMeter;
   /** Null if auditing is disabled. */
@@ -54,8 +52,6 @@ export interface WriteHost {
     /** Called when the leader has answered a sync. */
     synced(connection: ClientConnection, request: PendingRequest): void;
   };
-  /** Applies a large transaction to the tree. See `DataTree.applyInSlices`. */
-  applyInSlices(txn: Txn, hints?: Hints): Slices<TxnResult>;
   /**
    * Called after a transaction is applied and before any reply. `connection` is the requesting client, if it is
    * connected to this server.

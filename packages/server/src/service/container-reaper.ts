@@ -45,7 +45,6 @@ export class ContainerReaper {
   #check(): void {
     const { tree, config } = this.#server;
     if (this.#isPaused()) return this.#reapLater();
-    if (tree.isHalfApplied) return this.#after(REAP_SLICE_MS, () => this.#check());
     const maxNeverUsedMs = config.containerMaxNeverUsedIntervalMs;
     this.#reap(tree.reapCandidates(this.#clock.wallMs(), { maxNeverUsedMs }));
   }

@@ -19,7 +19,6 @@ export { RecentQuantiles } from "../metrics/recent-quantiles.ts";
 export { SampledTimer } from "../metrics/sampled-timer.ts";
 export { ServerStats } from "../metrics/server-stats.ts";
 export { Distribution } from "../metrics/summary.ts";
-export { Barrier } from "../requests/barrier.ts";
 export { LIGHT_WRITE_BYTES } from "../requests/heavy-writes.ts";
 export { LeaderPath } from "../requests/leader-path.ts";
 export { writeLimitBytesOf } from "../requests/memory-limit.ts";

@@ -8,7 +8,6 @@ export type ServerInService = Pick<
   ZooKeeperServer,
   | "audit"
   | "auth"
-  | "barrier"
   | "clock"
   | "closeSession"
   | "config"

@@ -151,7 +151,6 @@ export class StandaloneServer implements RunningServer {
     await this.#sessionSecret?.beginStandalone(this.#clusterId, firstId);
     const server = this.#beginService(database, auth, firstId);
     server.sessionCloser.closeOrphaned();
-    server.barrier.flush();
     await database.storage.drained();
     this.#expiry = new SessionExpiry(server);
     this.#expiry.start();
@@ -170,7 +169,6 @@ export class StandaloneServer implements RunningServer {
       this.#expiry?.stop();
       this.#reaper?.stop();
       this.#port.listener.endService("the data is being restored from a snapshot");
-      this.#server.barrier.stop();
       await database.quiesce();
       database.tree = tree;
       this.#clusterId = await renewStandaloneId(database, this.#options.environment);
@@ -229,7 +227,6 @@ export class StandaloneServer implements RunningServer {
   async #shutDown(): Promise<void> {
     this.#expiry?.stop();
     this.#reaper?.stop();
-    this.#server?.barrier.stop();
     await this.#port.close(async () => {
       await this.#database?.storage.drained();
       this.#server?.applyAllCommitted();

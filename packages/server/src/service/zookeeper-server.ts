@@ -23,7 +23,6 @@ import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { WatchLimit } from "../connections/watch-limit.ts";
 import { Extensions, type OutcomeHistory, readKeeperHandshake, type TermSupport } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { Barrier } from "../requests/barrier.ts";
 import { ClientAuthenticator } from "../requests/client-authenticator.ts";
 import { PipelineMeter } from "../requests/pipeline-meter.ts";
 import { RequestDispatcher } from "../requests/request-dispatcher.ts";
@@ -40,14 +39,9 @@ import type { Sessions } from "../sessions/sessions.ts";
 import {
   type AuthRegistry,
   type DataTree,
-  type Hints,
-  isLargeTxn,
   NONE,
   OPEN_ACL_ID,
   Reads,
-  runToEnd,
-  type Slices,
-  type TxnResult,
   type WatchEvent,
   type Watcher,
 } from "../tree/index.ts";
@@ -99,7 +93,6 @@ export interface ZooKeeperServerOptions {
 export class ZooKeeperServer implements ClientService, WriteHost {
   readonly config: ServerConfig;
   readonly tree: DataTree;
-  readonly barrier: Barrier;
   readonly auth: AuthRegistry;
   readonly clock: Clock;
   readonly memory: MemoryGauge;
@@ -129,12 +122,6 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     const { config, tree, clock, listener } = options;
     this.config = config;
     this.tree = tree;
-    this.barrier = new Barrier({
-      clock,
-      whileBusy: tree.whileBusy,
-      beforeAction: () => listener.budget.beginSlice(clock.monotonicMs()),
-      endOfTurn: () => this.endOfTurn(),
-    });
     this.auth = options.auth.registry;
     this.clock = clock;
     this.memory = options.memory;
@@ -155,11 +142,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       config,
       stats: options.stats,
       clock,
-      dataOf: (path) => {
-        // An asynchronous provider can call this at any time.
-        this.barrier.finishSlices();
-        return dataOf(tree, path);
-      },
+      dataOf: (path) => dataOf(tree, path),
       resume: (connection) => listener.postpone(connection),
       warn: (message, fields) => this.log.warn(message, fields),
     });
@@ -244,7 +227,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     connection: ClientConnection | null = null,
   ): void {
     const write = { sessionId, cxid: 0, type, owner: null, stream: null, authInfo: [], reader: new Reader(record) };
-    this.barrier.whenOpen(() => this.#path.submit(write, connection, null));
+    this.#path.submit(write, connection, null);
   }
 
   connectionOf(sessionId: bigint): ClientConnection | undefined {
@@ -310,14 +293,6 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // Callbacks from the write path
 
-  *applyInSlices(txn: Txn, hints?: Hints): Slices<TxnResult> {
-    const { header, body } = txn;
-    // The audit log comes first, because the caller must learn of the new zxid in the slice that completes the tree.
-    if (body.type === OpCode.closeSession && this.audit !== null)
-      yield* this.audit.sessionEnded(header.clientId, body.paths2Delete);
-    return yield* this.tree.applyInSlices(txn, hints);
-  }
-
   /** Starts or ends sessions for an applied transaction, before any reply is sent. */
   applied(txn: Txn, connection: ClientConnection | null): void {
     const { header, body } = txn;
@@ -326,8 +301,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       this.sessions.global.track(header.clientId, body.timeOut, this.nowMs);
       if (connection !== null) this.sessionBegun(connection);
     } else if (body.type === OpCode.closeSession) {
-      if (this.audit !== null && !isLargeTxn(txn))
-        runToEnd(this.audit.sessionEnded(header.clientId, body.paths2Delete));
+      this.audit?.sessionEnded(header.clientId, body.paths2Delete, this.tree);
       this.sessionEnded(header.clientId, connection);
       this.sessionCloser.ended(header.clientId);
     }
@@ -388,7 +362,6 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   /** Applies and answers all committed transactions now, whatever the time budget. Called before a shutdown closes the clients. */
   applyAllCommitted(): void {
-    do this.barrier.flush();
     while (this.#path.applyDeferred?.());
   }
 
@@ -416,7 +389,6 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     const refusesExtendedWrites = !extensions?.hasCapableLeader && !isReadOnly;
     return new RequestDispatcher({
       tree,
-      barrier: this.barrier,
       clock: this.clock,
       limits: requestLimits(this.config, limitBytes, writeWindowBytes),
       stats: this.stats,
@@ -490,8 +462,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       passwords: auth.sessionPasswords,
       acceptsTraceContext: this.dispatcher.traffic?.acceptsTraceContext ?? false,
       limits: config,
-      // A client may have seen a watch event of a half-applied transaction. Its requests wait at the barrier.
-      lastProcessedZxid: () => Math.max(this.lastZxid, this.tree.lastStartedZxid),
+      lastProcessedZxid: () => this.lastZxid,
       isRestored: () => (clusterId?.()?.origin?.baseZxid ?? 0) > 0,
       sync: (done) => {
         void this.latestCommitted().then((zxid) => {

@@ -89,7 +89,7 @@ export {
   writeRepairMarker,
 } from "./repair-marker.ts";
 export { SnapshotContentParser } from "./snapshot-content-parser.ts";
-export { EMPTY_SLICE_PAUSE_MS, writeContent } from "./snapshot-content-writer.ts";
+export { writeContent } from "./snapshot-content-writer.ts";
 export { SnapshotParser } from "./snapshot-parser.ts";
 export {
   isBadContent,

@@ -5,9 +5,6 @@ import { END_MARK } from "./snapshot-format.ts";
 
 const ACLS = vector(ACL);
 
-/** How long a consumer waits after an empty slice before it asks for the next one. */
-export const EMPTY_SLICE_PAUSE_MS = 1;
-
 /**
  * Writes the part of a snapshot that is common to files and SNAP syncs: sessions, ACL table, nodes, and the terminating
  * ustring "/". Yields whenever the writer holds a full slice, which the caller must consume. The last slice remains in

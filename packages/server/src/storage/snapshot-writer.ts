@@ -6,7 +6,7 @@ import type { Clock, Disk, DiskFile } from "@vivarium/core/runtime";
 import { ADLER32_START, adler32OfView } from "./adler32.ts";
 import { Compression, type SnapshotFile, snapshotPath } from "./file-names.ts";
 import { type Chunks, compress } from "./snapshot-compression.ts";
-import { EMPTY_SLICE_PAUSE_MS, writeContent } from "./snapshot-content-writer.ts";
+import { writeContent } from "./snapshot-content-writer.ts";
 import { SNAPSHOT_MAGIC, SNAPSHOT_VERSION, writeSeal } from "./snapshot-format.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 
@@ -142,13 +142,13 @@ function awaitedLater(operation: Promise<void>): Promise<void> {
 }
 
 /**
- * Pauses after each empty slice, which usually means that the source is waiting for a large transaction to be applied. A
- * compressor would otherwise ask for more input in an endless chain of microtasks.
+ * Waits a turn after each empty slice, which means that the source has only skipped nodes. A compressor would otherwise ask for
+ * more input in one long chain of microtasks.
  */
 async function* nonEmpty(slices: Iterable<Uint8Array>, clock: Clock): AsyncGenerator<Uint8Array> {
   for (const slice of slices) {
     if (slice.length > 0) yield slice;
-    else await new Promise<void>((resolve) => clock.setTimer(EMPTY_SLICE_PAUSE_MS, resolve));
+    else await new Promise<void>((resolve) => clock.defer(resolve));
   }
 }
 

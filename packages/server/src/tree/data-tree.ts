@@ -33,10 +33,8 @@ import type { DigestScan } from "./digest/digest-scan.ts";
 import { Exactness } from "./digest/exactness.ts";
 import type { Hints } from "./hints.ts";
 import type { QuotaStats } from "./quota-stats.ts";
-import { endsSlice, runToEnd, type Slices } from "./slices.ts";
 import { SnapshotWalk } from "./snapshot/snapshot-walk.ts";
 import type { HighCounters } from "./store/high-counters.ts";
-import type { NodeList } from "./store/node-list.ts";
 import { NONE, type NodeStore, ROOT } from "./store/node-store.ts";
 import type { OwnedNodes } from "./store/owned-nodes.ts";
 import { type OnRoles, type TxnResult, Znodes } from "./store/znodes.ts";
@@ -58,7 +56,10 @@ export interface DataTreeOptions extends OwnerRules {
   /** The tree with which a digest alarm was closed. If this tree has that digest at that zxid, its earlier mismatches are resolved. */
   acceptedDigest?: ZxidDigest | undefined;
   onRoles?: OnRoles | undefined;
-  /** Called periodically while a large transaction is prepared or applied in one event-loop turn. */
+  /**
+   * Called periodically while a large transaction is prepared or applied. It runs in the middle of that transaction, so it
+   * must not use the tree, nor call anything that does.
+   */
   whileBusy?: (() => void) | undefined;
   /**
    * Records the tree's largest size. Pass the same object to a tree that replaces this one, so that the peak carries
@@ -75,12 +76,6 @@ export const ZNODE_BYTES = 128;
 /** The size of a znode in a snapshot besides its path and data: their lengths, the ACL ID and the Stat. */
 const SNAPSHOT_NODE_BYTES = 4 + 4 + 8 + 60;
 const SNAPSHOT_SESSION_BYTES = 8 + 4;
-
-/** Whether applying the transaction takes more than one slice. See {@link DataTree.applyInSlices}. */
-export function isLargeTxn({ body }: Txn): boolean {
-  if (body.type === OpCode.multi) return body.txns.length > internalSizes.txnSliceCount;
-  return body.type === OpCode.closeSession && body.paths2Delete.length > internalSizes.txnSliceCount;
-}
 
 /**
  * The replicated state. `apply` executes transactions in zxid order. It is deterministic, whether a transaction comes
@@ -102,7 +97,6 @@ export class DataTree {
   readonly exactness = new Exactness();
   readonly digestEnabled: boolean;
   readonly hashSeed: number | undefined;
-  readonly whileBusy: () => void;
   /** Timeout in milliseconds by session id. */
   readonly sessions = new Map<bigint, number>();
   lastProcessedZxid: Zxid = 0;
@@ -112,10 +106,9 @@ export class DataTree {
   writeMonitor: { applied(body: TxnBody): void } | null = null;
   /** Set if `markExact` was called before the tree reached the zxid of its snapshot's digest. */
   #isExactPending = false;
-  /** The zxid of the transaction that is half applied, and the tree's digest and node count before it. */
-  #halfApplied: { readonly zxid: Zxid; readonly digestBefore: bigint; readonly nodeCountBefore: number } | null = null;
   readonly #znodes: Znodes;
   readonly #peakSize: { bytes: number };
+  readonly #whileBusy: DataTreeOptions["whileBusy"];
   readonly #onApplied: DataTreeOptions["onApplied"];
 
   constructor(options: DataTreeOptions) {
@@ -136,7 +129,7 @@ export class DataTree {
     this.digests = new DigestHistory(this.nodes.treeDigest, onMismatch, options.acceptedDigest);
     this.#onApplied = options.onApplied;
     this.#peakSize = options.peakSize ?? { bytes: 0 };
-    this.whileBusy = options.whileBusy ?? (() => {});
+    this.#whileBusy = options.whileBusy;
     this.digestEnabled = digest;
     this.hashSeed = hashSeed;
     for (const path of ["", PROC_PATH, QUOTA_PATH]) this.#addInitial(path, OPEN_ACL_ID, ZERO_STAT);
@@ -145,31 +138,24 @@ export class DataTree {
 
   /** The tree's digest (version 2) at `lastProcessedZxid`, as a signed 64-bit integer; 0 when digests are off. */
   digest(): bigint {
-    return this.#halfApplied?.digestBefore ?? this.nodes.treeDigest.toBigInt();
+    return this.nodes.treeDigest.toBigInt();
   }
 
-  /** The number of znodes at `lastProcessedZxid`. */
+  /** The number of znodes. */
   get nodeCount(): number {
-    return this.#halfApplied?.nodeCountBefore ?? this.nodes.size;
+    return this.nodes.size;
   }
 
-  /** True between two slices of a transaction, when the znodes must not be read. */
-  get isHalfApplied(): boolean {
-    return this.nodes.isHalfApplied;
-  }
-
-  /** The newest zxid that a watch event may have carried: that of a half-applied transaction, or `lastProcessedZxid`. */
-  get lastStartedZxid(): Zxid {
-    return this.#halfApplied?.zxid ?? this.lastProcessedZxid;
-  }
-
-  #assertComplete(): void {
-    invariant(!this.nodes.isHalfApplied, "the tree is not used while a transaction is half applied");
+  /**
+   * Call this in each iteration of a loop whose length a client controls, so that a long step sends quorum heartbeats.
+   * @param count the number of iterations so far
+   */
+  whileBusy(count: number): void {
+    if (count > 0 && count % internalSizes.whileBusyCount === 0) this.#whileBusy?.();
   }
 
   /** Starts recomputing the current digest from the nodes. Close the scan before starting another. */
   scanDigest(): DigestScan {
-    this.#assertComplete();
     return this.#znodes.scanDigest();
   }
 
@@ -212,13 +198,11 @@ export class DataTree {
 
   /** Paths of the nodes that a session owns. */
   ephemerals(sessionId: bigint): string[] {
-    this.#assertComplete();
     return Array.from(this.owned.ephemerals(sessionId), (id) => this.nodes.path(id));
   }
 
   /** Paths that the reaper may delete now. */
   reapCandidates(nowMs: number, options: { maxNeverUsedMs: number }): string[] {
-    this.#assertComplete();
     return this.owned.reapCandidates(nowMs, options);
   }
 
@@ -227,41 +211,9 @@ export class DataTree {
   /** @param hints values that were computed when this server prepared the transaction */
   apply(txn: Txn, hints?: Hints): TxnResult {
     const { header } = txn;
-    this.#assertComplete();
     // The peak must be recorded only before the tree can shrink.
     if (txn.body.type !== OpCode.create && txn.body.type !== OpCode.create2) this.#peakSize.bytes = this.peakSizeBytes;
     const result = this.#applyBody(txn.body, header, hints);
-    return this.#applied(txn, result);
-  }
-
-  /**
-   * Like `apply`, for a multi or a closeSession. The caller must run all slices, and may return to the event loop between
-   * them. Until the last one, `lastProcessedZxid`, `digest`, `nodeCount` and `sessions` describe the previous transaction,
-   * snapshot walks pause, and reading a znode violates an invariant. Watch events are sent as their changes are made.
-   */
-  *applyInSlices(txn: Txn, hints?: Hints): Slices<TxnResult> {
-    const { header, body } = txn;
-    this.#assertComplete();
-    invariant(body.type === OpCode.multi || body.type === OpCode.closeSession, "only large transactions have slices");
-    this.#peakSize.bytes = this.peakSizeBytes;
-    this.#halfApplied = { zxid: header.zxid, digestBefore: this.digest(), nodeCountBefore: this.nodes.size };
-    const slices =
-      body.type === OpCode.multi
-        ? this.#multi(body.txns, header, hints?.parts)
-        : this.#closeSession(body.paths2Delete, header);
-    let slice = slices.next();
-    while (!slice.done) {
-      this.nodes.isHalfApplied = true;
-      yield;
-      this.nodes.isHalfApplied = false;
-      slice = slices.next();
-    }
-    this.#halfApplied = null;
-    return this.#applied(txn, slice.value);
-  }
-
-  #applied(txn: Txn, result: TxnResult): TxnResult {
-    const { header } = txn;
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
     // Ignore the digest of an error record, because Apache can attach the digest of an earlier request to it.
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
@@ -293,23 +245,23 @@ export class DataTree {
         this.sessions.set(header.clientId, body.timeOut);
         return { type: body.type, err: ErrorCode.OK, node: NONE };
       case OpCode.closeSession:
-        return runToEnd(this.#closeSession(body.paths2Delete, header), this.whileBusy);
+        return this.#closeSession(body.paths2Delete, header);
       case OpCode.check:
         return { type: body.type, err: ErrorCode.OK, path: body.path, node: NONE };
       case OpCode.error:
         return { type: body.type, err: body.err, node: NONE };
       case OpCode.multi:
-        return runToEnd(this.#multi(body.txns, header, hints?.parts), this.whileBusy);
+        return this.#multi(body.txns, header, hints?.parts);
     }
   }
 
   /** Applies a multi atomically: if any operation is an error, none is applied. */
-  *#multi(txns: readonly TxnBody[], header: TxnHeader, hints: Hints["parts"]): Slices<TxnResult> {
+  #multi(txns: readonly TxnBody[], header: TxnHeader, hints: Hints["parts"]): TxnResult {
     const results: TxnResult[] = [];
     const failedAt = txns.findIndex((txn) => txn.type === OpCode.error);
     let err: number = ErrorCode.OK;
     for (let i = 0; i < txns.length; i++) {
-      if (endsSlice(i)) yield;
+      this.whileBusy(i);
       const body = txns[i] as TxnBody;
       const result =
         failedAt === -1 || body.type === OpCode.error
@@ -327,28 +279,23 @@ export class DataTree {
    * Deletes the paths that the transaction lists, then any other ephemerals of the session, which can only be left over
    * from replay.
    */
-  *#closeSession(paths: PathList, { clientId: sessionId, zxid }: TxnHeader): Slices<TxnResult> {
+  #closeSession(paths: PathList, { clientId: sessionId, zxid }: TxnHeader): TxnResult {
     const owned = this.owned.ephemerals(sessionId);
-    const remaining = paths[Symbol.iterator]();
-    for (let left = paths.length; left > 0; left -= internalSizes.txnSliceCount) {
-      if (left < paths.length) yield;
-      this.#deleteSlice(remaining, owned, zxid);
+    let count = 0;
+    for (const path of paths) {
+      this.whileBusy(count++);
+      // The paths are usually in the same order as `owned`, so its first node is a good guess.
+      this.#znodes.delete(path, zxid, owned.first);
     }
     const unlisted = this.ephemerals(sessionId);
     // Servers may delete these nodes in different orders.
     if (unlisted.length > 0) this.changeRecorder?.forgetThrough(zxid);
-    for (const path of unlisted) this.#znodes.delete(path, zxid);
+    for (const path of unlisted) {
+      this.whileBusy(count++);
+      this.#znodes.delete(path, zxid);
+    }
     this.sessions.delete(sessionId);
     return { type: OpCode.closeSession, err: ErrorCode.OK, node: NONE };
-  }
-
-  #deleteSlice(paths: Iterator<string>, owned: NodeList, zxid: Zxid): void {
-    for (let left = internalSizes.txnSliceCount; left > 0; left--) {
-      const path = paths.next();
-      if (path.done) return;
-      // The paths are usually in the same order as `owned`, so its first node is a good guess.
-      this.#znodes.delete(path.value, zxid, owned.first);
-    }
   }
 
   /** Returns a faster way to replay the log into a tree that is not in use yet. Its result is the same as that of `apply`. */
@@ -379,7 +326,6 @@ export class DataTree {
 
   /** Call once every transaction that the tree's snapshot may include has been applied. See {@link Exactness}. */
   markExact(): void {
-    this.#assertComplete();
     this.digests.markConsistent();
     this.#isExactPending = this.digests.isFuzzy;
     if (!this.#isExactPending) this.exactness.begin(this.lastProcessedZxid);

@@ -252,7 +252,8 @@ export class Leader {
     this.#outputs = [];
     this.#links.begin(this.#outputs, nowMs);
     this.#handle(input);
-    if (this.#transfer !== null && this.isActive) this.#continueTransfer(this.#transfer);
+    // "busy" arrives in the middle of a transaction, so it must not end the term.
+    if (this.#transfer !== null && this.isActive && input.type !== "busy") this.#continueTransfer(this.#transfer);
     return this.#outputs;
   }
 

@@ -16,19 +16,20 @@ export interface Knobs {
 
 export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
 
-const SIZES: Readonly<Record<Exclude<keyof InternalSizes, `txnSlice${string}`>, readonly number[]>> = {
-  // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
-  // use-after-free.
-  entryChunkBytes: [128, 512, 4096],
-  recordChunkBytes: [512, 2048],
-  forwardChunkBytes: [64, 1024],
-  fileChunkBytes: [509, 4096],
-  snapshotSliceBytes: [100, 1000],
-  snapshotWriteBytes: [300, 2048],
-  minLogWindowBytes: [1, 2048],
-  tailSliceCount: [1, 4],
-  learnerSlicePackets: [1, 8],
-};
+const SIZES: Readonly<Record<Exclude<keyof InternalSizes, "whileBusyCount" | "decodedPathCount">, readonly number[]>> =
+  {
+    // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
+    // use-after-free.
+    entryChunkBytes: [128, 512, 4096],
+    recordChunkBytes: [512, 2048],
+    forwardChunkBytes: [64, 1024],
+    fileChunkBytes: [509, 4096],
+    snapshotSliceBytes: [100, 1000],
+    snapshotWriteBytes: [300, 2048],
+    minLogWindowBytes: [1, 2048],
+    tailSliceCount: [1, 4],
+    learnerSlicePackets: [1, 8],
+  };
 
 const SETTINGS: Readonly<Record<string, readonly number[]>> = {
   maxBatchSize: [1, 3, 10],
@@ -40,9 +41,8 @@ const SETTINGS: Readonly<Record<string, readonly number[]>> = {
   replicationMemoryLimit: [512, 4096, 32_768],
 };
 
-/** With these, most multis are prepared and applied in slices, and packets and faults arrive between the slices. */
-const TXN_SLICE_COUNTS = [1, 1, 2];
-const TXN_SLICE_PAUSES_MS = [0, 1, 5, 20];
+/** With these, most multis and session closes send heartbeats in the middle of a transaction, as large ones do. */
+const LARGE_TXN_COUNTS = [1, 1, 2];
 
 /** A simulated tree is small, so only high ratios delay a snapshot by many rolls of the log. */
 const SNAP_LOG_RATIOS = [0.55, 2, 10];
@@ -61,12 +61,12 @@ export function drawKnobs(rng: Rng): Knobs {
         .map(([name, values]) => [name, rng.pick(values)]),
     );
   const knobs = { sizes: draw(SIZES), settings: draw(SETTINGS), ...draw({ commitLogCount: COMMIT_LOG_COUNTS }) };
-  const slices = rng.chance(share)
-    ? { txnSliceCount: rng.pick(TXN_SLICE_COUNTS), txnSlicePauseMs: rng.pick(TXN_SLICE_PAUSES_MS) }
+  const largeTxns = rng.chance(share)
+    ? { whileBusyCount: rng.pick(LARGE_TXN_COUNTS), decodedPathCount: rng.pick(LARGE_TXN_COUNTS) }
     : {};
   // Drawn last, so that the other knobs of a seed keep their values.
   const schedule = draw({ snapLogRatio: SNAP_LOG_RATIOS });
-  return { ...knobs, sizes: { ...knobs.sizes, ...slices }, settings: { ...knobs.settings, ...schedule } };
+  return { ...knobs, sizes: { ...knobs.sizes, ...largeTxns }, settings: { ...knobs.settings, ...schedule } };
 }
 
 export function describeKnobs({ sizes, settings, ...others }: Knobs): string {

@@ -252,17 +252,9 @@ export function withSingleFault(fault: FaultKind, swarm: SwarmOptions): SwarmOpt
  */
 function forRecipes(sim: Simulation, swarm: SwarmOptions): SwarmOptions {
   const clients = Math.max(2, swarm.clients);
-  const knobs = withShortPauses(swarm);
-  if (sim.rng("modes").chance(COMPLETE_RECIPE_RUN_SHARE)) return { ...swarm, clients, knobs };
+  if (sim.rng("modes").chance(COMPLETE_RECIPE_RUN_SHARE)) return { ...swarm, clients };
   const { backup: _backup, ...faults } = swarm.faults;
-  return { ...swarm, clients, knobs, faults, readers: 0, ending: "early" };
-}
-
-/** A recipe repeats a multi until it succeeds, so the pauses between its slices must fit into the client's read timeout. */
-function withShortPauses({ knobs, sessionTimeoutMs }: SwarmOptions): Knobs {
-  const { txnSlicePauseMs = 0 } = knobs.sizes;
-  const longestMs = Math.floor(sessionTimeoutMs / 100);
-  return txnSlicePauseMs > longestMs ? { ...knobs, sizes: { ...knobs.sizes, txnSlicePauseMs: longestMs } } : knobs;
+  return { ...swarm, clients, faults, readers: 0, ending: "early" };
 }
 
 function drawFileFaults(rng: Rng, chaosMs: number): SwarmOptions["faults"] {

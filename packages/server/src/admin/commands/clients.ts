@@ -29,15 +29,11 @@ export const clientCommands: readonly Command[] = [
   {
     names: ["dump"],
     access: SHOWS_SESSIONS,
-    run: ({ sessions, tree, barrier, nowMs }) => ({
+    run: ({ sessions, tree, nowMs }) => ({
       expiry_time_to_session_ids: new Map(
         [...(sessions.global.expirySets(nowMs) ?? [])].map(([dueMs, set]) => [dueMs, [...set].map(({ id }) => id)]),
       ),
-      session_id_to_ephemeral_paths: mapped(tree.owned.sessions(), (id) => {
-        // This runs while the response is being sent, so a large transaction may have begun.
-        barrier.finishSlices();
-        return [id, tree.ephemerals(id)];
-      }),
+      session_id_to_ephemeral_paths: mapped(tree.owned.sessions(), (id) => [id, tree.ephemerals(id)]),
     }),
   },
   {

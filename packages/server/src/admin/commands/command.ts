@@ -81,8 +81,6 @@ interface CommandDescription {
   readonly names: readonly [string, ...string[]];
   readonly method?: "GET" | "POST";
   readonly access: Access;
-  /** The command reads no znode, and is answered even while a large transaction is being applied. */
-  readonly isHealthCheck?: true;
 }
 
 /** A command that requires the server to be serving requests. */

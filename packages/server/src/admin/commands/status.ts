@@ -14,11 +14,10 @@ import { connections } from "./clients.ts";
 import { CHANGES_COUNTERS, type Command, type CommandContext, type Data, SHOWS_STATUS } from "./command.ts";
 
 export const statusCommands: readonly Command[] = [
-  { names: ["ruok"], access: SHOWS_STATUS, isHealthCheck: true, run: () => ({}) },
+  { names: ["ruok"], access: SHOWS_STATUS, run: () => ({}) },
   {
     names: ["is_read_only", "isro"],
     access: SHOWS_STATUS,
-    isHealthCheck: true,
     run: (_, { status }) => ({ read_only: status.serverState === "read-only" }),
   },
   { names: ["configuration", "conf", "config"], access: SHOWS_STATUS, run: (_, { status }) => configuration(status) },
@@ -50,16 +49,12 @@ export const statusCommands: readonly Command[] = [
     names: ["monitor", "mntr"],
     access: SHOWS_STATUS,
     always: true,
-    async run({ status }) {
-      await status.server?.barrier.opened();
-      return Object.fromEntries([...monitorLines(status)].map(({ name, value }) => [name, value]));
-    },
+    run: ({ status }) => Object.fromEntries([...monitorLines(status)].map(({ name, value }) => [name, value])),
   },
-  { names: ["server_stats", "srvr"], access: SHOWS_STATUS, isHealthCheck: true, run: serverStats },
+  { names: ["server_stats", "srvr"], access: SHOWS_STATUS, run: serverStats },
   {
     names: ["stats", "stat"],
     access: SHOWS_STATUS,
-    isHealthCheck: true,
     run: async (server, context) => ({
       ...(await serverStats(server, context)),
       connections: connections(server, { brief: true }),

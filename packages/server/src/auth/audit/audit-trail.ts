@@ -1,7 +1,6 @@
 import type { Reader } from "@vivarium/core/jute";
 import { type Id, sessionHex } from "@vivarium/core/protocol";
-import type { AuthRegistry, TxnResult } from "../../tree/index.ts";
-import { endsSlice, type Slices } from "../../tree/index.ts";
+import type { AuthRegistry, DataTree, TxnResult } from "../../tree/index.ts";
 import type { AuditEvent } from "./audit-event.ts";
 import { type AuditedRequest, eventsOf, readAudited } from "./audited-write.ts";
 
@@ -78,13 +77,13 @@ export class AuditTrail {
   }
 
   /** Records the ephemeral nodes that were deleted when a session ended. */
-  *sessionEnded(sessionId: bigint, paths: Iterable<string>): Slices {
+  sessionEnded(sessionId: bigint, paths: Iterable<string>, tree: Pick<DataTree, "whileBusy">): void {
     const { serverUser: user, record } = this.#options;
     const operation = "ephemeralZNodeDeletionOnSessionCloseOrExpire";
     const session = `0x${sessionHex(sessionId)}`;
     let count = 0;
     for (const znode of paths) {
-      if (endsSlice(count++)) yield;
+      tree.whileBusy(count++);
       record({ session, user, operation, znode, result: "success" });
     }
   }

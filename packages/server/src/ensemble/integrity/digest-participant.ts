@@ -105,7 +105,7 @@ export class DigestParticipant {
    */
   #beginScan(comparison: Comparison): void {
     const { tree } = this.#peer.database;
-    const isAtZxid = tree.lastProcessedZxid <= comparison.zxid && !tree.isHalfApplied;
+    const isAtZxid = tree.lastProcessedZxid <= comparison.zxid;
     const hasDigest = tree.digestEnabled && !tree.digests.isFuzzy && isAtZxid;
     if (hasDigest) comparison.scan = tree.scanDigest();
     this.#scanLater(comparison);

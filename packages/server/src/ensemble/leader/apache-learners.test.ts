@@ -126,7 +126,7 @@ for (const role of ROLES) {
   });
 
   test(`an Apache ${role} gets the answer to a sync in order while a large transaction is applied`, async (t) => {
-    setInternalSizes({ txnSliceCount: 2, txnSlicePauseMs: 20 });
+    setInternalSizes({ whileBusyCount: 2 });
     t.after(() => setInternalSizes({}));
     const { learner } = await start(t, role);
     const large = multi(...Array.from({ length: 20 }, (_, i) => ({ type: OpCode.create, ...createBody(`/n/${i}`) })));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
 import { KillableClock, TurnClock, VirtualClock } from "@vivarium/core/runtime";
-import { Barrier, ServerStats } from "../../service/index.ts";
+import { ServerStats } from "../../service/index.ts";
 import { TurnSlice } from "../term/turn-slice.ts";
 import { ForwardedQueue } from "./forwarded-queue.ts";
 
@@ -23,7 +23,6 @@ function burst(limitBytes = Number.POSITIVE_INFINITY) {
     clock,
     stats,
     slice: new TurnSlice(clock, turn),
-    barrier: new Barrier({ clock, whileBusy() {}, beforeAction() {}, endOfTurn() {} }),
     limitBytes,
     handle: (forwarded) => handled.push(forwarded.type === "request" && forwarded.packet.data?.[0]),
     isConnected: ({ link }) => !closed.has(link),

@@ -1,6 +1,6 @@
 import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
-import type { Barrier, ServerStats } from "../../service/index.ts";
+import type { ServerStats } from "../../service/index.ts";
 import type { LeaderOutput } from "../../zab/index.ts";
 import type { TurnSlice } from "../term/turn-slice.ts";
 import { requestBytes } from "./forwarded-limits.ts";
@@ -18,7 +18,6 @@ export interface ForwardedQueueOptions {
   readonly clock: Pick<Clock, "defer" | "monotonicMs">;
   readonly stats: ServerStats;
   readonly slice: TurnSlice;
-  readonly barrier: Barrier;
   /** Above this many queued bytes, requests are handled immediately, however long the event-loop turn takes. */
   readonly limitBytes: number;
   handle(forwarded: Forwarded): void;
@@ -39,7 +38,7 @@ export class ForwardedQueue {
   readonly #options: ForwardedQueueOptions;
   readonly #waiting = new Fifo<{ forwarded: Forwarded; queuedMs: number }>();
   #waitingBytes = 0;
-  /** True if processing resumes in a later turn, because the time slice is used up or the barrier is closed. */
+  /** True if processing resumes in a later turn, because the time slice is used up. */
   #isDeferred = false;
   #isStopped = false;
 
@@ -58,27 +57,13 @@ export class ForwardedQueue {
   push(forwarded: Forwarded): void {
     const { clock, stats } = this.#options;
     stats.pipeline.forwardedQueueSize.add(this.#waiting.length);
-    if (this.#mayProceed()) {
+    if (!this.#isDeferred) {
       stats.pipeline.forwardedWait.add(0);
       return this.#handle(forwarded);
     }
     this.#waiting.push({ forwarded: copyOf(forwarded), queuedMs: clock.monotonicMs() });
     this.#waitingBytes += sizeOf(forwarded);
-    while (this.#waitingBytes > this.#options.limitBytes) {
-      this.#options.barrier.finishSlices();
-      this.#handleNext();
-    }
-  }
-
-  /** Whether a request may be handled now. If not, `#resume` is called later. */
-  #mayProceed(): boolean {
-    if (!this.#isDeferred && this.#options.barrier.isClosed) this.#waitAtBarrier();
-    return !this.#isDeferred;
-  }
-
-  #waitAtBarrier(): void {
-    this.#isDeferred = true;
-    this.#options.barrier.wait(() => this.#resume());
+    while (this.#waitingBytes > this.#options.limitBytes) this.#handleNext();
   }
 
   /** Drops the queued requests at the end of the term. */
@@ -107,7 +92,7 @@ export class ForwardedQueue {
   #resume(): void {
     if (this.#isStopped) return;
     this.#isDeferred = false;
-    while (this.#waiting.length > 0 && this.#mayProceed()) this.#handleNext();
+    while (this.#waiting.length > 0 && !this.#isDeferred) this.#handleNext();
     this.#options.endOfTurn();
   }
 }

@@ -284,7 +284,6 @@ export class LeaderTerm implements Term {
     this.#forwardedQueue?.stop();
     this.#expiry?.stop();
     this.#containerReaper?.stop();
-    this.#server?.barrier.stop();
     this.#streams.end("this server is no longer the leader");
     await this.#listener?.close();
     await this.#work.end();
@@ -482,7 +481,6 @@ export class LeaderTerm implements Term {
       clock: server.clock,
       stats: server.stats,
       slice: this.#slice,
-      barrier: server.barrier,
       limitBytes: Math.min(
         QUEUE_LIMIT_FACTOR * server.config.globalOutstandingBytes,
         this.#peer.limits.outstandingBytes,

@@ -17,7 +17,7 @@ import {
 import { ForwardedStreams } from "../../extensions/index.ts";
 import type { ClientConnection, OwnedWrite, PendingRequest, WriteHost, WritePath } from "../../service/index.ts";
 import { replyToWrite } from "../../service/index.ts";
-import { isLargeTxn, type TxnResult } from "../../tree/index.ts";
+import type { TxnResult } from "../../tree/index.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 
 /** Sends a learner's requests to the leader. */
@@ -28,7 +28,7 @@ export interface Forwarding {
   request(data: Uint8Array, authinfo: readonly Id[], zxid?: Zxid): void;
   /**
    * Forwards a sync. Calls `done` once this learner has committed everything that the leader had committed when it
-   * received the sync, and before the next commit. Those transactions may not be applied yet.
+   * received the sync, and before the next commit.
    */
   sync(data: Uint8Array, authinfo: readonly Id[], done: () => void): void;
 }
@@ -113,7 +113,7 @@ export class LearnerPath implements WritePath {
 
   sync(connection: ClientConnection, request: PendingRequest): boolean {
     const header = { sessionId: connection.sessionId, cxid: request.xid, type: OpCode.sync };
-    this.#sync(encode(ForwardedRequestHeader, header), connection.authInfo, () => {
+    this.#forwarding.sync(encode(ForwardedRequestHeader, header), connection.authInfo, () => {
       if (connection.state === "open") this.#server.dispatcher.synced(connection, request);
       this.#server.endOfTurn();
     });
@@ -122,34 +122,18 @@ export class LearnerPath implements WritePath {
 
   catchUp(done: () => void): void {
     // The leader responds to a sync even if it does not know the session.
-    this.#sync(encode(ForwardedRequestHeader, { sessionId: 0n, cxid: 0, type: OpCode.sync }), [], done);
+    this.#forwarding.sync(encode(ForwardedRequestHeader, { sessionId: 0n, cxid: 0, type: OpCode.sync }), [], done);
   }
 
-  /** Forwards a sync, and calls `done` once the transactions that precede its answer are applied. */
-  #sync(data: Uint8Array, authinfo: readonly Id[], done: () => void): void {
-    this.#forwarding.sync(data, authinfo, () => this.#server.barrier.whenOpen(done));
-  }
-
-  /**
-   * Applies a committed transaction, and replies to the client if the request came from this server. The barrier must be
-   * open. A large transaction closes it, and is applied in the following turns.
-   */
+  /** Applies a committed transaction, and replies to the client if the request came from this server. */
   committed(txn: Txn): void {
     const { tree, meter } = this.#server;
     meter.beginBatch(1);
     meter.beginApply();
-    if (isLargeTxn(txn)) this.#applyInSlices(txn);
-    else this.#applied(txn, tree.apply(txn));
-  }
-
-  #applyInSlices(txn: Txn): void {
-    this.#server.barrier.run(this.#server.applyInSlices(txn), (result) => this.#applied(txn, result));
-  }
-
-  #applied(txn: Txn, result: TxnResult): void {
-    this.#server.meter.endApply();
+    const result = tree.apply(txn);
+    meter.endApply();
     this.#reply(txn, result);
-    this.#server.meter.endBatch();
+    meter.endBatch();
   }
 
   #reply(txn: Txn, result: TxnResult): void {

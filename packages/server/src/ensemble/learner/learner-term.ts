@@ -55,9 +55,6 @@ import { type Forwarding, LearnerPath } from "./learner-path.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 import { ObserverPort } from "./observer-port.ts";
 
-/** The approximate memory of a decoded transaction, excluding its entry. */
-const TXN_OVERHEAD_BYTES = 256;
-
 export class LearnerTerm implements Term {
   readonly name: "follower" | "observer";
   readonly #peer: PeerContext;
@@ -79,8 +76,6 @@ export class LearnerTerm implements Term {
   /** Null until this learner serves clients. */
   #slice: TurnSlice | null = null;
   #isYielding = false;
-  /** The size of the committed transactions that wait at the barrier. */
-  #heldBytes = 0;
   #digests: LearnerDigests | null = null;
   #sessions: LearnerSessions | null = null;
   #expiry: SessionExpiry | null = null;
@@ -164,13 +159,7 @@ export class LearnerTerm implements Term {
   #markExactIfDue(): void {
     if (!this.#isExactDue || !this.#driver.isIdle) return;
     this.#isExactDue = false;
-    this.#afterCommits(() => this.#peer.database.tree.markExact());
-  }
-
-  /** Calls `action` once the transactions that are committed so far have been applied. */
-  #afterCommits(action: () => void): void {
-    if (this.#server === null) action();
-    else this.#server.barrier.whenOpen(action);
+    this.#peer.database.tree.markExact();
   }
 
   readonly metrics = undefined;
@@ -252,7 +241,6 @@ export class LearnerTerm implements Term {
     this.#isEnded = true;
     this.#dialling.abort();
     this.#driver.stop();
-    this.#server?.barrier.stop();
     this.#incomingSync?.stop();
     this.#digests?.end();
     this.#digests = null;
@@ -346,8 +334,6 @@ export class LearnerTerm implements Term {
       case "synced":
         return this.#completeSync(output.id);
       case "stepDown":
-        // After a leadership transfer, clients get the replies to all committed writes.
-        if (output.successor !== undefined) this.#server?.barrier.flush();
         return this.#peer.endTerm(output);
     }
   }
@@ -406,7 +392,6 @@ export class LearnerTerm implements Term {
     // Until UPTODATE, the leader may not be established, and then its COMMIT is not final.
     if (this.#epoch === 0) this.#peer.database.applyUncommitted(txn);
     else if (this.#path === null) this.#peer.database.tree.apply(txn);
-    else if (this.#server?.barrier.isClosed) this.#holdCommit(this.#server, txn, entry.length);
     else this.#path.committed(txn);
     if (this.#observerPort !== null) {
       this.#relayTimer.begin();
@@ -416,23 +401,8 @@ export class LearnerTerm implements Term {
     this.#activateMembership(committed);
   }
 
-  /**
-   * Queues a committed transaction behind a large one. The learner keeps reading from the leader meanwhile, in order to
-   * answer its pings and acknowledge its proposals. If the queue grows too large, it applies transactions before it reads on.
-   */
-  #holdCommit({ barrier, config }: ZooKeeperServer, txn: Txn, entryBytes: number): void {
-    const bytes = entryBytes + TXN_OVERHEAD_BYTES;
-    const limitBytes = Math.min(config.globalOutstandingBytes, this.#peer.limits.outstandingBytes);
-    while (this.#heldBytes > limitBytes && barrier.advance());
-    this.#heldBytes += bytes;
-    barrier.wait(() => {
-      this.#heldBytes -= bytes;
-      this.#path?.committed(txn);
-    });
-  }
-
   #completeRevalidation({ sessionId, valid }: { sessionId: bigint; valid: boolean }): void {
-    this.#afterCommits(() => this.#sessions?.revalidated(sessionId, valid));
+    this.#sessions?.revalidated(sessionId, valid);
     this.#server?.endOfTurn();
   }
 
@@ -578,8 +548,6 @@ export class LearnerTerm implements Term {
   /** Activates a committed reconfig. Ends the term immediately if this server's role or the leader has changed. */
   #activateMembership({ zxid, designatedLeader }: CommittedEntry): void {
     if (designatedLeader === undefined) return;
-    // The client that requested the change gets its reply before the term can end.
-    this.#server?.barrier.flush();
     const { membership, role } = this.#peer;
     membership.commit(zxid);
     // During the sync, the role is not checked here; `#serve` checks it when the sync completes.
@@ -678,7 +646,6 @@ export class LearnerTerm implements Term {
       listen,
       peer: this.#peer,
       work: this.#work,
-      applyCommitted: () => this.#server?.barrier.flush(),
       digestReceived: (packet) => this.#digests?.fromObserver(packet),
     });
     this.#observerPort.open().catch(fault);

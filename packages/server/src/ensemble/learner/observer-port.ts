@@ -28,8 +28,6 @@ import type { Forwarding } from "./learner-path.ts";
 import type { LearnerSessions } from "./learner-sessions.ts";
 
 export interface ObserverPortOptions {
-  /** Applies the committed transactions that wait behind a large one. */
-  applyCommitted(): void;
   readonly peer: PeerContext;
   readonly work: TermWork;
   /** See `PeerContext.listenForObservers`. */
@@ -157,7 +155,7 @@ export class ObserverPort {
     return streams?.bufferedBytes ?? 0;
   }
 
-  /** Passes a transaction to the observers once it is committed. This follower may still be applying it. */
+  /** Passes a transaction to the observers once it is committed. */
   committed({ zxid, entry, designatedLeader }: CommittedEntry): void {
     const leaderChange = designatedLeader === undefined ? {} : { designatedLeader };
     this.#service?.driver.input({ type: "committed", zxid, entry, ...leaderChange });
@@ -216,10 +214,6 @@ export class ObserverPort {
           this.#respond({ type: "revalidated", link, sessionId, valid }),
         );
       }
-      case "sendSnapshot":
-        // The snapshot must contain every transaction that has been passed to the observers.
-        this.#options.applyCommitted();
-        return this.#service?.streams.perform(output);
       default:
         return this.#service?.streams.perform(output);
     }
@@ -255,7 +249,6 @@ export class ObserverPort {
     this.#reader.resetTo(request);
     const header = ForwardedRequestHeader.read(this.#reader);
     if (header.type === OpCode.sync) {
-      // The answer must not wait for this server's tree, because later commits are passed on without waiting.
       return forwarding.sync(request, authinfo ?? [], () => this.#respond({ type: "synced", link }));
     }
     if (authinfo === SKIPPED_IDENTITIES && canRefuse(header.type)) {

@@ -120,8 +120,8 @@ export class Member {
   }
 
   /** Makes each clock read take time, so that the server can apply only a few transactions per event-loop turn. */
-  slowDown(): void {
-    if (this.#process !== null) this.#process.clock.advancePerReadMs = 3;
+  slowDown(msPerClockRead = 3): void {
+    if (this.#process !== null) this.#process.clock.advancePerReadMs = msPerClockRead;
   }
 
   /** Makes the server throw after it has read its clock this many times. */

@@ -1,10 +1,9 @@
-import { internalSizes, invariant, unreachable } from "@vivarium/core/base";
+import { invariant, unreachable } from "@vivarium/core/base";
 import { copyBytes, utf8Length, type Writer } from "@vivarium/core/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/core/protocol";
 import type { DataTree } from "../data-tree.ts";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "../digest/crc32.ts";
 import { DIGEST_STAT_BYTES, TreeDigest } from "../digest/tree-digest.ts";
-import { endsSlice, type Slices } from "../slices.ts";
 import type { NodeList } from "../store/node-list.ts";
 import { Kind } from "../store/node-record.ts";
 import { NONE, type NodeId } from "../store/node-store.ts";
@@ -255,16 +254,11 @@ export class ChangeRecords {
     return this.#tree.owned.ephemeralPathBytes(sessionId) + (this.#owned.get(sessionId)?.bytes ?? 0);
   }
 
-  /** An upper bound on the number of ephemeral nodes that closing the session would delete. */
-  ephemeralCount(sessionId: bigint): number {
-    return this.#tree.owned.ephemerals(sessionId).size + (this.#owned.get(sessionId)?.records.size ?? 0);
-  }
-
   /** Marks all ephemeral nodes of a session as deleted. Appends their paths to `writer`, and returns their number. */
-  *endSession(sessionId: bigint, zxid: Zxid, writer: Writer): Slices<number> {
-    let count = this.#ended.has(sessionId) ? 0 : yield* this.#endInTree(sessionId, zxid, writer);
+  endSession(sessionId: bigint, zxid: Zxid, writer: Writer): number {
+    let count = this.#ended.has(sessionId) ? 0 : this.#endInTree(sessionId, zxid, writer);
     for (const record of [...(this.#owned.get(sessionId)?.records.keys() ?? [])]) {
-      if (endsSlice(count++)) yield;
+      this.#tree.whileBusy(count++);
       writer.ustring(record.path);
       this.remove(record, this.parentOf(record.path) ?? unreachable("a node that will exist has a parent"), zxid);
     }
@@ -272,18 +266,13 @@ export class ChangeRecords {
   }
 
   /** Handles the session's ephemeral nodes that have no change record. Each parent is updated only once. */
-  *#endInTree(sessionId: bigint, zxid: Zxid, writer: Writer): Slices<number> {
+  #endInTree(sessionId: bigint, zxid: Zxid, writer: Writer): number {
     const { nodes, owned } = this.#tree;
-    const removedChildCounts = new Map<NodeId, { count: number }>();
-    const ephemerals = owned.ephemerals(sessionId);
-    for (let node = ephemerals.first; node !== NONE; ) {
-      if (node !== ephemerals.first) yield;
-      node = this.#endSlice(ephemerals, node, writer, removedChildCounts);
-    }
+    const removedChildCounts = this.#writePaths(owned.ephemerals(sessionId), writer);
     let count = 0;
     let parentCount = 0;
     for (const [parent, { count: childCount }] of removedChildCounts) {
-      if (endsSlice(parentCount++)) yield;
+      this.#tree.whileBusy(parentCount++);
       count += childCount;
       const record = this.find(nodes.path(parent)) ?? unreachable("a node that will exist has a parent");
       this.#removeChildren(record, childCount, zxid);
@@ -292,12 +281,10 @@ export class ChangeRecords {
     return count;
   }
 
-  /**
-   * Writes the paths of one slice of `ephemerals`, starting at `first`, and counts them by parent.
-   * @returns the first node of the next slice, or NONE
-   */
-  #endSlice(ephemerals: NodeList, first: NodeId, writer: Writer, counts: Map<NodeId, { count: number }>): NodeId {
+  /** Writes the paths of the `ephemerals` that have no change record. Returns their number for each parent. */
+  #writePaths(ephemerals: NodeList, writer: Writer): Map<NodeId, { count: number }> {
     const { nodes } = this.#tree;
+    const counts = new Map<NodeId, { count: number }>();
     // Skip the lookups if there are no records, because each needs the path as a string.
     const isAnyChanging = this.#byPath.size > 0;
     // Consecutive nodes are usually siblings, whose paths begin with the same `prefixLength` bytes at `prefixAt`.
@@ -305,8 +292,8 @@ export class ChangeRecords {
     let siblings = { count: 0 };
     let prefixAt = 0;
     let prefixLength = 0;
-    let node = first;
-    for (let left = internalSizes.txnSliceCount; left > 0 && node !== NONE; left--, node = ephemerals.next(node)) {
+    for (let node = ephemerals.first, count = 0; node !== NONE; node = ephemerals.next(node)) {
+      this.#tree.whileBusy(count++);
       if (isAnyChanging && this.#byPath.get(nodes.path(node)) !== undefined) continue;
       const isSibling = nodes.parent(node) === parent;
       if (!isSibling) {
@@ -328,19 +315,15 @@ export class ChangeRecords {
       this.digest.subtract(nodes.digest(node));
       siblings.count++;
     }
-    return node;
+    return counts;
   }
 
-  /**
-   * Drops the records of transactions up to `zxid`, which the tree has now applied.
-   * @param maxChanges the most changes to drop in this call; -1 for no limit
-   * @returns whether it has dropped all of them
-   */
-  applied(zxid: Zxid, maxChanges: number): boolean {
+  /** Drops the records of transactions up to `zxid`, which the tree has now applied. */
+  applied(zxid: Zxid): void {
     if (this.queueLength > FREE_RECORDS && (this.#zxids.at(-1) as Zxid) <= zxid) this.#dropAll();
     const start = this.#oldest;
     while (this.#oldest < this.#zxids.length && (this.#zxids[this.#oldest] as Zxid) <= zxid) {
-      if (this.#oldest - start === maxChanges) return false;
+      this.#tree.whileBusy(this.#oldest - start);
       const record = this.#records[this.#oldest++] as ChangeRecord;
       this.#stats.pipeline.changesRemoved++;
       if (record.zxid > zxid || !this.#byPath.delete(record)) continue;
@@ -352,7 +335,6 @@ export class ChangeRecords {
     }
     if (this.#ended.size > 0) this.#forgetEnded(zxid);
     if (this.#oldest === this.#zxids.length || this.#oldest >= COMPACT_AFTER) this.#forget(this.#oldest);
-    return true;
   }
 
   /** Drops all records at once, which is much faster than one by one. None of them is reused. */
@@ -391,7 +373,9 @@ export class ChangeRecords {
     const start = this.#oldest + savepoint.queueLength;
     this.#stats.pipeline.changesRemoved += this.#zxids.length - start;
     this.#zxids.length = start;
+    let count = 0;
     for (const record of this.#records.splice(start)) {
+      this.#tree.whileBusy(count++);
       // A record that was changed several times is restored only once.
       if (record.zxid !== zxid) continue;
       this.#unlistOwner(record);

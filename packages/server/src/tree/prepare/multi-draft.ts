@@ -53,7 +53,8 @@ export class MultiDraft {
   }
 
   #beginOperation(type: number): number {
-    const { draft } = this.#context;
+    const { tree, draft } = this.#context;
+    tree.whileBusy(this.#txns.length);
     draft.hints = undefined;
     draft.writer.int(type);
     return draft.writer.claim(4);

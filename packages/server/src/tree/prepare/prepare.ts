@@ -1,4 +1,4 @@
-import { internalSizes, unreachable } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
@@ -17,7 +17,6 @@ import {
 import type { AuthRegistry } from "../acl/auth-registry.ts";
 import type { DataTree } from "../data-tree.ts";
 import type { Crc32 } from "../digest/crc32.ts";
-import { endsSlice, runToEnd, type Slices } from "../slices.ts";
 import { type ChangeCounts, ChangeRecords } from "./change-records.ts";
 import type { Released } from "./entry-memory.ts";
 import { MultiDraft, type PrepareContext } from "./multi-draft.ts";
@@ -25,9 +24,6 @@ import { type Prepared, TxnDraft } from "./txn-draft.ts";
 import { isSingleWrite, readNextMultiOp, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
 import { WriteValidator } from "./write-validator.ts";
-
-/** The encoded size of the smallest operation of a multi: a header, an empty path and a version. */
-const MIN_OPERATION_BYTES = 17;
 
 export interface PrepareOptions {
   tree: DataTree;
@@ -104,30 +100,12 @@ export class Prepare {
    */
   prepare(request: WriteRequest, timeMs: number): Prepared | undefined {
     const { type } = request;
-    if (type === OpCode.multi || type === OpCode.closeSession)
-      return runToEnd(this.prepareInSlices(request, timeMs), this.#tree.whileBusy);
-    const requestBytes = request.reader.remaining;
+    const bodyBytes =
+      type === OpCode.closeSession ? this.#records.ephemeralPathBytes(request.sessionId) : request.reader.remaining;
     const op = isSingleWrite(type) ? tryReadWriteOp(request) : null;
     if (op === undefined || (type === OpCode.reconfig && !isReconfig(request.reader))) return undefined;
-    this.#begin(request, timeMs, requestBytes);
-    return this.#end(op === null ? this.#prepareBody(request) : this.#validator.perform(op, request, this.#draft));
-  }
-
-  /** Whether preparing the request can take more than one slice. */
-  mayBeLarge({ type, sessionId, reader }: WriteRequest): boolean {
-    if (type === OpCode.multi) return reader.remaining > internalSizes.txnSliceCount * MIN_OPERATION_BYTES;
-    return type === OpCode.closeSession && this.#records.ephemeralCount(sessionId) > internalSizes.txnSliceCount;
-  }
-
-  /**
-   * Like `prepare`, for a multi or a closeSession. Until the last slice, the request's memory must stay valid, and no other
-   * transaction may be prepared or applied.
-   */
-  *prepareInSlices(request: WriteRequest, timeMs: number): Slices<Prepared> {
-    const isMulti = request.type === OpCode.multi;
-    const bodyBytes = isMulti ? request.reader.remaining : this.#records.ephemeralPathBytes(request.sessionId);
     this.#begin(request, timeMs, bodyBytes);
-    return this.#end(yield* isMulti ? this.#multi(request) : this.#closeSession());
+    return this.#end(op === null ? this.#prepareBody(request) : this.#validator.perform(op, request, this.#draft));
   }
 
   #begin({ sessionId: clientId, cxid, type }: WriteRequest, timeMs: number, requestBytes: number): void {
@@ -155,21 +133,18 @@ export class Prepare {
 
   /** To be called once a transaction is applied to the tree. */
   applied(zxid: Zxid): void {
-    this.#records.applied(zxid, -1);
+    this.#records.applied(zxid);
     this.#validator.pendingRoles.applied(zxid);
   }
 
-  /** Like `applied`, for a transaction that may have changed very many nodes. */
-  *appliedInSlices(zxid: Zxid): Slices {
-    while (!this.#records.applied(zxid, internalSizes.txnSliceCount)) yield;
-    this.applied(zxid);
-  }
-
   #prepareBody(request: WriteRequest): TxnBody | number {
+    if (request.type === OpCode.multi) return this.#multi(request);
     try {
       switch (request.type) {
         case OpCode.createSession:
           return this.#draft.write({ type: OpCode.createSession, timeOut: request.reader.int() });
+        case OpCode.closeSession:
+          return this.#closeSession();
         case OpCode.reconfig:
           return this.#prepareReconfig(request);
         case ExtendedOp.extendedWrite:
@@ -186,7 +161,7 @@ export class Prepare {
    * Prepares a multi atomically. Each operation sees the changes of the earlier ones, and the first failure rolls all
    * of them back. A marshalling error in one operation fails the whole request.
    */
-  *#multi(request: WriteRequest): Slices<TxnBody | number> {
+  #multi(request: WriteRequest): TxnBody | number {
     const multi = new MultiDraft(this.#context, request);
     let err: number = ErrorCode.OK;
     let failedAt = 0;
@@ -198,7 +173,7 @@ export class Prepare {
         err = multi.perform(op);
         failedAt = partCount;
       }
-      if (endsSlice(++partCount)) yield;
+      partCount++;
     }
     return err === ErrorCode.OK ? multi.finish() : multi.fail({ partCount, failedAt, err });
   }
@@ -207,10 +182,10 @@ export class Prepare {
    * Prepares a closeSession without checking the session. Both expiry and an explicit close arrive here, and a second
    * close has no effect.
    */
-  *#closeSession(): Slices<TxnBody> {
+  #closeSession(): TxnBody {
     const { header, writer } = this.#draft;
     const listAt = writer.claim(4);
-    writer.setInt(listAt, yield* this.#records.endSession(header.clientId, header.zxid, writer));
+    writer.setInt(listAt, this.#records.endSession(header.clientId, header.zxid, writer));
     return { type: OpCode.closeSession, paths2Delete: pathList.read(new Reader(writer.bytes, listAt, writer.length)) };
   }
 

@@ -67,8 +67,6 @@ export class SnapshotWalk implements SnapshotSource {
 
   writeNodes(writer: Writer, untilBytes: number): boolean {
     const { nodes } = this.#tree;
-    // Otherwise the snapshot could contain part of a transaction that is later than the zxid in its digest.
-    if (nodes.isHalfApplied) return true;
     // The tree may have changed since the last call, and the cached ID may have been reused.
     this.#parent = NONE;
     let skipped = 0;

@@ -1,4 +1,3 @@
-import { unreachable } from "@vivarium/core/base";
 import { asciiWrite, copyBytes, decode, utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
 import { STAT_BYTES, Stat } from "@vivarium/core/protocol";
 import type { NodeDigests } from "../digest/node-digests.ts";
@@ -21,14 +20,11 @@ const SLASH = 0x2f;
  * Read-only access to all znodes. Look up a {@link NodeId} by path, then read its fields by ID. Reads copy bytes
  * directly from {@link NodeMemory} into a connection's send buffer.
  *
- * Invariants: a node's parent exists as long as the node does, and records hold a state that clients may see unless
- * `isHalfApplied` is set.
+ * Invariants: a node's parent exists as long as the node does, and records hold a state that clients may see.
  *
  * @see NodeChanges for mutations
  */
 export class NodeStore {
-  /** True between two slices of a transaction. See `DataTree.applyInSlices`. */
-  isHalfApplied = false;
   readonly #memory: NodeMemory;
   readonly #index: PathIndex;
   readonly #digests: NodeDigests;
@@ -46,7 +42,6 @@ export class NodeStore {
    * @param hashState the index's hash state after the path, if already known
    */
   find(bytes: Uint8Array, start: number, end: number, hashState?: number): NodeId {
-    if (this.isHalfApplied) unreachable("no znode is looked up while a transaction is half applied");
     if (end - start <= 1 && (end === start || bytes[start] === SLASH)) return ROOT;
     return this.#index.find(bytes, start, end, hashState);
   }
