@@ -97,8 +97,6 @@ export interface GatewayOptions extends ClientLimitOptions {
    * The memory budget to which every buffer that a caller can grow is charged. Default: no limit besides those above.
    */
   readonly budget?: MemoryBudget;
-  /** Whether /znodes/v1 may respond with JSONP. Default false. */
-  readonly allowsJsonp?: boolean;
 }
 
 export interface Gateway {
@@ -189,7 +187,6 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     console: options.console,
     walks: new WalkLimiter(options.maxWalks ?? 8),
     logReads: new WalkLimiter(1),
-    allowsJsonp: options.allowsJsonp ?? false,
   });
   const adapterOptions = { overrideGlobalObjects: false, errorHandler: refuseInvalidUrl };
   const handleHttp11 = getRequestListener(router.fetch, adapterOptions);

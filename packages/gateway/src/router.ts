@@ -61,8 +61,6 @@ export interface RouterOptions {
   readonly signIns: SignIns;
   readonly walks: WalkLimiter;
   readonly logReads: WalkLimiter;
-  /** Whether /znodes/v1 may respond with JSONP. */
-  readonly allowsJsonp: boolean;
   /** Undefined if the console is disabled. */
   readonly console: ConsoleOptions | undefined;
   readonly middleware: Middleware;
@@ -70,7 +68,7 @@ export interface RouterOptions {
 
 /** Builds the gateway's router: the /v1 routes, the OpenAPI document, Apache's REST interface and the console. */
 export function createRouter(options: RouterOptions): Hono<Env> {
-  const { accounts, sessions, middleware, console, allowsJsonp } = options;
+  const { accounts, sessions, middleware, console } = options;
   const router = new Hono<Env>();
   const serve = (handler: RequestHandler) => middleware.serve(handler, errorReply);
   for (const route of routes) {
@@ -84,7 +82,7 @@ export function createRouter(options: RouterOptions): Hono<Env> {
   );
   router.route(
     "/",
-    contribRouter({ accounts, sessions, middleware, allowsJsonp, isConsoleWritable: console?.isWritable !== false }),
+    contribRouter({ accounts, sessions, middleware, isConsoleWritable: console?.isWritable !== false }),
   );
   if (console !== undefined) router.on("GET", ["/", "/console/*"], serve(consoleHandler(console)));
   const checkHealth = handlerOf(health, options);

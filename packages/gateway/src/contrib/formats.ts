@@ -1,33 +1,31 @@
 /**
- * The response formats of Apache ZooKeeper's contrib REST interface: JSON, JSONP, XML and plain bytes. See its SPEC.txt
- * and its Jersey resources.
+ * The response formats of Apache ZooKeeper's contrib REST interface: JSON, XML and plain bytes. See its SPEC.txt and its
+ * Jersey resources. Its JSONP format is not offered, because any website could load such a response as a script.
  */
 
 export type Value = string | number | bigint | readonly string[];
 export type Fields = Readonly<Record<string, Value | undefined>>;
 
-export type Format = "json" | "javascript" | "xml" | "octet";
+export type Format = "json" | "xml" | "octet";
 
 const types: readonly (readonly [type: string, form: Format])[] = [
   ["application/json", "json"],
-  ["application/javascript", "javascript"],
   ["application/xml", "xml"],
   ["application/octet-stream", "octet"],
 ];
 
-/** Returns the first supported and allowed format in `Accept`, or JSON if there is none. */
-export function negotiateFormat(accept: string | undefined, allowsJsonp = false): Format {
+/** Returns the first supported format in `Accept`, or JSON if there is none. */
+export function negotiateFormat(accept: string | undefined): Format {
   for (const item of (accept ?? "").split(",")) {
     const match = types.find(([type]) => item.trim().startsWith(type));
-    if (match !== undefined && (allowsJsonp || match[1] !== "javascript")) return match[1];
+    if (match !== undefined) return match[1];
   }
   return "json";
 }
 
-export function serialize(name: string, fields: Fields, format: Format, callback: string | undefined): string {
+export function serialize(name: string, fields: Fields, format: Format): string {
   if (format === "xml") return `<?xml version="1.0" encoding="UTF-8" standalone="yes"?>${element(name, fields)}`;
-  const json = jsonOf(fields);
-  return format === "javascript" ? `${callback ?? "callback"}(${json})` : json;
+  return jsonOf(fields);
 }
 
 export function contentTypeOf(format: Format): string {

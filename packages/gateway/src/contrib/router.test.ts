@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { startGateway } from "../testing/gateway-fixture.ts";
 
 test("responses have the formats of Apache's REST interface", async (t) => {
-  const { send, server, gateway } = await startGateway(t, { allowsJsonp: true });
+  const { send, server, gateway } = await startGateway(t);
   await server.seed({ "/a": "<&>", "/a/b": "" });
   const uri = `http://127.0.0.1:${gateway.port}/znodes/v1/a`;
   const children = await send("GET", "/znodes/v1/a?view=children");
@@ -15,19 +15,14 @@ test("responses have the formats of Apache's REST interface", async (t) => {
     await xml.text(),
     /^<\?xml .*\?><stat><path>\/a<\/path><uri>.*<dataUtf8>&lt;&amp;&gt;<\/dataUtf8><czxid>\d+</,
   );
-  const script = { headers: { accept: "application/javascript" } };
-  assert.match(
-    await (await send("GET", "/znodes/v1/a?callback=f", script)).text(),
-    /^f\({"path":"\/a",.*"data64":"PCY\+"/,
-  );
-  assert.match(await (await send("GET", "/znodes/v1/a?callback=alert(1)", script)).text(), /^callback\(/);
+  assert.match(await (await send("GET", "/znodes/v1/a")).text(), /^{"path":"\/a",.*"data64":"PCY\+"/);
   const octets = { headers: { accept: "application/octet-stream" } };
   assert.equal(await (await send("GET", "/znodes/v1/a", octets)).text(), "<&>");
   assert.equal((await send("HEAD", "/znodes/v1/a", octets)).status, 204);
   assert.equal((await send("HEAD", "/znodes/v1/a")).status, 200);
 });
 
-test("without gateway.jsonp, a request for a script gets JSON", async (t) => {
+test("a JSONP request gets JSON, which another site cannot load as a script", async (t) => {
   const { send } = await startGateway(t);
   for (const address of ["/znodes/v1/?callback=f", "/znodes/v1/?view=children", "/znodes/v1/none"]) {
     const response = await send("GET", address, { headers: { accept: "application/javascript" } });

@@ -16,34 +16,23 @@ const ZNODES = "/znodes/v1";
 const SESSIONS = "/sessions/v1";
 const DEFAULT_EXPIRE_S = 5;
 
-/** Requests that may get a JSONP response. */
-const jsonpRequests = new WeakSet<Context>();
-const requestedFormat = (c: Context): Format => negotiateFormat(c.req.header("accept"), jsonpRequests.has(c));
+const requestedFormat = (c: Context): Format => negotiateFormat(c.req.header("accept"));
 
 export interface ContribOptions {
   readonly accounts: Accounts;
   readonly sessions: Sessions;
   readonly middleware: Middleware;
   readonly isConsoleWritable: boolean;
-  /** Whether responses may use JSONP. This is a risk, because any website can load a JSONP response as a script. */
-  readonly allowsJsonp: boolean;
 }
 
 /**
  * Implements version 2 of Apache ZooKeeper's contrib REST interface, /znodes/v1/PATH and /sessions/v1/ID, for existing
  * clients.
  */
-export function contribRouter({
-  accounts,
-  sessions,
-  middleware,
-  isConsoleWritable,
-  allowsJsonp,
-}: ContribOptions): Hono<Env> {
+export function contribRouter({ accounts, sessions, middleware, isConsoleWritable }: ContribOptions): Hono<Env> {
   const router = new Hono<Env>();
   const serve = (handler: RequestHandler) =>
     middleware.serve((c, exchange, caller) => {
-      if (allowsJsonp) jsonpRequests.add(c);
       if (!isConsoleWritable && !["GET", "HEAD"].includes(c.req.method)) rejectConsoleWrite(c.env.incoming.headers);
       return handler(c, exchange, caller);
     }, errorReply);
@@ -175,12 +164,9 @@ function formatReply(
   { status, headers: extraHeaders }: Reply = { status: 200 },
 ): Reply {
   const format = requestedFormat(c);
-  const callback = c.req.query("callback");
-  // Allow only word characters in the callback name, to prevent script injection.
-  const isName = callback === undefined || /^\w{1,100}$/.test(callback);
   const headers = { "content-type": contentTypeOf(format), ...extraHeaders };
   if (format === "octet") return { status, headers, body: textOf(name, fields) };
-  return { status, headers, body: serialize(name, fields, format, isName ? callback : undefined) };
+  return { status, headers, body: serialize(name, fields, format) };
 }
 
 function textOf(name: string, { path = "", request = "", message = "" }: Fields): string {

@@ -69,12 +69,6 @@ export const gatewaySettings = {
     default: "",
     doc: "Origins that may call the gateway from a browser (CORS). Example: https://console.example.com.",
   }),
-  gatewayJsonp: withDefault("gateway.jsonp", {
-    form: "property",
-    kind: strictFlag,
-    default: "false",
-    doc: "Enables JSONP responses under /znodes/v1. In a browser that ignores Cross-Origin-Resource-Policy, any site can then read nodes.",
-  }),
   gatewayMaxConnections: withDefault("gateway.maxConnections", {
     form: "property",
     kind: limit,

@@ -197,7 +197,6 @@ const vivariumOnly = [
     "maxJournalBytes",
     "maxSessionsPerClient",
     "maxWalks",
-    "jsonp",
   ].map((part) => `gateway.${part}`),
   "ssl.quorum.allowUnlistedServers",
   "ssl.crl.location",

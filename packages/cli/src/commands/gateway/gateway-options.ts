@@ -30,7 +30,6 @@ export async function gatewayOptionsOf(
     maxSessionsPerClient: config.gatewayMaxSessionsPerClient,
     maxJournalBytes: config.gatewayMaxJournalBytes,
     maxWalks: config.gatewayMaxWalks,
-    allowsJsonp: config.gatewayJsonp,
     maxIdentities: config.gatewayMaxIdentities,
   };
 }

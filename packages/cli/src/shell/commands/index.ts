@@ -1,7 +1,6 @@
 /** All commands, in the order in which the help lists them. */
 
 import { access } from "./access.ts";
-import { bench } from "./bench.ts";
 import { builtins } from "./builtins.ts";
 import type { Command } from "./command.ts";
 import { compositeCommands } from "./composite.ts";
@@ -36,7 +35,6 @@ export const commands: readonly Command[] = [
   ...ensemble,
   ...servers,
   ...sessions,
-  bench,
   ...programs,
   ...files,
   ...builtins,
