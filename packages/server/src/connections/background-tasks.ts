@@ -4,16 +4,16 @@
  */
 import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
-import type { TurnBudget } from "./turn-budget.ts";
+import type { Scheduler } from "../scheduler/index.ts";
 
 export class BackgroundTasks {
   readonly #clock: Clock;
-  readonly #budget: TurnBudget;
+  readonly #scheduler: Scheduler;
   readonly #tasks = new Fifo<Iterator<void>>();
 
-  constructor(options: { clock: Clock; budget: TurnBudget }) {
+  constructor(options: { clock: Clock; scheduler: Scheduler }) {
     this.#clock = options.clock;
-    this.#budget = options.budget;
+    this.#scheduler = options.scheduler;
   }
 
   /** @param task performs one step of its work on each call to `next` */
@@ -30,11 +30,11 @@ export class BackgroundTasks {
   }
 
   #runSlice(): void {
-    this.#budget.beginSlice(this.#clock.monotonicMs());
+    this.#scheduler.beginSlice(this.#clock.monotonicMs());
     do {
       this.step();
       if (this.#tasks.length === 0) return;
-    } while (!this.#budget.isExhausted());
+    } while (!this.#scheduler.isExhausted());
     this.#clock.defer(() => this.#runSlice());
   }
 }

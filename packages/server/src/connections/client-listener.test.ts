@@ -74,7 +74,7 @@ for (const { count, firstTurn } of [
   test(`of ${count} connections with output, ${firstTurn} are flushed in the first turn, and each is flushed exactly once`, async () => {
     const { clock, listener, connections, writes } = setup(count);
     for (const connection of connections) connection.sendBuffer.append(new Uint8Array(8));
-    listener.budget.begin(clock.monotonicMs());
+    listener.scheduler.begin(clock.monotonicMs());
     listener.flush();
     assert.equal(writes.length, firstTurn);
     await clock.run(0);
@@ -85,7 +85,7 @@ for (const { count, firstTurn } of [
 test("output added during a backlog is sent last, in one write with any output already waiting", async () => {
   const { clock, listener, connections, writes } = setup(200);
   for (const connection of connections) connection.sendBuffer.append(new Uint8Array(8));
-  listener.budget.begin(clock.monotonicMs());
+  listener.scheduler.begin(clock.monotonicMs());
   listener.flush();
   assert.equal(writes.length, 32);
   for (const connection of connections) connection.sendBuffer.append(new Uint8Array(8));

@@ -13,6 +13,7 @@ import {
   TurnClock,
 } from "@vivarium/core/runtime";
 import type { ServerStats } from "../metrics/server-stats.ts";
+import { Scheduler } from "../scheduler/index.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
@@ -23,7 +24,6 @@ import { OutputQueue } from "./output-queue.ts";
 import { ParkedConnections } from "./parked-connections.ts";
 import { PauseReason } from "./read-control.ts";
 import type { SendBuffer } from "./send-buffer.ts";
-import { TurnBudget } from "./turn-budget.ts";
 
 export interface ListenerLimits extends IdleLimits {
   /** Maximum connections per client address; 0 or less means no limit. */
@@ -103,7 +103,7 @@ export class ClientListener implements ConnectionHost {
   readonly clock: Clock;
   readonly memoryBudget: MemoryBudget;
   readonly turn: TurnClock;
-  readonly budget: TurnBudget;
+  readonly scheduler: Scheduler;
   /** Monotonic time minus this server's stalls. All client timeouts are measured with it. */
   readonly listening: ListeningTime;
   readonly #heartbeat: ListenerHeartbeat;
@@ -128,11 +128,11 @@ export class ClientListener implements ConnectionHost {
     this.clock = clock;
     this.memoryBudget = host.memoryBudget;
     this.turn = new TurnClock(clock);
-    this.budget = new TurnBudget(clock);
-    this.#output = new OutputQueue({ clock, turn: this.turn, budget: this.budget });
+    this.scheduler = new Scheduler(clock);
+    this.#output = new OutputQueue({ clock, turn: this.turn, scheduler: this.scheduler });
     this.#deferred = new DeferredQueue({
       clock,
-      budget: this.budget,
+      scheduler: this.scheduler,
       processInput: (connection, nowMs) => this.#processDeferred(connection, nowMs),
       onBatchEnd: () => this.flush(),
     });
@@ -145,7 +145,7 @@ export class ClientListener implements ConnectionHost {
       onHeartbeat: (nowMs) => this.#keepThrottledAlive(nowMs),
     });
     this.listening = this.#heartbeat.listening;
-    this.#expiry = new ConnectionExpiry({ ...host, budget: this.budget, listening: this.listening });
+    this.#expiry = new ConnectionExpiry({ ...host, scheduler: this.scheduler, listening: this.listening });
   }
 
   /** Null while the server is not serving clients. Only four-letter words are answered then. */
@@ -385,12 +385,12 @@ export class ClientListener implements ConnectionHost {
       this.postpone(connection);
     }
     connection.memory.update();
-    this.budget.end();
+    this.scheduler.end();
   }
 
   /** Whether this turn has time left and no deferred connection is waiting. */
   #hasTime(nowMs: number): boolean {
-    return this.budget.begin(nowMs) && this.#deferred.isEmpty;
+    return this.scheduler.begin(nowMs) && this.#deferred.isEmpty;
   }
 
   #processDeferred(connection: ClientConnection, nowMs: number): void {
@@ -404,16 +404,16 @@ export class ClientListener implements ConnectionHost {
     connection.receiveBuffer.end();
     if (this.#hasTime(this.#host.clock.monotonicMs())) finishHalfClose(connection);
     else this.postpone(connection);
-    this.budget.end();
+    this.scheduler.end();
   }
 
   #onDrain(connection: ClientConnection): void {
     connection.sendBuffer.releaseSent();
     const nowMs = this.#host.clock.monotonicMs();
-    this.budget.begin(nowMs);
+    this.scheduler.begin(nowMs);
     this.service?.drained(connection, nowMs);
     this.flush();
-    this.budget.end();
+    this.scheduler.end();
   }
 
   /** Logs a protocol error and closes the connection that caused it. */

@@ -1,10 +1,10 @@
 import { ClientLivenessMonitors, type DetectorChoice } from "@vivarium/core/failure-detector";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ServerStats } from "../metrics/server-stats.ts";
+import type { Scheduler } from "../scheduler/index.ts";
 import { type Expiring, ExpiryQueue } from "../sessions/expiry-queue.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { ClientConnection } from "./client-connection.ts";
-import type { TurnBudget } from "./turn-budget.ts";
 
 /** The interval between scans for idle connections, in milliseconds. */
 const SWEEP_MS = 1000;
@@ -25,7 +25,7 @@ interface ConnectionExpiryHost {
   readonly listening: ListeningTime;
   readonly limits: IdleLimits;
   readonly stats: ServerStats;
-  readonly budget: TurnBudget;
+  readonly scheduler: Scheduler;
 }
 
 interface MonitoredConnection extends Expiring {
@@ -123,13 +123,13 @@ export class ConnectionExpiry {
 
   /** Closes due entries until the turn's time budget is used. Returns whether more may be due. */
   #forEachDue<T extends Expiring>(queue: ExpiryQueue<T>, byMs: number, close: (entry: T) => void): boolean {
-    const { budget, clock } = this.#host;
-    budget.beginSlice(clock.monotonicMs());
+    const { scheduler, clock } = this.#host;
+    scheduler.beginSlice(clock.monotonicMs());
     for (;;) {
       const due = queue.takeDue(byMs, SWEEP_BATCH_SIZE);
       for (const entry of due) close(entry);
       if (due.length < SWEEP_BATCH_SIZE) return false;
-      if (budget.isExhausted()) return true;
+      if (scheduler.isExhausted()) return true;
     }
   }
 }

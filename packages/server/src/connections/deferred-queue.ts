@@ -1,15 +1,15 @@
 import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
+import type { Scheduler } from "../scheduler/index.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import { PauseReason, type ReadControl } from "./read-control.ts";
-import type { TurnBudget } from "./turn-budget.ts";
 
 /** A waiting connection is paused once it has this much unprocessed input. */
 const READ_AHEAD_BYTES = 64 << 10;
 
 export interface DeferredQueueOptions {
   clock: Clock;
-  budget: TurnBudget;
+  scheduler: Scheduler;
   /** Processes the connection's input. The connection may be queued again. */
   processInput(connection: ClientConnection, nowMs: number): void;
   /** Called after the last connection that this turn had time for. */
@@ -54,15 +54,15 @@ export class DeferredQueue {
   }
 
   #processBatch(): void {
-    const { clock, budget, processInput, onBatchEnd } = this.#options;
-    budget.beginSlice(clock.monotonicMs());
+    const { clock, scheduler, processInput, onBatchEnd } = this.#options;
+    scheduler.beginSlice(clock.monotonicMs());
     do {
       const connection = this.#connections.shift();
       if (connection === undefined) break;
       connection.receiveBuffer.isDeferred = false;
       processInput(connection, clock.monotonicMs());
       if (!connection.receiveBuffer.isDeferred) resumeReading(connection.receiveBuffer.readControl);
-    } while (!budget.isExhausted());
+    } while (!scheduler.isExhausted());
     onBatchEnd();
   }
 }

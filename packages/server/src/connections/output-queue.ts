@@ -1,6 +1,6 @@
 import type { Clock, TurnClock } from "@vivarium/core/runtime";
+import type { Scheduler } from "../scheduler/index.ts";
 import type { SendBuffer } from "./send-buffer.ts";
-import type { TurnBudget } from "./turn-budget.ts";
 
 /** The number of connections flushed between checks of the time budget. */
 const FLUSH_BATCH_SIZE = 16;
@@ -14,7 +14,7 @@ const MAX_BATCH_DELAY_MS = 2;
 export class OutputQueue {
   readonly #clock: Clock;
   readonly #turn: TurnClock;
-  readonly #budget: TurnBudget;
+  readonly #scheduler: Scheduler;
   readonly #waiting: SendBuffer[] = [];
   #isDue = false;
   /** True while there is output that an earlier flush had no time for. */
@@ -24,14 +24,14 @@ export class OutputQueue {
   readonly #flushDue = (): void => {
     this.#isDue = false;
     this.#isBehind = false;
-    this.#budget.beginSlice(this.#clock.monotonicMs());
+    this.#scheduler.beginSlice(this.#clock.monotonicMs());
     this.flush();
   };
 
-  constructor({ clock, turn, budget }: { clock: Clock; turn: TurnClock; budget: TurnBudget }) {
+  constructor({ clock, turn, scheduler }: { clock: Clock; turn: TurnClock; scheduler: Scheduler }) {
     this.#clock = clock;
     this.#turn = turn;
-    this.#budget = budget;
+    this.#scheduler = scheduler;
   }
 
   push(sendBuffer: SendBuffer): void {
@@ -61,7 +61,7 @@ export class OutputQueue {
     let sent = 0;
     do {
       for (const end = Math.min(sent + FLUSH_BATCH_SIZE, waiting.length); sent < end; sent++) waiting[sent]?.flush();
-    } while (sent < waiting.length && !this.#budget.isExhausted());
+    } while (sent < waiting.length && !this.#scheduler.isExhausted());
     this.#isBehind = sent < waiting.length;
     if (this.#isBehind) {
       waiting.splice(0, sent);

@@ -23,7 +23,7 @@ export class WatchLimit {
 
   constructor(options: WatchLimitOptions) {
     this.#options = options;
-    this.#removals = new BackgroundTasks({ clock: options.clock, budget: options.listener.budget });
+    this.#removals = new BackgroundTasks({ clock: options.clock, scheduler: options.listener.scheduler });
   }
 
   /** Removes the watches of a closed connection. */

@@ -17,9 +17,9 @@ import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
-import type { TurnBudget } from "../connections/turn-budget.ts";
 import { prepareKeeperWrite, StreamFence } from "../extensions/index.ts";
 import { SampledTimer } from "../metrics/sampled-timer.ts";
+import type { Scheduler } from "../scheduler/index.ts";
 import type { SessionTracker } from "../sessions/session-tracker.ts";
 import {
   type AuthRegistry,
@@ -73,7 +73,7 @@ export interface LeaderPathHost extends WriteHost {
   readonly log: LogThrottle;
   readonly listener: {
     readonly turn: { readonly wallMs: number };
-    readonly budget: TurnBudget;
+    readonly scheduler: Scheduler;
     readonly memoryBudget: MemoryBudget;
   };
 }
@@ -355,11 +355,11 @@ export class LeaderPath implements WritePath {
     if (this.#isApplying) this.#laterCommits.push({ afterZxid: this.#committedZxid, atMs: nowMs });
     this.#committedZxid = Math.max(this.#committedZxid, zxid);
     if (this.#isApplying || this.#isStopped) return;
-    const { budget } = this.#server.listener;
+    const { scheduler } = this.#server.listener;
     this.#committedMs = nowMs;
-    budget.begin(nowMs);
+    scheduler.begin(nowMs);
     this.#applyTurn();
-    budget.end();
+    scheduler.end();
     this.#server.endOfTurn();
   }
 
@@ -378,7 +378,7 @@ export class LeaderPath implements WritePath {
   }
 
   #applyTurn(): void {
-    const { budget } = this.#server.listener;
+    const { scheduler } = this.#server.listener;
     const { barrier } = this.#server;
     let isOutOfTime = false;
     let applied = 0;
@@ -389,7 +389,7 @@ export class LeaderPath implements WritePath {
       const bytes = this.#applyNext();
       if (bytes === 0) break;
       applied++;
-      isOutOfTime = (applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isExhausted();
+      isOutOfTime = (applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && scheduler.isExhausted();
     }
     if (commits > 0) this.#server.meter.endBatch();
     const isHeld = !isOutOfTime && this.#nextCommitted() !== undefined;
@@ -411,7 +411,7 @@ export class LeaderPath implements WritePath {
     if (!this.#hasDeferred) return;
     this.#hasDeferred = false;
     if (this.#isStopped) return;
-    this.#server.listener.budget.beginSlice(this.#server.clock.monotonicMs());
+    this.#server.listener.scheduler.beginSlice(this.#server.clock.monotonicMs());
     this.#applyTurn();
     this.#server.endOfTurn();
   }

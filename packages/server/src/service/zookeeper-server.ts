@@ -30,6 +30,7 @@ import { RequestDispatcher } from "../requests/request-dispatcher.ts";
 import { isWrite } from "../requests/routes.ts";
 import type { TrafficMonitor } from "../requests/traffic-monitor.ts";
 import type { WriteHost, WritePath } from "../requests/write-path.ts";
+import type { Scheduler } from "../scheduler/index.ts";
 import { LocalSessionPath } from "../sessions/local-session-path.ts";
 import type { Session } from "../sessions/session.ts";
 import { SessionCloser } from "../sessions/session-closer.ts";
@@ -109,6 +110,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   readonly meter: PipelineMeter;
   readonly audit: AuditTrail | null;
   readonly listener: ClientListener;
+  readonly scheduler: Scheduler;
   readonly sessions: Sessions;
   readonly sessionCloser: SessionCloser = new SessionCloser(this, (id) =>
     this.#submitInternal(id, OpCode.closeSession, new Uint8Array(0)),
@@ -132,7 +134,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.barrier = new Barrier({
       clock,
       whileBusy: tree.whileBusy,
-      beforeAction: () => listener.budget.beginSlice(clock.monotonicMs()),
+      beforeAction: () => listener.scheduler.beginSlice(clock.monotonicMs()),
       endOfTurn: () => this.endOfTurn(),
     });
     this.auth = options.auth.registry;
@@ -145,6 +147,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.audit = options.audit;
     tree.watches.onWatched = (type, watchers) => this.stats.recordWatchersNotified(type, watchers);
     this.listener = listener;
+    this.scheduler = listener.scheduler;
     const limitBytes = limitInBytes(config.watchMemoryLimit, options.memory.heapBytes);
     this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, clock, log: this.log });
     this.startedMs = clock.monotonicMs();
@@ -378,12 +381,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   /** Ends a turn in which transactions were applied: resumes paused connections and flushes replies. */
   endOfTurn(): void {
-    const { budget } = this.listener;
+    const { scheduler } = this.listener;
     const nowMs = this.clock.monotonicMs();
-    budget.begin(nowMs);
+    scheduler.begin(nowMs);
     this.dispatcher.resume(nowMs);
     this.listener.flush();
-    budget.end();
+    scheduler.end();
   }
 
   /** Applies and answers all committed transactions now, whatever the time budget. Called before a shutdown closes the clients. */
@@ -451,7 +454,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
           : (connection, type, reader, out) => extensions.read(type, connection, reader, out),
       lastProcessedZxid: () => tree.lastProcessedZxid,
       touchSession: (connection, atMs) => this.#touchSession(connection, atMs),
-      isBudgetExhausted: () => this.listener.budget.isExhausted(),
+      isBudgetExhausted: () => this.listener.scheduler.isExhausted(),
       postpone: (connection) => this.listener.postpone(connection),
       closeOnProtocolError: (connection, error) => this.listener.closeOnProtocolError(connection, error),
       log: (level, message, fields) => this.log[level](message, fields),

@@ -54,10 +54,10 @@ export class SessionCloser {
   /** Expires due sessions until the turn's time budget is used. Returns whether more may be due. */
   expireDue(): boolean {
     const { listener, sessions, nowMs } = this.#host;
-    listener.budget.beginSlice(nowMs);
+    listener.scheduler.beginSlice(nowMs);
     let expired = 0;
     let hasMore = true;
-    while (hasMore && expired < EXPIRE_LIMIT && !(expired > 0 && listener.budget.isExhausted())) {
+    while (hasMore && expired < EXPIRE_LIMIT && !(expired > 0 && listener.scheduler.isExhausted())) {
       const due = sessions.expire(nowMs, EXPIRE_BATCH_SIZE);
       for (const session of due) this.#expire(session);
       expired += due.length;

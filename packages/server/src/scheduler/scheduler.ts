@@ -1,0 +1,124 @@
+import { Fifo } from "@vivarium/core/base";
+import type { Clock } from "@vivarium/core/runtime";
+
+/** Milliseconds per event-loop turn for newly arrived work. */
+const NEW_WORK_MS = 4;
+/** Milliseconds per turn for all deferred work together. */
+const DEFERRED_WORK_MS = 6;
+/** After this many milliseconds of work, a callback is scheduled to detect the end of the turn. */
+const TURN_TRACKING_THRESHOLD_MS = 1;
+
+/** One kind of deferred work. Its owner keeps the work itself, usually in a queue. See {@link Scheduler.task}. */
+export interface Task {
+  /** Runs the task after the next poll for I/O. Has no effect if the task is already waiting to run. */
+  schedule(): void;
+}
+
+/**
+ * Limits the time that one event-loop turn spends on work, so that timers, peers and other clients are not starved.
+ *
+ *   new work:        begin ─► work until isExhausted ─► end         what does not fit is left to a task
+ *   deferred work:   task.schedule ─► ... ─► step, step, ...        the waiting tasks share the time equally
+ *
+ * Every waiting task runs at least one step per turn. Time that a task does not use goes to the tasks after it.
+ *
+ * Node.js does not signal the end of a turn. Once a turn has done significant work, a deferred callback marks its end.
+ * Until then all elapsed time counts, including socket reads. Quiet turns schedule nothing.
+ *
+ * @example
+ * const task = scheduler.task(() => {
+ *   queue.shift()?.run();
+ *   return queue.length > 0;
+ * });
+ * queue.push(job);
+ * task.schedule();
+ */
+export class Scheduler {
+  readonly #clock: Pick<Clock, "defer" | "monotonicMs">;
+  readonly #waiting = new Fifo<() => void>();
+  #startMs = 0;
+  #deadlineMs = 0;
+  /** The time that new work has used since the last detected end of a turn. */
+  #usedMs = 0;
+  /** True in a busy turn and while tasks run. `begin` and `end` then leave the deadline as it is. */
+  #isDeadlineFixed = false;
+  #isEndAwaited = false;
+
+  constructor(clock: Pick<Clock, "defer" | "monotonicMs">) {
+    this.#clock = clock;
+  }
+
+  /**
+   * Creates a task.
+   *
+   * @param step does a small part of the work, and returns whether more remains. It is called until it returns false,
+   *   over as many turns as that takes. A step that can be long checks `isExhausted` itself.
+   * @param afterSteps called after the task's last step of each turn, for example to flush its output
+   */
+  task(step: () => boolean, afterSteps?: () => void): Task {
+    let isWaiting = false;
+    const schedule = (): void => {
+      if (isWaiting) return;
+      isWaiting = true;
+      this.#waiting.push(run);
+      this.#awaitEndOfTurn();
+    };
+    const run = (): void => {
+      isWaiting = false;
+      let hasMore = step();
+      while (hasMore && !this.isExhausted()) hasMore = step();
+      if (hasMore) schedule();
+      afterSteps?.();
+    };
+    return { schedule };
+  }
+
+  /** Starts newly arrived work. Returns false if this turn has no time left for it. */
+  begin(nowMs: number): boolean {
+    this.#startMs = nowMs;
+    if (!this.#isDeadlineFixed) this.#deadlineMs = nowMs + NEW_WORK_MS - this.#usedMs;
+    return nowMs < this.#deadlineMs;
+  }
+
+  /** Starts a time slice for deferred work that is not a task yet. */
+  beginSlice(nowMs: number): void {
+    this.#deadlineMs = nowMs + DEFERRED_WORK_MS / 2;
+  }
+
+  /** Whether the current work, new or deferred, has used up its time. */
+  isExhausted(): boolean {
+    return this.#clock.monotonicMs() >= this.#deadlineMs;
+  }
+
+  /** Ends the work started by `begin`. */
+  end(): void {
+    if (this.#isDeadlineFixed) return;
+    const nowMs = this.#clock.monotonicMs();
+    this.#usedMs += nowMs - this.#startMs;
+    if (this.#usedMs < TURN_TRACKING_THRESHOLD_MS) return;
+    this.#isDeadlineFixed = true;
+    this.#deadlineMs = nowMs + NEW_WORK_MS - this.#usedMs;
+    this.#awaitEndOfTurn();
+  }
+
+  #awaitEndOfTurn(): void {
+    if (this.#isEndAwaited) return;
+    this.#isEndAwaited = true;
+    this.#clock.defer(this.#endTurn);
+  }
+
+  /** Runs the waiting tasks. Tasks that are scheduled meanwhile run in the next turn. */
+  readonly #endTurn = (): void => {
+    this.#isEndAwaited = false;
+    this.#isDeadlineFixed = true;
+    let nowMs = this.#clock.monotonicMs();
+    const endMs = nowMs + DEFERRED_WORK_MS;
+    for (let left = this.#waiting.length; left > 0; left--) {
+      this.#deadlineMs = nowMs + (endMs - nowMs) / left;
+      this.#waiting.shift()?.();
+      if (left > 1) nowMs = this.#clock.monotonicMs();
+    }
+    this.#isDeadlineFixed = false;
+    this.#usedMs = 0;
+  };
+}
