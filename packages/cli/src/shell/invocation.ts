@@ -71,10 +71,11 @@ const invocation = command({
   async run() {},
 });
 
-export const shellHelp = `${helpOf(invocation).replace(/^.*$/m, "vivarium shell [options] [hosts] [command ...]")}
+export const shellHelp = `${helpOf(invocation).replace(/^.*?(?=\n\n)/s, "vivarium shell [options] [hosts] [command ...]")}
 
-Run "vivarium shell help" to list the commands. If no command is given and standard input is a terminal, the shell
-starts an interactive prompt with Tab completion and history.
+Run "vivarium shell help" to list the commands. If no command is given and
+standard input is a terminal, the shell starts an interactive prompt with Tab
+completion and history.
 `;
 
 /**

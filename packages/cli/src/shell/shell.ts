@@ -114,11 +114,11 @@ export class CommandShell implements Shell {
   find(name: string): Command {
     const command = this.commands.get(name);
     if (command !== undefined) return command;
-    const nearest = nearestName(name, this.commands.keys());
+    const nearest = this.commands.get(nearestName(name, this.commands.keys()) ?? "");
     const hint =
       nearest === undefined
         ? "Type help for a list of commands."
-        : `Did you mean ${nearest}? For example: ${this.commands.get(nearest)?.example}`;
+        : `Did you mean ${nearest.name}? For example: ${nearest.example}`;
     throw new UsageError(`Command not found: ${name}. ${hint}`, 127);
   }
 

@@ -12,7 +12,7 @@ export class Watches {
   areShown = true;
   /** The number of events per path. */
   readonly counts = new Map<string, number>();
-  /** The controllers that stop each `child_watch`, by path. */
+  /** The controllers that stop each `childWatch`, by path. */
   readonly childWatches = new Map<string, AbortController>();
   readonly #show: (event: Event) => void;
   readonly #persistent = new Map<string, Watch>();

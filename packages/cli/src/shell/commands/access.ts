@@ -33,14 +33,15 @@ const getAcl = command({
 });
 
 const getAcls = command({
-  name: "get_acls",
+  name: "getAcls",
+  aliases: ["get_acls"],
   topic: "access",
   description:
     "Shows ACLs, one node per line. A depth includes that many levels of descendants; 0 includes all levels.",
   args: { path: required(path), depth: optional(integer("levels")) },
   flags: { ephemerals: booleanFlag("e", "Include ephemeral descendants") },
   switches: ["ephemerals"],
-  example: "get_acls /app 0",
+  example: "getAcls /app 0",
   async *run({ path, depth = -1, ephemerals }, { zk, signal, progress }) {
     const read = async (node: { path: string }) => ({
       nodePath: node.path,

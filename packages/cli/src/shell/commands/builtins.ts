@@ -2,11 +2,13 @@
 
 import { ErrorCode, NoNodeError } from "@vivarium/client";
 import { tokenize } from "../language/tokens.ts";
-import { helpOf, usageOf } from "../language/usage.ts";
+import { helpOf, summaryOf, usageOf } from "../language/usage.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { value } from "../results/result.ts";
 import { type Command, command, topics } from "./command.ts";
 import { integer, optional, path, required, text } from "./parameters.ts";
+
+const HELP_HINT = "Type help COMMAND for the arguments of a command and an example.";
 
 const help = command({
   name: "help",
@@ -23,13 +25,17 @@ const help = command({
     }
     const all = [...new Set(shell.commands.values())];
     for (const [topic, title] of Object.entries(topics)) {
-      const rows = all
-        .filter((definition) => definition.topic === topic)
-        .map((definition) => [usageOf(definition), definition.description] as const);
-      if (rows.length === 0) continue;
+      const group = all.filter((definition) => definition.topic === topic);
+      const nameWidth = Math.max(...group.map(({ name }) => name.length));
       yield value(title, `\n${title}`);
-      for (const [usage, description] of rows) yield value({ usage, description }, `  ${usage}\n      ${description}`);
+      for (const definition of group) {
+        yield value(
+          { usage: usageOf(definition), description: definition.description },
+          summaryOf(definition, nameWidth),
+        );
+      }
     }
+    yield value(HELP_HINT, `\n${HELP_HINT}`);
   },
 });
 

@@ -85,10 +85,12 @@ export type Input<A extends Arguments, F extends Flags> = { readonly [Name in ke
  * yields results instead of printing them; the shell handles output and confirmation prompts.
  */
 export interface CommandDefinition<A extends Arguments, F extends Flags> {
+  /** zkCli's name if it has the command. Otherwise several words are joined in camelCase, as in `getAcl`. */
   readonly name: string;
+  /** Other spellings, such as zk-shell's. They work everywhere, but only the help of this command mentions them. */
   readonly aliases?: readonly string[];
   readonly topic: keyof typeof topics;
-  /** A short description for the help. */
+  /** A short description for the help. The list of all commands shows its first sentence. */
   readonly description: string;
   readonly args: A;
   readonly flags: F;

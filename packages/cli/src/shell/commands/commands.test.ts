@@ -32,6 +32,56 @@ test("command names are unique, and every example parses", () => {
   }
 });
 
+test("the help lists each command once, under a name without underscores, and lists no alias", async () => {
+  const { out } = await runShellScript(server, ["help"]);
+  const listed = [...out.matchAll(/^ {2}(\S+)/gm)].map(([, name]) => name);
+  assert.deepEqual(listed.toSorted(), commands.map(({ name }) => name).toSorted());
+  for (const { name } of commands) assert.match(name, /^[a-z][a-zA-Z]*$/);
+});
+
+test("all help fits into 80 columns, except for examples, which must stay on one line", async () => {
+  const { out } = await runShellScript(server, ["help", ...commands.map(({ name }) => `help ${name}`)]);
+  const longLines = out.split("\n").filter((line) => line.length > 80 && !line.startsWith("example: "));
+  assert.deepEqual(longLines, []);
+});
+
+for (const [alias, name] of Object.entries({
+  add_auth: "addauth",
+  child_count: "childCount",
+  child_matches: "childMatches",
+  child_watch: "childWatch",
+  disconnect: "close",
+  ephemeral_endpoint: "ephemeralEndpoint",
+  exists: "stat",
+  exit: "quit",
+  find_big_family: "big",
+  find_super_nodes: "big",
+  get_acls: "getAcls",
+  json_append: "jsonAppend",
+  json_cat: "jsonCat",
+  json_count_values: "jsonCountValues",
+  json_dupes_for_keys: "jsonDupesForKeys",
+  json_get: "jsonGet",
+  json_remove: "jsonRemove",
+  json_set: "jsonSet",
+  json_set_many: "jsonSetMany",
+  json_valid: "jsonValid",
+  man: "help",
+  rmr: "deleteall",
+  session_endpoint: "sessionEndpoint",
+  session_info: "sessionInfo",
+  set_acls: "setAcl",
+})) {
+  test(`${alias} is an alias of ${name}`, async () => {
+    const { out } = await runShellScript(server, [`help ${alias}`]);
+    assert.equal(/^\w+/.exec(out)?.[0], name);
+  });
+}
+
+test("a misspelled alias suggests the name that the help lists", async () => {
+  assert.match((await runShellScript(server, ["json_gte /z/a n"])).err, /Did you mean jsonGet\?/);
+});
+
 test("subtree commands print the same output as zk-shell", async () => {
   const lines: [line: string, out: string][] = [
     ["tree /z", ".\n├── a\n├── b\n│   ├── Deep\n│   │   ├── member_01\n"],

@@ -117,7 +117,7 @@ const echo = command({
   description: "Prints text, replacing each %s with the output of the corresponding command.",
   args: { text: required(text), commands: zeroOrMore(text) },
   flags: {},
-  example: "echo 'the port is %s' 'json_get /app/config server.port'",
+  example: "echo 'the port is %s' 'jsonGet /app/config server.port'",
   async *run({ text, commands }, shell) {
     const parts: string[] = [];
     for (const line of commands) parts.push(await captureOutput(shell, splitArgs(line)));

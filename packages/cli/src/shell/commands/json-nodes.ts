@@ -125,13 +125,14 @@ export async function* readJsonNodes(
 const recursiveFlag = { recursive: booleanFlag("R", "Process all descendants and show their paths") };
 
 const valid = command({
-  name: "json_valid",
+  name: "jsonValid",
+  aliases: ["json_valid"],
   topic: "json",
   description: "Checks whether a node contains valid JSON.",
   args: { path: required(path) },
   flags: recursiveFlag,
   switches: ["recursive"],
-  example: "json_valid /app -R",
+  example: "jsonValid /app -R",
   async *run({ path, recursive }, shell) {
     for await (const { path: each, json } of readJsonNodes(shell, path, recursive)) {
       const verdict = json === undefined ? "no." : "yes.";
@@ -141,13 +142,14 @@ const valid = command({
 });
 
 const cat = command({
-  name: "json_cat",
+  name: "jsonCat",
+  aliases: ["json_cat"],
   topic: "json",
   description: "Pretty-prints a node's JSON.",
   args: { path: required(path) },
   flags: recursiveFlag,
   switches: ["recursive"],
-  example: "json_cat /app/config",
+  example: "jsonCat /app/config",
   async *run({ path, recursive }, shell) {
     for await (const { path: each, json } of readJsonNodes(shell, path, recursive)) {
       if (json === undefined) yield notice(`Path ${each} has bad JSON.`);
@@ -170,13 +172,14 @@ export function valueAt(json: Json, keys: string): Json | undefined {
 }
 
 const get = command({
-  name: "json_get",
+  name: "jsonGet",
+  aliases: ["json_get"],
   topic: "json",
   description: "Shows one value of a node's JSON.",
   args: { path: required(path), keys: required(text) },
   flags: recursiveFlag,
   switches: ["recursive"],
-  example: "json_get /app/config server.port",
+  example: "jsonGet /app/config server.port",
   async *run({ path, keys, recursive }, shell) {
     for await (const { path: each, json } of readJsonNodes(shell, path, recursive)) {
       const keyValue = json === undefined ? undefined : valueAt(json, keys);
@@ -196,29 +199,31 @@ const confirm = booleanFlag("", "Show the change and ask for confirmation");
 const updateArgs = { path: required(path), keys: required(text), value: required(text), type: optional(oneOf(types)) };
 
 const set = command({
-  name: "json_set",
+  name: "jsonSet",
+  aliases: ["json_set"],
   topic: "json",
   description: "Sets one value in a node's JSON.",
   args: updateArgs,
   flags: { confirm },
   switches: ["confirm"],
-  example: "json_set /app/config server.port 8080 int",
+  example: "jsonSet /app/config server.port 8080 int",
   writes: true,
   run: ({ path, keys, value, type = "str", confirm }, shell) =>
     edit(shell, { path, confirm }, (json) => updateAt(json, keys, () => typedValue(value, type))),
 });
 
 const setMany = command({
-  name: "json_set_many",
+  name: "jsonSetMany",
+  aliases: ["json_set_many"],
   topic: "json",
   description: "Sets several values in a node's JSON atomically. Give a key, a value and a type for each.",
   args: { path: required(path), changes: oneOrMore(text) },
   flags: {},
-  example: "json_set_many /app/config server.port 8080 int server.host web str",
+  example: "jsonSetMany /app/config server.port 8080 int server.host web str",
   writes: true,
   async run({ path, changes }, shell) {
     if (changes.length % 3 !== 0)
-      throw new UsageError("json_set_many: expected groups of three arguments: key, value and type.");
+      throw new UsageError("jsonSetMany: expected groups of three arguments: key, value and type.");
     await edit(shell, { path }, (json) => {
       for (let from = 0; from < changes.length; from += 3) {
         const [keys = "", value = "", type = ""] = changes.slice(from, from + 3);
@@ -234,13 +239,14 @@ function listOf(json: Json | undefined, keys: string): Json[] {
 }
 
 const append = command({
-  name: "json_append",
+  name: "jsonAppend",
+  aliases: ["json_append"],
   topic: "json",
   description: "Appends a value to an array in a node's JSON.",
   args: updateArgs,
   flags: { confirm },
   switches: ["confirm"],
-  example: "json_append /app/config hosts web-3",
+  example: "jsonAppend /app/config hosts web-3",
   writes: true,
   run: ({ path, keys, value, type = "str", confirm }, shell) =>
     edit(shell, { path, confirm }, (json) =>
@@ -249,13 +255,14 @@ const append = command({
 });
 
 const remove = command({
-  name: "json_remove",
+  name: "jsonRemove",
+  aliases: ["json_remove"],
   topic: "json",
   description: "Removes a value from an array in a node's JSON.",
   args: updateArgs,
   flags: { removeAll: booleanFlag("a", "Remove all occurrences instead of only the first"), confirm },
   switches: ["removeAll", "confirm"],
-  example: "json_remove /app/config hosts web-3",
+  example: "jsonRemove /app/config hosts web-3",
   writes: true,
   run: ({ path, keys, value, type = "str", removeAll, confirm }, shell) =>
     edit(shell, { path, confirm }, (json) => {

@@ -27,7 +27,8 @@ async function* valuesOf(shell: Shell, query: { path: string; keys: string; repo
 }
 
 const countValues = command({
-  name: "json_count_values",
+  name: "jsonCountValues",
+  aliases: ["json_count_values"],
   topic: "json",
   description: "Counts how often each value of a JSON key occurs among a node's descendants.",
   args: {
@@ -42,7 +43,7 @@ const countValues = command({
     printPath: booleanFlag("", "Print the path before the counts"),
   },
   switches: ["reverse", "reportErrors", "printPath"],
-  example: "json_count_values /services version",
+  example: "jsonCountValues /services version",
   async *run({ top = 0, least = 1, reverse = true, printPath, ...query }, shell) {
     const counts = new Map<string, number>();
     for await (const { text } of valuesOf(shell, query)) counts.set(text, (counts.get(text) ?? 0) + 1);
@@ -53,13 +54,14 @@ const countValues = command({
 });
 
 const dupes = command({
-  name: "json_dupes_for_keys",
+  name: "jsonDupesForKeys",
+  aliases: ["json_dupes_for_keys"],
   topic: "json",
   description: "Lists descendants that have the same value for a JSON key as an earlier sibling.",
   args: { path: required(path), keys: required(text), prefix: optional(textUnlessSwitch) },
   flags: { reportErrors, first: booleanFlag("f", "Also list the first node with each duplicated value") },
   switches: ["reportErrors", "first"],
-  example: "json_dupes_for_keys /services host",
+  example: "jsonDupesForKeys /services host",
   async *run({ prefix = "", first, ...query }, shell) {
     const pathsByValue = new Map<string, string[]>();
     for await (const { path, text } of valuesOf(shell, query)) {

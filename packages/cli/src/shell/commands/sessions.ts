@@ -7,12 +7,13 @@ import { sendFourLetterWord, serversOf } from "./servers.ts";
 import { readNodes } from "./walk.ts";
 
 const sessionInfo = command({
-  name: "session_info",
+  name: "sessionInfo",
+  aliases: ["session_info"],
   topic: "ensemble",
   description: "Shows the state, ID and timeout of this session.",
   args: { match: optional(text) },
   flags: {},
-  example: "session_info",
+  example: "sessionInfo",
   async *run({ match = "" }, { zk, signal }) {
     await zk.connected({ signal });
     const { id, lastZxid = 0 } = zk.session;
@@ -56,13 +57,14 @@ async function withHostName(address: string): Promise<string> {
 const reverse = booleanFlag("", "Resolve the address to a host name");
 
 const sessionEndpoint = command({
-  name: "session_endpoint",
+  name: "sessionEndpoint",
+  aliases: ["session_endpoint"],
   topic: "ensemble",
   description: "Shows the client address of a session.",
   args: { session: required(text), hosts: optional(textUnlessSwitch) },
   flags: { reverse },
   switches: ["reverse"],
-  example: "session_endpoint 0x1000a3c5f2b0000",
+  example: "sessionEndpoint 0x1000a3c5f2b0000",
   async *run({ session, hosts, reverse }, shell) {
     if (!/^(0x)?[0-9a-f]+$/i.test(session))
       throw new UsageError(`Invalid session ID "${session}": expected a hexadecimal number.`);
@@ -73,13 +75,14 @@ const sessionEndpoint = command({
 });
 
 const ephemeralEndpoint = command({
-  name: "ephemeral_endpoint",
+  name: "ephemeralEndpoint",
+  aliases: ["ephemeral_endpoint"],
   topic: "ensemble",
   description: "Shows the session that owns an ephemeral node, and its client address.",
   args: { path: required(path), hosts: optional(textUnlessSwitch) },
   flags: { recursive: booleanFlag("R", "Include all ephemeral descendants"), reverse },
   switches: ["recursive", "reverse"],
-  example: "ephemeral_endpoint /services/web/web-1",
+  example: "ephemeralEndpoint /services/web/web-1",
   async *run({ path: root, hosts, recursive, reverse }, shell) {
     const { zk, signal, progress } = shell;
     let addressCache: Map<string, string> | undefined;

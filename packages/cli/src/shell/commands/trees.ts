@@ -50,12 +50,13 @@ async function* walkDepthFirst(
 }
 
 const childCount = command({
-  name: "child_count",
+  name: "childCount",
+  aliases: ["child_count"],
   topic: "trees",
   description: "Counts the descendants of each child of a node.",
   args: { path: optional(path), depth: optional(integer("levels", 0)) },
   flags: {},
-  example: "child_count /app",
+  example: "childCount /app",
   async *run({ path = ".", depth = 1 }, shell) {
     const { zk, signal } = shell;
     const parent = shell.resolve(path);
@@ -138,13 +139,14 @@ function patternOf(text: string, flags = ""): RegExp {
 }
 
 const childMatches = command({
-  name: "child_matches",
+  name: "childMatches",
+  aliases: ["child_matches"],
   topic: "trees",
   description: "Lists the nodes that have a child whose name starts with the given prefix.",
   args: { path: required(path), pattern: required(text) },
   flags: { inverse: booleanFlag("v", "List the nodes that have no such child instead") },
   switches: ["inverse"],
-  example: "child_matches /services member_",
+  example: "childMatches /services member_",
   async *run({ path, pattern, inverse }, { zk, signal, progress }) {
     const read = async (node: { path: string }) => {
       for await (const name of zk.listChildren(node.path, { signal })) {

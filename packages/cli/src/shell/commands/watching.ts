@@ -56,13 +56,14 @@ const printwatches = command({
 });
 
 const childWatch = command({
-  name: "child_watch",
+  name: "childWatch",
+  aliases: ["child_watch"],
   topic: "watches",
   description: "Prints a node's number of children now and after each change. Run the command again to stop.",
   args: { path: required(path) },
   flags: { verbose: booleanFlag("v", "Print the names instead: + added, - removed") },
   switches: ["verbose"],
-  example: "child_watch /services -v",
+  example: "childWatch /services -v",
   async run({ path, verbose }, shell) {
     const { zk, watches } = shell;
     const existing = watches.childWatches.get(path);
@@ -80,7 +81,7 @@ const childWatch = command({
       listing = listing.then(() => refresh(stop.signal));
       listing.catch((error: Error) => {
         if (!stop.signal.aborted && !(error instanceof ClosedError))
-          shell.show(notice(`child_watch stopped: ${failureText(error)}`));
+          shell.show(notice(`childWatch stopped: ${failureText(error)}`));
         stop.abort();
       });
     };

@@ -53,8 +53,12 @@ async function candidates(
   return argument === undefined ? [] : valuesOf(shell, argument.kind, typed, token);
 }
 
-const namesOf = (shell: CommandShell, typed: string): string[] =>
-  [...shell.commands.keys()].filter((name) => name.startsWith(typed)).map((name) => `${name} `);
+/** Returns the command names that start with `typed`. Aliases are offered only if no name matches. */
+function namesOf(shell: CommandShell, typed: string): string[] {
+  const spellings = [...shell.commands.keys()].filter((spelling) => spelling.startsWith(typed));
+  const names = spellings.filter((spelling) => shell.find(spelling).name === spelling);
+  return (names.length > 0 ? names : spellings).map((name) => `${name} `);
+}
 
 const flagsOf = ({ flags }: Command): string[] =>
   Object.entries(flags).flatMap(([name, { short }]) => [...(short === "" ? [] : [`-${short}`]), `--${flagName(name)}`]);

@@ -31,6 +31,8 @@ test("Tab completes commands, nodes and flags, and quotes names that need it", (
     await terminal.type("\x03get '/app/t\t", "get '/app/two words' ");
     await terminal.type("\r", "\n2");
     await terminal.type("getAllC\t", "getAllChildrenNumber ");
+    await terminal.type("\x03ephem\t", "ephemeralEndpoint ");
+    await terminal.type("\x03json_g\t", "json_get ");
   }));
 
 test("Ctrl-C cancels the current line, a waiting command and type-ahead, but does not exit the shell", () =>
