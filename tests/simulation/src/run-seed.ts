@@ -1,6 +1,5 @@
 import { errorMessage, setInternalSizes } from "@vivarium/core/base";
 import { OpCode } from "@vivarium/core/protocol";
-import type { Rules } from "@vivarium/server/internal/startup";
 import { checkAlarms } from "./checkers/check-alarms.ts";
 import { checkBackups } from "./checkers/check-backups.ts";
 import { checkDuplicateSessions } from "./checkers/check-duplicate-sessions.ts";
@@ -91,7 +90,6 @@ export async function runSeed(options: SeedOptions): Promise<SeedReport> {
 class SeedRun {
   readonly #options: Pick<SeedReport, "seed" | "servers" | "runSize" | "workload" | "members" | "detectors" | "fault">;
   readonly #config: readonly string[];
-  readonly #rules: Partial<Rules> | undefined;
   readonly #sim: Simulation;
   /** The committed history of the current ensemble. */
   #committedHistory = this.#newCommittedHistory();
@@ -120,11 +118,9 @@ class SeedRun {
       forcedFaults = [],
       fault,
       config = [],
-      rules,
       print,
     } = options;
     this.#options = { seed, servers, runSize, workload, members, detectors, ...(fault && { fault }) };
-    this.#rules = rules;
     this.#sim = new Simulation(seed, print);
     this.#config = workload === "calls" ? config : [...recipeServerConfig(this.#sim), ...config];
     this.#timeline = new Timeline(this.#sim, MAX_EVENTS);
@@ -194,7 +190,6 @@ class SeedRun {
       clockRate: this.#clockRate(),
       configText: [zooCfg(id, this.#swarm), ...this.#detectors.ofServer(`s${id}`), ...this.#config].join("\n"),
       commitLogCount: this.#swarm.knobs.commitLogCount,
-      ...(this.#rules === undefined ? {} : { rules: this.#rules }),
       onLocalExpiry: (sessionId) => this.#workload.onSessionExpired(sessionId, { isLocal: true }),
       onMembership: (text) => this.#memberships.recordActivation(`s${id}`, text),
       restartMs: () => crash.ms(100 * this.#swarm.pace, 3000 * this.#swarm.pace),

@@ -1,5 +1,4 @@
 /** The input and the result of one simulation run. */
-import type { Rules } from "@vivarium/server/internal/startup";
 import type { Violation } from "./checkers/violation.ts";
 import type { TraceLine } from "./environment/trace.ts";
 import type { DetectorsChoice } from "./faults/detectors.ts";
@@ -27,8 +26,6 @@ export interface SeedOptions {
   fault?: FaultKind;
   /** More lines for every server's zoo.cfg. */
   config?: readonly string[];
-  /** Protocol rules to switch off, which must cause a violation in some seed. */
-  rules?: Partial<Rules>;
   /** Called with each trace line as it is added. */
   print?: (line: string) => void;
 }

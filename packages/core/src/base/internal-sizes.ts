@@ -1,8 +1,10 @@
 /**
- * The sizes of internal buffers and of the steps into which long tasks are split. They affect speed only: the program
- * must behave the same for any positive values.
+ * The sizes of internal buffers, of waits, and of the steps into which long tasks are split. They affect speed only: the
+ * program must behave the same for any positive values.
  */
 export interface InternalSizes {
+  /** How long an election waits for a better vote once a quorum agrees. */
+  readonly finalizeWaitMs: number;
   /** The size of a pooled chunk of log entries. */
   readonly entryChunkBytes: number;
   /** The size of a chunk of queued client requests. */
@@ -36,6 +38,7 @@ export interface InternalSizes {
 }
 
 const PRODUCTION_SIZES: InternalSizes = {
+  finalizeWaitMs: 200,
   entryChunkBytes: 64 << 10,
   recordChunkBytes: 16 << 10,
   forwardChunkBytes: 64 << 10,

@@ -1,5 +1,4 @@
 import type { ServerConfig } from "../config/index.ts";
-import type { Rules } from "../zab/index.ts";
 
 /**
  * The lowest limit on the size of a packet from another server. A closeSession transaction lists all ephemeral nodes of
@@ -11,8 +10,6 @@ const PACKET_HEADER_BYTES = 4096;
 
 /** The ensemble settings of a member, converted to the form that the state machines and transports use. */
 export interface EnsembleSettings {
-  /** The ZAB safety rules. All are enabled, except in tests that show which failure each rule prevents. */
-  readonly rules: Rules;
   /** The initLimit and syncLimit settings, in ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;
@@ -71,10 +68,9 @@ function maxNotificationIntervalMs(config: ServerConfig): number {
  *
  * @param config must have `isDistributed` set, which guarantees that initLimit and syncLimit are defined
  */
-export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSettings {
+export function ensembleSettings(config: ServerConfig): EnsembleSettings {
   const { initLimit = 0, syncLimit = 0, tickTimeMs } = config;
   return {
-    rules,
     initLimit,
     syncLimit,
     leaderServes: config.leaderServes,

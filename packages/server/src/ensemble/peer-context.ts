@@ -18,16 +18,7 @@ import type {
   ZooKeeperServer,
 } from "../service/index.ts";
 import type { DamagedDataError } from "../storage/index.ts";
-import type {
-  CommittedLog,
-  History,
-  LeaderWait,
-  LearnerWait,
-  LogEntry,
-  Membership,
-  Rules,
-  Vote,
-} from "../zab/index.ts";
+import type { CommittedLog, History, LeaderWait, LearnerWait, LogEntry, Membership, Vote } from "../zab/index.ts";
 import type { HistoryMarks } from "./integrity/history-marks.ts";
 import type { MemberIdentity } from "./integrity/member-identity.ts";
 import type { MemberRepair } from "./integrity/member-repair.ts";
@@ -58,7 +49,6 @@ export interface PeerContext {
   /** Whether a learner may be synced from the log on disk. */
   readonly syncFromDisk: boolean;
   readonly concurrentSyncs: { readonly snap: number; readonly diff: number };
-  readonly rules: Rules;
   readonly cxids: ForwardedCxids;
   readonly sessionIds: SessionIds;
   /** A clock that only advances while this server is able to read from clients and learners. */

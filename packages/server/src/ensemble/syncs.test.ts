@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, dataOf, getData, type Reply, setData, sync } from "@vivarium/test-support";
-import type { Rules } from "../zab/index.ts";
+import { importMutant, withoutRules } from "@vivarium/test-support/mutants";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
@@ -66,9 +66,9 @@ test("the limits on concurrent syncs do not apply to followers", async () => {
  */
 async function syncAndReadInMinority(
   clientServerRole: "leader" | "follower",
-  rules: Partial<Rules>,
+  ensembleClass: typeof Ensemble,
 ): Promise<(Reply | undefined)[]> {
-  const ensemble = new Ensemble({ servers: 5, rules });
+  const ensemble = new ensembleClass({ servers: 5 });
   const [oldLeader, minorityFollower] = [ensemble.member(5), ensemble.member(4)];
   const others = ensemble.members.slice(0, 3);
   for (const member of [oldLeader, minorityFollower]) member.settings = { syncLimit: 60 };
@@ -99,11 +99,13 @@ async function syncAndReadInMinority(
 
 for (const clientServerRole of ["leader", "follower"] as const) {
   test(`a deposed leader does not complete a sync, so a client of the ${clientServerRole} gets no stale read after it`, async () => {
-    assert.deepEqual(await syncAndReadInMinority(clientServerRole, {}), []);
+    assert.deepEqual(await syncAndReadInMinority(clientServerRole, Ensemble), []);
   });
 
   test(`without syncAsksQuorum, a client of the ${clientServerRole} gets a stale read after a sync`, async () => {
-    const [, read] = await syncAndReadInMinority(clientServerRole, { syncAsksQuorum: false });
+    const url = new URL("./testing/ensemble.js", import.meta.url);
+    const mutant = await importMutant<typeof import("./testing/ensemble.ts")>(url, withoutRules("syncAsksQuorum"));
+    const [, read] = await syncAndReadInMinority(clientServerRole, mutant.Ensemble);
     assert.equal(dataOf(read as Reply), "old");
   });
 }

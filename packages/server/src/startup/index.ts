@@ -1,7 +1,6 @@
 /** Loads a configuration and starts a server from it, either standalone or as a member of an ensemble. */
 
 export type { QuorumPeer } from "../ensemble/index.ts";
-export type { Rules } from "../zab/index.ts";
 export { jvmProperties, type LoadConfigOptions, loadConfig, loadJaasFile } from "./load-config.ts";
 export { type RecoveredMember, type RecoverMemberOptions, recoverMember } from "./recover-member.ts";
 export {
@@ -9,6 +8,5 @@ export {
   loadEnsembleModule,
   type StartServerOptions,
   startServer,
-  startServerWithRules,
   withTls,
 } from "./start-server.ts";

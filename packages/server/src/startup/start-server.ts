@@ -14,7 +14,6 @@ import {
   watchForPauses,
 } from "../service/index.ts";
 import type { Traffic } from "../traffic/index.ts";
-import type { Rules } from "../zab/index.ts";
 
 /** Options for {@link startServer}. */
 export interface StartServerOptions {
@@ -57,17 +56,7 @@ export async function loadEnsembleModule(): Promise<typeof EnsembleModule> {
  * console.log(`listening on port ${server.address.port}`);
  * await server.stop();
  */
-export function startServer(options: StartServerOptions): Promise<RunningServer> {
-  return startServerWithRules(options, {});
-}
-
-/**
- * Starts a server with some ZAB safety rules disabled. Only for tests that show which failure each rule prevents: such
- * a server can lose data.
- *
- * @param rules the rules set to false are disabled
- */
-export async function startServerWithRules(options: StartServerOptions, rules: Partial<Rules>): Promise<RunningServer> {
+export async function startServer(options: StartServerOptions): Promise<RunningServer> {
   const { config, logger, environment } = options;
   if (!config.useNodeInternals) setNodeInternalsEnabled(false);
   const baseEnvironment =
@@ -75,7 +64,7 @@ export async function startServerWithRules(options: StartServerOptions, rules: P
       ? await withIoThreads(options)
       : await withTls(config, logger, createEnvironment(environment), environment?.handshakes);
   try {
-    return await startIn(baseEnvironment, options, rules);
+    return await startIn(baseEnvironment, options);
   } catch (error) {
     await baseEnvironment.ioThreads?.close();
     throw error;
@@ -85,7 +74,6 @@ export async function startServerWithRules(options: StartServerOptions, rules: P
 async function startIn(
   baseEnvironment: ServerEnvironment,
   { config, logger, environment, onCreated }: StartServerOptions,
-  rules: Partial<Rules>,
 ): Promise<RunningServer> {
   const needsTrafficMonitoring =
     config.isMonitored || config.namespaceMetricsEnabled || config.pathStatsEnabled || config.rateRules.length > 0;
@@ -94,7 +82,7 @@ async function startIn(
     : undefined;
   const options = { config, logger, environment: traffic?.installIn(baseEnvironment) ?? baseEnvironment };
   const server = config.isDistributed
-    ? (ensembleModule ?? (await loadEnsembleModule())).newPeer(options, rules)
+    ? (ensembleModule ?? (await loadEnsembleModule())).newPeer(options)
     : new StandaloneServer(options);
   if (traffic !== undefined) void server.stopped.catch(() => {}).then(() => traffic.close());
   await onCreated?.(server, traffic);

@@ -8,7 +8,6 @@ import type { LeaderOptions } from "./leader-io.ts";
 import type { LearnerLink } from "./learner-link.ts";
 import type { PingRounds } from "./ping-rounds.ts";
 import type { Proposals } from "./proposals.ts";
-import type { Rules } from "./rules.ts";
 
 /**
  * Decides which learners a leader or an observer master admits.
@@ -68,7 +67,6 @@ function laterHistoryRefusal({ extension }: LearnerLink, history: History, leade
 export interface LeaderAdmissionDependencies {
   readonly discovery: Discovery;
   readonly options: LeaderOptions;
-  readonly rules: Rules;
   readonly proposals: Proposals;
   readonly agreement: ClusterIdAgreement | null;
   readonly pings: () => PingRounds;
@@ -108,9 +106,13 @@ export class LeaderAdmission implements Admission {
     return null;
   }
 
+  /**
+   * Refuses a server whose history belongs to another ensemble. The leader must not step down for it either: that server
+   * would win the next election, and the others would lose the writes that they have acknowledged since the histories
+   * diverged.
+   */
   #refusal(learner: LearnerLink, history: History): Refusal | null {
-    const { discovery, options, proposals, rules } = this.#dependencies;
-    if (!rules.foreignHistoryStaysOut) return null;
+    const { discovery, options, proposals } = this.#dependencies;
     const lastZxid = Math.max(proposals.last, options.committedLog.last);
     const conflict =
       identityRefusal(this.clusterId, learner, history.lastZxid) ?? laterHistoryRefusal(learner, history, lastZxid);
@@ -140,18 +142,17 @@ export class LeaderAdmission implements Admission {
   }
 
   shouldYieldTo(serverId: number): boolean {
-    const { discovery, options, rules } = this.#dependencies;
-    if (!rules.foreignHistoryStaysOut) return true;
+    const { discovery, options } = this.#dependencies;
     const history = options.historyOf?.(serverId);
     return history !== undefined && (this.isEstablished || !discovery.isMoreRecent(history));
   }
 
   onAckEpoch(learner: LearnerLink, history: History): string | null {
-    const { discovery, rules } = this.#dependencies;
+    const { discovery } = this.#dependencies;
     const { serverId } = learner;
     const refusal = this.#refusal(learner, history);
     if (refusal !== null) return `server ${serverId} ${refusal.reason}`;
-    if (this.isEstablished && rules.foreignHistoryStaysOut) return null;
+    if (this.isEstablished) return null;
     // A currentEpoch of -1 means that the learner had already accepted this epoch and was counted then.
     if (history.currentEpoch === -1 || discovery.ack(serverId, history)) return null;
     return `server ${serverId} has a longer history than this leader`;

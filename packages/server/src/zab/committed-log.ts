@@ -97,10 +97,10 @@ export class CommittedLog {
    * Appends a transaction. If it does not directly follow the last entry, the log is reset first, so that no sync spans
    * a gap.
    */
-  add(zxid: Zxid, entry: Uint8Array, { checked = true } = {}): void {
+  add(zxid: Zxid, entry: Uint8Array): void {
     invariant(zxid > this.last, "transactions are committed in zxid order");
     assertEntryZxid(entry, zxid, "that is committed");
-    if (checked && !isSuccessor(zxid, this.last)) this.reset(zxid - 1);
+    if (!isSuccessor(zxid, this.last)) this.reset(zxid - 1);
     this.#entries.push({ zxid, entry });
     this.#last = zxid;
     this.#bytes += entry.length + ENTRY_OVERHEAD_BYTES;

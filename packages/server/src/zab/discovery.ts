@@ -1,6 +1,5 @@
 import type { History } from "./foreign-history.ts";
 import type { Membership } from "./membership.ts";
-import type { Rules } from "./rules.ts";
 
 /**
  * The leader's side of ZAB's discovery phase. It chooses an epoch above every epoch that a quorum has accepted, and
@@ -18,17 +17,15 @@ export class Discovery {
   readonly #id: number;
   readonly #ownHistory: History;
   readonly #membership: Membership;
-  readonly #rules: Rules;
   readonly #reportedServers: Set<number>;
   readonly #ackedServers: Set<number>;
   #highestAccepted: number;
   #epoch: number | null = null;
 
-  constructor(id: number, ownHistory: History & { acceptedEpoch: number }, membership: Membership, rules: Rules) {
+  constructor(id: number, ownHistory: History & { acceptedEpoch: number }, membership: Membership) {
     this.#id = id;
     this.#ownHistory = ownHistory;
     this.#membership = membership;
-    this.#rules = rules;
     this.#reportedServers = new Set([id]);
     this.#ackedServers = new Set([id]);
     this.#highestAccepted = ownHistory.acceptedEpoch;
@@ -46,7 +43,8 @@ export class Discovery {
    */
   recordAcceptedEpoch(id: number, acceptedEpoch: number): void {
     if (this.#epoch !== null) return;
-    if (this.#rules.epochAboveAllAccepted) this.#highestAccepted = Math.max(this.#highestAccepted, acceptedEpoch);
+    // The new epoch is above every reported one, not only above the leader's (ZOOKEEPER-1343).
+    this.#highestAccepted = Math.max(this.#highestAccepted, acceptedEpoch);
     this.#reportedServers.add(id);
     this.decide();
   }
@@ -68,7 +66,7 @@ export class Discovery {
    * @returns false if the learner's history is more recent than the leader's, in which case it is not counted
    */
   ack(id: number, history: History): boolean {
-    if (this.isMoreRecent(history) && this.#rules.leaderHasLongestHistory) return false;
+    if (this.isMoreRecent(history)) return false;
     if (history.lastZxid !== -1) this.#ackedServers.add(id);
     return true;
   }
@@ -91,10 +89,8 @@ export class Discovery {
     return this.#isQuorum(this.#ackedServers);
   }
 
+  /** Only voters count (ZOOKEEPER-2959). */
   #isQuorum(ids: ReadonlySet<number>): boolean {
-    const membership = this.#membership;
-    if (!this.#rules.countOnlyVoters) return ids.size > membership.voters.length >> 1;
-    const isIn = (id: number): boolean => ids.has(id);
-    return this.#rules.discoverByBothMemberships ? membership.hasQuorum(isIn) : membership.committed.hasQuorum(isIn);
+    return this.#membership.hasQuorum((id) => ids.has(id));
   }
 }

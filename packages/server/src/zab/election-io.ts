@@ -1,7 +1,6 @@
 /** Inputs and outputs of the leader election state machine. Times are monotonic milliseconds. */
 import type { Notification, ServerState } from "@vivarium/core/protocol";
 import type { Membership } from "./membership.ts";
-import type { Rules } from "./rules.ts";
 
 /** A vote: the proposed leader, and the values by which votes are ordered. */
 export interface Vote {
@@ -20,8 +19,6 @@ export interface ElectionOptions {
   readonly participant: boolean;
   /** Every notification carries the text of this membership. */
   readonly membership: Membership;
-  /** How long to wait for a better vote once a quorum agrees. Default 200. */
-  readonly finalizeWaitMs?: number;
   /**
    * Whether a connection to this server is open or being opened. The election does not wait for a better vote from an
    * unreachable server. Default: every server is reachable.
@@ -31,7 +28,6 @@ export interface ElectionOptions {
   readonly minNotificationIntervalMs?: number;
   /** The maximum resend interval. Default 60,000. */
   readonly maxNotificationIntervalMs?: number;
-  readonly rules?: Rules;
 }
 
 export type ElectionInput =

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Rules } from "./rules.ts";
+import { importMutant, withoutRules, type ZabRule } from "@vivarium/test-support/mutants";
 import { Ensemble } from "./testing/ensemble.ts";
 
 const SEEDS = Number(process.env["ZAB_SEEDS"] ?? 60);
@@ -51,7 +51,7 @@ const MUTANT_SEEDS = 500;
 /**
  * Rules whose absence causes a failure within `MUTANT_SEEDS` runs with three voters. Transcripts cover the other rules.
  */
-const mutants: readonly { disabledRules: readonly (keyof Rules)[]; changes?: boolean }[] = [
+const mutants: readonly { disabledRules: readonly ZabRule[]; changes?: boolean }[] = [
   { disabledRules: ["newLeaderCompletesChange"], changes: true },
   { disabledRules: ["epochAfterData"] },
   { disabledRules: ["newLeaderAckAfterFlush"] },
@@ -66,12 +66,17 @@ const mutants: readonly { disabledRules: readonly (keyof Rules)[]; changes?: boo
 ];
 
 for (const { disabledRules, changes = false } of mutants) {
-  test(`disabling ${disabledRules.join(" and ")} causes a failure within ${MUTANT_SEEDS} seeds`, () => {
-    const rules = Object.fromEntries(disabledRules.map((rule) => [rule, false]));
+  test(`disabling ${disabledRules.join(" and ")} causes a failure within ${MUTANT_SEEDS} seeds`, async () => {
+    const url = new URL("./testing/ensemble.js", import.meta.url);
+    const mutant = await importMutant<typeof import("./testing/ensemble.ts")>(url, withoutRules(...disabledRules));
     for (let seed = 1; seed <= MUTANT_SEEDS; seed++) {
+      const options = { seed, observers: changes ? 2 : 0, changes };
       try {
-        new Ensemble({ seed, observers: changes ? 2 : 0, changes, rules }).run();
-      } catch {
+        new mutant.Ensemble(options).run();
+      } catch (error) {
+        // These errors show a mistake in the edits, not the bug.
+        if (error instanceof TypeError || error instanceof ReferenceError) throw error;
+        new Ensemble(options).run();
         return;
       }
     }

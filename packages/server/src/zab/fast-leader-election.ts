@@ -1,11 +1,10 @@
+import { internalSizes } from "@vivarium/core/base";
 import { NO_VOTE, NOTIFICATION_VERSION, type Notification, ServerState } from "@vivarium/core/protocol";
 import type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 import type { History } from "./foreign-history.ts";
 import type { ServerSet } from "./quorum-verifier.ts";
-import { allRules, type Rules } from "./rules.ts";
 import { isNewer, type ReceivedVote, receivedVote, supports } from "./vote.ts";
 
-const FINALIZE_WAIT_MS = 200;
 const MIN_NOTIFICATION_INTERVAL_MS = 200;
 const MAX_NOTIFICATION_INTERVAL_MS = 60_000;
 
@@ -43,7 +42,6 @@ const NEVER = Number.POSITIVE_INFINITY;
  */
 export class FastLeaderElection {
   readonly #options: ElectionOptions;
-  readonly #rules: Rules;
   #state: ServerState = ServerState.LOOKING;
   #looking = false;
   /** The current round (Apache's `logicalclock`). */
@@ -82,7 +80,6 @@ export class FastLeaderElection {
 
   constructor(options: ElectionOptions) {
     this.#options = options;
-    this.#rules = options.rules ?? allRules;
     this.#startingVoters = new Set(options.membership.voters);
     this.#initial = { leader: NO_VOTE, zxid: NO_VOTE, electionEpoch: 0, peerEpoch: NO_VOTE };
     this.#vote = this.#initial;
@@ -352,7 +349,7 @@ export class FastLeaderElection {
   #offerOwnVote(vote: ReceivedVote, nowMs: number): void {
     const last = this.#lastOffer;
     if (last?.leader === vote.leader && last.electionEpoch === vote.electionEpoch) return;
-    this.#offer ??= { vote, atMs: nowMs + (this.#options.finalizeWaitMs ?? FINALIZE_WAIT_MS) };
+    this.#offer ??= { vote, atMs: nowMs + internalSizes.finalizeWaitMs };
   }
 
   /**
@@ -380,9 +377,10 @@ export class FastLeaderElection {
     return isEnough && this.#isLeaderConfirmed(votes, vote);
   }
 
+  /** A server joins an existing leader only if that leader itself reports LEADING (ZOOKEEPER-3537). */
   #isLeaderConfirmed(votes: ReadonlyMap<number, ReceivedVote>, vote: ReceivedVote): boolean {
     if (vote.leader === this.#options.id) return vote.electionEpoch === this.#round;
-    return !this.#rules.leaderMustLead || votes.get(vote.leader)?.state === ServerState.LEADING;
+    return votes.get(vote.leader)?.state === ServerState.LEADING;
   }
 
   #hasQuorum(votes: ReadonlyMap<number, ReceivedVote>, vote: ReceivedVote): boolean {
@@ -392,7 +390,7 @@ export class FastLeaderElection {
   #supporters(votes: ReadonlyMap<number, ReceivedVote>, vote: ReceivedVote): ServerSet {
     return (id) => {
       const other = votes.get(id);
-      return other !== undefined && supports(vote, other, this.#rules.settledVotesByLeaderAndEpoch);
+      return other !== undefined && supports(vote, other);
     };
   }
 
@@ -413,10 +411,10 @@ export class FastLeaderElection {
   #checkQuorum(nowMs: number): void {
     if (!this.#hasQuorum(this.#receivedVotes, this.#ownVote())) {
       this.#finalAtMs = NEVER;
-    } else if (!this.#rules.finalizeWait || !this.#mayReceiveBetterVote()) {
+    } else if (!this.#mayReceiveBetterVote()) {
       this.#conclude(this.#vote);
     } else if (this.#finalAtMs === NEVER) {
-      this.#finalAtMs = nowMs + (this.#options.finalizeWaitMs ?? FINALIZE_WAIT_MS);
+      this.#finalAtMs = nowMs + internalSizes.finalizeWaitMs;
     }
   }
 
@@ -426,7 +424,7 @@ export class FastLeaderElection {
     const ownVote = this.#ownVote();
     return membership.voters.some((voter) => {
       const vote = this.#receivedVotes.get(voter);
-      const agrees = vote !== undefined && supports(ownVote, vote, this.#rules.settledVotesByLeaderAndEpoch);
+      const agrees = vote !== undefined && supports(ownVote, vote);
       return voter !== id && !agrees && (isReachable(voter) || this.#startingVoters.has(voter));
     });
   }

@@ -45,6 +45,5 @@ export { quorumVerifier } from "./quorum-verifier.ts";
 export { Reachability } from "./reachability.ts";
 export { applyReconfig, type ReconfigurationContext, type RequestedMembership } from "./reconfiguration.ts";
 export { aliasOf, RepairSync } from "./repair-sync.ts";
-export { allRules, type Rules } from "./rules.ts";
 export { type LeaderWait, type LearnerWait, TermWatch } from "./term-watch.ts";
 export { type Voter, VoteScreen } from "./vote-screen.ts";

@@ -4,7 +4,6 @@ import type { LeaderIdentity } from "./cluster-id-agreement.ts";
 import type { LogEntry } from "./committed-log.ts";
 import type { History } from "./foreign-history.ts";
 import type { Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
-import type { Rules } from "./rules.ts";
 
 export interface LeaderOptions extends LinkOptions {
   readonly acceptedEpoch: number;
@@ -22,7 +21,6 @@ export interface LeaderOptions extends LinkOptions {
   readonly maxEpochJump?: number;
   /** The zxid counter before the first proposal. Tests set it to reach the counter's limit. Default 0. */
   readonly initialCounter?: number;
-  readonly rules?: Rules;
 }
 
 export type LeaderInput =

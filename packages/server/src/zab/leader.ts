@@ -27,7 +27,6 @@ import { PendingSyncs } from "./pending-syncs.ts";
 import { Proposals } from "./proposals.ts";
 import { quorumVerifier } from "./quorum-verifier.ts";
 import type { RequestedMembership } from "./reconfiguration.ts";
-import { allRules, type Rules } from "./rules.ts";
 import { Succession } from "./succession.ts";
 import type { LearnerProgress } from "./term-watch.ts";
 
@@ -58,7 +57,6 @@ const SHUTTING_DOWN = "this server is shutting down";
  */
 export class Leader {
   readonly #options: LeaderOptions;
-  readonly #rules: Rules;
   readonly #discovery: Discovery;
   readonly #admission: LeaderAdmission;
   readonly #agreement: ClusterIdAgreement | null;
@@ -98,21 +96,19 @@ export class Leader {
     const { id, membership, committedLog, lastZxid } = options;
     invariant(committedLog.last === lastZxid, "the committed log ends where the log does");
     this.#options = options;
-    this.#rules = options.rules ?? allRules;
     this.#lastProposed = lastZxid;
-    this.#discovery = new Discovery(id, options, membership, this.#rules);
+    this.#discovery = new Discovery(id, options, membership);
     this.#proposals = new Proposals(membership);
     const isBootstrap = options.currentEpoch === 0 && lastZxid <= 0;
     this.#agreement = options.identity === undefined ? null : new ClusterIdAgreement(options.identity, { isBootstrap });
     this.#admission = new LeaderAdmission({
       discovery: this.#discovery,
       options,
-      rules: this.#rules,
       proposals: this.#proposals,
       agreement: this.#agreement,
       pings: () => this.#links.pings,
     });
-    this.#links = new LearnerLinks(options, this.#rules, this.#proposals, this.#admission);
+    this.#links = new LearnerLinks(options, this.#proposals, this.#admission);
     this.#syncs = new PendingSyncs(this.#links.pings);
     this.#succession = new Succession(options, this.#links, this.#proposals);
     this.#ownLog = new OwnLog(options.syncLimit * options.tickTimeMs);
@@ -354,7 +350,7 @@ export class Leader {
    */
   #yieldToHigherEpoch(): void {
     const { higherEpoch } = this.#links;
-    if (higherEpoch <= this.#yieldingToEpoch || !this.#rules.makeWayForHigherEpoch) return;
+    if (higherEpoch <= this.#yieldingToEpoch) return;
     this.#yieldingToEpoch = higherEpoch;
     this.#outputs.push({ type: "storeAcceptedEpoch", epoch: higherEpoch });
   }
@@ -515,7 +511,8 @@ export class Leader {
 
   #sync(link: Link | null, id: number): void {
     if (this.#phase === LeaderPhase.leaving || this.#transfer !== null) return;
-    const round = this.#rules.syncAsksQuorum ? this.#links.pings.round + 1 : 0;
+    // This leader may have been deposed without knowing it, so a quorum must confirm it before it answers.
+    const round = this.#links.pings.round + 1;
     this.#syncs.push({ zxid: this.#lastProposed, round, link, id });
     this.#completeSyncs(this.#proposals.first);
   }

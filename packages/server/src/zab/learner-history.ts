@@ -3,7 +3,6 @@ import { ProtocolError } from "@vivarium/core/jute";
 import { entryZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type CommittedLog, isSuccessor } from "./committed-log.ts";
 import type { LearnerOutput } from "./learner-io.ts";
-import type { Rules } from "./rules.ts";
 
 /** A slice of a sync ends with the transaction that brings it to this size. */
 const SLICE_BYTES = 1 << 20;
@@ -22,7 +21,6 @@ type Append = Extract<LearnerOutput, { type: "append" }>;
  */
 export class LearnerHistory {
   readonly #log: CommittedLog;
-  readonly #rules: Rules;
   #pending = new Fifo<Append>();
   /** The designated leader of each committed reconfiguration that is not delivered yet. */
   readonly #leaders = new Map<Zxid, number>();
@@ -31,9 +29,8 @@ export class LearnerHistory {
   #last: Zxid;
   #delivered: Zxid;
 
-  constructor(last: Zxid, log: CommittedLog, rules: Rules) {
+  constructor(last: Zxid, log: CommittedLog) {
     this.#log = log;
-    this.#rules = rules;
     this.#last = last;
     this.#delivered = last;
   }
@@ -65,8 +62,9 @@ export class LearnerHistory {
     if (this.#log.last !== last) this.#log.reset(last);
   }
 
+  /** @throws ProtocolError if the proposal does not directly follow the previous one (ZOOKEEPER-4925) */
   propose(zxid: Zxid, entry: Uint8Array): void {
-    if (this.#rules.continuity && !isSuccessor(zxid, this.#last)) {
+    if (!isSuccessor(zxid, this.#last)) {
       throw new ProtocolError(`proposal ${zxidHex(zxid)} does not follow ${zxidHex(this.#last)}`);
     }
     if (entryZxid(entry) !== zxid) {
@@ -97,13 +95,6 @@ export class LearnerHistory {
       this.#committedCount++;
     }
     this.commit(zxid);
-  }
-
-  /** Discards the uncommitted proposals. */
-  dropUncommitted(): void {
-    const committed = new Fifo<Append>();
-    for (let index = 0; index < this.#committedCount; index++) committed.push(this.#pending.at(index) as Append);
-    this.#pending = committed;
   }
 
   /**
@@ -137,23 +128,23 @@ export class LearnerHistory {
    * @returns whether all of them are delivered
    */
   deliverSlice(outputs: LearnerOutput[]): boolean {
-    this.#deliver(outputs, true, this.#sliceEnd(0));
+    this.#deliver(outputs, this.#sliceEnd(0));
     return this.#committedCount === 0;
   }
 
   /** Emits `commit` for each committed transaction. */
-  deliver(outputs: LearnerOutput[], duringSync: boolean): void {
-    this.#deliver(outputs, duringSync, this.#committedCount);
+  deliver(outputs: LearnerOutput[]): void {
+    this.#deliver(outputs, this.#committedCount);
   }
 
-  #deliver(outputs: LearnerOutput[], duringSync: boolean, count: number): void {
+  #deliver(outputs: LearnerOutput[], count: number): void {
     for (let left = count; left > 0; left--, this.#committedCount--) {
       const { zxid, entry } = this.#pending.shift() ?? unreachable("every committed transaction was proposed");
       this.#loggedCount = Math.max(0, this.#loggedCount - 1);
       invariant(zxid > this.#delivered, "a learner delivers transactions in zxid order");
       this.#delivered = zxid;
-      const checked = this.#rules.syncJoinsCommittedLog;
-      if (checked || !duringSync) this.#log.add(zxid, entry, { checked });
+      // This includes the transactions of a sync, or the syncs that this server sends later lack them (ZOOKEEPER-4925).
+      this.#log.add(zxid, entry);
       const designatedLeader = this.#takeDesignatedLeader(zxid);
       if (designatedLeader === undefined) outputs.push({ type: "commit", zxid, entry });
       else outputs.push({ type: "commit", zxid, entry, designatedLeader });

@@ -2,7 +2,6 @@
 import type { DetectorChoice } from "@vivarium/core/failure-detector";
 import type { ClusterId, Id, QuorumExtension, QuorumPacket, Refusal, Role, Zxid } from "@vivarium/core/protocol";
 import type { CommittedLog } from "./committed-log.ts";
-import type { Rules } from "./rules.ts";
 
 export interface LearnerOptions {
   readonly id: number;
@@ -36,7 +35,6 @@ export interface LearnerOptions {
    * accepted the leader's epoch before, so a new leader's discovery always sees the real history. Default: false.
    */
   readonly wantsSnapshot?: boolean;
-  readonly rules?: Rules;
 }
 
 /**

@@ -33,7 +33,6 @@ import type { LearnerCounts, LearnerStatus, Link, LinkOptions } from "./link-io.
 import { Outbox } from "./outbox.ts";
 import { PingRounds } from "./ping-rounds.ts";
 import type { Proposals } from "./proposals.ts";
-import type { Rules } from "./rules.ts";
 import { SyncRate } from "./sync-rate.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -51,7 +50,6 @@ const NEVER = Number.POSITIVE_INFINITY;
  */
 export class LearnerLinks {
   readonly #options: LinkOptions;
-  readonly #rules: Rules;
   readonly #proposals: Proposals;
   readonly #admission: Admission;
   readonly #outbox = new Outbox();
@@ -67,10 +65,9 @@ export class LearnerLinks {
   #sync: LearnerSync | null = null;
   #isActive = false;
 
-  constructor(options: LinkOptions, rules: Rules, proposals: Proposals, admission: Admission) {
+  constructor(options: LinkOptions, proposals: Proposals, admission: Admission) {
     this.#admission = admission;
     this.#options = options;
-    this.#rules = rules;
     this.#proposals = proposals;
     this.#syncRate = new SyncRate(options.syncMinBytesPerSecond);
     this.#retainLogWhileReading();
@@ -222,7 +219,8 @@ export class LearnerLinks {
     this.#links.delete(link);
     if (this.#byServer.get(learner.serverId) === learner) {
       this.#byServer.delete(learner.serverId);
-      if (this.#rules.acksEndWithLink) this.#proposals.forget(learner.serverId);
+      // The ACKs end with the link, because a later TRUNC may remove those proposals from the follower's log.
+      this.#proposals.forget(learner.serverId);
     }
     this.feed.remove(learner);
     this.#retainLogWhileReading();
@@ -405,7 +403,6 @@ export class LearnerLinks {
     this.#sync = new LearnerSync({
       ...this.#options,
       epoch: this.#epoch,
-      rules: this.#rules,
       outbox: this.#outbox,
       feed: this.feed,
       learners: () => this.#links.values(),

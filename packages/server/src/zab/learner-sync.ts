@@ -6,7 +6,6 @@ import { type LearnerLink, LinkPhase, type SyncKind } from "./learner-link.ts";
 import type { LinkOptions } from "./link-io.ts";
 import type { Outbox } from "./outbox.ts";
 import { newLeaderPacket } from "./packet-content.ts";
-import type { Rules } from "./rules.ts";
 import { planSync, planSyncFromDisk, type SyncContext, type SyncPlan } from "./sync-decision.ts";
 
 const CONCURRENT_SYNCS = { snap: 10, diff: 100 };
@@ -14,7 +13,6 @@ const CONCURRENT_SYNCS = { snap: 10, diff: 100 };
 export interface LearnerSyncOptions
   extends Pick<LinkOptions, "committedLog" | "membership" | "syncFromDisk" | "gapBefore" | "concurrentSyncs"> {
   readonly epoch: number;
-  readonly rules: Rules;
   readonly outbox: Outbox;
   readonly feed: LearnerFeed;
   /** All connected learners. */
@@ -71,8 +69,8 @@ export class LearnerSync {
   }
 
   #contextFor({ zxid, extension }: LearnerLink): SyncContext {
-    const { epoch, committedLog: log, rules, isEstablished } = this.#options;
-    return { learner: zxid, isApache: extension === null, epoch, isEstablished: isEstablished(), log, rules };
+    const { epoch, committedLog: log, isEstablished } = this.#options;
+    return { learner: zxid, isApache: extension === null, epoch, isEstablished: isEstablished(), log };
   }
 
   /**
@@ -95,18 +93,17 @@ export class LearnerSync {
   #execute(learner: LearnerLink, plan: SyncPlan): string | null {
     const refusal = this.#acquireSlot(learner, plan.mode === "diff" || plan.mode === "trunc" ? "diff" : "snap");
     if (refusal !== null) return refusal;
-    const { membership, rules, outbox, feed } = this.#options;
+    const { membership, outbox, feed } = this.#options;
     const to = [learner.link];
     for (const { zxid, entry } of this.#sendStart(learner, plan)) {
       assertEntryZxid(entry, zxid, "sent to a learner");
       outbox.send(to, quorumPacket(QuorumPacketType.PROPOSAL, zxid, entry));
       outbox.send(to, quorumPacket(QuorumPacketType.COMMIT, zxid));
     }
-    if (rules.forwardFromDecision) feed.add(learner);
-    outbox.send(
-      to,
-      newLeaderPacket(this.#newLeader, rules.newLeaderCompletesChange ? membership.newLeaderText : membership.text),
-    );
+    // A learner that joined the feed any later would miss the proposals in between (ZOOKEEPER-882, ZOOKEEPER-962).
+    feed.add(learner);
+    // NEWLEADER carries the last seen membership, which completes a reconfiguration found in the log (ZOOKEEPER-1324).
+    outbox.send(to, newLeaderPacket(this.#newLeader, membership.newLeaderText));
     learner.phase = LinkPhase.syncing;
     learner.reloadsTree = plan.mode === "trunc";
     learner.syncStartMs = outbox.nowMs;
@@ -147,7 +144,6 @@ export class LearnerSync {
     learner.sync = null;
     // The learner sends nothing until UPTODATE, which may be waiting for other learners.
     learner.deadlineMs = Number.POSITIVE_INFINITY;
-    if (!this.#options.rules.forwardFromDecision) this.#options.feed.add(learner);
     return true;
   }
 }

@@ -30,7 +30,6 @@ import { LearnerHistory } from "./learner-history.ts";
 import type { LearnerInput, LearnerOptions, LearnerOutput, SyncStage } from "./learner-io.ts";
 import { checkZxid, designatedLeader, entryOf, isTxnPacket } from "./packet-content.ts";
 import { checkLeaderCluster, checkLeaderEpoch } from "./refusal.ts";
-import { allRules, type Rules } from "./rules.ts";
 import { SyncRate } from "./sync-rate.ts";
 
 /** The phases of a learner's term, in order. */
@@ -68,7 +67,6 @@ const NEVER = Number.POSITIVE_INFINITY;
  */
 export class Learner {
   readonly #options: LearnerOptions;
-  readonly #rules: Rules;
   readonly #history: LearnerHistory;
   #phase: LearnerPhase = LearnerPhase.discovery;
   #epoch = 0;
@@ -94,7 +92,6 @@ export class Learner {
   #memoryOnly = false;
   /** The last transaction of the sync: its flush makes the history durable. */
   #syncEnd: Zxid = -1;
-  #newLeaderAcked = false;
   /** True for a follower, and for an observer whose promotion has been proposed. */
   #acknowledges: boolean;
   readonly #unacked = new Fifo<Zxid>();
@@ -111,9 +108,8 @@ export class Learner {
     const { lastZxid, committedLog } = options;
     invariant(committedLog.last === lastZxid, "the committed log ends where the log does");
     this.#options = options;
-    this.#rules = options.rules ?? allRules;
     this.#acknowledges = options.role !== Role.observer;
-    this.#history = new LearnerHistory(lastZxid, committedLog, this.#rules);
+    this.#history = new LearnerHistory(lastZxid, committedLog);
     this.#liveness = options.leaderDetector && new LivenessMonitor(options.leaderDetector, options.tickTimeMs / 2);
     this.#syncRate = new SyncRate(options.syncMinBytesPerSecond);
     committedLog.keepAfter = NEVER;
@@ -230,7 +226,7 @@ export class Learner {
       case "abandon":
         return this.#stepDown(input.reason);
       case "acceptedEpochStored":
-        return this.#rules.acceptedEpochFirst ? this.#ackEpoch(this.#options.currentEpoch) : undefined;
+        return this.#ackEpoch(this.#options.currentEpoch);
       case "truncated":
         return this.#truncated(input.zxid);
       case "snapshotReceived":
@@ -328,8 +324,8 @@ export class Learner {
     // ACKEPOCH.
     if (epoch === acceptedEpoch) return this.#ackEpoch(-1, wantsSnapshot ? -1 : lastZxid);
     this.#outputs.push({ type: "storeAcceptedEpoch", epoch });
-    if (this.#rules.acceptedEpochFirst) this.#busy = "acceptedEpochStored";
-    else this.#ackEpoch(this.#options.currentEpoch);
+    // ACKEPOCH promises to reject older leaders, so it waits until the epoch is durable (ZOOKEEPER-335, ZOOKEEPER-1081).
+    this.#busy = "acceptedEpochStored";
   }
 
   #ackEpoch(currentEpoch: number, lastZxid = this.#options.lastZxid): void {
@@ -383,13 +379,14 @@ export class Learner {
     const { type, zxid } = packet;
     switch (type) {
       case QuorumPacketType.PROPOSAL:
-        return this.#syncProposal(zxid, entryOf(packet));
+        // Until UPTODATE, a proposal is neither logged nor acknowledged unless it is committed (ZOOKEEPER-4685).
+        return this.#history.propose(zxid, entryOf(packet));
       case QuorumPacketType.COMMIT:
       case QuorumPacketType.COMMITANDACTIVATE:
         return this.#syncCommit(packet);
       case QuorumPacketType.INFORM:
       case QuorumPacketType.INFORMANDACTIVATE:
-        this.#syncProposal(zxid, entryOf(packet));
+        this.#history.propose(zxid, entryOf(packet));
         return this.#syncCommit(packet);
       case QuorumPacketType.NEWLEADER:
         if (this.#phase === LearnerPhase.syncing) return this.#newLeader(packet);
@@ -404,29 +401,24 @@ export class Learner {
     this.#unexpected(packet);
   }
 
-  #syncProposal(zxid: Zxid, entry: Uint8Array): void {
-    this.#history.propose(zxid, entry);
-    if (!this.#rules.noAckBeforeNewLeader) this.#log("all");
-  }
-
   #syncCommit(packet: QuorumPacket): void {
-    this.#commit(packet, this.#rules.changeDuringSync ? designatedLeader(packet) : undefined);
-    if (this.#memoryOnly) return this.#history.deliver(this.#outputs, true);
+    // A reconfiguration that is committed during the sync takes effect like any other (ZOOKEEPER-2172).
+    this.#commit(packet);
+    if (this.#memoryOnly) return this.#history.deliver(this.#outputs);
     // After a long sync, very many transactions precede UPTODATE. They are handled as they arrive, except from a
     // reconfiguration on, which may change this server's role or leader and therefore waits until the learner serves.
     if (this.#phase !== LearnerPhase.synced || this.#history.hasUndeliveredChange) return;
     this.#log("committed");
-    this.#history.deliver(this.#outputs, !this.#rules.syncJoinsCommittedLog);
+    this.#history.deliver(this.#outputs);
   }
 
+  /** Stores the sync. Uncommitted proposals are kept, because their COMMIT may precede UPTODATE (ZOOKEEPER-4394). */
   #newLeader({ zxid, data }: QuorumPacket): void {
     if (zxidEpoch(zxid) !== this.#epoch)
       throw new ProtocolError(`NEWLEADER has epoch ${zxidEpoch(zxid)}, expected ${this.#epoch}`);
     if (data !== null && data.length > 1) {
       this.#outputs.push({ type: "membership", text: utf8Read(data, 0, data.length) });
     }
-    if (!this.#rules.newLeaderAckAfterFlush) this.#sendNewLeaderAck();
-    if (!this.#rules.keepUncommittedAtNewLeader) this.#history.dropUncommitted();
     if (this.#memoryOnly) {
       this.#busy = "snapshotStored";
       this.#outputs.push({ type: "storeSnapshot", zxid: this.#history.delivered });
@@ -435,12 +427,15 @@ export class Learner {
     this.#logSync();
   }
 
-  /** Logs the committed transactions of a DIFF or TRUNC sync, and then waits until they are durable. */
+  /**
+   * Logs the committed transactions of a DIFF or TRUNC sync, and then waits until they are durable. If currentEpoch were
+   * stored first, this server could win an election without them after a crash (ZOOKEEPER-4643, ZOOKEEPER-4785).
+   */
   #logSync(): void {
     const last = this.#history.append("slice", this.#outputs);
     if (this.#history.hasUnloggedCommit) return this.#yield("log");
     this.#syncEnd = last;
-    if (this.#syncEnd === -1 || !this.#rules.epochAfterData) return this.#historyStored();
+    if (this.#syncEnd === -1) return this.#historyStored();
     this.#busy = "flushed";
   }
 
@@ -451,16 +446,15 @@ export class Learner {
     this.#outputs.push({ type: "storeCurrentEpoch", epoch: this.#epoch });
   }
 
+  /**
+   * The leader serves its history once a quorum has sent this ACK, so the sync and currentEpoch must be durable by now
+   * (ZOOKEEPER-3911, ZOOKEEPER-3023, ZOOKEEPER-4646).
+   */
   #ackNewLeader(): void {
     this.#phase = LearnerPhase.synced;
     this.#resetTimeout();
-    if (!this.#newLeaderAcked) this.#sendNewLeaderAck();
-  }
-
-  #sendNewLeaderAck(): void {
     const isDurable = !this.#memoryOnly && this.#syncEnd === -1;
-    invariant(isDurable || !this.#rules.newLeaderAckAfterFlush, "a sync is durable before NEWLEADER is acknowledged");
-    this.#newLeaderAcked = true;
+    invariant(isDurable, "a sync is durable before NEWLEADER is acknowledged");
     this.#send(QuorumPacketType.ACK, makeZxid(this.#epoch, 0));
   }
 
@@ -469,7 +463,7 @@ export class Learner {
     this.#send(QuorumPacketType.ACK, makeZxid(this.#epoch, 0));
     this.#outputs.push({ type: "serve", epoch: this.#epoch });
     this.#log("all");
-    this.#history.deliver(this.#outputs, !this.#rules.syncJoinsCommittedLog);
+    this.#history.deliver(this.#outputs);
   }
 
   // Broadcast.
@@ -487,8 +481,8 @@ export class Learner {
       case QuorumPacketType.COMMIT:
       case QuorumPacketType.COMMITANDACTIVATE:
         if (!this.#acknowledges) return;
-        this.#commit(packet, designatedLeader(packet));
-        return this.#history.deliver(this.#outputs, false);
+        this.#commit(packet);
+        return this.#history.deliver(this.#outputs);
       case QuorumPacketType.INFORM:
       case QuorumPacketType.INFORMANDACTIVATE:
         return this.#inform(packet);
@@ -511,16 +505,17 @@ export class Learner {
     this.#unexpected(packet);
   }
 
-  #commit({ type, zxid }: QuorumPacket, leader: number | undefined): void {
+  #commit(packet: QuorumPacket): void {
+    const { type, zxid } = packet;
     if (type === QuorumPacketType.COMMIT && this.#isCumulative) this.#history.commitThrough(zxid);
-    else this.#history.commit(zxid, leader);
+    else this.#history.commit(zxid, designatedLeader(packet));
   }
 
   #inform(packet: QuorumPacket): void {
     this.#history.propose(packet.zxid, entryOf(packet));
     this.#history.commit(packet.zxid, designatedLeader(packet));
     this.#log("all");
-    this.#history.deliver(this.#outputs, false);
+    this.#history.deliver(this.#outputs);
   }
 
   #completeSync(): void {
@@ -539,8 +534,7 @@ export class Learner {
       const output = this.#outputs[i];
       const { zxid } =
         output?.type === "append" ? output : unreachable("LearnerHistory.append emits only append outputs");
-      if (this.#rules.ackAfterFlush) this.#unacked.push(zxid);
-      else this.#send(QuorumPacketType.ACK, zxid);
+      this.#unacked.push(zxid);
     }
   }
 
@@ -556,7 +550,8 @@ export class Learner {
   }
 
   #stepDown(reason: string, successor?: number): void {
-    const reload = (this.#memoryOnly && this.#rules.discardUnstoredSnapshot) || this.#busy === "truncated";
+    // A snapshot that was received but not stored must be discarded from memory (ZOOKEEPER-3642).
+    const reload = this.#memoryOnly || this.#busy === "truncated";
     this.#phase = LearnerPhase.ended;
     this.#busy = null;
     this.#deadlineMs = NEVER;

@@ -16,14 +16,12 @@ import type { CommittedEntry } from "./learner-io.ts";
 import { LearnerLinks } from "./learner-links.ts";
 import type { LearnerCounts, Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
 import { Proposals } from "./proposals.ts";
-import { allRules, type Rules } from "./rules.ts";
 
 export interface ObserverMasterOptions extends LinkOptions {
   /** The leader's epoch, which is this server's currentEpoch. */
   readonly epoch: number;
   /** Returns this server's cluster ID, which may be confirmed during the term. Default: no ID. */
   readonly clusterId?: () => ClusterId | null;
-  readonly rules?: Rules;
 }
 
 export type ObserverMasterInput =
@@ -77,9 +75,9 @@ export class ObserverMaster {
   #nextHalfTickMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ObserverMasterOptions) {
-    const { membership, committedLog, epoch, clusterId = () => null, rules = allRules } = options;
+    const { membership, committedLog, epoch, clusterId = () => null } = options;
     this.#options = options;
-    this.#links = new LearnerLinks(options, rules, new Proposals(membership), observersOnly(clusterId));
+    this.#links = new LearnerLinks(options, new Proposals(membership), observersOnly(clusterId));
     this.#links.announceEpoch(epoch);
     this.#links.syncAll();
     this.#links.activateAll();

@@ -6,7 +6,7 @@ import type { PingRounds } from "./ping-rounds.ts";
 export interface PendingSync {
   /** The last proposal before the request arrived. */
   readonly zxid: Zxid;
-  /** The PING round that a quorum must answer, or 0 for none. */
+  /** The PING round that a quorum must answer. */
   readonly round: number;
   /** The learner that forwarded the request, or null for the leader's own clients. */
   readonly link: Link | null;
@@ -47,7 +47,7 @@ export class PendingSyncs {
   next(outstanding: Zxid, isAcknowledged: boolean): PendingSync | undefined {
     const first = this.#waiting.at(0);
     if (first === undefined || first.zxid >= outstanding) return undefined;
-    const isConfirmed = isAcknowledged || first.round === 0 || this.#pings.isAnswered(first.round);
+    const isConfirmed = isAcknowledged || this.#pings.isAnswered(first.round);
     return isConfirmed ? this.#waiting.shift() : undefined;
   }
 

@@ -1,6 +1,5 @@
 import { makeZxid, type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 import { type CommittedLog, isSuccessor, type LogEntry } from "./committed-log.ts";
-import type { Rules } from "./rules.ts";
 
 /**
  * How the leader syncs a learner: DIFF, TRUNC followed by a diff, or SNAP.
@@ -36,7 +35,6 @@ export interface SyncContext {
   /** Whether a quorum has acknowledged NEWLEADER. */
   readonly isEstablished: boolean;
   readonly log: CommittedLog;
-  readonly rules: Rules;
 }
 
 const snap: SyncPlan = { mode: "snap" };
@@ -72,16 +70,15 @@ export function planSyncFromDisk(context: SyncContext, disk: readonly LogEntry[]
  * @param floor the leader's highest zxid that is at most the learner's; `entries` follow it
  */
 function plan(context: SyncContext, floor: Zxid, entries: readonly LogEntry[]): SyncPlan {
-  const { learner, epoch, rules } = context;
+  const { learner, epoch } = context;
   if (floor === learner) return { mode: "diff", entries };
   // Zxid (e, 0) is not a transaction: the learner has the initial history of epoch e. A leader with later transactions
   // has that history too.
   if (zxidCounter(learner) === 0) return learner > 0 && entries.length > 0 ? { mode: "diff", entries } : snap;
   if (context.isApache) return planForApache(context);
+  // TRUNC is sent only within one epoch. Across epochs, the learner may lack the target zxid.
   const hasFloor = zxidEpoch(learner) === zxidEpoch(floor) || zxidEpoch(learner) === epoch;
-  return (hasFloor && zxidCounter(floor) > 0) || !rules.truncWithinEpoch
-    ? { mode: "trunc", zxid: floor, entries }
-    : snap;
+  return hasFloor && zxidCounter(floor) > 0 ? { mode: "trunc", zxid: floor, entries } : snap;
 }
 
 /**

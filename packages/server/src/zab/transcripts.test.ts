@@ -1,14 +1,15 @@
 /**
  * Runs the transcripts in testdata, which record each state machine's outputs for each input. ZAB_REWRITE=1 regenerates
- * them; review the diff. A transcript that names a rule must produce different outputs when that rule is disabled.
+ * them; review the diff. A transcript that names a rule must produce different outputs without that rule.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { allRules } from "./rules.ts";
+import { importMutant, withoutRules, ZAB_RULES } from "@vivarium/test-support/mutants";
 import { runTranscript } from "./testing/transcript.ts";
 
 const folder = new URL("../../src/zab/testdata/", import.meta.url);
+const runnerUrl = new URL("./testing/transcript.js", import.meta.url);
 const covered = new Set<string>();
 
 for (const name of readdirSync(folder)) {
@@ -22,15 +23,16 @@ for (const name of readdirSync(folder)) {
   });
   if (rule === undefined) continue;
   covered.add(rule);
-  test(`transcript ${name} fails without ${rule}`, () => {
-    assert.ok(rule in allRules, `there is no rule ${rule}`);
-    assert.notEqual(runTranscript(text, rule), text);
+  test(`transcript ${name} fails without ${rule}`, async () => {
+    const edits = withoutRules(ZAB_RULES.find((known) => known === rule) ?? assert.fail(`there is no rule ${rule}`));
+    const mutant = await importMutant<typeof import("./testing/transcript.ts")>(runnerUrl, edits);
+    assert.notEqual(mutant.runTranscript(text), text);
   });
 }
 
 test("every rule has a transcript", () => {
   assert.deepEqual(
-    Object.keys(allRules).filter((rule) => !covered.has(rule)),
+    ZAB_RULES.filter((rule) => !covered.has(rule)),
     [],
   );
 });

@@ -30,11 +30,11 @@ function sameVote(a: Vote, b: Vote): boolean {
 
 /**
  * Whether two votes agree. FOLLOWING and LEADING servers keep the zxid and round from when they joined the leader, so
- * their votes are compared by leader and epoch only. If one server is too old to update the epoch, only the leader is
- * compared.
+ * their votes are compared by leader and epoch only (ZOOKEEPER-1732, ZOOKEEPER-1805, ZOOKEEPER-1818). If one server is
+ * too old to update the epoch, only the leader is compared.
  */
-export function supports(a: ReceivedVote, b: ReceivedVote, byLeaderAndEpoch: boolean): boolean {
-  if (a.state === ServerState.LOOKING || b.state === ServerState.LOOKING || !byLeaderAndEpoch) return sameVote(a, b);
+export function supports(a: ReceivedVote, b: ReceivedVote): boolean {
+  if (a.state === ServerState.LOOKING || b.state === ServerState.LOOKING) return sameVote(a, b);
   if (a.version > 0 !== b.version > 0) return a.leader === b.leader;
   return a.leader === b.leader && a.peerEpoch === b.peerEpoch;
 }

@@ -3,13 +3,7 @@ import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
 import { createLogger, HANDSHAKE_EXCEPTION_MESSAGE, type LogRecord, unlimitedMemory } from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 import type { RunningServer } from "@vivarium/server/internal/service";
-import {
-  loadConfig,
-  loadEnsembleModule,
-  type QuorumPeer,
-  type Rules,
-  startServerWithRules,
-} from "@vivarium/server/internal/startup";
+import { loadConfig, loadEnsembleModule, type QuorumPeer, startServer } from "@vivarium/server/internal/startup";
 import { StorageError, writeFileAtomically } from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
@@ -39,8 +33,6 @@ export interface ServerNodeOptions {
   configText: string;
   /** Overrides `commitLogCount`, which zoo.cfg cannot set below 500. */
   commitLogCount?: number | undefined;
-  /** Protocol rules to switch off. */
-  rules?: Partial<Rules>;
   /** Called when the server expires a local session. */
   onLocalExpiry?: (sessionId: bigint) => void;
   /** Called when the server activates a membership. */
@@ -280,7 +272,7 @@ export class ServerNode {
 
   start(): void {
     if (this.#state !== "down" || this.#isKeptDown) return;
-    const { sim, rules = {} } = this.#options;
+    const { sim } = this.#options;
     const serverProcess = this.machine.boot();
     this.#view = this.#newView();
     this.#state = "starting";
@@ -307,7 +299,7 @@ export class ServerNode {
     this.#startWith((parsed) => {
       const { commitLogCount } = this.#options;
       this.#config = commitLogCount === undefined ? parsed : { ...parsed, commitLogCount };
-      return startServerWithRules({ ...options, config: this.#config }, rules);
+      return startServer({ ...options, config: this.#config });
     }).then(
       (running) => this.#onStarted(running, serverProcess),
       (error: unknown) => this.#onStartFailed(error, serverProcess),

@@ -15,7 +15,6 @@ import { TestCluster } from "../scenarios/test-cluster.ts";
  */
 async function openWarmedUpCluster(setting: string): Promise<TestCluster> {
   const cluster = await TestCluster.open({
-    rules: {},
     config: () => ["tickTime=200", "maxSessionTimeout=12000", setting],
   });
   await cluster.advance(2000);

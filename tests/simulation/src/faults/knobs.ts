@@ -16,19 +16,20 @@ export interface Knobs {
 
 export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
 
-const SIZES: Readonly<Record<Exclude<keyof InternalSizes, `txnSlice${string}`>, readonly number[]>> = {
-  // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
-  // use-after-free.
-  entryChunkBytes: [128, 512, 4096],
-  recordChunkBytes: [512, 2048],
-  forwardChunkBytes: [64, 1024],
-  fileChunkBytes: [509, 4096],
-  snapshotSliceBytes: [100, 1000],
-  snapshotWriteBytes: [300, 2048],
-  minLogWindowBytes: [1, 2048],
-  tailSliceCount: [1, 4],
-  learnerSlicePackets: [1, 8],
-};
+const SIZES: Readonly<Record<Exclude<keyof InternalSizes, "finalizeWaitMs" | `txnSlice${string}`>, readonly number[]>> =
+  {
+    // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
+    // use-after-free.
+    entryChunkBytes: [128, 512, 4096],
+    recordChunkBytes: [512, 2048],
+    forwardChunkBytes: [64, 1024],
+    fileChunkBytes: [509, 4096],
+    snapshotSliceBytes: [100, 1000],
+    snapshotWriteBytes: [300, 2048],
+    minLogWindowBytes: [1, 2048],
+    tailSliceCount: [1, 4],
+    learnerSlicePackets: [1, 8],
+  };
 
 const SETTINGS: Readonly<Record<string, readonly number[]>> = {
   maxBatchSize: [1, 3, 10],

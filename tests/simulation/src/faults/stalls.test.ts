@@ -53,7 +53,7 @@ const cases: readonly Case[] = [
 ];
 
 async function open({ options, settings = [], serverId, stalledIds }: Omit<Case, "description">) {
-  const cluster = new TestCluster({ rules: {}, ...options, config: () => [...SETTINGS, ...settings] });
+  const cluster = new TestCluster({ ...options, config: () => [...SETTINGS, ...settings] });
   cluster.start(...cluster.servers);
   await cluster.until("all servers serve", () => cluster.servers.every(({ isServing }) => isServing));
   const serverOf = (id: number) => cluster.servers[id - 1] as ServerNode;

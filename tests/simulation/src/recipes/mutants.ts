@@ -19,7 +19,7 @@ const SEARCH_SEEDS = 400;
  * violation.
  */
 function runSeeds(workload: WorkloadChoice, count: number): Scenario["run"] {
-  return async (_rules, expected) => {
+  return async (expected) => {
     for (let seed = 1; seed <= (expected === undefined ? count : SEARCH_SEEDS); seed++) {
       const report = await runSeed({ seed, workload });
       if (report.violation !== null && expected?.test(failureReport(report)) !== false)
@@ -243,26 +243,32 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "the cache does not reload after a gap",
-        file: "caches/mirror.ts",
+        file: "recipes/caches/mirror.ts",
         from: 'else if (event.type === "gap") this.#hasGap = true;',
         to: 'else if (event.type === "gap") return;',
         fails: /a cache matches the tree at its zxid/,
       },
       {
         bug: "a late read is treated as the state at the time of the event",
-        file: "caches/timeline.ts",
+        file: "recipes/caches/timeline.ts",
         from: "const step = exact ?? (isDeletedLater ? undefined : before);",
         to: "const step = before;",
         fails: /a cache matches the tree at its zxid/,
       },
       {
         bug: "events that the initial load reflects are skipped node by node, although a deletion is recursive",
-        file: "caches/timeline.ts",
+        file: "recipes/caches/timeline.ts",
         from: "begin() {",
         to: `begin(loaded) {
           const isNew = ({ type, path, zxid }) => zxid > (type === "deleted" ? loaded.czxid(path) : loaded.mzxid(path));
           this.#steps = this.#steps.filter(isNew);`,
-        also: [{ file: "caches/mirror.ts", from: "this.#timeline.begin();", to: "this.#timeline.begin(copy.nodes);" }],
+        also: [
+          {
+            file: "recipes/caches/mirror.ts",
+            from: "this.#timeline.begin();",
+            to: "this.#timeline.begin(copy.nodes);",
+          },
+        ],
         fails: /a cache says isCurrent with/,
       },
     ],

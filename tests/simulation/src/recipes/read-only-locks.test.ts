@@ -8,7 +8,7 @@ import { Machine } from "../environment/machine.ts";
 import { TestCluster } from "../scenarios/test-cluster.ts";
 
 async function openCluster() {
-  const cluster = await TestCluster.open({ rules: {}, config: () => ["readonlymode.enabled=true"] });
+  const cluster = await TestCluster.open({ config: () => ["readonlymode.enabled=true"] });
   const [s1, s2, s3] = cluster.firstThree;
   const machine = new Machine(cluster.sim, { name: "user", address: clientAddress(100), clockRate: 1 });
   machine.boot();

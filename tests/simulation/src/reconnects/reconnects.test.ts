@@ -4,29 +4,20 @@
  * one. A copy for each would take longer to load than its seeds take to run.
  */
 import assert from "node:assert/strict";
-import { register } from "node:module";
 import { afterEach, test } from "node:test";
+import { importMutant } from "@vivarium/test-support/mutants";
 import { addTally, emptyTally, tallyOf } from "../batch/tally.ts";
 import { failureReport } from "../failure-report.ts";
-import type { Edit } from "../scenarios/scenario.ts";
 import { coverageProblem, emptyCoverage } from "./coverage.ts";
-import { MUTANTS, type Mutation, WRAPPING_XIDS } from "./testing/mutants.ts";
+import { MUTANTS, SWITCHED_EDITS } from "./testing/mutants.ts";
 
 const SEEDS = 60;
 /** The number of seeds in which a mutant must fail. Each fails far more often, so that no seed has to be stored. */
 const SEARCH_SEEDS = 1000;
 
 const switches = globalThis as { activeMutation?: number };
-const mutations: readonly (readonly Mutation[])[] = [...MUTANTS.map((mutant) => mutant.mutations), [WRAPPING_XIDS]];
-const edits = mutations.flatMap((list, index) =>
-  list.map(({ file, before = "", from, to, after = "" }): Edit => {
-    const choice = `(globalThis.activeMutation === ${index} ? (${to}) : (${from}))`;
-    return { file, from: before + from + after, to: before + choice + after };
-  }),
-);
-register("../testing/mutant-hooks.js", import.meta.url, { data: [edits] });
-const url = new URL("./run-reconnects.js?mutant=0", import.meta.url).href;
-const { runReconnects } = (await import(url)) as typeof import("./run-reconnects.ts");
+const url = new URL("./run-reconnects.js", import.meta.url);
+const { runReconnects } = await importMutant<typeof import("./run-reconnects.ts")>(url, SWITCHED_EDITS);
 
 // Most runs create dozens of errors, whose stack traces would take a large part of the time.
 Error.stackTraceLimit = 0;

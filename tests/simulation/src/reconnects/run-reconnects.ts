@@ -53,7 +53,7 @@ class ReconnectsRun {
   readonly #faults: ReconnectFaults;
   #stack = "";
 
-  constructor({ seed, servers: voters = 1, config = [], rules = {}, print }: SeedOptions, fixed: Partial<Plan>) {
+  constructor({ seed, servers: voters = 1, config = [], print }: SeedOptions, fixed: Partial<Plan>) {
     const sim = new Simulation(seed, print);
     const plan = { ...drawPlan(sim.rng("swarm"), voters), ...fixed };
     const report = (found: Violation): void => this.#timeline.report(found);
@@ -76,7 +76,6 @@ class ReconnectsRun {
         clockRate: 1,
         configText: [configOf(id, plan), ...config].join("\n"),
         commitLogCount: plan.commitLogCount,
-        rules: { finalizeWait: plan.hasSlowElections, ...rules },
         restartMs: () => TICK_MS,
       });
       // Snapshots take time, so that writes overlap with them and make them fuzzy.
@@ -90,7 +89,7 @@ class ReconnectsRun {
 
   async run(): Promise<SeedReport> {
     this.#sim.trace.add("-", "seed", `${this.#sim.seed} ${JSON.stringify(this.#plan)}`);
-    setInternalSizes(this.#plan.sizes);
+    setInternalSizes({ ...this.#plan.sizes, ...(!this.#plan.hasSlowElections && { finalizeWaitMs: 0 }) });
     try {
       await this.#prepare();
       for (const fault of this.#plan.rounds) await this.#round(fault);

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { OpCode, zxidCounter } from "@vivarium/core/protocol";
 import { check, create, exists, raw, setData, sync } from "@vivarium/test-support";
-import type { Edit, Scenario } from "./scenario.ts";
+import type { Edit } from "@vivarium/test-support/mutants";
+import type { Scenario } from "./scenario.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 const LAST_COUNTER = 40;
@@ -33,8 +34,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1277", "ZOOKEEPER-4883", "ZOOKEEPER-2789"],
     title: "the zxids of an epoch are used up under pipelined writes",
     setupEdits: [shortEpochs],
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       for (const server of [s1, s2, s3]) await cluster.write(server, `/first-of-${server.name}`);
       for (const server of [s1, s2, s3]) await cluster.writeWithoutWaiting(server, ...names(`/${server.name}-`, 20));
@@ -65,8 +66,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1863", "ZOOKEEPER-2684", "ZOOKEEPER-4537"],
     title: "one session pipelines reads and writes while others write",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, , s3] = cluster.firstThree;
       await pipeline(cluster, s1);
       await pipeline(cluster, s3);
@@ -94,8 +95,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3472"],
     title: "a check request arrives outside a multi",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1] = cluster.firstThree;
       const client = await cluster.rawSession(s1);
       const xid = client.send(check("/"));
@@ -124,8 +125,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3598"],
     title: "a leader steps down with many transactions still to apply",
     setupEdits: slowToApply,
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.writeWithoutWaiting(s3, ...names("/n", 60));
@@ -153,8 +154,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["duplicate-zxid-on-malformed-write"],
     title: "malformed creates are interleaved with valid ones",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1] = cluster.firstThree;
       const good = await cluster.rawSession(s1);
       const bad = await cluster.rawSession(s1);
@@ -181,8 +182,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["leader-sync-is-a-local-read"],
     title: "a paused leader receives a sync and a read before it learns of its successor",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/n", "old");
       const { zk } = await cluster.connect(s3);
@@ -206,8 +207,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-710"],
     title: "a session moves while a write on its old connection is in flight",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       const { zk } = await cluster.connect(s2);
       await cluster.waitFor(zk.create("/n", "0"));
@@ -238,9 +239,9 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3240"],
     title: "a follower leaves its leader",
-    async run(rules) {
+    async run() {
       // S1 times out before its leader does.
-      const cluster = await TestCluster.open({ rules, config: (id) => [`syncLimit=${id === 1 ? 2 : 10}`] });
+      const cluster = await TestCluster.open({ config: (id) => [`syncLimit=${id === 1 ? 2 : 10}`] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s2);
       cluster.partitionOneWay(s3, s1);

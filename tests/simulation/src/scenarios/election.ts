@@ -11,8 +11,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["FLELostMessage"],
     title: "votes are lost repeatedly during an election",
-    async run(rules) {
-      const cluster = new TestCluster({ rules });
+    async run() {
+      const cluster = new TestCluster();
       cluster.start(...cluster.servers);
       for (let ms = 0; ms < 40; ms++) {
         await cluster.advance(0.5);
@@ -35,8 +35,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3769", "ZOOKEEPER-4787"],
     title: "a peer sends malformed election notifications",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       for (const length of [0, 1, 28, 40, 44, 500]) {
         const attacker = cluster.rawClient(s1, ELECTION_PORT);
@@ -61,9 +61,9 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2164"],
     title: "the server with the smallest id has 0.0.0.0 as its own address, and restarts",
-    async run(rules) {
+    async run() {
       const hostOf = (id: number, inConfigOf: number): string => (id === inConfigOf ? "0.0.0.0" : serverAddress(id));
-      const cluster = await TestCluster.open({ rules, hostOf });
+      const cluster = await TestCluster.open({ hostOf });
       const [s1, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
@@ -92,8 +92,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3756", "ZOOKEEPER-3720", "ZOOKEEPER-4220"],
     title: "a server restarts while another one drops all packets",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, servers: 5 });
+    async run() {
+      const cluster = await TestCluster.open({ servers: 5 });
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.powerOff(s2);
@@ -115,8 +115,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["testElectionFraud", "testLeaderElectionWithDisloyalVoter"],
     title: "an elected leader gets no followers",
-    async run(rules) {
-      const cluster = new TestCluster({ rules, config: () => ["initLimit=30000"] });
+    async run() {
+      const cluster = new TestCluster({ config: () => ["initLimit=30000"] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.start(s1, s2, s3);
       await cluster.until("it is elected", () => cluster.countLogs(s3, "elected server=3 leader=3") > 0);

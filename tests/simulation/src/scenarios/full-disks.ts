@@ -3,8 +3,9 @@
  * store.
  */
 import type { DiskOperation } from "@vivarium/core/runtime";
+import type { Edit } from "@vivarium/test-support/mutants";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Edit, Scenario } from "./scenario.ts";
+import type { Scenario } from "./scenario.ts";
 import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-committed-log.ts";
 import { TestCluster } from "./test-cluster.ts";
 
@@ -84,9 +85,8 @@ export const scenarios: readonly Scenario[] = Object.entries(POINTS).map(
     about: ["full-disk"],
     title: `the disk of a follower is full ${where}`,
     setupEdits: [shortCommittedLog],
-    async run(rules) {
+    async run() {
       const cluster = await TestCluster.open({
-        rules,
         servers: 5,
         config: () => ["preAllocSize=4", NO_SYNC_FROM_DISK],
       });

@@ -13,8 +13,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1154", "ZOOKEEPER-1156", "testEarlyLeaderAbandonment"],
     title: "a former leader with uncommitted transactions joins late, with the highest zxid of its epoch",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [, , s3] = cluster.firstThree;
       await cluster.writeMany(s3, "/before", 3);
       await cluster.logUncommitted(s3, "/alone1", "/alone2", "/alone3");
@@ -50,8 +50,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1489"],
     title: "a process keeps appending to its log after a truncation",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone1", "/alone2", "/alone3");
@@ -80,8 +80,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-962", "ZOOKEEPER-882", "ZOOKEEPER-1319", "zab-paper-1", "zab-paper-2"],
     title: "a write is proposed and committed while a follower is between its sync and its acknowledgement",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.writeMany(s3, "/before", 3);
@@ -100,8 +100,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2033", "ZOOKEEPER-4903", "zab-paper-3"],
     title: "a follower that lags joins a leader whose epoch has no transactions yet",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
@@ -128,8 +128,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2418"],
     title: "a leader whose disk is behind its memory syncs a follower from both",
     setupEdits: [shortCommittedLog],
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, servers: 5 });
+    async run() {
+      const cluster = await TestCluster.open({ servers: 5 });
       const [s1, s2, , , s5] = cluster.servers as [Server, Server, Server, Server, Server];
       await cluster.writeMany(s2, "/before", 3);
       cluster.kill(s1);
@@ -156,8 +156,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["getProposalsFromTxnLog"],
     title: "a leader whose log starts after a follower's last zxid sends a snapshot",
     setupEdits: [shortCommittedLog],
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s2, "/before");
       cluster.kill(s1);
@@ -195,8 +195,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2355"],
     title: "the connection breaks between DIFF and the closeSession that follows it",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       const owner = await cluster.connect(s2);
       await cluster.waitFor(owner.zk.create("/ephemeral", "", { mode: CreateMode.EPHEMERAL }));
@@ -235,8 +235,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-4352"],
     title: "an empty server joins a leader that no longer has the first transactions in memory",
     setupEdits: [shortCommittedLog],
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.writeMany(s2, "/before", 3);
       cluster.kill(s1, s2, s3);
@@ -269,8 +269,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ack-minus-one"],
     title: "a learner that has already accepted the epoch still has its uncommitted transactions truncated",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");

@@ -11,8 +11,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["observer-promoted-to-participant"],
     title: "an observer loses power right after storing the epoch of its sync",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, observers: 1 });
+    async run() {
+      const cluster = await TestCluster.open({ observers: 1 });
       const [s1, s2, s3] = cluster.firstThree;
       const observer = cluster.servers[3] as typeof s1;
       await cluster.write(s3, "/before");
@@ -39,8 +39,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3829", "ZOOKEEPER-3830", "ZOOKEEPER-3814", "ZOOKEEPER-3842", "ZOOKEEPER-2819"],
     title: "a fourth server is added by a rolling restart",
-    async run(rules) {
-      const cluster = new TestCluster({ rules, servers: 4 });
+    async run() {
+      const cluster = new TestCluster({ servers: 4 });
       const [s1, s2, s3, s4] = cluster.servers as [Server, Server, Server, Server];
       for (const server of [s1, s2, s3]) server.configText = zooCfg(server, [1, 2, 3]);
       cluster.start(s1, s2, s3);
@@ -77,8 +77,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2172"],
     title: "the membership changes while a follower is syncing",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
+    async run() {
+      const cluster = await TestCluster.open({ config: reconfigSettings });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.write(s3, "/missed");
@@ -102,8 +102,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1324"],
     title: "a leader dies when a reconfiguration is in all logs, but only the leader knows that it is committed",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
+    async run() {
+      const cluster = await TestCluster.open({ config: reconfigSettings });
       const [s1, s2, s3] = cluster.firstThree;
       const heldPackets = [s1, s2].map((to) =>
         cluster.startHoldingBefore(s3, to, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE),
@@ -129,8 +129,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["discovery-quorums-ignore-pending-config"],
     title:
       "three of five servers are partitioned while two of them become observers, and only one of the three has the proposal",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, servers: 5, config: reconfigSettings });
+    async run() {
+      const cluster = await TestCluster.open({ servers: 5, config: reconfigSettings });
       const [s1, s2, s3, s4, s5] = cluster.servers as [Server, Server, Server, Server, Server];
       const { PROPOSAL, COMMITANDACTIVATE } = QuorumPacketType;
       for (const other of [s2, s3]) cluster.startHoldingBefore(s5, other, ({ type }) => type === PROPOSAL);
@@ -148,8 +148,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the next membership counts neither in elections nor in discovery",
         file: "zab/discovery.ts",
-        from: "return this.#rules.discoverByBothMemberships ? membership.hasQuorum(isIn) : membership.committed.hasQuorum(isIn);",
-        to: "return membership.committed.hasQuorum(isIn);",
+        from: "this.#membership.hasQuorum(",
+        to: "this.#membership.committed.hasQuorum(",
         also: [
           {
             file: "zab/fast-leader-election.ts",
@@ -164,8 +164,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2778", "ZOOKEEPER-2080"],
     title: "a follower's new election port is in use, and the membership changes again",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
+    async run() {
+      const cluster = await TestCluster.open({ config: reconfigSettings });
       const [s1, s2, s3] = cluster.firstThree;
       const other = await cluster.waitFor(s1.machine.network.listen({ port: 3999 }, () => {}));
       await reconfigure(cluster, s3, serverLineOf(s1, "participant").replace("3888", "3999"));
@@ -187,8 +187,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2865"],
     title: "members become observers and voters again, and all servers keep the same files",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
+    async run() {
+      const cluster = await TestCluster.open({ config: reconfigSettings });
       const { servers } = cluster;
       for (const server of servers) {
         for (const role of ["observer", "participant"]) {
@@ -214,8 +214,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["reconfiguration-on-full-disks"],
     title: "the disks of two servers are full while the third becomes an observer, and they restart",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
+    async run() {
+      const cluster = await TestCluster.open({ config: reconfigSettings });
       const [s1, s2, s3] = cluster.firstThree;
       let failures = 0;
       const isFull = (operation: string, path: string) => operation === "write" && path.startsWith("/conf/");
@@ -246,9 +246,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["removed-server-is-the-only-witness"],
     title: "all servers lose power when only the removed server knows that its removal is committed",
-    async run(rules) {
+    async run() {
       const cluster = await TestCluster.open({
-        rules,
         servers: 2,
         config: () => [...reconfigSettings(), "standaloneEnabled=false"],
       });

@@ -1,7 +1,7 @@
 /** Scenarios for operator errors. A server that returns with the wrong data directory must not harm the others. */
 import assert from "node:assert/strict";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Rules, Scenario } from "./scenario.ts";
+import type { Scenario } from "./scenario.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 const REFUSED = "this server's history differs from the ensemble's";
@@ -10,9 +10,9 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["late-member-with-old-data"],
     title: "two of three servers lose their data directories and keep serving, and the third returns with the old data",
-    async run(rules) {
-      const oldCluster = await ensembleOfLaterEpoch(rules);
-      const cluster = new TestCluster({ rules });
+    async run() {
+      const oldCluster = await ensembleOfLaterEpoch();
+      const cluster = new TestCluster();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.disks.putFiles(s3, await oldCluster.disks.filesOf(oldCluster.firstThree[2]));
       cluster.start(s1, s2);
@@ -42,8 +42,8 @@ export const scenarios: readonly Scenario[] = [
 ];
 
 /** Returns a stopped ensemble that has gone through several epochs. */
-async function ensembleOfLaterEpoch(rules: Rules): Promise<TestCluster> {
-  const cluster = await TestCluster.open({ rules });
+async function ensembleOfLaterEpoch(): Promise<TestCluster> {
+  const cluster = await TestCluster.open();
   for (let epoch = 1; epoch <= 3; epoch++) {
     await cluster.write(cluster.leader, `/of-epoch-${epoch}`);
     const { leader } = cluster;

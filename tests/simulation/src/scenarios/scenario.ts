@@ -1,7 +1,4 @@
-import type { Rules as AllRules } from "@vivarium/server/internal/startup";
-
-/** Protocol rules to switch off. */
-export type Rules = Partial<AllRules>;
+import type { Edit, ZabRule } from "@vivarium/test-support/mutants";
 
 /** A variant of the server with one deliberate bug. */
 export type Mutant = DisabledRuleMutant | SourceEditMutant;
@@ -11,9 +8,9 @@ interface MutantBase {
   readonly fails: RegExp;
 }
 
-/** A mutant with one ZAB rule switched off. */
+/** A mutant that lacks one ZAB rule. */
 interface DisabledRuleMutant extends MutantBase {
-  readonly without: keyof Rules;
+  readonly without: ZabRule;
 }
 
 /** A mutant with edited source code. */
@@ -22,14 +19,6 @@ interface SourceEditMutant extends MutantBase, Edit {
   readonly bug: string;
   /** Further edits, to disable safeguards that would mask the bug. */
   readonly also?: readonly Edit[];
-}
-
-/** A source replacement. `from` must occur exactly once in the file, ignoring differences in whitespace. */
-export interface Edit {
-  /** The path below the package's source folder, such as "storage/truncation.ts". */
-  readonly file: string;
-  readonly from: string;
-  readonly to: string;
 }
 
 /**
@@ -48,6 +37,6 @@ export interface Scenario {
    * @param expected For a mutant, the expected failure. A scenario that runs random seeds searches for it.
    * @throws Error if a guarantee is violated.
    */
-  readonly run: (rules: Rules, expected?: RegExp) => void | Promise<void>;
+  readonly run: (expected?: RegExp) => void | Promise<void>;
   readonly mutants: readonly [Mutant, ...Mutant[]];
 }

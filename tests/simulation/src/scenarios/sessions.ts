@@ -11,8 +11,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1367"],
     title: "a new leader learned of a session in a sync, and its client never reconnects",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s2);
@@ -41,8 +41,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1496"],
     title: "a session creates an ephemeral while its expiry is being committed",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, , s3] = cluster.firstThree;
       const client = await cluster.rawSession(s1, null, 800);
       for (const server of cluster.servers) cluster.disks.setSyncLatency(server, 100, /log\./);
@@ -72,9 +72,9 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2926", "ZOOKEEPER-3471"],
     title: "a client with a local session creates an ephemeral, moves to another server, and stops pinging",
-    async run(rules) {
+    async run() {
       const config = (): string[] => ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"];
-      const cluster = await TestCluster.open({ rules, config });
+      const cluster = await TestCluster.open({ config });
       const [s1, s2] = cluster.firstThree;
       const client = await cluster.rawSession(s1, null, 800);
       createEphemeral(client, "/ephemeral");
@@ -101,8 +101,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-558"],
     title: "a client closes its session and waits",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       for (const server of cluster.servers) {
         const client = await cluster.rawSession(server);
         const xid = client.send(closeSession);
@@ -132,8 +132,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1412"],
     title: "a client sets a watch, loses its connection, and misses the next change",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2] = cluster.firstThree;
       const writer = await cluster.connect(s2);
       await cluster.waitFor(writer.zk.create("/n", "old"));
@@ -163,8 +163,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-4799"],
     title: "a watch waits for a node that its client may not read",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2] = cluster.firstThree;
       const unauthorized = await cluster.connect(s1);
       let events = 0;
@@ -189,8 +189,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ttl-nodes-with-extended-types-disabled"],
     title: "a leader without TTL support mistakes a TTL node for an orphaned ephemeral",
-    async run(rules) {
-      const cluster = new TestCluster({ rules, config: (id) => (id === 3 ? [] : ["extendedTypesEnabled=true"]) });
+    async run() {
+      const cluster = new TestCluster({ config: (id) => (id === 3 ? [] : ["extendedTypesEnabled=true"]) });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.start(s1, s2);
       await cluster.waitUntilServing(s1, s2);

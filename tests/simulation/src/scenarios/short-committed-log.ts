@@ -1,4 +1,4 @@
-import type { Edit } from "./scenario.ts";
+import type { Edit } from "@vivarium/test-support/mutants";
 
 /** Limits the in-memory committed log to two transactions instead of at least 500, so that a few writes overflow it. */
 export const shortCommittedLog: Edit = {

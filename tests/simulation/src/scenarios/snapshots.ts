@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { QuorumPacketType, type Txn, type Zxid } from "@vivarium/core/protocol";
 import { Storage } from "@vivarium/server/internal/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
+import type { Edit } from "@vivarium/test-support/mutants";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Edit, Scenario } from "./scenario.ts";
+import type { Scenario } from "./scenario.ts";
 import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-committed-log.ts";
 import { TestCluster } from "./test-cluster.ts";
 
@@ -21,8 +22,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["election-waits-for-a-snapshot"],
     title: "a leader dies while the others write snapshots to slow disks",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: () => ["snapCount=10"] });
+    async run() {
+      const cluster = await TestCluster.open({ config: () => ["snapCount=10"] });
       const [s1, s2, s3] = cluster.firstThree;
       const countSnapshots = () =>
         cluster.countLogs(s1, "snapshot written") + cluster.countLogs(s2, "snapshot written");
@@ -48,8 +49,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1549", "ZOOKEEPER-4837"],
     title: "a server has a snapshot of an uncommitted transaction",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");
@@ -78,8 +79,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3104", "ZOOKEEPER-3589"],
     title: "a write is committed but not yet applied when a snapshot for a follower starts",
     setupEdits: [shortCommittedLog, slowToApply],
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: () => [NO_SYNC_FROM_DISK] });
+    async run() {
+      const cluster = await TestCluster.open({ config: () => [NO_SYNC_FROM_DISK] });
       const [s1, , s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.disks.wipe(s1);
@@ -107,8 +108,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3642"],
     title: "the connection breaks between a snapshot and NEWLEADER",
     setupEdits: [shortCommittedLog],
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: () => [NO_SYNC_FROM_DISK] });
+    async run() {
+      const cluster = await TestCluster.open({ config: () => [NO_SYNC_FROM_DISK] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.disks.wipe(s1);
@@ -133,8 +134,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2872"],
     title: "the power fails after transactions that follow a leader's snapshot",
     setupEdits: [shortCommittedLog],
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: () => [NO_SYNC_FROM_DISK] });
+    async run() {
+      const cluster = await TestCluster.open({ config: () => [NO_SYNC_FROM_DISK] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.writeMany(s3, "/in-the-snapshot", 5);
@@ -160,8 +161,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3781"],
     title: "a new ensemble restarts before its first periodic snapshot",
-    async run(rules) {
-      const cluster = await TestCluster.open({ rules });
+    async run() {
+      const cluster = await TestCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/n");
       cluster.kill(s1, s2, s3);

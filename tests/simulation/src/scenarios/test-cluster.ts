@@ -44,13 +44,13 @@ export class TestCluster {
   #clientCount = 0;
 
   /** Creates the cluster with all servers down. */
-  constructor(options: TestClusterOptions) {
+  constructor(options: TestClusterOptions = {}) {
     this.sim.loop.onError = (error) => this.#timeline.report(violation("programs do not throw", textOf(error)));
     this.servers = createServers(this.sim, this.committedHistory, options);
   }
 
   /** Creates a cluster and waits until all servers are serving. */
-  static async open(options: TestClusterOptions): Promise<TestCluster> {
+  static async open(options: TestClusterOptions = {}): Promise<TestCluster> {
     const cluster = new TestCluster(options);
     cluster.start(...cluster.servers);
     await cluster.waitUntilServing();

@@ -5,10 +5,8 @@ import { LeaderChecker } from "../checkers/leaders.ts";
 import { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, serverAddress } from "../ensemble/zoo-cfg.ts";
 import type { Simulation } from "../environment/simulation.ts";
-import type { Rules } from "./scenario.ts";
 
 export interface TestClusterOptions {
-  readonly rules: Rules;
   /** The number of voters. Default 3. */
   readonly servers?: number;
   /** The number of observers. Default: 0. */
@@ -28,7 +26,7 @@ export function createServers(
   committedHistory: CommittedHistory,
   options: TestClusterOptions,
 ): ServerNode[] {
-  const { rules, servers = 3, observers = 0, config = () => [], hostOf = serverAddress } = options;
+  const { servers = 3, observers = 0, config = () => [], hostOf = serverAddress } = options;
   const leaders = new LeaderChecker(committedHistory.report);
   const ids = Array.from({ length: servers + observers }, (_, index) => index + 1);
   const isObserver = (id: number): boolean => id > servers;
@@ -46,7 +44,6 @@ export function createServers(
           ...membership(ids, isObserver, (other) => hostOf(other, id)),
           ...config(id),
         ].join("\n"),
-        rules,
         restartMs: () => RESTART_MS,
       }),
   );

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { register } from "node:module";
 import { test } from "node:test";
-import type { Edit, Mutant, Scenario } from "../scenarios/scenario.ts";
+import { type Edit, importMutant, withoutRules } from "@vivarium/test-support/mutants";
+import type { Mutant, Scenario } from "../scenarios/scenario.ts";
 
-interface ScenarioModule {
+export interface ScenarioModule {
   readonly scenarios: readonly Scenario[];
 }
 
@@ -13,42 +13,25 @@ interface ScenarioModule {
  * @param testUrl the URL of "x.test.js"; the scenarios are imported from "x.js"
  */
 export async function testScenarios(testUrl: string): Promise<void> {
-  const url = testUrl.replace(/\.test\.js$/, ".js");
-  const { scenarios } = (await import(url)) as ScenarioModule;
-  const editSets: Edit[][] = [];
-  for (const scenario of scenarios) {
-    add(scenario, scenario.title, null, ({ run }) => run({}));
+  const url = new URL(testUrl.replace(/\.test\.js$/, ".js"));
+  const { scenarios } = (await import(url.href)) as ScenarioModule;
+  for (const [index, scenario] of scenarios.entries()) {
+    const load = async (edits: readonly Edit[]): Promise<Scenario> =>
+      edits.length === 0 ? scenario : ((await importMutant<ScenarioModule>(url, edits)).scenarios[index] as Scenario);
+    test(scenario.title, async () => (await load(scenario.setupEdits ?? [])).run());
     for (const mutant of scenario.mutants) {
-      const rules = "without" in mutant ? { [mutant.without]: false } : {};
-      const title = `${scenario.title}: fails when ${describeMutant(mutant)}`;
-      add(scenario, title, mutant, ({ run }) => assert.rejects(async () => run(rules, mutant.fails), mutant.fails));
+      test(`${scenario.title}: fails when ${describeMutant(mutant)}`, async () => {
+        const { run } = await load(editsOf(scenario, mutant));
+        await assert.rejects(async () => run(mutant.fails), mutant.fails);
+      });
     }
-  }
-  register("./mutant-hooks.js", import.meta.url, { data: editSets });
-
-  function add(
-    scenario: Scenario,
-    title: string,
-    mutant: Mutant | null,
-    act: (loadedScenario: Scenario) => unknown,
-  ): void {
-    const edits = editsOf(scenario, mutant);
-    if (edits.length === 0) {
-      test(title, async () => void (await act(scenario)));
-      return;
-    }
-    const number = editSets.push(edits) - 1;
-    test(title, async () => {
-      const { scenarios } = (await import(`${url}?mutant=${number}`)) as ScenarioModule;
-      await act(scenarios.find(({ title }) => title === scenario.title) as Scenario);
-    });
   }
 }
 
-function editsOf({ setupEdits = [] }: Scenario, mutant: Mutant | null): Edit[] {
-  const edits = [...setupEdits];
-  if (mutant !== null && "file" in mutant) edits.push(mutant, ...(mutant.also ?? []));
-  return edits.map(({ file, from, to }) => ({ file, from, to }));
+/** All edits with which a scenario runs against one of its mutants. */
+export function editsOf({ setupEdits = [] }: Scenario, mutant: Mutant): Edit[] {
+  const edits = "without" in mutant ? withoutRules(mutant.without) : [mutant, ...(mutant.also ?? [])];
+  return [...setupEdits, ...edits];
 }
 
 function describeMutant(mutant: Mutant): string {

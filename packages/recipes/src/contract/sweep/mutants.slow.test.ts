@@ -1,8 +1,7 @@
 /** Shows that the sweep finds bugs that the client and the recipes once had. */
 import assert from "node:assert/strict";
-import { register } from "node:module";
 import { test } from "node:test";
-import type { Edit } from "./mutant-hooks.ts";
+import { type Edit, importMutant } from "@vivarium/test-support/mutants";
 
 interface Mutant {
   readonly bug: string;
@@ -16,9 +15,7 @@ interface Mutant {
 const MUTANTS: readonly Mutant[] = [
   {
     bug: "queued writes are sent after an earlier write was lost",
-    edits: [
-      { file: "client/dist/extensions/write-resolver.js", from: "if (lostWrite === undefined)", to: "if (true)" },
-    ],
+    edits: [{ file: "client/extensions/write-resolver.ts", from: "if (lostWrite === undefined)", to: "if (true)" }],
     entry: "ZooKeeper",
     fault: "lost request",
     fails: /the applied writes are not a prefix/,
@@ -26,9 +23,9 @@ const MUTANTS: readonly Mutant[] = [
   {
     bug: "a cache skips the events that its load already reflects",
     edits: [
-      { file: "recipes/dist/caches/mirror.js", from: "#timeline.begin()", to: "#timeline.begin(copy.nodes)" },
+      { file: "recipes/caches/mirror.ts", from: "#timeline.begin()", to: "#timeline.begin(copy.nodes)" },
       {
-        file: "recipes/dist/caches/timeline.js",
+        file: "recipes/caches/timeline.ts",
         from: "begin() {",
         to: `begin(nodes) {
           const zxidOf = ({ type, path }) => (type === "deleted" ? nodes.czxid(path) : nodes.mzxid(path));
@@ -41,21 +38,21 @@ const MUTANTS: readonly Mutant[] = [
   },
   {
     bug: "THROTTLEDOP is not retried",
-    edits: [{ file: "client/dist/retry.js", from: "SessionMovedError, ThrottledOpError]", to: "SessionMovedError]" }],
+    edits: [{ file: "client/retry.ts", from: "SessionMovedError, ThrottledOpError]", to: "SessionMovedError]" }],
     entry: "NodeCache",
     fault: "throttled",
     fails: /the cache of self has ended/,
   },
   {
     bug: "QUOTAEXCEEDED is not retried",
-    edits: [{ file: "client/dist/retry.js", from: "[NotReadOnlyError, QuotaExceededError,", to: "[NotReadOnlyError," }],
+    edits: [{ file: "client/retry.ts", from: "[NotReadOnlyError, QuotaExceededError,", to: "[NotReadOnlyError," }],
     entry: "LeaderLatch",
     fault: "quota",
     fails: /the latch of self has ended/,
   },
   {
     bug: "a retry forgets that an earlier attempt may have been applied",
-    edits: [{ file: "client/dist/retry.js", from: "isInDoubt ||= error.mayHaveHappened;", to: "" }],
+    edits: [{ file: "client/retry.ts", from: "isInDoubt ||= error.mayHaveHappened;", to: "" }],
     entry: "ZooKeeper",
     fault: "lost reply, then throttled",
     fails: /mayHaveHappened is false, but/,
@@ -64,7 +61,7 @@ const MUTANTS: readonly Mutant[] = [
     bug: "the error of a task ends run",
     edits: [
       {
-        file: "recipes/dist/core/task-runner.js",
+        file: "recipes/core/task-runner.ts",
         from: "reportCallbackError(source, what, error);",
         to: "throw error;",
       },
@@ -75,11 +72,10 @@ const MUTANTS: readonly Mutant[] = [
   },
 ];
 
-register("./mutant-hooks.js", import.meta.url, { data: MUTANTS.map(({ edits }) => edits) });
-
-for (const [number, mutant] of MUTANTS.entries()) {
+for (const mutant of MUTANTS) {
   test(`the sweep fails if ${mutant.bug}`, async () => {
-    const { FAULTS, SWEPT_ENTRIES, sweep }: typeof import("./index.ts") = await import(`./index.js?mutant=${number}`);
+    const url = new URL("./index.js", import.meta.url);
+    const { FAULTS, SWEPT_ENTRIES, sweep } = await importMutant<typeof import("./index.ts")>(url, mutant.edits);
     const entry = SWEPT_ENTRIES.find(({ name }) => name === mutant.entry) ?? assert.fail("there is no such entry");
     const fault = FAULTS.find(({ name }) => name === mutant.fault) ?? assert.fail("there is no such fault");
     await assert.rejects(async () => {

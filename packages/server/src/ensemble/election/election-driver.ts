@@ -148,7 +148,6 @@ export class ElectionDriver {
         return membership.role !== Role.observer;
       },
       membership,
-      rules: settings.rules,
       isReachable: (id) => this.#transport.mayBeReachable(id),
       minNotificationIntervalMs: settings.minNotificationIntervalMs,
       maxNotificationIntervalMs: settings.maxNotificationIntervalMs,

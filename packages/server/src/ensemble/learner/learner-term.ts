@@ -513,9 +513,8 @@ export class LearnerTerm implements Term {
    * already follows the leader. Until then, the leader may be the server whose history has diverged.
    */
   #verifyLeader(): void {
-    const { identity, marks, rules, repair } = this.#peer;
+    const { identity, marks, repair } = this.#peer;
     if (repair?.isWaiting) return this.#checkLeaderForRepair(repair);
-    if (!rules.foreignHistoryStaysOut) return this.#driver.input({ type: "leaderVerified" });
     const leader = this.#machine.leaderExtension;
     const conflict = this.#peer.repair?.verifyCluster(leader?.clusterId) ?? null;
     if (conflict !== null) return this.#peer.endTerm({ reason: `this server ${conflict}`, reload: false });

@@ -10,23 +10,21 @@ import type { PeerContext } from "../peer-context.ts";
  * @param epoch the epoch of the current term
  */
 export function assertDurableBeforeSent({ type, zxid }: QuorumPacket, peer: PeerContext, epoch: number): void {
-  const { rules } = peer;
   const { storage } = peer.database;
   switch (type) {
     case QuorumPacketType.LEADERINFO:
       return invariant(storage.epochs.acceptedEpoch >= epoch, "an epoch is durable before it is proposed");
     case QuorumPacketType.ACKEPOCH:
-      if (!rules.acceptedEpochFirst) return;
       return invariant(storage.epochs.acceptedEpoch >= epoch, "an epoch is durable before it is acknowledged");
     case QuorumPacketType.NEWLEADER:
       return invariant(storage.epochs.currentEpoch === epoch, "currentEpoch is durable before NEWLEADER is sent");
     case QuorumPacketType.ACK:
       if (zxidCounter(zxid) > 0) {
         const isFlushed = zxid <= storage.lastFlushed;
-        return invariant(isFlushed || !rules.ackAfterFlush, "a proposal is durable before it is acknowledged");
+        return invariant(isFlushed, "a proposal is durable before it is acknowledged");
       }
       // A member under repair acknowledges under an alias ID, which counts towards no quorum.
-      if (!rules.newLeaderAckAfterFlush || peer.repair !== null) return;
+      if (peer.repair !== null) return;
       return invariant(
         storage.epochs.currentEpoch === epoch,
         "currentEpoch is durable before NEWLEADER is acknowledged",

@@ -28,7 +28,6 @@ export function machineOptions({ membership, config, database, committedLog, ...
     currentEpoch,
     lastZxid: committedLog.last,
     committedLog,
-    rules: peer.rules,
   };
 }
 

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { MemoryNetwork, VirtualClock } from "@vivarium/core/runtime";
 import { type HandshakeOptions, RawClient } from "@vivarium/test-support";
 import type { DataTree } from "../../tree/index.ts";
-import type { Rules } from "../../zab/index.ts";
 import { CLIENT_PORT, ELECTION_PORT, hostOf, Member, QUORUM_PORT, type Settings } from "./member.ts";
 
 const CLIENT_HOST = "10.0.9.9";
@@ -29,8 +28,6 @@ export interface EnsembleOptions {
   readonly latencyMs?: number | ((from: string, to: string) => number);
   /** Whether leaders announce no capabilities, as Apache's do. Observer masters still announce theirs. */
   readonly hidesExtension?: boolean;
-  /** The ZAB safety rules to disable, set to false. */
-  readonly rules?: Partial<Rules>;
 }
 
 /**
@@ -45,7 +42,7 @@ export class Ensemble {
   readonly #initialMembers: readonly Member[];
 
   constructor(options: EnsembleOptions = {}) {
-    const { servers = 3, observers = 0, joiners = 0, settings = {}, jaas, latencyMs = 0, rules = {} } = options;
+    const { servers = 3, observers = 0, joiners = 0, settings = {}, jaas, latencyMs = 0 } = options;
     const { clock } = this;
     this.network = new MemoryNetwork({ clock, latencyMs: typeof latencyMs === "number" ? () => latencyMs : latencyMs });
     const initialMemberCount = servers + observers;
@@ -56,7 +53,7 @@ export class Ensemble {
       const lines = listed.map((id) => [`server.${id}`, `${hostOf(id)}:${QUORUM_PORT}:${ELECTION_PORT}${roleOf(id)}`]);
       return Object.fromEntries(lines) as Settings;
     };
-    const shared = { clock, network: this.network, jaas, rules, hidesExtension: options.hidesExtension };
+    const shared = { clock, network: this.network, jaas, hidesExtension: options.hidesExtension };
     this.members = ids.map((id) => new Member({ ...shared, id, settings: { ...linesFor(id), ...settings } }));
     this.#initialMembers = this.members.slice(0, initialMemberCount);
   }

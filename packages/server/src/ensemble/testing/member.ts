@@ -13,10 +13,9 @@ import {
 import { type Override, parseConfig, type ServerConfig } from "../../config/index.ts";
 import type { StopOptions } from "../../service/index.ts";
 import { loadConfig } from "../../startup/load-config.ts";
-import { loadEnsembleModule, startServerWithRules } from "../../startup/start-server.ts";
+import { loadEnsembleModule, startServer } from "../../startup/start-server.ts";
 import { readSmallFile, writeFileAtomically } from "../../storage/index.ts";
 import type { DataTree } from "../../tree/index.ts";
-import type { Rules } from "../../zab/index.ts";
 import { QuorumPeer } from "../quorum-peer.ts";
 import { KillableNetwork } from "./killable-network.ts";
 
@@ -37,7 +36,6 @@ export interface MemberOptions {
   readonly network: MemoryNetwork;
   /** The settings shared by all members. */
   readonly settings: Settings;
-  readonly rules?: Partial<Rules>;
   /** Whether every leader takes this member for an Apache server, and so announces no capabilities to it. */
   readonly hidesExtension?: boolean | undefined;
   /** The content of the JAAS file. */
@@ -162,7 +160,7 @@ export class Member {
 
   async start(): Promise<void> {
     assert.ok(this.#process === null, `server ${this.id} is already running`);
-    const { clock, network, rules = {}, hidesExtension } = this.#options;
+    const { clock, network, hidesExtension } = this.#options;
     const config = await this.#configFrom(this.#effectiveSettings);
     const host = network.host(this.host, secondHostOf(this.id));
     const serverProcess = {
@@ -174,7 +172,7 @@ export class Member {
     };
     const random = new SeededRandom(1000 * this.id + this.#startCount++);
     const environment = { ...serverProcess, disk: this.disk, random, onApplied: (txn: Txn) => this.onApplied(txn) };
-    const peer = await clock.runUntil(startServerWithRules({ config, logger: this.logs.logger, environment }, rules));
+    const peer = await clock.runUntil(startServer({ config, logger: this.logs.logger, environment }));
     assert.ok(peer instanceof QuorumPeer);
     this.#process = { ...serverProcess, peer };
   }

@@ -1,7 +1,6 @@
 import { strict as assert } from "node:assert";
 import type { Notification, QuorumPacket, Role } from "@vivarium/core/protocol";
 import type { Link } from "../link-io.ts";
-import { allRules, type Rules } from "../rules.ts";
 import { Checker } from "./checker.ts";
 import { versioned } from "./membership-of.ts";
 import { SeededRng } from "./seeded-rng.ts";
@@ -17,7 +16,6 @@ export interface EnsembleOptions {
   readonly steps?: number;
   /** Whether to run random reconfigurations. Default false. */
   readonly changes?: boolean;
-  readonly rules?: Partial<Rules>;
   readonly trace?: (line: string) => void;
 }
 
@@ -58,10 +56,9 @@ export class Ensemble implements TestEnvironment {
     const observers = Array.from({ length: options.observers ?? 0 }, (_, index) => voters.length + index + 1);
     const membership = versioned(voters, 0, observers);
     const mayChange = options.changes ?? false;
-    const rules = { ...allRules, ...options.rules };
     const commitLogCount = this.#random.pick([1, 2, 4, 500]);
     const { observerMasters = false } = options;
-    const sharedOptions = { membership, mayChange, rules, world: this, commitLogCount, observerMasters };
+    const sharedOptions = { membership, mayChange, world: this, commitLogCount, observerMasters };
     for (const id of [...voters, ...observers]) this.servers.set(id, new TestServer({ id, ...sharedOptions }));
   }
 

@@ -19,7 +19,6 @@ import type { CommittedEntry, LearnerInput, LearnerOutput } from "../learner-io.
 import type { Link, LinkInput, LinkOutput } from "../link-io.ts";
 import { Membership } from "../membership.ts";
 import { ObserverMaster, type ObserverMasterInput } from "../observer-master.ts";
-import type { Rules } from "../rules.ts";
 import type { Checker } from "./checker.ts";
 import { TestDisk } from "./disk.ts";
 import { versioned } from "./membership-of.ts";
@@ -47,7 +46,6 @@ export interface ServerOptions {
   /** The initially configured membership. */
   readonly membership: VersionedMembership;
   readonly mayChange: boolean;
-  readonly rules: Rules;
   readonly world: TestEnvironment;
   readonly commitLogCount: number;
   readonly initialCounter?: number;
@@ -101,7 +99,7 @@ export class TestServer {
   }
 
   #newElection(): FastLeaderElection {
-    const { id, rules } = this.#options;
+    const { id } = this.#options;
     const { membership } = this;
     return new FastLeaderElection({
       id,
@@ -109,7 +107,6 @@ export class TestServer {
         return membership.role === Role.participant;
       },
       membership,
-      rules,
       maxNotificationIntervalMs: 400,
     });
   }
@@ -203,10 +200,10 @@ export class TestServer {
   }
 
   #elected({ state, vote }: ElectionOutput & { type: "elected" }): void {
-    const { id, rules, initialCounter } = this.#options;
+    const { id, initialCounter } = this.#options;
     const { membership } = this;
     const { acceptedEpoch, currentEpoch } = this.disk;
-    const base = { id, ...timing, acceptedEpoch, currentEpoch, lastZxid: this.lastZxid, rules };
+    const base = { id, ...timing, acceptedEpoch, currentEpoch, lastZxid: this.lastZxid };
     const committedLog = this.#committedLog;
     this.#world.trace(id, `elected ${vote.leader}`);
     membership.beginTerm({ leads: state === ServerState.LEADING });
@@ -245,13 +242,12 @@ export class TestServer {
   }
 
   #mayServe(role: Role): boolean {
-    const { id, rules, observerMasters } = this.#options;
+    const { id, observerMasters } = this.#options;
     const isMaster = observerMasters && this.learner?.isServing && this.term.role === Role.participant;
     if (!isMaster || role !== Role.observer) return false;
     this.#master ??= new ObserverMaster({
       id,
       ...timing,
-      rules,
       epoch: this.disk.currentEpoch,
       committedLog: this.#committedLog,
       membership: this.membership,

@@ -27,7 +27,6 @@ import { Learner } from "../learner.ts";
 import type { LearnerInput } from "../learner-io.ts";
 import type { Membership } from "../membership.ts";
 import { ObserverMaster, type ObserverMasterInput } from "../observer-master.ts";
-import { allRules, type Rules } from "../rules.ts";
 import { membershipOf, textOf, versioned } from "./membership-of.ts";
 import { testEntry as entry } from "./test-entry.ts";
 
@@ -105,7 +104,6 @@ interface MachineContext {
   /** The unreachable servers. */
   readonly unreachableServers: Set<number>;
   readonly membership: Membership;
-  readonly off: string | null;
 }
 
 function membershipFrom(values: Values): Membership {
@@ -123,9 +121,8 @@ function setOracleAnswer(membership: Membership, answer = "no"): Membership {
 function newMachine(
   kind: string,
   values: Values,
-  { committedLog, unreachableServers, off, membership }: MachineContext,
+  { committedLog, unreachableServers, membership }: MachineContext,
 ): Machine {
-  const rules: Rules = { ...allRules, ...(off === null ? {} : { [off]: false }) };
   const id = Number(values["id"]);
   const lastZxid = parseZxid(values["last"]);
   const acceptedEpoch = Number(values["accepted"] ?? 0);
@@ -133,9 +130,9 @@ function newMachine(
   if (kind === "election") {
     const participant = values["role"] !== "observer";
     const isReachable = (server: number) => !unreachableServers.has(server);
-    return new FastLeaderElection({ id, participant, membership, rules, isReachable }) as Machine;
+    return new FastLeaderElection({ id, participant, membership, isReachable }) as Machine;
   }
-  const options = { id, ...timing, acceptedEpoch, currentEpoch, lastZxid, committedLog, rules };
+  const options = { id, ...timing, acceptedEpoch, currentEpoch, lastZxid, committedLog };
   if (kind === "observerMaster") return new ObserverMaster({ ...options, membership, epoch: currentEpoch }) as Machine;
   if (kind === "leader") {
     const concurrentSyncs = { snap: Number(values["snaps"] ?? 10), diff: Number(values["diffs"] ?? 100) };
@@ -271,7 +268,6 @@ function membershipTokens({ type, data }: QuorumPacket): string[] {
 
 /**
  * Runs a text transcript against the ZAB state machines. Each line is an input, and its outputs are indented below it.
- * With `off`, that rule is disabled in every machine.
  *
  *   learner id=1 last=1.2 accepted=1 current=1   creates a machine; also leader, election, observerMaster
  *   leader … told=3:4:4.7                        server 3 voted for itself with currentEpoch 4 and zxid 4.7
@@ -294,7 +290,7 @@ function membershipTokens({ type, data }: QuorumPacket): string[] {
  *
  * A zxid is written as epoch.counter.
  */
-export function runTranscript(text: string, off: string | null = null): string {
+export function runTranscript(text: string): string {
   let machine: Machine | null = null;
   let kind = "";
   let log = new CommittedLog(0);
@@ -316,7 +312,7 @@ export function runTranscript(text: string, off: string | null = null): string {
       unreachableServers.clear();
       membership = membershipFrom(values);
       membership.beginTerm({ leads: kind === "leader" });
-      machine = newMachine(kind, values, { committedLog: log, unreachableServers, off, membership });
+      machine = newMachine(kind, values, { committedLog: log, unreachableServers, membership });
       continue;
     }
     if (type === "committedLog") {

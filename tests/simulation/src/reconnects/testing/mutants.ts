@@ -1,8 +1,9 @@
 /** Variants of write resolution and watch replay that each lack one safety rule. */
+import type { Edit } from "@vivarium/test-support/mutants";
 import type { Plan, ReconnectFault } from "../plan.ts";
 
 /** Replaces the expression `from` in a built file. `before` and `after` are adjacent text that makes the match unique. */
-export interface Mutation {
+interface Mutation {
   readonly file: string;
   readonly before?: string;
   readonly from: string;
@@ -32,7 +33,7 @@ const WRONG_OUTCOME = /a write is applied once|a reported outcome is true/;
 const WRONG_EVENTS = /a watcher gets|a gap starts/;
 
 /** Not a bug: lowers the xid after which the client starts again at 1. */
-export const WRAPPING_XIDS: Mutation = {
+const WRAPPING_XIDS: Mutation = {
   file: "client/exchange.ts",
   before: "const xid = this.#xid === ",
   from: "MAX_XID",
@@ -194,3 +195,16 @@ export const MUTANTS: readonly Mutant[] = [
     fails: WRONG_EVENTS,
   },
 ];
+
+const VARIANTS: readonly (readonly Mutation[])[] = [...MUTANTS.map(({ mutations }) => mutations), [WRAPPING_XIDS]];
+
+/**
+ * The edits of all mutants at once. `globalThis.activeMutation` selects one by its index in `MUTANTS`, and the index
+ * after the last selects `WRAPPING_XIDS`.
+ */
+export const SWITCHED_EDITS: readonly Edit[] = VARIANTS.flatMap((mutations, index) =>
+  mutations.map(({ file, before = "", from, to, after = "" }) => {
+    const choice = `(globalThis.activeMutation === ${index} ? (${to}) : (${from}))`;
+    return { file, from: before + from + after, to: before + choice + after };
+  }),
+);

@@ -1,13 +1,7 @@
 // The simulator must find each of these injected bugs with the options of `npm run sim -- --servers 1,3,5`. Most revert
 // fixes for real bugs that earlier runs of the simulator missed. The last two show that restores are checked.
-import assert from "node:assert/strict";
-import { register } from "node:module";
-import { test } from "node:test";
-import { failureReport } from "./failure-report.ts";
-import type { SwarmOptions } from "./faults/swarm.ts";
-import { runSeed } from "./run-seed.ts";
-import type { Edit } from "./scenarios/scenario.ts";
-import { findSeed } from "./testing/find-seed.ts";
+import type { Edit } from "@vivarium/test-support/mutants";
+import type { SwarmOptions } from "../faults/swarm.ts";
 
 interface Bug {
   readonly title: string;
@@ -17,7 +11,7 @@ interface Bug {
   readonly isSuitable?: (swarm: SwarmOptions) => boolean;
 }
 
-const bugs: readonly Bug[] = [
+export const DURABILITY_BUGS: readonly Bug[] = [
   {
     title: "the memory of log entries is reused while they still wait for a reconfig to be stored",
     edits: [
@@ -192,15 +186,3 @@ const bugs: readonly Bug[] = [
     isSuitable: ({ ending }) => ending === "recover",
   },
 ];
-
-register("./testing/mutant-hooks.js", import.meta.url, { data: bugs.map(({ edits }) => edits) });
-
-for (const [number, { title, from, fails, isSuitable }] of bugs.entries()) {
-  test(`the simulator detects that ${title}`, async (t) => {
-    const mutant = (await import(`./run-seed.js?mutant=${number}`)) as { runSeed: typeof runSeed };
-    const optionsOf = (seed: number) => ({ seed, servers: [1, 3, 5][seed % 3] as number });
-    const options = await findSeed(t, { from, limit: 500, optionsOf, isSuitable, run: mutant.runSeed, fails });
-    const fixed = await runSeed(options);
-    assert.equal(fixed.violation, null, failureReport(fixed));
-  });
-}

@@ -1,16 +1,30 @@
-// Each protocol rule is necessary: with the rule switched off, the simulator finds a seed that violates a guarantee.
-// Rules that matter only in rarer interleavings are tested directly on the state machines, in the zab module.
-import { test } from "node:test";
+// The simulator must find each injected bug: some seed violates a guarantee with the bug, and none without it.
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { type Edit, importMutant, withoutRules, type ZabRule } from "@vivarium/test-support/mutants";
+import { failureReport } from "./failure-report.ts";
 import type { SwarmOptions } from "./faults/swarm.ts";
 import { runSeed, type SeedOptions } from "./run-seed.ts";
-import { findSeed } from "./testing/find-seed.ts";
+import { DURABILITY_BUGS } from "./testing/durability-bugs.ts";
+import { findSeed, type Search } from "./testing/find-seed.ts";
 
-type Rule = keyof NonNullable<SeedOptions["rules"]>;
+async function assertDetected(t: TestContext, edits: readonly Edit[], search: Omit<Search, "run">): Promise<void> {
+  const mutant = await importMutant<typeof import("./run-seed.ts")>(new URL("./run-seed.js", import.meta.url), edits);
+  const fixed = await runSeed(await findSeed(t, { ...search, run: mutant.runSeed }));
+  assert.equal(fixed.violation, null, failureReport(fixed));
+}
+
+for (const { title, edits, from, fails, isSuitable } of DURABILITY_BUGS) {
+  test(`the simulator detects that ${title}`, async (t) => {
+    const optionsOf = (seed: number) => ({ seed, servers: [1, 3, 5][seed % 3] as number });
+    await assertDetected(t, edits, { from, limit: 500, optionsOf, isSuitable, fails });
+  });
+}
 
 const SEEDS = 300;
 
 interface Case {
-  readonly disabledRules: readonly Rule[];
+  readonly disabledRules: readonly ZabRule[];
   /** The seed that caused a violation when this test was last updated. */
   readonly from: number;
   readonly options?: Partial<SeedOptions>;
@@ -18,6 +32,7 @@ interface Case {
   readonly isSuitable?: (swarm: SwarmOptions) => boolean;
 }
 
+/** Rules that matter only in rarer interleavings are tested directly on the state machines, in the zab module. */
 const cases: readonly Case[] = [
   { disabledRules: ["ackAfterFlush"], from: 30 },
   {
@@ -59,8 +74,7 @@ const cases: readonly Case[] = [
 
 for (const { disabledRules, from, options, isSuitable } of cases) {
   test(`without ${disabledRules.join(" and ")} a guarantee is violated within ${SEEDS} seeds`, async (t) => {
-    const rules = Object.fromEntries(disabledRules.map((rule) => [rule, false]));
-    const optionsOf = (seed: number): SeedOptions => ({ seed, servers: 3, runSize: "long", rules, ...options });
-    await findSeed(t, { from, limit: SEEDS, optionsOf, isSuitable, run: runSeed });
+    const optionsOf = (seed: number): SeedOptions => ({ seed, servers: 3, runSize: "long", ...options });
+    await assertDetected(t, withoutRules(...disabledRules), { from, limit: SEEDS, optionsOf, isSuitable });
   });
 }
