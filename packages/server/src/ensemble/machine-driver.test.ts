@@ -48,3 +48,22 @@ test("an input that has to wait is copied, and one that is processed at once is 
     { value: 2, isCopy: true },
   ]);
 });
+
+test("an interrupt overtakes queued inputs and waiting outputs, and a stopped driver ignores it", () => {
+  const outputs: string[] = [];
+  const driver: MachineDriver<string, string> = new MachineDriver<string, string>({
+    machine: { deadlineMs: Number.POSITIVE_INFINITY, step: (input) => input.split(",") },
+    clock: new VirtualClock(),
+    tick: "tick",
+    perform: (output) => {
+      outputs.push(output);
+      if (output !== "long") return;
+      driver.input("queued");
+      driver.interrupt("heartbeat");
+    },
+  });
+  driver.input("long,waiting");
+  driver.stop();
+  driver.interrupt("late");
+  assert.deepEqual(outputs, ["long", "heartbeat", "waiting", "queued"]);
+});

@@ -78,6 +78,15 @@ export class MachineDriver<Input, Output> {
     this.#run();
   }
 
+  /**
+   * Processes an input at once, even in the middle of executing an output, which may be a long synchronous operation.
+   * Its outputs overtake those that wait. Use it only for an input that does not move the deadline and whose outputs
+   * are valid in any order, such as a heartbeat.
+   */
+  interrupt(input: Input): void {
+    if (!this.#isStopped) this.#step(input);
+  }
+
   /** Stops feeding inputs and executing outputs. */
   stop(): void {
     this.#isStopped = true;
@@ -109,11 +118,13 @@ export class MachineDriver<Input, Output> {
   }
 
   #drain(): void {
-    for (let input = this.#next(); input !== undefined; input = this.#next()) {
-      for (const output of this.#machine.step(input, this.#clock.monotonicMs())) {
-        if (this.#isStopped) break;
-        this.#perform(output);
-      }
+    for (let input = this.#next(); input !== undefined; input = this.#next()) this.#step(input);
+  }
+
+  #step(input: Input): void {
+    for (const output of this.#machine.step(input, this.#clock.monotonicMs())) {
+      if (this.#isStopped) break;
+      this.#perform(output);
     }
   }
 

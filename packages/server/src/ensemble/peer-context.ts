@@ -32,6 +32,7 @@ import type { HistoryMarks } from "./integrity/history-marks.ts";
 import type { MemberIdentity } from "./integrity/member-identity.ts";
 import type { MemberRepair } from "./integrity/member-repair.ts";
 import type { ForwardedCxids } from "./learner/forwarded-cxids.ts";
+import type { MembershipApplier } from "./membership/membership-applier.ts";
 import type { ReplicationLimits } from "./replication-limits.ts";
 
 export interface PeerContext {
@@ -64,6 +65,7 @@ export interface PeerContext {
   /** A clock that only advances while this server is able to read from clients and learners. */
   readonly listening: ListeningTime;
   readonly membership: Membership;
+  readonly membershipApplier: MembershipApplier;
   readonly identity: MemberIdentity;
   readonly sessionSecret: SessionSecret;
   readonly marks: HistoryMarks;
@@ -101,8 +103,6 @@ export interface PeerContext {
    * @param onServing called when clients are accepted, which an unconfirmed tree delays
    */
   serve(role: Term["name"], server: ZooKeeperServer, epoch: number, onServing?: () => void): void;
-  /** Resolves when the membership known so far is on disk. */
-  membershipStored(): Promise<void>;
   /** Announces a leadership handover, so that new client connections wait for the successor. */
   beginHandover(): void;
   /** Ends the term, and returns to leader election. */

@@ -177,6 +177,7 @@ export class QuorumPeer implements RunningServer {
           : { currentEpoch: this.database.storage.epochs.currentEpoch, lastZxid };
       },
       elected: (state, vote) => this.#onElected(state, vote),
+      membershipChanged: () => this.#membershipApplier.apply(),
       notified: (from, notification) => this.#termWatch?.watch.onNotification(from, notification),
       termFields: (to) => ({
         isDiskStalled: this.#diskMonitor.isStalled || undefined,
@@ -497,7 +498,7 @@ export class QuorumPeer implements RunningServer {
         if (isCurrent()) this.#serve(role, server, epoch, onServing);
       },
       beginHandover: () => this.#port.listener.awaitSuccessor(),
-      membershipStored: () => this.#membershipApplier.stored(),
+      membershipApplier: this.#membershipApplier,
       endTerm: (end) => {
         if (isCurrent()) this.#endTerm(end);
       },

@@ -1,6 +1,6 @@
 /** Inputs and outputs of the leader election state machine. Times are monotonic milliseconds. */
 import type { Notification, ServerState } from "@vivarium/core/protocol";
-import type { Membership } from "./membership.ts";
+import type { Membership, MembershipChanged } from "./membership.ts";
 import type { Rules } from "./rules.ts";
 
 /** A vote: the proposed leader, and the values by which votes are ordered. */
@@ -69,6 +69,7 @@ export type ElectionInput =
   | { readonly type: "established"; readonly epoch: number };
 
 export type ElectionOutput =
+  | MembershipChanged
   /** Send a notification, replacing any unsent notification for that server. `to` is never this server. */
   | { readonly type: "notify"; readonly to: number; readonly notification: Notification }
   /** No response arrived in time: connect to every voter that is not connected. */

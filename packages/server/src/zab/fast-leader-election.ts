@@ -252,7 +252,9 @@ export class FastLeaderElection {
     const { membership } = this.#options;
     if (!this.#looking || config === null || !membership.members.has(from)) return;
     membership.recordPeerProposal(config);
-    if (membership.adoptIfNewer(config)) this.#startElection(this.#basis, nowMs);
+    if (!membership.adoptIfNewer(config)) return;
+    this.#outputs.unshift({ type: "membershipChanged" });
+    this.#startElection(this.#basis, nowMs);
   }
 
   /** Records the sender's history. Every voter starts by voting for itself, and that vote carries its history. */

@@ -4,6 +4,7 @@ import type { LeaderIdentity } from "./cluster-id-agreement.ts";
 import type { LogEntry } from "./committed-log.ts";
 import type { History } from "./foreign-history.ts";
 import type { Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
+import type { MembershipChanged } from "./membership.ts";
 import type { Rules } from "./rules.ts";
 
 export interface LeaderOptions extends LinkOptions {
@@ -59,6 +60,7 @@ export type LeaderInput =
 
 export type LeaderOutput =
   | LinkOutput
+  | MembershipChanged
   /** Write the epoch atomically and durably, then report `acceptedEpochStored`. A failure must stop the process. */
   | { readonly type: "storeAcceptedEpoch"; readonly epoch: number }
   | { readonly type: "storeCurrentEpoch"; readonly epoch: number }

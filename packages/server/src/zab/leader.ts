@@ -375,7 +375,7 @@ export class Leader {
     }
     if (this.#phase === LeaderPhase.epochAcks && this.#discovery.acknowledged) {
       this.#enter(LeaderPhase.newLeaderAcks);
-      this.#options.membership.beginEpoch(makeZxid(this.#epoch, 0));
+      if (this.#options.membership.beginEpoch(makeZxid(this.#epoch, 0))) this.#reportMembershipChange();
       this.#outputs.push({ type: "storeCurrentEpoch", epoch: this.#epoch });
     }
     if (this.#phase === LeaderPhase.newLeaderAcks && this.#currentStored) {
@@ -389,13 +389,17 @@ export class Leader {
   #activate(): void {
     const { id, membership, committedLog } = this.#options;
     const staysLeader = membership.keepsLeader(id) || !membership.mayChange;
-    membership.established({ epoch: this.#epoch, delivered: committedLog.last });
+    if (membership.established({ epoch: this.#epoch, delivered: committedLog.last })) this.#reportMembershipChange();
     this.#enter(LeaderPhase.active);
     this.#admission.isEstablished = true;
     if (staysLeader) this.#outputs.push({ type: "activate", epoch: this.#epoch });
     this.#links.activateAll();
     this.#confirmClusterId();
     if (!staysLeader) this.#leave();
+  }
+
+  #reportMembershipChange(): void {
+    this.#outputs.unshift({ type: "membershipChanged" });
   }
 
   #confirmClusterId(): void {
@@ -459,6 +463,7 @@ export class Leader {
     this.#lastChange = zxid;
     this.#reconnectingUntilMs = this.#nowMs + this.#options.tickTimeMs;
     membership.commit(zxid);
+    this.#reportMembershipChange();
     this.#links.feed.commitMembership(zxid, entry, successor ?? id);
     if (successor !== null) this.#leave(successor);
   }

@@ -28,6 +28,14 @@ export interface MembershipOptions {
 }
 
 /**
+ * The output of a state machine that has changed the active or the proposed membership: store it, and rebind this
+ * server's ports. It precedes the other outputs of its step, which may wait for the files or end the term.
+ */
+export interface MembershipChanged {
+  readonly type: "membershipChanged";
+}
+
+/**
  * One server's view of the ensemble's membership: the members, their addresses and their quorums.
  *
  * There is one active membership. During a dynamic reconfiguration there is also a proposed membership, which this
@@ -39,6 +47,8 @@ export interface MembershipOptions {
  * The proposed membership becomes active when its transaction is committed, when a quorum of both memberships
  * establishes a leader, or when another server reports it as active. Until then every decision needs a quorum of both.
  * With `reconfigEnabled=false`, the configured membership never changes.
+ *
+ * This class only holds state. A state machine that changes it returns {@link MembershipChanged}.
  *
  * @see QuorumPeer.processReconfig, ZOOKEEPER-3829, ZOOKEEPER-2819
  */
@@ -52,8 +62,6 @@ export class Membership {
    * contains this server, even after its removal.
    */
   readonly members = new Map<number, Member>();
-  /** Called synchronously after each change. */
-  onChange: () => void = () => {};
   #active: VersionedMembership;
   #committed: QuorumVerifier;
   /** This server's entry in the last active membership that listed it, or its entry at startup. */
@@ -222,12 +230,14 @@ export class Membership {
   /**
    * The first leader assigns a version to an unversioned membership, so that it takes precedence over the configuration
    * files of a joining server.
+   * @returns whether the membership changed
    * @see ZOOKEEPER-1783
    */
-  beginEpoch(zxid: Zxid): void {
-    if (!this.mayChange || this.lastSeen.version > 0) return;
+  beginEpoch(zxid: Zxid): boolean {
+    if (!this.mayChange || this.lastSeen.version > 0) return false;
     this.#setProposed({ ...this.#active, version: zxid });
     this.#leaderMembership = this.lastSeen;
+    return true;
   }
 
   /** The membership that this server sends in NEWLEADER. A learner that acknowledges NEWLEADER has seen it too. */
@@ -249,13 +259,15 @@ export class Membership {
    * leader also sends a pending reconfiguration in NEWLEADER. That membership does not become active before its
    * transaction is committed.
    * @param delivered the last transaction that this server knows to be committed
+   * @returns whether the membership changed
    */
-  established({ epoch, delivered }: { epoch: number; delivered: Zxid }): void {
+  established({ epoch, delivered }: { epoch: number; delivered: Zxid }): boolean {
     const membership = this.#leaderMembership;
-    if (membership === null) return;
+    if (membership === null) return false;
     const { version } = membership;
     const isOfThisEpoch = zxidEpoch(version) === epoch && zxidCounter(version) > 0;
-    if (!(isOfThisEpoch && version > delivered)) this.#activate(membership);
+    if (isOfThisEpoch && version > delivered) return false;
+    return this.#activate(membership);
   }
 
   /**
@@ -301,20 +313,22 @@ export class Membership {
     this.#next = membership;
     this.#proposed = quorumVerifier(membership);
     this.#rebuildMembers();
-    this.onChange();
   }
 
-  /** Activates a committed membership and discards any proposed one. An older membership is ignored. */
-  #activate(membership: VersionedMembership): void {
-    if (!this.mayChange || membership.version < this.version) return;
+  /**
+   * Activates a committed membership and discards any proposed one. An older membership is ignored.
+   * @returns whether anything changed
+   */
+  #activate(membership: VersionedMembership): boolean {
+    if (!this.mayChange || membership.version < this.version) return false;
     const isNewer = membership.version > this.version;
-    if (!isNewer && this.#next === null) return;
+    if (!isNewer && this.#next === null) return false;
     if (isNewer) this.#active = membership;
     if (this.#leaderMembership !== null) this.#leaderMembership = this.#active;
     this.#committed = quorumVerifier(this.#active);
     this.#next = this.#proposed = this.#peerProposal = null;
     this.#rebuildMembers();
-    this.onChange();
+    return true;
   }
 
   #rebuildMembers(): void {

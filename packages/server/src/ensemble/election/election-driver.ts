@@ -54,6 +54,8 @@ export interface ElectionDriverOptions {
   /** Returns how far this server's data reaches, even if it abstains; undefined if it cannot tell. */
   history(): History | undefined;
   elected(state: Exclude<ServerState, 0>, vote: Vote): void;
+  /** Called when the election has adopted a newer membership from another server. */
+  membershipChanged(): void;
   /** Called for each notification from a server whose history is compatible with this server's. */
   notified(from: number, notification: Notification): void;
   /** Returns what a notification to that server says about this server's disk and term. */
@@ -71,6 +73,7 @@ export class ElectionDriver {
   readonly #machine: FastLeaderElection;
   readonly #driver: MachineDriver<ElectionInput, ElectionOutput>;
   readonly #elected: ElectionDriverOptions["elected"];
+  readonly #membershipChanged: () => void;
   readonly #notified: ElectionDriverOptions["notified"];
   readonly #termFields: ElectionDriverOptions["termFields"];
   readonly #membership: Membership;
@@ -106,12 +109,14 @@ export class ElectionDriver {
     voter,
     history,
     elected,
+    membershipChanged,
     notified,
     termFields,
   }: ElectionDriverOptions) {
     this.#config = config;
     this.#clock = environment.clock;
     this.#elected = elected;
+    this.#membershipChanged = membershipChanged;
     this.#notified = notified;
     this.#termFields = termFields;
     this.#membership = membership;
@@ -369,6 +374,8 @@ export class ElectionDriver {
     switch (output.type) {
       case "notify":
         return this.#notify(output.to, output.notification);
+      case "membershipChanged":
+        return this.#membershipChanged();
       case "reconnect":
         return this.#transport.connectAll();
       case "elected":

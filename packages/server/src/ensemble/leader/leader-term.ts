@@ -232,14 +232,10 @@ export class LeaderTerm implements Term {
     this.#driver.input({ type: "start" });
   }
 
-  /**
-   * Pings the learners while a long synchronous operation blocks the event loop. This calls the state machine directly,
-   * because the driver may be executing that operation and would only queue the input.
-   */
+  /** Pings the learners while a long synchronous operation blocks the event loop. */
   sendHeartbeat(): void {
-    const nowMs = this.#peer.environment.clock.monotonicMs();
-    if (!this.#heartbeats.isDue(nowMs)) return;
-    for (const output of this.#leader.step({ type: "busy" }, nowMs)) this.#perform(output);
+    if (!this.#heartbeats.isDue(this.#nowMs)) return;
+    this.#driver.interrupt({ type: "busy" });
     this.#streams.flush();
   }
 
@@ -382,6 +378,8 @@ export class LeaderTerm implements Term {
           sessionSecret: this.#sessionSecret,
           done: (stored) => this.#driver.input(stored),
         });
+      case "membershipChanged":
+        return this.#peer.membershipApplier.apply();
       case "clusterIdConfirmed":
         return this.#peer.identity.confirm(output.clusterId, this.#leader.epoch);
       case "activate":
@@ -514,7 +512,10 @@ export class LeaderTerm implements Term {
     const membership = proposedMembership(txn);
     // It also drops the rest of a batch that exhausts the zxid counter.
     if (membership !== null && zxidEpoch(txn.header.zxid) !== this.epoch) return;
-    if (membership !== null) this.#peer.membership.propose(membership);
+    if (membership !== null) {
+      this.#peer.membership.propose(membership);
+      this.#peer.membershipApplier.apply();
+    }
     const successor = membership === null ? undefined : this.#namedLeader;
     this.#flushTimes.appended(txn.header);
     const proposal = { zxid: txn.header.zxid, entry };

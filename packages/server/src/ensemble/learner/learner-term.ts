@@ -332,7 +332,8 @@ export class LearnerTerm implements Term {
       case "storeSnapshot":
         return this.#storeSnapshot(output.zxid);
       case "membership":
-        return this.#peer.membership.onNewLeader(output.text);
+        this.#peer.membership.onNewLeader(output.text);
+        return this.#peer.membershipApplier.apply();
       case "refused":
         return this.#onRefused(output.refusal, { isAlarm: true });
       case "serve":
@@ -582,6 +583,7 @@ export class LearnerTerm implements Term {
     this.#server?.barrier.flush();
     const { membership, role } = this.#peer;
     membership.commit(zxid);
+    this.#peer.membershipApplier.apply();
     // During the sync, the role is not checked here; `#serve` checks it when the sync completes.
     if (!membership.mayChange || this.#server === null) return;
     if (designatedLeader === this.leaderId && membership.role === role) return;
@@ -597,6 +599,7 @@ export class LearnerTerm implements Term {
     const { version } = membership;
     const keepsLeader = membership.keepsLeader(this.leaderId);
     membership.established({ epoch, delivered: database.tree.lastProcessedZxid });
+    this.#peer.membershipApplier.apply();
     if (this.#peer.repair !== null) return this.#awaitRepair(this.#peer.repair);
     if ((membership.version !== version && !keepsLeader) || membership.role !== role) {
       return this.#peer.endTerm({ reason: "the membership has changed", reload: false });
@@ -713,7 +716,10 @@ export class LearnerTerm implements Term {
       );
     }
     const membership = proposedMembership(txn);
-    if (membership !== null) this.#peer.membership.propose(membership);
+    if (membership !== null) {
+      this.#peer.membership.propose(membership);
+      this.#peer.membershipApplier.apply();
+    }
     return txn;
   }
 }

@@ -183,12 +183,8 @@ export class ObserverPort {
 
   /** Pings the observers during a long synchronous step. */
   sendHeartbeat(): void {
-    if (this.#service === null) return;
-    const { machine, streams } = this.#service;
-    for (const output of machine.step({ type: "busy" }, this.#nowMs)) {
-      this.#perform(output);
-    }
-    streams.flush();
+    this.#service?.driver.interrupt({ type: "busy" });
+    this.#service?.streams.flush();
   }
 
   async end(): Promise<void> {

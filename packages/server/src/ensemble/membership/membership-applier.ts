@@ -1,6 +1,13 @@
-import { Fifo } from "@vivarium/core/base";
+import { Fifo, invariant } from "@vivarium/core/base";
 import { utf8Read } from "@vivarium/core/jute";
-import { formatHostAndPort, type HostAndPort, type Member, OpCode, type Txn } from "@vivarium/core/protocol";
+import {
+  formatHostAndPort,
+  type HostAndPort,
+  type Member,
+  OpCode,
+  type Txn,
+  type VersionedMembership,
+} from "@vivarium/core/protocol";
 import type { Logger } from "@vivarium/core/runtime";
 import type { LogEntry, Membership } from "../../zab/index.ts";
 import type { MembershipFiles } from "./membership-files.ts";
@@ -40,15 +47,14 @@ const READ_ONLY_CODES: readonly unknown[] = ["EACCES", "EPERM", "EROFS", "EBUSY"
  *
  * Invariant: `zoo.cfg.dynamic.next` is durable before the reconfig transaction is appended to the log. Otherwise a
  * server could restart with that transaction in its log and still count votes with the old quorum. The log only waits
- * for the write of one small file.
+ * for the write of one small file. Code that changes the membership must call {@link apply} before it appends an entry
+ * or waits for the files; both assert that.
  */
 export class MembershipApplier {
   readonly #options: MembershipApplierOptions;
-  /**
-   * The versions of the active and the proposed membership in the files. The initial values were read from those files.
-   */
-  #activeVersion: number;
-  #nextVersion: number;
+  /** The active and the last seen membership at the last call of `apply`. The initial values are from the files. */
+  #active: VersionedMembership;
+  #lastSeen: VersionedMembership;
   #storedVersion: number;
   #clientAddress: string;
   #electionAddresses: string;
@@ -68,15 +74,14 @@ export class MembershipApplier {
   constructor(options: MembershipApplierOptions) {
     const { membership, clientAddress } = options;
     this.#options = options;
-    this.#activeVersion = membership.version;
+    this.#active = membership.active;
     this.#storedVersion = membership.version;
-    this.#nextVersion = membership.lastSeen.version;
+    this.#lastSeen = membership.lastSeen;
     this.#clientAddress = formatHostAndPort(clientAddress);
     this.#electionAddresses = electionAddresses(membership.self);
     const failed = (error: Error): void => options.fail("cannot rebind a port after a reconfiguration", error);
     this.#moveClientPort = serializeCalls(() => options.moveClientPort(), failed);
     this.#moveElectionPort = serializeCalls(() => options.moveElectionPort(), failed);
-    membership.onChange = () => this.#onMembershipChange();
   }
 
   /** The version of the committed membership that is durable in the files, and that a restart would use. */
@@ -86,6 +91,7 @@ export class MembershipApplier {
 
   /** Resolves when the membership known so far is on disk. @throws StorageError, which also shuts the server down */
   stored(): Promise<void> {
+    invariant(this.#isApplied, "a membership change is applied before its files are awaited");
     return this.#writing;
   }
 
@@ -111,18 +117,28 @@ export class MembershipApplier {
   }
 
   append(entry: LogEntry): void {
+    invariant(this.#isApplied, "a membership change is applied before the next entry is logged");
     if (this.#pendingMembershipWrites === 0) return this.#options.append(entry);
     this.#delayedEntries.push(entry);
     this.#heldBytes += entry.entry.length;
   }
 
-  #onMembershipChange(): void {
+  get #isApplied(): boolean {
+    const { active, lastSeen } = this.#options.membership;
+    return active === this.#active && lastSeen === this.#lastSeen;
+  }
+
+  /** Starts the file writes and rebinds the ports, if the membership has changed since the last call. */
+  apply(): void {
+    if (this.#isApplied) return;
     const { membership, files, logger } = this.#options;
     const { active, lastSeen, self } = membership;
-    const isNewVersion = active.version !== this.#activeVersion;
+    const isNewVersion = active.version !== this.#active.version;
+    const previousVersion = this.#lastSeen.version;
+    this.#active = active;
+    this.#lastSeen = lastSeen;
     const hasNoProposal = membership.proposed === null;
     if (isNewVersion) {
-      this.#activeVersion = active.version;
       const version = active.version.toString(16);
       logger.info("a new membership is active", { version, voters: membership.voters.length });
     }
@@ -138,11 +154,9 @@ export class MembershipApplier {
       if (hasNoProposal) await files.removeNext();
     });
     if (hasNoProposal) {
-      if (this.#nextVersion !== this.#activeVersion)
-        logger.debug("a proposed membership was discarded", { version: this.#nextVersion.toString(16) });
-      this.#nextVersion = this.#activeVersion;
-    } else if (lastSeen.version !== this.#nextVersion && files !== null) {
-      this.#nextVersion = lastSeen.version;
+      if (previousVersion !== active.version)
+        logger.debug("a proposed membership was discarded", { version: previousVersion.toString(16) });
+    } else if (lastSeen.version !== previousVersion && files !== null) {
       this.#pendingMembershipWrites++;
       this.#write((files) => files.storeNext(lastSeen));
       this.#logged = this.#writing.then(() => this.#release()).catch(this.#onWriteError);

@@ -68,7 +68,9 @@ export function storeEpoch({ type, epoch }: EpochToStore, options: StoreEpochOpt
   const idStored = isAccepted || clusterId === null ? null : peer.identity.storeClusterId(clusterId, epoch);
   const secretStored = isAccepted ? null : peer.sessionSecret.adopt(sessionSecret, epoch);
   const prepared = (): Promise<unknown> =>
-    secretStored === null ? peer.membershipStored() : Promise.all([peer.membershipStored(), secretStored]);
+    secretStored === null
+      ? peer.membershipApplier.stored()
+      : Promise.all([peer.membershipApplier.stored(), secretStored]);
   const stored = isAccepted
     ? epochs.setAcceptedEpoch(isRepair ? Math.max(epoch, epochs.acceptedEpoch) : epoch)
     : prepared().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch)));

@@ -117,13 +117,21 @@ export class TestServer {
   #newMembership(): Membership {
     const { id, mayChange } = this.#options;
     const { next } = this.disk;
-    const membership = new Membership({ id, active: withObserver(this.disk.active, id), next, mayChange });
-    membership.onChange = () => {
-      // A proposed membership is stored before its transaction is logged. The outcome is stored asynchronously.
-      if (membership.proposed !== null) this.#storeMembership();
-      else this.diskWork.push(() => this.#storeMembership());
-    };
-    return membership;
+    return new Membership({ id, active: withObserver(this.disk.active, id), next, mayChange });
+  }
+
+  /** A proposed membership is stored before its transaction is logged. The outcome is stored asynchronously. */
+  #onMembershipChanged(): void {
+    if (this.membership.proposed !== null) this.#storeMembership();
+    else this.diskWork.push(() => this.#storeMembership());
+  }
+
+  /** Makes a change that no state machine reports, because it is the driver's. */
+  #changeMembership(change: () => void): void {
+    const { membership } = this;
+    const { active, lastSeen } = membership;
+    change();
+    if (membership.active !== active || membership.lastSeen !== lastSeen) this.#onMembershipChanged();
   }
 
   #storeMembership(): void {
@@ -195,6 +203,7 @@ export class TestServer {
     for (const output of outputs) {
       if (output.type === "notify") this.#world.notify(this.id, output);
       else if (output.type === "elected") this.#elected(output);
+      else if (output.type === "membershipChanged") this.#onMembershipChanged();
     }
   }
 
@@ -312,7 +321,7 @@ export class TestServer {
     const next = versioned(voters, leader.nextZxid, observers);
     if (!leader.canCommit(next, this.#world.nowMs)) return;
     this.#world.trace(this.id, `proposes ${leader.nextZxid}: voters ${voters}, observers ${observers}`);
-    membership.propose(formatMembership(next));
+    this.#changeMembership(() => membership.propose(formatMembership(next)));
     this.propose(formatMembership(next), successor);
   }
 
@@ -370,6 +379,8 @@ export class TestServer {
           [...this.tree, ...this.#toApply],
           this.tree.length + this.#toApply.length - 1,
         );
+      case "membershipChanged":
+        return this.#onMembershipChanged();
       case "activate":
         world.trace(id, `leads epoch ${output.epoch}`);
         this.#electionStep(this.election.step({ type: "established", epoch: output.epoch }, world.nowMs));
@@ -450,7 +461,7 @@ export class TestServer {
         this.#recordProposedMembership(output);
         return this.#append(output);
       case "membership":
-        return this.membership.onNewLeader(output.text);
+        return this.#changeMembership(() => this.membership.onNewLeader(output.text));
       case "commit":
         this.#recordProposedMembership(output);
         this.tree.push(output);
@@ -475,21 +486,21 @@ export class TestServer {
 
   #recordProposedMembership({ entry }: LogEntry): void {
     const text = textOfEntry(entry);
-    if (text.startsWith("server.")) this.membership.propose(text);
+    if (text.startsWith("server.")) this.#changeMembership(() => this.membership.propose(text));
   }
 
   #establishAndKeepRole(epoch: number): boolean {
     const { membership } = this;
     const { version } = membership;
     const keepsLeader = membership.keepsLeader(this.term.leader);
-    membership.established({ epoch, delivered: this.tree.at(-1)?.zxid ?? 0 });
+    if (membership.established({ epoch, delivered: this.tree.at(-1)?.zxid ?? 0 })) this.#onMembershipChanged();
     return (membership.version === version || keepsLeader) && membership.role === this.term.role;
   }
 
   #activateMembership({ zxid, designatedLeader }: CommittedEntry): void {
     if (designatedLeader === undefined) return;
     const { membership } = this;
-    membership.commit(zxid);
+    this.#changeMembership(() => membership.commit(zxid));
     if (!this.learner?.isServing) return;
     if (designatedLeader === this.term.leader && membership.role === this.term.role) return;
     this.#stepDown({ reason: "other members", reload: false, successor: designatedLeader });
