@@ -19,7 +19,7 @@ const shortEpochs: Edit = {
 const slowToApply: readonly Edit[] = [
   {
     file: "requests/leader-path.ts",
-    from: "(applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isExhausted()",
+    from: "(applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && scheduler.isExhausted()",
     to: "true",
   },
   {
