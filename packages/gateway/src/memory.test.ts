@@ -22,7 +22,7 @@ async function feedsOf(t: TestContext, limits: Omit<FeedLimits, "maxStreams">) {
 }
 
 for (const [title, maxJournalBytes, limitBytes] of [
-  ["gateway.maxJournalBytes", MIB, Number.POSITIVE_INFINITY],
+  ["maxJournalBytes", MIB, Number.POSITIVE_INFINITY],
   ["an eighth of the budget", 32 * MIB, 8 * MIB],
 ] as const) {
   test(`the event buffers of all feeds together stay within ${title}, and the largest lose events first`, async (t) => {

@@ -26,6 +26,11 @@ import { Sessions } from "./sessions.ts";
 import { SignIns } from "./sign-ins.ts";
 import { WalkLimiter } from "./walk-limiter.ts";
 
+/** The total size of the recent events that are buffered for slow or reconnecting readers. */
+const MAX_JOURNAL_BYTES = 32 << 20;
+/** The number of concurrent subtree operations. Further ones wait. */
+const MAX_WALKS = 8;
+
 /** Adds TLS to an HTTP server. Implemented by the server's `Https` class. */
 export interface TlsLayer {
   attachTo(server: Server): void;
@@ -71,7 +76,7 @@ export interface GatewayOptions extends ClientLimitOptions {
    * closed. Default 10,000.
    */
   readonly maxConnections?: number;
-  /** The maximum number of concurrent event subscriptions. Default 8,000. */
+  /** The maximum number of concurrent event subscriptions. Default 80% of `maxConnections`, and at least 8,000. */
   readonly maxStreams?: number;
   /** The maximum number of sessions opened through the sessions endpoints. Default 1,000. */
   readonly maxSessions?: number;
@@ -86,13 +91,6 @@ export interface GatewayOptions extends ClientLimitOptions {
   readonly maxBodyBytes?: number;
   /** The maximum total size of large requests and responses in flight. Default 128 MiB. */
   readonly maxBufferedBytes?: number;
-  /**
-   * The maximum total size of the recent events that are buffered for slow or reconnecting readers. Default 32 MiB, and
-   * never more than an eighth of `budget`.
-   */
-  readonly maxJournalBytes?: number;
-  /** The maximum number of concurrent subtree operations. Further ones wait. Default 8. */
-  readonly maxWalks?: number;
   /**
    * The memory budget to which every buffer that a caller can grow is charged. Default: no limit besides those above.
    */
@@ -147,8 +145,12 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     maxBodyBytes = 0xfffff,
   } = options;
   const callers = new Callers(options.trustedProxies ?? [], (socket) => https?.securityOf(socket));
-  const clientLimits = new ClientLimits(options);
-  const { maxSessions = 1000, maxStreams = 8000, maxJournalBytes = 32 << 20, budget = new MemoryBudget() } = options;
+  const clientLimits = new ClientLimits(options, maxConnections);
+  const {
+    maxSessions = 1000,
+    maxStreams = Math.max(8000, Math.floor(0.8 * maxConnections)),
+    budget = new MemoryBudget(),
+  } = options;
   const defaultSessionsPerClient = Math.min(
     Math.ceil(maxSessions / 2),
     inProcess === undefined ? SESSIONS_OVER_TCP : maxSessions,
@@ -164,7 +166,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     connectString,
     inProcess,
     maxIdentities,
-    feedPool: new FeedPool({ maxStreams, maxJournalBytes, budget }),
+    feedPool: new FeedPool({ maxStreams, maxJournalBytes: MAX_JOURNAL_BYTES, budget }),
     client: { requestTimeoutMs: ZOOKEEPER_TIMEOUT_MS, maxRequestBytes: maxBodyBytes, ...client },
   });
   const servers = new Servers({ connectString, tls: client.tls, now: Date.now });
@@ -187,7 +189,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     signIns,
     middleware,
     console: options.console,
-    walks: new WalkLimiter(options.maxWalks ?? 8),
+    walks: new WalkLimiter(MAX_WALKS),
     logReads: new WalkLimiter(1),
     allowsJsonp: options.allowsJsonp ?? false,
   });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setInternalSizes } from "@vivarium/core/base";
 import { TestServer } from "@vivarium/testkit";
 import { startGateway } from "./testing/gateway-fixture.ts";
 import { namesBelow } from "./walk.ts";
@@ -70,7 +71,9 @@ test("order=created is 501 on a server without paged children, where order=name 
 });
 
 test("a walk lists a directory that is too large for getChildren", async (t) => {
-  const server = await TestServer.start({ settings: { getChildrenMaxBytes: 1, childrenPageMaxBytes: 30 } });
+  setInternalSizes({ childrenPageBytes: 30 });
+  t.after(() => setInternalSizes({}));
+  const server = await TestServer.start({ settings: { getChildrenMaxBytes: 1 } });
   t.after(() => server.stop());
   await server.seed({ "/a/e": "", "/a/d/y": "", "/a/d/x": "", "/a/c": "", "/a/b": "" });
   const walk = { after: ["b"], recursive: true, limit: 9, reserveMemory: () => {} };

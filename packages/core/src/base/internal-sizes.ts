@@ -26,6 +26,10 @@ export interface InternalSizes {
   readonly tailSliceCount: number;
   /** How many queued packets, or transactions of a DIFF, a syncing learner processes per event-loop turn. */
   readonly learnerSlicePackets: number;
+  /** The size of the names at which a page of children ends. */
+  readonly childrenPageBytes: number;
+  /** The size of the large writes in flight at which further ones wait. A small memory budget lowers it. */
+  readonly heavyWriteWindowBytes: number;
   /** How many operations of a multi, or ephemerals of a closing session, are prepared or applied per event-loop turn. */
   readonly txnSliceCount: number;
   /**
@@ -45,6 +49,8 @@ const PRODUCTION_SIZES: InternalSizes = {
   minLogWindowBytes: 1 << 20,
   tailSliceCount: 256,
   learnerSlicePackets: 2048,
+  childrenPageBytes: 128 << 10,
+  heavyWriteWindowBytes: 16 << 20,
   txnSliceCount: 2048,
   txnSlicePauseMs: 0,
 };

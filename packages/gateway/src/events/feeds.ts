@@ -54,7 +54,7 @@ export class FeedPool {
     if (this.#slots.isFull) {
       const victim = this.#slots.evictFor(subscriber.client, { surplus: (slots) => slots.at(-1) });
       if (victim === undefined) {
-        throw new Problem(503, "Too many streams are open (gateway.maxStreams). Try again later.", {
+        throw new Problem(503, "Too many streams are open (see gateway.maxConnections). Try again later.", {
           headers: { "retry-after": "10" },
         });
       }

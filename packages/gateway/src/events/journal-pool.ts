@@ -13,7 +13,7 @@ const BUDGET_SHARE = 1 / 8;
 const TRIMMED_SHARE = 3 / 4;
 
 /**
- * Limits the total size of all feeds' buffers of recent events ({@link Journal}) to `gateway.maxJournalBytes`. When the
+ * Limits the total size of all feeds' buffers of recent events ({@link Journal}) to `maxJournalBytes`. When the
  * limit is exceeded, the largest journals drop their oldest events. A reader that had not yet received the dropped
  * events gets a `gap` event.
  */

@@ -23,7 +23,7 @@ interface Client {
 const SMALL_BYTES = 16 << 10;
 
 /**
- * Limits the request and response buffers of a gateway (`gateway.maxBufferedBytes`), and charges them to the memory
+ * Limits the request and response buffers of a gateway (`maxBufferedBytes`), and charges them to the memory
  * budget. When the pool is full, it aborts the largest request of the client that holds the most memory. If that client
  * is the one allocating, the allocation fails.
  */

@@ -151,6 +151,6 @@ function tooLarge(maxBytes: number): Problem {
 }
 
 function buffersFull(): Problem {
-  const detail = "Too many large requests and responses are in flight (gateway.maxBufferedBytes). Try again later.";
+  const detail = "Too many large requests and responses are in flight. Try again later.";
   return new Problem(503, detail, { headers: { "retry-after": "5" } });
 }

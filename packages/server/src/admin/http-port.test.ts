@@ -1,4 +1,5 @@
 // Tests the shared HTTP listener through the admin and metrics ports, over real sockets.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
@@ -8,6 +9,7 @@ import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { MAX_CONNECTIONS_PER_CLIENT } from "./http-port.ts";
 import { startAdminFixture } from "./testing/admin-fixture.ts";
 
 const METRICS_PORT = {
@@ -151,9 +153,9 @@ const attacks: Readonly<Record<string, string>> = {
 
 for (const [attack, text] of Object.entries(attacks)) {
   test(`connections that ${attack} do not block a health check from the same address`, async (t) => {
-    const { admin } = await startAdminFixture(t, { ...SUPERUSER, "admin.maxConnectionsPerClient": "3" });
+    const { admin } = await startAdminFixture(t, SUPERUSER);
     const closings: Promise<unknown>[] = [];
-    for (let i = 0; i < 3; i++) {
+    for (let i = 0; i < MAX_CONNECTIONS_PER_CLIENT; i++) {
       const socket = await openAndSend(t, admin.adminPort, text);
       closings.push(new Promise((resolve) => socket.once("close", resolve)));
       // The first response shows that the server has read what was sent.

@@ -11,6 +11,8 @@ const REQUEST_TIMEOUT_MS = 300_000;
  * still connect when ZooKeeper clients have reached their limit.
  */
 const SPARE_DESCRIPTORS = 32;
+/** The limit for one IPv4 address or IPv6 /64 network. At the limit, a new connection replaces an older one. */
+export const MAX_CONNECTIONS_PER_CLIENT = 128;
 
 export interface HttpPortOptions extends Pick<HttpListenOptions, "changesState" | "healthCheckPaths" | "logger"> {
   readonly host: string;
@@ -35,7 +37,7 @@ export async function openHttpPort({ config, router, https, ...options }: HttpPo
       handle: getRequestListener(router.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
       tls: https,
       maxConnections: config.adminMaxConnections,
-      maxConnectionsOf: () => config.adminMaxConnectionsPerClient,
+      maxConnectionsOf: () => MAX_CONNECTIONS_PER_CLIENT,
       alwaysAdmits: true,
       spareDescriptors: SPARE_DESCRIPTORS,
       idleTimeoutMs: config.adminIdleTimeoutMs,

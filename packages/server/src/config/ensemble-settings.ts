@@ -189,12 +189,6 @@ export const ensembleSettings = {
     default: "5000",
     doc: "Timeout for opening an election connection to another server, and for one attempt to connect to a leader's host name.",
   }),
-  connectAttemptIntervalMs: withDefault("connectAttemptIntervalMs", {
-    form: "both",
-    kind: integer({ min: 10, unit: "ms" }),
-    default: "250",
-    doc: "While a connection to another server's host name gets no response, the name is resolved again and another attempt is started at this interval. Earlier attempts continue for up to cnxTimeout. Vivarium only.",
-  }),
   quorumUseSourceAddress: withDefault("quorumUseSourceAddress", {
     form: "both",
     kind: strictFlag,

@@ -16,23 +16,11 @@ export const extensionSettings = {
     default: "8388608",
     doc: "Memory for the results of recent writes, from which a client learns their outcome after a connection loss. Older outcomes are reported as unknown. Capped at a sixteenth of `bufferMemoryLimit`. An index of 192 bytes per writing session may take as much again. With 0, every outcome is unknown. Vivarium only.",
   }),
-  writeResolutionMaxOutcomes: withDefault("writeResolutionMaxOutcomes", {
-    form: "property",
-    kind: integer({ min: 0 }),
-    default: "10000",
-    doc: "Maximum number of lost replies that a client can recover after one connection loss. If it lost more, its writes fail with a connection loss. Bounds the time that the request takes. Vivarium only.",
-  }),
   watchHistoryBytes: withDefault("watchHistoryBytes", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "16777216",
     doc: "Memory for recent watch events, which are replayed to persistent watches after a connection loss. A client that missed older events gets a gap event. Capped at an eighth of `bufferMemoryLimit`. 0 disables watch replay. Vivarium only.",
-  }),
-  childrenPageMaxBytes: withDefault("childrenPageMaxBytes", {
-    form: "property",
-    kind: integer({ min: 1, max: 1048576, unit: "bytes" }),
-    default: "131072",
-    doc: "Maximum size of one page of a paged listing of children. A page has at least one name and at most 10,000, whatever their size. Vivarium only.",
   }),
   announceMultiRead: withDefault("announceMultiRead", {
     form: "property",

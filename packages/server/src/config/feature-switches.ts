@@ -44,7 +44,7 @@ const feature = (settings: RegExp, example: string, ...switches: Feature["switch
   example,
 });
 
-/** The only feature here that Apache ZooKeeper 3.9 enables by default. The connection limits apply to the metrics port too. */
+/** The only feature here that Apache ZooKeeper 3.9 enables by default. The connection limit applies to the metrics port too. */
 const ADMIN_SERVER = feature(
   /^admin\.(?!maxConnections)|^IPAuthenticationProvider\./,
   "true",

@@ -4,7 +4,6 @@ import { choice, ensembleLinks, host, integer, type Kind, list, port, strictFlag
 import { optional, withDefault } from "./setting.ts";
 
 const limit = integer({ min: 1 });
-const perClientLimit = integer({ min: 0 });
 
 /** A list whose items must all match `form`. */
 function listOf(form: RegExp, expected: string): Kind<readonly string[]> {
@@ -79,41 +78,12 @@ export const gatewaySettings = {
     form: "property",
     kind: limit,
     default: "10000",
-    doc: "Maximum number of open HTTP connections. At the limit, a connection of the client with the most connections is closed, preferably an idle one.",
-  }),
-  gatewayMaxConnectionsPerClient: optional("gateway.maxConnectionsPerClient", {
-    form: "property",
-    kind: perClientLimit,
-    doc: "Maximum number of open HTTP connections per client address. 0 means no limit. If unset: 1000 for remote clients, and no limit for local ones.",
+    doc: "Maximum number of open HTTP connections. At the limit, a connection of the client with the most connections is closed, preferably an idle one. Event streams may use 80% of the connections (at least 8,000), and one remote client a tenth (at least 1,000).",
   }),
   gatewayMaxRequestsPerSecond: optional("gateway.maxRequestsPerSecond", {
     form: "property",
-    kind: perClientLimit,
+    kind: integer({ min: 0 }),
     doc: "Maximum request rate per client address. Excess requests receive status 429. 0 means no limit. If unset: 1000 for remote clients, and no limit for local ones.",
-  }),
-  gatewayMaxBufferedBytes: withDefault("gateway.maxBufferedBytes", {
-    form: "property",
-    kind: limit,
-    default: "134217728",
-    doc: "Maximum total size of in-flight requests and responses larger than 16 KiB. Excess requests receive status 503.",
-  }),
-  gatewayMaxJournalBytes: withDefault("gateway.maxJournalBytes", {
-    form: "property",
-    kind: limit,
-    default: "33554432",
-    doc: "Maximum total size of the recent events kept for event streams, capped at an eighth of bufferMemoryLimit. A reader that needs older events receives a gap event.",
-  }),
-  gatewayMaxWalks: withDefault("gateway.maxWalks", {
-    form: "property",
-    kind: limit,
-    default: "8",
-    doc: "Maximum number of concurrent recursive listings, recursive deletes and lock reports. One client address may use half of them. Excess requests wait.",
-  }),
-  gatewayMaxStreams: withDefault("gateway.maxStreams", {
-    form: "property",
-    kind: limit,
-    default: "8000",
-    doc: "Maximum number of open event streams. At the limit, the address with the most streams loses one, or receives status 503.",
   }),
   gatewayMaxSessions: withDefault("gateway.maxSessions", {
     form: "property",

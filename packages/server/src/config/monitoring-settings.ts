@@ -142,13 +142,7 @@ export const adminSettings = {
     form: "property",
     kind: integer({ min: 1 }),
     default: "256",
-    doc: "Maximum number of open connections on the admin port, and separately on the metrics port. At the limit, a connection of the client with the most connections is closed. Vivarium only.",
-  }),
-  adminMaxConnectionsPerClient: withDefault("admin.maxConnectionsPerClient", {
-    form: "property",
-    kind: integer({ min: 1 }),
-    default: "128",
-    doc: "Maximum number of admin or metrics connections per IPv4 address or IPv6 /64 network. At the limit, a new connection replaces an older one from that client. Vivarium only.",
+    doc: "Maximum number of open connections on the admin port, and separately on the metrics port. At the limit, a connection of the client with the most connections is closed. One IPv4 address or IPv6 /64 network may have 128. Vivarium only.",
   }),
   httpAllowedHosts: withDefault("http.allowedHosts", {
     form: "property",

@@ -63,12 +63,6 @@ export const listenerSettings = {
     default: "0",
     doc: "Maximum total number of client connections. At the limit, a new connection replaces one that has no session, or one from the address with the most connections. 0 or less means no limit.",
   }),
-  spareFileDescriptors: withDefault("spareFileDescriptors", {
-    form: "property",
-    kind: integer({ min: 32 }),
-    default: "64",
-    doc: "Number of file descriptors, out of the process limit (ulimit -n), that client connections cannot use. They are reserved for data files and for other servers, whose connections in turn leave 32 free. The reserve is smaller if the process limit is below 256. Vivarium only.",
-  }),
   sessionlessCnxnTimeoutMs: withDefault("nio.sessionlessCnxnTimeout", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
@@ -122,12 +116,6 @@ export const requestSettings = {
     kind: integer({ min: 1 }),
     default: "1000",
     doc: "Maximum number of requests in flight. Above it, the server stops reading from client connections (backpressure).",
-  }),
-  globalOutstandingBytes: withDefault("globalOutstandingBytes", {
-    form: "property",
-    kind: integer({ min: 1, unit: "bytes" }),
-    default: "16777216",
-    doc: "Maximum total size of the large writes (above 16 KiB) that this server has in flight. Further large writes wait. Capped at an eighth of `bufferMemoryLimit`. Vivarium only.",
   }),
   maxUnflushedBytes: withDefault("maxUnflushedBytes", {
     form: "property",
@@ -188,18 +176,6 @@ export const requestSettings = {
     kind: integer({ min: 0, unit: "bytes" }),
     default: "2097152",
     doc: "Rate limit for the `auth` and SASL packets of all connections. Each packet counts as its size plus 1 KiB. Excess packets wait, except for the first 24 KiB per connection and minute. 0 means no limit. Vivarium only.",
-  }),
-  watchMemoryLimit: withDefault("watchMemoryLimit", {
-    form: "property",
-    kind: bytesOrPercentage,
-    default: "40%",
-    doc: "Memory limit for watches, which take about 200 bytes each. Above it, the connection with the most watches is closed. A percentage refers to the Node.js heap (`--max-old-space-size`). 0 means no limit. Vivarium only.",
-  }),
-  treeHeapLimit: withDefault("treeHeapLimit", {
-    form: "property",
-    kind: bytesOrPercentage,
-    default: "25%",
-    doc: "Memory limit for distinct ACLs and quotas. Above it, creating a new one fails with QUOTAEXCEEDED. A percentage refers to the Node.js heap. 0 means no limit. Vivarium only.",
   }),
   requestThrottleMaxRequests: withDefault("request_throttle_max_requests", {
     form: "property",

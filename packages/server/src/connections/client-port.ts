@@ -16,6 +16,9 @@ import type { ServerStatus } from "../service/server-status.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import { ClientListener } from "./client-listener.ts";
 
+/** File descriptors that client connections must leave free, for this server's files and for other servers. */
+const SPARE_DESCRIPTORS = 64;
+
 export interface ClientPortOptions {
   config: ServerConfig;
   environment: ServerEnvironment;
@@ -131,7 +134,6 @@ export class ClientPort {
   #open(handshakes: HandshakeStage, address: { host: string | undefined; port: number }): Promise<Address> {
     const { config, environment } = this.#options;
     const { clientPortListenBacklog: backlog, clientTcpKeepAlive: keepAlive, reusePort } = config;
-    const { busyPollMicros, spareFileDescriptors: spareDescriptors } = config;
     const { host, port } = address;
     const listenOptions = {
       host,
@@ -139,8 +141,8 @@ export class ClientPort {
       backlog,
       keepAlive,
       reusePort,
-      spareDescriptors,
-      busyPollMs: busyPollMicros / 1000,
+      spareDescriptors: SPARE_DESCRIPTORS,
+      busyPollMs: config.busyPollMicros / 1000,
     };
     const isSecure = handshakes === this.#secureHandshakes;
     const network = environment.ioThreads?.network ?? environment.network;

@@ -5,6 +5,9 @@ import { BackgroundTasks } from "./background-tasks.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { ClientListener } from "./client-listener.ts";
 
+/** The fraction of the Node.js heap that watches may take. A watch takes about 200 bytes. */
+export const WATCH_HEAP_SHARE = 0.4;
+
 export interface WatchLimitOptions {
   readonly watches: WatchTable;
   readonly limitBytes: number;
@@ -14,7 +17,7 @@ export interface WatchLimitOptions {
 }
 
 /**
- * Keeps watches from filling the heap. While they exceed `watchMemoryLimit`, the connection with the most watches is
+ * Keeps watches from filling the heap. While they exceed their share of it, the connection with the most watches is
  * closed. A client notices a closed connection, whereas a watch refused during a reconnect would lose events silently.
  */
 export class WatchLimit {
@@ -33,7 +36,7 @@ export class WatchLimit {
   }
 
   /**
-   * After a read, counts the connection's watches against the memory budget and enforces `watchMemoryLimit`. The
+   * After a read, counts the connection's watches against the memory budget and enforces the limit. The
    * watches of closed connections are removed before any other connection is closed.
    */
   enforce(connection: ClientConnection): void {
@@ -57,11 +60,11 @@ export class WatchLimit {
       unreachable("a non-empty watch table has a watcher")) as ClientConnection;
     // The connection was closed when this server last changed its role, so only its watches remain to be removed.
     if (largest.state === "closed") return this.forget(largest);
-    log.warn("closed the connection with the most watches because watches exceed watchMemoryLimit", {
+    log.warn("closed the connection with the most watches because watches exceed their share of the heap", {
       client: largest.describe(),
       watchBytes: watches.heapBytesOf(largest),
       limitBytes,
-      advice: "watch subtrees instead of single nodes, or raise watchMemoryLimit",
+      advice: "watch subtrees instead of single nodes, or raise --max-old-space-size in NODE_OPTIONS",
     });
     largest.close("too many watches");
   }

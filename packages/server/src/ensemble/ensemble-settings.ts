@@ -9,6 +9,12 @@ import type { Rules } from "../zab/index.ts";
 const MAX_PACKET_BYTES = 64 << 20;
 const PACKET_HEADER_BYTES = 4096;
 
+/**
+ * While a connection to another server's host name gets no response, the name is resolved again and another attempt is
+ * started at this interval. It is the delay that RFC 8305 recommends between attempts.
+ */
+export const CONNECT_ATTEMPT_INTERVAL_MS = 250;
+
 /** The ensemble settings of a member, converted to the form that the state machines and transports use. */
 export interface EnsembleSettings {
   /** The ZAB safety rules. All are enabled, except in tests that show which failure each rule prevents. */
@@ -96,7 +102,7 @@ export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSe
       cnxTimeoutMs: config.cnxTimeoutMs,
       dialTimeoutMs: (config.connectToLearnerMasterLimit || initLimit) * tickTimeMs,
       redialMs: tickTimeMs,
-      attemptIntervalMs: config.connectAttemptIntervalMs,
+      attemptIntervalMs: CONNECT_ATTEMPT_INTERVAL_MS,
     },
   };
 }

@@ -23,7 +23,8 @@ import type { Member, Settings } from "./testing/member.ts";
 
 const NODES = 20;
 const PAUSE_MS = 100;
-setInternalSizes({ txnSliceCount: 2, txnSlicePauseMs: PAUSE_MS });
+const SLICES = { txnSliceCount: 2, txnSlicePauseMs: PAUSE_MS };
+setInternalSizes(SLICES);
 
 const paths = (prefix: string, count = NODES) => Array.from({ length: count }, (_, index) => `/p/${prefix}${index}`);
 const createAll = (prefix: string, count = NODES): Request =>
@@ -258,8 +259,10 @@ test("a follower that loses its leader during a multi completes it", async () =>
   await target.end();
 });
 
-test("a follower applies the commits behind a multi at once when they exceed globalOutstandingBytes", async () => {
-  const target = await member(({ followers }) => followers[0], { settings: { globalOutstandingBytes: 20_000 } });
+test("a follower applies the commits behind a multi at once when they exceed the write window", async (t) => {
+  setInternalSizes({ ...SLICES, heavyWriteWindowBytes: 20_000 });
+  t.after(() => setInternalSizes(SLICES));
+  const target = await member(({ followers }) => followers[0]);
   const writer = await writerOf(target);
   const small = paths("s", 5).map((path) => create(path, { data: new Uint8Array(10_000) }));
   writer.sendBatch(createAll("n"), ...small);

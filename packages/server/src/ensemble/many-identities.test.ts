@@ -1,8 +1,10 @@
 /**
  * Any client can add digest identities, and a follower forwards all identities of a connection with each of its writes.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setInternalSizes } from "@vivarium/core/base";
 import { MAX_IDENTITIES } from "@vivarium/core/protocol";
 import { auth, create } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
@@ -27,8 +29,10 @@ for (const [description, { allowed, name }] of Object.entries(cases)) {
   });
 }
 
-test("writes with large identities are forwarded a few at a time, and all succeed", async () => {
-  const ensemble = await Ensemble.start({ servers: 3, settings: { globalOutstandingBytes: 100_000 } });
+test("writes with large identities are forwarded a few at a time, and all succeed", async (t) => {
+  setInternalSizes({ heavyWriteWindowBytes: 100_000 });
+  t.after(() => setInternalSizes({}));
+  const ensemble = await Ensemble.start({ servers: 3 });
   const [follower] = ensemble.followers;
   assert.ok(follower);
   const client = await ensemble.client(follower);

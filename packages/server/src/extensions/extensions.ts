@@ -72,8 +72,7 @@ export class Extensions implements DiscoverySource {
     this.#keeperChecks = new KeeperChecks({ tree, auth });
     this.#keeperReads = new KeeperReads({ tree, auth, maxNodes: config.listMaxNodes, ...replyLimits });
     this.#support = support;
-    const { childrenPageMaxBytes: pageMaxBytes, maxBufferBytes } = config;
-    this.#pagedChildren = new PagedChildren({ tree, reads, pageMaxBytes, maxBufferBytes });
+    this.#pagedChildren = new PagedChildren({ tree, reads, maxBufferBytes: config.maxBufferBytes });
   }
 
   /** The features that this connection can use. */

@@ -5,7 +5,7 @@ export { Extensions, type TermSupport } from "./extensions.ts";
 export { ForwardedStreams } from "./forwarded-streams.ts";
 export { LONG_XID_VERSION, readKeeperHandshake } from "./keeper-handshake.ts";
 export { prepareKeeperWrite } from "./keeper-writes.ts";
-export { OutcomeHistory } from "./outcome-history.ts";
+export { MAX_OUTCOMES, OutcomeHistory } from "./outcome-history.ts";
 export { StreamFence, type StreamPosition } from "./stream-fence.ts";
 export type { WritePlan } from "./write-plan.ts";
 export type { WriteStream } from "./write-streams.ts";

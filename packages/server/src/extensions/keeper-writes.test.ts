@@ -1,7 +1,9 @@
 /** ClickHouse Keeper's ops 501 to 505 on a standalone server, sent as raw frames. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
+import { setInternalSizes } from "@vivarium/core/base";
 import { decode } from "@vivarium/core/jute";
 import {
   type ACL,
@@ -361,8 +363,10 @@ test("the audit log has each write that was sent alone, and every node that a wr
   ]);
 });
 
-test("a recursive delete counts as a write of jute.maxbuffer bytes in flight", async () => {
-  const { bed, client } = await start({ globalOutstandingBytes: 2_000_000 });
+test("a recursive delete counts as a write of jute.maxbuffer bytes in flight", async (t) => {
+  setInternalSizes({ heavyWriteWindowBytes: 2_000_000 });
+  t.after(() => setInternalSizes({}));
+  const { bed, client } = await start();
   const { pipeline } = bed.server.stats;
   const before = pipeline.writesSubmitted;
   const submittedAtReplies: number[] = [];

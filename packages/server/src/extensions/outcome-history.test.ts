@@ -33,7 +33,6 @@ class Server {
     this.history = new OutcomeHistory({
       tree: this.tree,
       limitBytes,
-      maxOutcomes: 1000,
       budget: this.budget,
       onFilled,
     });

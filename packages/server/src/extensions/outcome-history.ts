@@ -14,6 +14,9 @@ import { type DataTree, type TxnResult, writeResult } from "../tree/index.ts";
 import { RecordRing } from "./record-ring.ts";
 import { isStreamWrite } from "./stream-txn.ts";
 
+/** The most outcomes that one lookup returns. It bounds the time that the request takes. */
+export const MAX_OUTCOMES = 10_000;
+
 /**
  * A record is a link to the segment's previous write, followed by a WriteOutcome in its wire format:
  *
@@ -55,8 +58,6 @@ export interface OutcomeHistoryOptions {
   readonly tree: DataTree;
   /** The setting `writeHistoryBytes`. */
   readonly limitBytes: number;
-  /** The setting `writeResolutionMaxOutcomes`. */
-  readonly maxOutcomes: number;
   readonly budget: MemoryBudget;
   /** Called whenever the ring has been filled again, with the time that this took according to the transactions. */
   onFilled(tookMs: number): void;
@@ -140,7 +141,7 @@ export class OutcomeHistory {
       const offset = this.#ring.offsetOf(position);
       if (offset === -1) return null;
       bytes += this.#outcomeBytes(offset);
-      if (bytes > maxBytes || offsets.length === this.#options.maxOutcomes) return null;
+      if (bytes > maxBytes || offsets.length === MAX_OUTCOMES) return null;
       offsets.push(offset);
       position = view.getFloat64(offset);
       zxid = view.getFloat64(offset + 8);

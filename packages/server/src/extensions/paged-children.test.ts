@@ -1,6 +1,8 @@
 /** Tests ops 603 and 71 with raw frames against a complete server. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setInternalSizes } from "@vivarium/core/base";
 import { decode, encode } from "@vivarium/core/jute";
 import {
   ErrorCode,
@@ -62,14 +64,16 @@ async function readPaginated(client: RawClient, fields: Partial<GetChildrenPagin
 
 const GROUPS = [["z"], ["é", "b", "ab", "a"], ["c"]];
 
-for (const [title, settings, limit, pages] of [
+for (const [title, sizes, limit, pages] of [
   ["listChildren orders by czxid, then by name", {}, 100, ["z a ab b é c"]],
   ["a page of listChildren ends at its limit, also within one czxid", {}, 2, ["z a", "ab b", "é c"]],
-  ["a page of listChildren ends at childrenPageMaxBytes", { childrenPageMaxBytes: 40 }, 100, ["z a ab", "b é c"]],
-  ["a page has one name even if it is too large", { childrenPageMaxBytes: 1 }, 9, ["z", "a", "ab", "b", "é", "c"]],
+  ["a page of listChildren ends at its size limit", { childrenPageBytes: 40 }, 100, ["z a ab", "b é c"]],
+  ["a page has one name even if it is too large", { childrenPageBytes: 1 }, 9, ["z", "a", "ab", "b", "é", "c"]],
 ] as const) {
-  test(title, async () => {
-    const { client } = await start(GROUPS, settings);
+  test(title, async (t) => {
+    setInternalSizes(sizes);
+    t.after(() => setInternalSizes({}));
+    const { client } = await start(GROUPS);
     assert.deepEqual(
       (await readPages(client, { limit })).map((names) => names.join(" ")),
       pages,
@@ -90,9 +94,11 @@ test("listChildren continues after a deleted child, and omits children that were
   assert.deepEqual(await readPages(client, next), [["c", "d"]]);
 });
 
-test("a cursor stays valid across a restart, and a page never exceeds 10,000 names", async () => {
+test("a cursor stays valid across a restart, and a page never exceeds 10,000 names", async (t) => {
+  setInternalSizes({ childrenPageBytes: 1 << 20 });
+  t.after(() => setInternalSizes({}));
   const names = numbered(10_500);
-  const { bed, client } = await start([[...names].reverse()], { childrenPageMaxBytes: 1 << 20, snapCount: 2 });
+  const { bed, client } = await start([[...names].reverse()], { snapCount: 2 });
   const first = await readPage(client, { limit: WHOLE_LIST });
   assert.deepEqual(first.names, names.slice(0, 10_000));
   await bed.restart();

@@ -1,3 +1,4 @@
+import { internalSizes } from "@vivarium/core/base";
 import { ProtocolError, type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, NO_PAGE_POSITION, Perms } from "@vivarium/core/protocol";
 import {
@@ -18,8 +19,6 @@ export interface PagedChildrenOptions {
   readonly tree: DataTree;
   /** Checks ACLs and roles. */
   readonly reads: Reads;
-  /** The size of the entries at which a page ends. */
-  readonly pageMaxBytes: number;
   /** `jute.maxbuffer`, which LinkedIn's clients expect no reply to exceed. */
   readonly maxBufferBytes: number;
 }
@@ -37,13 +36,11 @@ const NO_NAME = new Uint8Array(0);
 export class PagedChildren {
   readonly #tree: DataTree;
   readonly #reads: Reads;
-  readonly #pageMaxBytes: number;
   readonly #paginatedMaxBytes: number;
 
-  constructor({ tree, reads, pageMaxBytes, maxBufferBytes }: PagedChildrenOptions) {
+  constructor({ tree, reads, maxBufferBytes }: PagedChildrenOptions) {
     this.#tree = tree;
     this.#reads = reads;
-    this.#pageMaxBytes = pageMaxBytes;
     this.#paginatedMaxBytes = maxBufferBytes - PAGINATED_OVERHEAD_BYTES;
   }
 
@@ -70,7 +67,7 @@ export class PagedChildren {
     const maxCzxid = requestedMaxCzxid === NO_PAGE_POSITION ? lastChange : requestedMaxCzxid;
 
     const iterator = children.after(after);
-    const page = new Page(nodes, writer, { limit, maxBytes: this.#pageMaxBytes, extraBytes: CZXID_BYTES });
+    const page = new Page(nodes, writer, { limit, maxBytes: internalSizes.childrenPageBytes, extraBytes: CZXID_BYTES });
     let more = false;
     for (let { child } = iterator; child !== NONE; child = iterator.child) {
       const czxid = nodes.czxid(child);
@@ -125,7 +122,7 @@ export class PagedChildren {
     let offset = iterator.skip(start.offset, firstWith(czxid + 1));
     const page = new Page(nodes, writer, {
       limit: Math.min(maxReturned, MAX_PAGE_CHILDREN),
-      maxBytes: Math.min(this.#pageMaxBytes, this.#paginatedMaxBytes),
+      maxBytes: Math.min(internalSizes.childrenPageBytes, this.#paginatedMaxBytes),
       extraBytes: 0,
     });
     for (let { child } = iterator; child !== NONE; child = iterator.child) {

@@ -46,7 +46,7 @@ export interface ElectionTransportOptions {
   keepAlive?: boolean;
   /** `cnxTimeout`: the connect timeout, in milliseconds. Default 5000. */
   cnxTimeoutMs?: number;
-  /** `connectAttemptIntervalMs`: the interval between overlapping attempts to a host name. Default: one attempt. */
+  /** The interval between overlapping attempts to a host name. Default: one attempt. */
   attemptIntervalMs?: number;
   /** `quorumUseSourceAddress`: whether a server can be dialled at the IP address from which it connects. */
   usesSourceAddress?: boolean;

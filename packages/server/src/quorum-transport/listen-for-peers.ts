@@ -11,8 +11,8 @@ import {
 import { DNS_FAILURE_CODES, listenWithRetry } from "./listen-with-retry.ts";
 
 /**
- * File descriptors that peer connections must leave free for this server's files. Client connections leave more
- * (`spareFileDescriptors`), so the ensemble keeps working when clients reach their limit.
+ * File descriptors that peer connections must leave free for this server's files. Client connections leave more,
+ * so the ensemble keeps working when clients reach their limit.
  */
 const SPARE_DESCRIPTORS = 32;
 

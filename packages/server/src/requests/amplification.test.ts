@@ -2,8 +2,10 @@
  * Amplification attacks: small requests that would cost much memory or time. Each must be refused or finish quickly,
  * without affecting other clients.
  */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setInternalSizes } from "@vivarium/core/base";
 import { encode } from "@vivarium/core/jute";
 import { CreateMode, ErrorCode, MultiHeader, OpCode, Perms } from "@vivarium/core/protocol";
 import {
@@ -193,8 +195,10 @@ for (const [name, read] of Object.entries({ getData: getData("/n"), multiRead: m
   });
 }
 
-test("large writes wait in FIFO order, even behind those of a disconnected client; small writes do not wait", async () => {
-  const bed = await TestBed.start({ globalOutstandingBytes: 100_000 });
+test("large writes wait in FIFO order, even behind those of a disconnected client; small writes do not wait", async (t) => {
+  setInternalSizes({ heavyWriteWindowBytes: 100_000 });
+  t.after(() => setInternalSizes({}));
+  const bed = await TestBed.start();
   const [inFlightThenClosed, queuedThenClosed, greedy, modest, light] = [
     await bed.client(),
     await bed.client(),
@@ -224,8 +228,10 @@ test("large writes wait in FIFO order, even behind those of a disconnected clien
   await bed.stop();
 });
 
-test("small writes whose auth ACL entries expand to a megabyte count as large writes, even behind a sync", async () => {
-  const bed = await TestBed.start({ globalOutstandingBytes: 3e6 });
+test("small writes whose auth ACL entries expand to a megabyte count as large writes, even behind a sync", async (t) => {
+  setInternalSizes({ heavyWriteWindowBytes: 3e6 });
+  t.after(() => setInternalSizes({}));
+  const bed = await TestBed.start();
   const client = await bed.client();
   await client.call(auth("digest", `${"u".repeat(130_000)}:x`));
   const expandingRequest = setACL(
@@ -254,8 +260,10 @@ test("a write behind a sync does not use identities that its client adds later",
   await bed.stop();
 });
 
-test("large sessions that expire together close one at a time, and a small session does not wait", async () => {
-  const bed = await TestBed.start({ globalOutstandingBytes: 20_000 });
+test("large sessions that expire together close one at a time, and a small session does not wait", async (t) => {
+  setInternalSizes({ heavyWriteWindowBytes: 20_000 });
+  t.after(() => setInternalSizes({}));
+  const bed = await TestBed.start();
   const deletedPathLengths: number[] = [];
   for (const length of [20_001, 20_002, 20_003, 4])
     await (await bed.client()).call(create("/".padEnd(length, "n"), { mode: CreateMode.EPHEMERAL }));
@@ -265,8 +273,10 @@ test("large sessions that expire together close one at a time, and a small sessi
   await bed.stop();
 });
 
-test("above watchMemoryLimit the connection with the most watches is closed, not the connection that set the latest watch", async () => {
-  const bed = await TestBed.start({ watchMemoryLimit: 1e6 });
+test("above 40% of the heap the connection with the most watches is closed, not the connection that set the latest watch", async () => {
+  const bed = new TestBed();
+  bed.memory.heapBytes = 2.5e6;
+  await bed.start();
   const [greedy, modest] = [await bed.client(), await bed.client()];
   await greedy.call(watchAll(times(6000, (i) => `/greedy${i}`)));
   assert.equal(greedy.isClosed, false);
@@ -279,8 +289,10 @@ test("above watchMemoryLimit the connection with the most watches is closed, not
   await bed.stop();
 });
 
-test("at treeHeapLimit only writes that need more heap are refused, even after a restart, until ACLs are deleted", async () => {
-  const bed = await TestBed.start({ treeHeapLimit: 100_000 });
+test("at 25% of the heap only writes that need more heap are refused, even after a restart, until ACLs are deleted", async () => {
+  const bed = new TestBed();
+  bed.memory.heapBytes = 400_000;
+  await bed.start();
   const acl = (name: string) => [entry("world", "anyone"), entry("digest", `${name}:x`)];
   const first = await bed.client();
   await first.call(create("/known", { acl: acl("known") }));
@@ -305,8 +317,10 @@ test("a list of children that is too large is refused", async () => {
   await bed.stop();
 });
 
-test("throttled writes are executed after their client half-closes, even in a busy turn", async () => {
-  const bed = await TestBed.start({ globalOutstandingBytes: 1 });
+test("throttled writes are executed after their client half-closes, even in a busy turn", async (t) => {
+  setInternalSizes({ heavyWriteWindowBytes: 1 });
+  t.after(() => setInternalSizes({}));
+  const bed = await TestBed.start();
   const client = await bed.client();
   bed.slowDown(2);
   bed.disk.syncDelayMs = 100;
@@ -319,8 +333,10 @@ test("throttled writes are executed after their client half-closes, even in a bu
   await bed.stop();
 });
 
-test("a session stays alive while its queued large writes are admitted, however long ago they arrived", async () => {
-  const bed = await TestBed.start({ globalOutstandingBytes: 1, globalOutstandingLimit: 2 });
+test("a session stays alive while its queued large writes are admitted, however long ago they arrived", async (t) => {
+  setInternalSizes({ heavyWriteWindowBytes: 1 });
+  t.after(() => setInternalSizes({}));
+  const bed = await TestBed.start({ globalOutstandingLimit: 2 });
   const client = await bed.client({ timeOut: 4000 });
   bed.disk.syncDelayMs = 900;
   client.sendBatch(...times(18, (i) => create(`/n${i}`, { data: "x".repeat(i < 10 ? 17_000 : 1) })));

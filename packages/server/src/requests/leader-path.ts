@@ -1,4 +1,4 @@
-import { Fifo, invariant, limitInBytes, type MemoryBudget } from "@vivarium/core/base";
+import { Fifo, invariant, type MemoryBudget } from "@vivarium/core/base";
 import { copyOf, Reader } from "@vivarium/core/jute";
 import {
   assertEntryZxid,
@@ -36,6 +36,9 @@ import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { replyToWrite } from "./reply-to-write.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
+
+/** The fraction of the Node.js heap that distinct ACLs and quotas may take. */
+const TREE_HEAP_SHARE = 0.25;
 
 /** The number of transactions applied between checks of the time budget. */
 const APPLY_SLICE = 16;
@@ -173,8 +176,9 @@ export class LeaderPath implements WritePath {
           }),
         onBadRoles: (problem) => log.warn("refused an invalid roles document", { problem }),
         isOutOfMemory: (bytes) => memory.refuses(bytes),
-        heapBytes: limitInBytes(config.treeHeapLimit, server.memory.heapBytes),
-        onOutOfHeap: () => log.warn("refused a new ACL or quota: delete some, or raise treeHeapLimit"),
+        heapBytes: Math.floor(TREE_HEAP_SHARE * server.memory.heapBytes),
+        onOutOfHeap: () =>
+          log.warn("refused a new ACL or quota: delete some, or raise --max-old-space-size in NODE_OPTIONS"),
         onQuotaExceeded: (path, kind) => {
           if (kind === "hard") stats.recordQuotaExceeded(path);
           log.warn(`a ${kind} quota is exceeded`, { path });

@@ -257,8 +257,7 @@ export class Database {
     const onFilled = (tookMs: number): void => {
       stats.writeHistoryRetentionMs = tookMs;
     };
-    const { writeHistoryBytes: limitBytes, writeResolutionMaxOutcomes: maxOutcomes } = config;
-    return new OutcomeHistory({ tree, limitBytes, maxOutcomes, budget: environment.budget, onFilled });
+    return new OutcomeHistory({ tree, limitBytes: config.writeHistoryBytes, budget: environment.budget, onFilled });
   }
 
   /** Whether the tree was discarded and not replaced, so that it must be loaded before it is used. */

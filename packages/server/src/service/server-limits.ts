@@ -1,4 +1,5 @@
 /** Derives the options for request limits, the connection throttle and storage from the server configuration. */
+import { internalSizes } from "@vivarium/core/base";
 import type { ServerConfig } from "../config/index.ts";
 import type { ConnectionThrottleOptions } from "../connections/connection-throttle.ts";
 import { type WriteLimits, writeLimits } from "../requests/heavy-writes.ts";
@@ -52,9 +53,11 @@ export function requestLimits(
   budgetBytes: number,
   writeWindowBytes = Number.POSITIVE_INFINITY,
 ): RequestLimits {
+  const { globalOutstandingLimit } = config;
+  const maxima = { globalOutstandingLimit, globalOutstandingBytes: internalSizes.heavyWriteWindowBytes };
   return {
-    globalOutstandingLimit: config.globalOutstandingLimit,
-    ...writeLimits(config, Math.min(writeWindowBytes, Math.floor(budgetBytes / 8))),
+    globalOutstandingLimit,
+    ...writeLimits(maxima, Math.min(writeWindowBytes, Math.floor(budgetBytes / 8))),
     authBytesPerSecond: config.authBytesPerSecond,
     maxBufferBytes: config.maxBufferBytes,
     largeRequestThresholdBytes: config.largeRequestThresholdBytes,

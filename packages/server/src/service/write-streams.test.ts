@@ -1,7 +1,9 @@
 /** Write resolution on a standalone server. See also ensemble/write-streams.test.ts. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, multi, openStream, outcomesOf, setData } from "@vivarium/test-support";
+import { MAX_OUTCOMES } from "../extensions/index.ts";
 import { TestBed } from "./testing/test-bed.ts";
 
 test("a standalone server resolves writes until it restarts, and a marker changes no digest", async () => {
@@ -21,12 +23,15 @@ test("a standalone server resolves writes until it restarts, and a marker change
   await bed.stop();
 });
 
-for (const [setting, value] of Object.entries({ "jute.maxbuffer": 4400, writeResolutionMaxOutcomes: 49 })) {
-  test(`${setting} limits the reply to openStream, whatever the client accepts`, async () => {
-    const bed = await TestBed.start({ [setting]: value });
+for (const [limit, settings, writes] of [
+  ["jute.maxbuffer", { "jute.maxbuffer": 4400 }, 50],
+  ["the number of outcomes", {}, MAX_OUTCOMES + 1],
+] as const) {
+  test(`${limit} limits the reply to openStream, whatever the client accepts`, async () => {
+    const bed = await TestBed.start(settings);
     const client = await bed.client();
     await client.call(openStream());
-    for (let i = 0; i < 50; i++) await client.call(setData("/", ""));
+    for (let i = 0; i < writes; i++) await client.call(setData("/", ""));
     const resolve = async (lastReceived: number) => {
       const request = openStream(client.replies[lastReceived]?.zxid, 2 ** 31 - 1);
       return outcomesOf(await (await bed.client(client.session)).call(request));

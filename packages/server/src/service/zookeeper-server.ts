@@ -1,4 +1,4 @@
-import { limitInBytes, unreachable } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import { encode, int, Reader } from "@vivarium/core/jute";
 import {
   type ClusterId,
@@ -20,7 +20,7 @@ import type { ClientListener, ClientService } from "../connections/client-listen
 import { type ConnectionKind, ConnectionThrottle } from "../connections/connection-throttle.ts";
 import { PauseReason } from "../connections/read-control.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
-import { WatchLimit } from "../connections/watch-limit.ts";
+import { WATCH_HEAP_SHARE, WatchLimit } from "../connections/watch-limit.ts";
 import { Extensions, type OutcomeHistory, readKeeperHandshake, type TermSupport } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { Barrier } from "../requests/barrier.ts";
@@ -145,7 +145,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.audit = options.audit;
     tree.watches.onWatched = (type, watchers) => this.stats.recordWatchersNotified(type, watchers);
     this.listener = listener;
-    const limitBytes = limitInBytes(config.watchMemoryLimit, options.memory.heapBytes);
+    const limitBytes = Math.floor(WATCH_HEAP_SHARE * options.memory.heapBytes);
     this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, clock, log: this.log });
     this.startedMs = clock.monotonicMs();
     this.#establishedZxid = options.establishedZxid ?? 0;

@@ -1,6 +1,6 @@
+import { internalSizes } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
 import type { Logger, LogThrottle } from "@vivarium/core/runtime";
-import type { ServerConfig } from "../config/index.ts";
 import type { ClientListener } from "../connections/client-listener.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { LIGHT_WRITE_BYTES } from "../requests/heavy-writes.ts";
@@ -13,7 +13,6 @@ const EXPIRE_LIMIT = 192;
 const EXPIRE_BATCH_SIZE = 16;
 
 export interface SessionCloserHost {
-  readonly config: ServerConfig;
   readonly tree: DataTree;
   readonly sessions: Sessions;
   readonly listener: ClientListener;
@@ -26,7 +25,7 @@ export interface SessionCloserHost {
 /**
  * Proposes closeSession transactions for expired, orphaned and administratively closed sessions. Such a transaction
  * lists all ephemerals of its session and can reach 60 MB. Like large client writes, a large one therefore waits while
- * `globalOutstandingBytes` of such transactions are in flight.
+ * `heavyWriteWindowBytes` of such transactions are in flight.
  */
 export class SessionCloser {
   readonly #host: SessionCloserHost;
@@ -88,9 +87,9 @@ export class SessionCloser {
   }
 
   #proposeWaiting(): void {
-    const { tree, config } = this.#host;
+    const { tree } = this.#host;
     for (const sessionId of this.#waiting) {
-      if (this.#bytes >= config.globalOutstandingBytes) return;
+      if (this.#bytes >= internalSizes.heavyWriteWindowBytes) return;
       const bytes = tree.owned.ephemeralPathBytes(sessionId);
       this.#waiting.delete(sessionId);
       this.#inFlight.set(sessionId, bytes);

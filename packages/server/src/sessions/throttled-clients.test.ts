@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setInternalSizes } from "@vivarium/core/base";
 import { create, getData, ping } from "@vivarium/test-support";
 import { type Settings, TestBed } from "../service/testing/test-bed.ts";
 
@@ -10,10 +11,13 @@ const TIMEOUT_MS = 2000;
 const SYNC_MS = 4 * TIMEOUT_MS;
 const SHORT_CONNECTION_TIMEOUT = { "nio.sessionlessCnxnTimeout": 1000 };
 
-const limits: readonly (readonly [limit: Settings, dataBytes: number])[] = [
-  [{ globalOutstandingLimit: 1 }, 1],
-  [{ request_throttle_max_requests: 1 }, 1],
-  [{ globalOutstandingBytes: 1 }, 17_000],
+// One large write fills the window. Small writes do not use it.
+setInternalSizes({ heavyWriteWindowBytes: 1 });
+
+const limits: readonly (readonly [name: string, limit: Settings, dataBytes: number])[] = [
+  ["globalOutstandingLimit", { globalOutstandingLimit: 1 }, 1],
+  ["request_throttle_max_requests", { request_throttle_max_requests: 1 }, 1],
+  ["the window for large writes", {}, 17_000],
 ];
 
 /** Creates a client with three writes, of which the server admits only the first ones until its disk has synced. */
@@ -27,8 +31,8 @@ async function startThrottledClient(limit: Settings, dataBytes: number) {
   return { bed, client };
 }
 
-for (const [limit, dataBytes] of limits) {
-  test(`a client that is throttled by ${Object.keys(limit)} keeps its session and its connection`, async () => {
+for (const [name, limit, dataBytes] of limits) {
+  test(`a client that is throttled by ${name} keeps its session and its connection`, async () => {
     const { bed, client } = await startThrottledClient(limit, dataBytes);
     for (let ms = 0; ms < 2 * SYNC_MS; ms += 500) {
       client.send(ping);
@@ -39,7 +43,7 @@ for (const [limit, dataBytes] of limits) {
     await bed.stop();
   });
 
-  test(`a client that dies while it is throttled by ${Object.keys(limit)} loses its session`, async () => {
+  test(`a client that dies while it is throttled by ${name} loses its session`, async () => {
     const { bed } = await startThrottledClient(limit, dataBytes);
     await bed.clock.run(2 * SYNC_MS);
     assert.equal(bed.server.sessions.size, 0);

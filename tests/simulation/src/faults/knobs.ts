@@ -16,7 +16,10 @@ export interface Knobs {
 
 export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
 
-const SIZES: Readonly<Record<Exclude<keyof InternalSizes, `txnSlice${string}`>, readonly number[]>> = {
+/** Simulated writes and lists of children are too small to reach these sizes. */
+type UnreachedSize = "childrenPageBytes" | "heavyWriteWindowBytes";
+
+const SIZES: Readonly<Record<Exclude<keyof InternalSizes, UnreachedSize | `txnSlice${string}`>, readonly number[]>> = {
   // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
   // use-after-free.
   entryChunkBytes: [128, 512, 4096],

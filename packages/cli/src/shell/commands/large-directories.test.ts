@@ -1,12 +1,16 @@
 /** Tests the commands that list children, on a server that refuses getChildren and sends one name per page. */
+
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { setInternalSizes } from "@vivarium/core/base";
 import { TestServer } from "@vivarium/testkit";
 import { runShellScript } from "../testing/run-script.ts";
 
+setInternalSizes({ childrenPageBytes: 1 });
+
 let server: TestServer;
 before(async () => {
-  server = await TestServer.start({ settings: { getChildrenMaxBytes: 0, childrenPageMaxBytes: 1 } });
+  server = await TestServer.start({ settings: { getChildrenMaxBytes: 0 } });
   await server.seed({ "/z/b/y": "1", "/z/b/x": "22", "/z/a": "333" });
 });
 after(() => server.stop());

@@ -28,6 +28,7 @@ import {
   VoteScreen,
 } from "../../zab/index.ts";
 import type { EnsembleSettings } from "../ensemble-settings.ts";
+import { CONNECT_ATTEMPT_INTERVAL_MS } from "../ensemble-settings.ts";
 import { SEPARATE_HISTORIES_ADVICE } from "../integrity/member-identity.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import type { PeerHandshakes } from "../peer-handshakes.ts";
@@ -135,7 +136,7 @@ export class ElectionDriver {
       redialAfterMs: settings.redialAfterMs,
       bindAttempts: settings.bindAttempts,
       cnxTimeoutMs: timeouts.cnxTimeoutMs,
-      attemptIntervalMs: config.connectAttemptIntervalMs,
+      attemptIntervalMs: CONNECT_ATTEMPT_INTERVAL_MS,
       usesSourceAddress: config.quorumUseSourceAddress,
       greetingTimeoutMs: timeouts.syncTimeoutMs,
       onDisconnected: () => this.#driver.input({ type: "disconnected" }),

@@ -1,3 +1,4 @@
+import { internalSizes } from "@vivarium/core/base";
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   Capability,
@@ -484,7 +485,7 @@ export class LeaderTerm implements Term {
       slice: this.#slice,
       barrier: server.barrier,
       limitBytes: Math.min(
-        QUEUE_LIMIT_FACTOR * server.config.globalOutstandingBytes,
+        QUEUE_LIMIT_FACTOR * internalSizes.heavyWriteWindowBytes,
         this.#peer.limits.outstandingBytes,
       ),
       handle: (forwarded) => this.#handleLearnerMessage(forwarded),

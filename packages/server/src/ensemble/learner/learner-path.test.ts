@@ -1,6 +1,8 @@
 /** A Vivarium leader never skips a forwarded request, so this test acts as the leader. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setInternalSizes } from "@vivarium/core/base";
 import { Reader } from "@vivarium/core/jute";
 import { ErrorCode, ForwardedRequestHeader, OpCode } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
@@ -10,8 +12,10 @@ import type { Member } from "../testing/member.ts";
 import { ForwardedCxids } from "./forwarded-cxids.ts";
 import { LearnerPath } from "./learner-path.ts";
 
-test("writes that the leader skips close their connection and release their share of globalOutstandingBytes", async () => {
-  const ensemble = await Ensemble.start({ settings: { globalOutstandingBytes: 80_000 } });
+test("writes that the leader skips close their connection and release their share of the write window", async (t) => {
+  setInternalSizes({ heavyWriteWindowBytes: 80_000 });
+  t.after(() => setInternalSizes({}));
+  const ensemble = await Ensemble.start();
   const follower = ensemble.followers[0] as Member;
   const [first, second] = [await ensemble.client(follower), await ensemble.client(follower)];
   const { server } = follower.peer;

@@ -2,7 +2,7 @@
  * One term as follower or observer. Connects the Learner state machine to the leader's connection, the transaction log
  * and this server's clients.
  */
-import { Fifo } from "@vivarium/core/base";
+import { Fifo, internalSizes } from "@vivarium/core/base";
 import { encode, ProtocolError, Reader, vector } from "@vivarium/core/jute";
 import {
   Capability,
@@ -420,9 +420,9 @@ export class LearnerTerm implements Term {
    * Queues a committed transaction behind a large one. The learner keeps reading from the leader meanwhile, in order to
    * answer its pings and acknowledge its proposals. If the queue grows too large, it applies transactions before it reads on.
    */
-  #holdCommit({ barrier, config }: ZooKeeperServer, txn: Txn, entryBytes: number): void {
+  #holdCommit({ barrier }: ZooKeeperServer, txn: Txn, entryBytes: number): void {
     const bytes = entryBytes + TXN_OVERHEAD_BYTES;
-    const limitBytes = Math.min(config.globalOutstandingBytes, this.#peer.limits.outstandingBytes);
+    const limitBytes = Math.min(internalSizes.heavyWriteWindowBytes, this.#peer.limits.outstandingBytes);
     while (this.#heldBytes > limitBytes && barrier.advance());
     this.#heldBytes += bytes;
     barrier.wait(() => {

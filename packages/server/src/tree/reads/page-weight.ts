@@ -10,7 +10,7 @@ export const WHOLE_LIST = 2 ** 31 - 1;
 
 /** It is higher than in getChildren, because children in sorted order can be scattered in memory. */
 const CHILD_WEIGHT = 256;
-/** The largest value of `childrenPageMaxBytes`. */
+/** The most bytes of names that count towards the weight of a page. */
 const MAX_PAGE_BYTES = 1 << 20;
 
 /** Estimates the cost of one page of children, in the unit of `readWeight`. It consumes part of the request. */
