@@ -1,4 +1,4 @@
-import type { MemoryBudget } from "@vivarium/core/base";
+import { Fifo, type MemoryBudget } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import {
   type Clock,
@@ -13,12 +13,11 @@ import {
   TurnClock,
 } from "@vivarium/core/runtime";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { Scheduler } from "../scheduler/index.ts";
+import { Scheduler, type Task } from "../scheduler/index.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 import { ConnectionExpiry, type IdleLimits } from "./connection-expiry.ts";
-import { DeferredQueue } from "./deferred-queue.ts";
 import { ListenerHeartbeat } from "./listener-heartbeat.ts";
 import { OutputQueue } from "./output-queue.ts";
 import { ParkedConnections } from "./parked-connections.ts";
@@ -82,6 +81,8 @@ export interface ClientEndpoint {
   readonly isSecure: boolean;
 }
 
+/** A deferred connection is paused once it has this much unprocessed input. */
+const READ_AHEAD_BYTES = 64 << 10;
 /** The first two bytes of a TLS ClientHello record. */
 const TLS_HANDSHAKE = 0x1603;
 const TLS_REFUSED =
@@ -94,7 +95,7 @@ const TLS_REFUSED =
  * Work that does not fit into one event-loop turn is deferred to later turns:
  *
  *   bytes ─► frames ─┬───────────────────────► requests ─► output ─► OutputQueue ─► sockets
- *                    └► DeferredQueue ─► ... ─►┘
+ *                    └► deferred, in order ───►┘
  *
  * @see NIOServerCnxnFactory
  */
@@ -114,7 +115,9 @@ export class ClientListener implements ConnectionHost {
   readonly #pool = new FairPool<ClientConnection>();
   readonly #expiry: ConnectionExpiry;
   readonly #output: OutputQueue;
-  readonly #deferred: DeferredQueue;
+  /** The connections whose input did not fit into a turn. While there are any, new input waits behind them. */
+  readonly #deferred = new Fifo<ClientConnection>();
+  readonly #deferredInput: Task;
   readonly #parked: ParkedConnections;
   #service: ClientService | null = null;
   /** The open ports, keyed by `isSecure`. */
@@ -129,13 +132,11 @@ export class ClientListener implements ConnectionHost {
     this.memoryBudget = host.memoryBudget;
     this.turn = new TurnClock(clock);
     this.scheduler = new Scheduler(clock);
-    this.#output = new OutputQueue({ clock, turn: this.turn, scheduler: this.scheduler });
-    this.#deferred = new DeferredQueue({
-      clock,
-      scheduler: this.scheduler,
-      processInput: (connection, nowMs) => this.#processDeferred(connection, nowMs),
-      onBatchEnd: () => this.flush(),
-    });
+    this.#output = new OutputQueue({ turn: this.turn, scheduler: this.scheduler });
+    this.#deferredInput = this.scheduler.task(
+      () => this.#processDeferred(),
+      () => this.flush(),
+    );
     this.#parked = new ParkedConnections(clock, (connection) => this.postpone(connection));
     const { tickTimeMs } = host.limits;
     this.#heartbeat = new ListenerHeartbeat({
@@ -277,7 +278,11 @@ export class ClientListener implements ConnectionHost {
 
   /** Defers the connection's input to a later turn. */
   postpone(connection: ClientConnection): void {
-    this.#deferred.push(connection);
+    const { receiveBuffer } = connection;
+    if (!receiveBuffer.isDeferred) this.#deferred.push(connection);
+    receiveBuffer.isDeferred = true;
+    if (receiveBuffer.frames.pending >= READ_AHEAD_BYTES) receiveBuffer.readControl.pause(PauseReason.turn);
+    this.#deferredInput.schedule();
   }
 
   /** Resets the idle timeout of a connection that is new or has sent a complete message. */
@@ -390,14 +395,24 @@ export class ClientListener implements ConnectionHost {
 
   /** Whether this turn has time left and no deferred connection is waiting. */
   #hasTime(nowMs: number): boolean {
-    return this.scheduler.begin(nowMs) && this.#deferred.isEmpty;
+    return this.scheduler.begin(nowMs) && this.#deferred.length === 0;
   }
 
-  #processDeferred(connection: ClientConnection, nowMs: number): void {
-    this.#advance(connection, nowMs);
-    connection.receiveBuffer.frames.keep();
+  /** Processes the input of the next deferred connection, which may be deferred again. Returns whether more wait. */
+  #processDeferred(): boolean {
+    const connection = this.#deferred.shift();
+    if (connection === undefined) return false;
+    const { receiveBuffer } = connection;
+    receiveBuffer.isDeferred = false;
+    this.#advance(connection, this.clock.monotonicMs());
+    receiveBuffer.frames.keep();
     connection.memory.update();
-    if (connection.receiveBuffer.hasEnded && !connection.receiveBuffer.isDeferred) finishHalfClose(connection);
+    if (receiveBuffer.hasEnded && !receiveBuffer.isDeferred) finishHalfClose(connection);
+    if (!receiveBuffer.isDeferred && receiveBuffer.readControl.isPausedBy(PauseReason.turn)) {
+      receiveBuffer.readControl.clear(PauseReason.turn);
+      receiveBuffer.readControl.resumeIfClear();
+    }
+    return this.#deferred.length > 0;
   }
 
   #onEnd(connection: ClientConnection): void {

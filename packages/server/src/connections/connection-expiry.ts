@@ -1,7 +1,7 @@
 import { ClientLivenessMonitors, type DetectorChoice } from "@vivarium/core/failure-detector";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import type { Scheduler } from "../scheduler/index.ts";
+import type { Scheduler, Task } from "../scheduler/index.ts";
 import { type Expiring, ExpiryQueue } from "../sessions/expiry-queue.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { ClientConnection } from "./client-connection.ts";
@@ -45,17 +45,21 @@ export class ConnectionExpiry {
   readonly #monitors: ClientLivenessMonitors | null;
   readonly #monitored = new Map<ClientConnection, MonitoredConnection>();
   readonly #suspicion = new ExpiryQueue<MonitoredConnection>(SUSPICION_STEP_MS);
+  readonly #sweepTask: Task;
   #sweep: Timer | null = null;
+  /** The listening time of the latest sweep. Connections that were due by then are closed. */
+  #sweepMs = 0;
 
   constructor(host: ConnectionExpiryHost) {
     const { sessionlessTimeoutMs, detector } = host.limits;
     this.#host = host;
     this.#expiry = new ExpiryQueue(sessionlessTimeoutMs);
     this.#monitors = detector === undefined ? null : new ClientLivenessMonitors(detector);
+    this.#sweepTask = host.scheduler.task(() => this.#closeIdle() || this.#closeSuspected());
   }
 
   start(): void {
-    if (this.#sweep === null) this.#sweepAfter(SWEEP_MS);
+    if (this.#sweep === null) this.#sweepLater();
   }
 
   stop(): void {
@@ -95,42 +99,35 @@ export class ConnectionExpiry {
     return this.#expiry.sets(listening.stalledMs(clock.monotonicMs()));
   }
 
-  #sweepAfter(delayMs: number): void {
+  #sweepLater(): void {
     const { clock, listening } = this.#host;
-    this.#sweep = clock.setTimer(delayMs, () => {
-      const nowMs = listening.at(clock.monotonicMs());
-      this.#sweepAfter(this.#closeIdle(nowMs) ? 0 : SWEEP_MS);
+    this.#sweep = clock.setTimer(SWEEP_MS, () => {
+      this.#sweepMs = listening.at(clock.monotonicMs());
       // Deferred, so that input that arrived while this process was paused is read first.
-      if (this.#monitors !== null) clock.defer(() => this.#closeSuspected(nowMs));
+      this.#sweepTask.schedule();
+      this.#sweepLater();
     });
   }
 
-  #closeIdle(nowMs: number): boolean {
-    return this.#forEachDue(this.#expiry, nowMs, (connection) => {
+  /** Closes a batch of idle connections. Returns whether more may be due. */
+  #closeIdle(): boolean {
+    const due = this.#expiry.takeDue(this.#sweepMs, SWEEP_BATCH_SIZE);
+    for (const connection of due) {
       if (connection.session === null) this.#host.stats.sessionlessExpired++;
       closeAndDestroy(connection, "nothing was received within the timeout");
-    });
+    }
+    return due.length === SWEEP_BATCH_SIZE;
   }
 
-  #closeSuspected(byMs: number): void {
-    const hasMore = this.#forEachDue(this.#suspicion, byMs, ({ connection }) => {
+  /** Closes a batch of suspected connections. Returns whether more may be due. */
+  #closeSuspected(): boolean {
+    const due = this.#suspicion.takeDue(this.#sweepMs, SWEEP_BATCH_SIZE);
+    for (const { connection } of due) {
       const isBeingRead = !connection.receiveBuffer.isDeferred && !connection.receiveBuffer.readControl.isHeldBack;
       if (isBeingRead)
         closeAndDestroy(connection, "the client is silent and failureDetector.connections suspects that it has failed");
-    });
-    if (hasMore) this.#host.clock.defer(() => this.#closeSuspected(byMs));
-  }
-
-  /** Closes due entries until the turn's time budget is used. Returns whether more may be due. */
-  #forEachDue<T extends Expiring>(queue: ExpiryQueue<T>, byMs: number, close: (entry: T) => void): boolean {
-    const { scheduler, clock } = this.#host;
-    scheduler.beginSlice(clock.monotonicMs());
-    for (;;) {
-      const due = queue.takeDue(byMs, SWEEP_BATCH_SIZE);
-      for (const entry of due) close(entry);
-      if (due.length < SWEEP_BATCH_SIZE) return false;
-      if (scheduler.isExhausted()) return true;
     }
+    return due.length === SWEEP_BATCH_SIZE;
   }
 }
 

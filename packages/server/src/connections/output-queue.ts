@@ -1,5 +1,5 @@
-import type { Clock, TurnClock } from "@vivarium/core/runtime";
-import type { Scheduler } from "../scheduler/index.ts";
+import type { TurnClock } from "@vivarium/core/runtime";
+import type { Scheduler, Task } from "../scheduler/index.ts";
 import type { SendBuffer } from "./send-buffer.ts";
 
 /** The number of connections flushed between checks of the time budget. */
@@ -12,26 +12,25 @@ const MAX_BATCH_DELAY_MS = 2;
  * one write per connection. If thousands of connections have output, they are flushed in FIFO order over several turns.
  */
 export class OutputQueue {
-  readonly #clock: Clock;
   readonly #turn: TurnClock;
   readonly #scheduler: Scheduler;
+  readonly #flushTask: Task;
   readonly #waiting: SendBuffer[] = [];
   #isDue = false;
   /** True while there is output that an earlier flush had no time for. */
   #isBehind = false;
   /** When the oldest unflushed reply was produced. */
   #gatheredMs = 0;
-  readonly #flushDue = (): void => {
-    this.#isDue = false;
-    this.#isBehind = false;
-    this.#scheduler.beginSlice(this.#clock.monotonicMs());
-    this.flush();
-  };
 
-  constructor({ clock, turn, scheduler }: { clock: Clock; turn: TurnClock; scheduler: Scheduler }) {
-    this.#clock = clock;
+  constructor({ turn, scheduler }: { turn: TurnClock; scheduler: Scheduler }) {
     this.#turn = turn;
     this.#scheduler = scheduler;
+    this.#flushTask = scheduler.task(() => {
+      this.#isDue = false;
+      this.#isBehind = false;
+      this.flush();
+      return false;
+    });
   }
 
   push(sendBuffer: SendBuffer): void {
@@ -72,8 +71,7 @@ export class OutputQueue {
   }
 
   #flushSoon(): void {
-    if (this.#isDue) return;
     this.#isDue = true;
-    this.#clock.defer(this.#flushDue);
+    this.#flushTask.schedule();
   }
 }

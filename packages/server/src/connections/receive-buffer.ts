@@ -79,7 +79,7 @@ export class ReceiveBuffer {
   outstanding = 0;
   /** The monotonic time at which the last bytes arrived. Requests parsed later count as waiting since then. */
   arrivedMs: number;
-  /** True while the connection is in the `DeferredQueue`. */
+  /** True while the input waits for a later turn. See `ClientListener.postpone`. */
   isDeferred = false;
   #hasEnded = false;
   #ignoreSilenceUntilMs = 0;

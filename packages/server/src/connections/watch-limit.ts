@@ -1,7 +1,7 @@
-import { unreachable } from "@vivarium/core/base";
-import type { Clock, LogThrottle } from "@vivarium/core/runtime";
+import { Fifo, unreachable } from "@vivarium/core/base";
+import type { LogThrottle } from "@vivarium/core/runtime";
+import type { Task } from "../scheduler/index.ts";
 import type { WatchTable } from "../tree/index.ts";
-import { BackgroundTasks } from "./background-tasks.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { ClientListener } from "./client-listener.ts";
 
@@ -9,7 +9,6 @@ export interface WatchLimitOptions {
   readonly watches: WatchTable;
   readonly limitBytes: number;
   readonly listener: ClientListener;
-  readonly clock: Clock;
   readonly log: LogThrottle;
 }
 
@@ -19,17 +18,28 @@ export interface WatchLimitOptions {
  */
 export class WatchLimit {
   readonly #options: WatchLimitOptions;
-  readonly #removals: BackgroundTasks;
+  /** The unfinished removals of closed connections' watches. Removing a million watches takes many turns. */
+  readonly #removals = new Fifo<Iterator<void>>();
+  readonly #removalTask: Task;
 
   constructor(options: WatchLimitOptions) {
     this.#options = options;
-    this.#removals = new BackgroundTasks({ clock: options.clock, scheduler: options.listener.scheduler });
+    this.#removalTask = options.listener.scheduler.task(() => this.#removeSome());
   }
 
   /** Removes the watches of a closed connection. */
   forget(connection: ClientConnection): void {
     const remainingWork = this.#options.watches.removeWatcher(connection);
-    if (remainingWork !== undefined) this.#removals.push(remainingWork);
+    if (remainingWork === undefined) return;
+    this.#removals.push(remainingWork);
+    this.#removalTask.schedule();
+  }
+
+  /** Runs one step of the oldest removal. Returns false if there is none. */
+  #removeSome(): boolean {
+    const removal = this.#removals.peek();
+    if (removal?.next().done) this.#removals.shift();
+    return removal !== undefined;
   }
 
   /**
@@ -44,10 +54,10 @@ export class WatchLimit {
       connection.memory.updateWatches();
       // The watches of closed connections use memory but no longer count against the budget, so they must be removed
       // at least as fast as new ones are added.
-      while (watches.heapBytes > listener.memoryBudget.limitBytes / 2 && this.#removals.step());
+      while (watches.heapBytes > listener.memoryBudget.limitBytes / 2 && this.#removeSome());
     }
     while (watches.heapBytes > limitBytes) {
-      if (!this.#removals.step()) this.#dropLargest();
+      if (!this.#removeSome()) this.#dropLargest();
     }
   }
 

@@ -149,7 +149,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.listener = listener;
     this.scheduler = listener.scheduler;
     const limitBytes = limitInBytes(config.watchMemoryLimit, options.memory.heapBytes);
-    this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, clock, log: this.log });
+    this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, log: this.log });
     this.startedMs = clock.monotonicMs();
     this.#establishedZxid = options.establishedZxid ?? 0;
     this.sessions = options.sessions;

@@ -1,26 +1,22 @@
 import { sessionHex } from "@vivarium/core/protocol";
 import type { Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import type { ClientListener } from "../connections/client-listener.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { LIGHT_WRITE_BYTES } from "../requests/heavy-writes.ts";
 import type { DataTree } from "../tree/index.ts";
 import type { Session } from "./session.ts";
 import type { Sessions } from "./sessions.ts";
 
-/** The maximum number of sessions expired per turn, and the number between checks of the time budget. */
-const EXPIRE_LIMIT = 192;
+/** The number of sessions expired between checks of the time budget. */
 const EXPIRE_BATCH_SIZE = 16;
 
 export interface SessionCloserHost {
   readonly config: ServerConfig;
   readonly tree: DataTree;
   readonly sessions: Sessions;
-  readonly listener: ClientListener;
   readonly stats: ServerStats;
   readonly logger: Logger;
   readonly log: LogThrottle;
-  readonly nowMs: number;
 }
 
 /**
@@ -51,20 +47,11 @@ export class SessionCloser {
     }
   }
 
-  /** Expires due sessions until the turn's time budget is used. Returns whether more may be due. */
-  expireDue(): boolean {
-    const { listener, sessions, nowMs } = this.#host;
-    listener.scheduler.beginSlice(nowMs);
-    let expired = 0;
-    let hasMore = true;
-    while (hasMore && expired < EXPIRE_LIMIT && !(expired > 0 && listener.scheduler.isExhausted())) {
-      const due = sessions.expire(nowMs, EXPIRE_BATCH_SIZE);
-      for (const session of due) this.#expire(session);
-      expired += due.length;
-      hasMore = due.length === EXPIRE_BATCH_SIZE;
-    }
-    listener.flush();
-    return hasMore;
+  /** Expires a batch of the sessions that were due at the monotonic time `byMs`. Returns whether more may be due. */
+  expireDue(byMs: number): boolean {
+    const due = this.#host.sessions.expire(byMs, EXPIRE_BATCH_SIZE);
+    for (const session of due) this.#expire(session);
+    return due.length === EXPIRE_BATCH_SIZE;
   }
 
   #expire({ id, timeoutMs, isLocal }: Session): void {

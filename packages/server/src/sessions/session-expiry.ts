@@ -1,11 +1,13 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { Scheduler, Task } from "../scheduler/index.ts";
 import type { ListeningTime } from "./listening-clock.ts";
 import type { SessionCloser } from "./session-closer.ts";
 
 export interface SessionExpiryHost {
   readonly clock: Clock;
   readonly config: { readonly tickTimeMs: number };
-  readonly listener: { readonly listening: ListeningTime };
+  readonly listener: { readonly listening: ListeningTime; flush(): void };
+  readonly scheduler: Scheduler;
   readonly sessionCloser: SessionCloser;
 }
 
@@ -17,12 +19,20 @@ export interface SessionExpiryHost {
 export class SessionExpiry {
   readonly #host: SessionExpiryHost;
   readonly #beforeExpiry: () => void;
+  readonly #task: Task;
+  /** Null unless it has been started and not stopped. */
   #timer: Timer | null = null;
+  /** The time of the latest tick. Sessions that were due by then are expired. */
+  #tickMs = 0;
 
   /** @param beforeExpiry called at each tick before any session is expired: the last chance to keep one alive */
   constructor(host: SessionExpiryHost, beforeExpiry: () => void = () => {}) {
     this.#host = host;
     this.#beforeExpiry = beforeExpiry;
+    this.#task = host.scheduler.task(
+      () => this.#timer !== null && host.sessionCloser.expireDue(this.#tickMs),
+      () => host.listener.flush(),
+    );
   }
 
   start(): void {
@@ -30,16 +40,14 @@ export class SessionExpiry {
     const delayMs = config.tickTimeMs - (listener.listening.at(clock.monotonicMs()) % config.tickTimeMs);
     this.#timer = clock.setTimer(delayMs, () => {
       this.#beforeExpiry();
-      this.#expire();
+      this.#tickMs = clock.monotonicMs();
+      this.#task.schedule();
+      this.start();
     });
   }
 
   stop(): void {
     this.#timer?.cancel();
-  }
-
-  #expire(): void {
-    if (this.#host.sessionCloser.expireDue()) this.#timer = this.#host.clock.setTimer(0, () => this.#expire());
-    else this.start();
+    this.#timer = null;
   }
 }
