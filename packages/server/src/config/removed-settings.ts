@@ -22,4 +22,5 @@ export const removedSettings: ReadonlyMap<string, string> = new Map([
   ["gateway.maxBufferedBytes", "Large requests and responses may take 128 MiB, within bufferMemoryLimit."],
   ["gateway.maxJournalBytes", "Recent events may take 32 MiB, and at most an eighth of bufferMemoryLimit."],
   ["gateway.maxWalks", "Eight recursive listings, recursive deletes or reports run at a time."],
+  ["gateway.jsonp", "JSONP is no longer supported. Allow browsers with gateway.allowedOrigins (CORS)."],
 ]);

@@ -187,7 +187,6 @@ const vivariumOnly = [
     "passAddresses",
     "maxRequestsPerSecond",
     "maxSessionsPerClient",
-    "jsonp",
   ].map((part) => `gateway.${part}`),
   "ssl.quorum.allowUnlistedServers",
   "ssl.crl.location",

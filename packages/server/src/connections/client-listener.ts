@@ -1,4 +1,4 @@
-import type { MemoryBudget } from "@vivarium/core/base";
+import { Fifo, type MemoryBudget } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import {
   type Clock,
@@ -13,17 +13,16 @@ import {
   TurnClock,
 } from "@vivarium/core/runtime";
 import type { ServerStats } from "../metrics/server-stats.ts";
+import { Scheduler, type Task } from "../scheduler/index.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 import { ConnectionExpiry, type IdleLimits } from "./connection-expiry.ts";
-import { DeferredQueue } from "./deferred-queue.ts";
 import { ListenerHeartbeat } from "./listener-heartbeat.ts";
 import { OutputQueue } from "./output-queue.ts";
 import { ParkedConnections } from "./parked-connections.ts";
 import { PauseReason } from "./read-control.ts";
 import type { SendBuffer } from "./send-buffer.ts";
-import { TurnBudget } from "./turn-budget.ts";
 
 export interface ListenerLimits extends IdleLimits {
   /** Maximum connections per client address; 0 or less means no limit. */
@@ -82,6 +81,8 @@ export interface ClientEndpoint {
   readonly isSecure: boolean;
 }
 
+/** A deferred connection is paused once it has this much unprocessed input. */
+const READ_AHEAD_BYTES = 64 << 10;
 /** The first two bytes of a TLS ClientHello record. */
 const TLS_HANDSHAKE = 0x1603;
 const TLS_REFUSED =
@@ -94,7 +95,7 @@ const TLS_REFUSED =
  * Work that does not fit into one event-loop turn is deferred to later turns:
  *
  *   bytes ─► frames ─┬───────────────────────► requests ─► output ─► OutputQueue ─► sockets
- *                    └► DeferredQueue ─► ... ─►┘
+ *                    └► deferred, in order ───►┘
  *
  * @see NIOServerCnxnFactory
  */
@@ -103,7 +104,7 @@ export class ClientListener implements ConnectionHost {
   readonly clock: Clock;
   readonly memoryBudget: MemoryBudget;
   readonly turn: TurnClock;
-  readonly budget: TurnBudget;
+  readonly scheduler: Scheduler;
   /** Monotonic time minus this server's stalls. All client timeouts are measured with it. */
   readonly listening: ListeningTime;
   readonly #heartbeat: ListenerHeartbeat;
@@ -114,7 +115,9 @@ export class ClientListener implements ConnectionHost {
   readonly #pool = new FairPool<ClientConnection>();
   readonly #expiry: ConnectionExpiry;
   readonly #output: OutputQueue;
-  readonly #deferred: DeferredQueue;
+  /** The connections whose input did not fit into a turn. While there are any, new input waits behind them. */
+  readonly #deferred = new Fifo<ClientConnection>();
+  readonly #deferredInput: Task;
   readonly #parked: ParkedConnections;
   #service: ClientService | null = null;
   /** The open ports, keyed by `isSecure`. */
@@ -128,14 +131,12 @@ export class ClientListener implements ConnectionHost {
     this.clock = clock;
     this.memoryBudget = host.memoryBudget;
     this.turn = new TurnClock(clock);
-    this.budget = new TurnBudget(clock);
-    this.#output = new OutputQueue({ clock, turn: this.turn, budget: this.budget });
-    this.#deferred = new DeferredQueue({
-      clock,
-      budget: this.budget,
-      processInput: (connection, nowMs) => this.#processDeferred(connection, nowMs),
-      onBatchEnd: () => this.flush(),
-    });
+    this.scheduler = new Scheduler(clock);
+    this.#output = new OutputQueue({ turn: this.turn, scheduler: this.scheduler });
+    this.#deferredInput = this.scheduler.task(
+      () => this.#processDeferred(),
+      () => this.flush(),
+    );
     this.#parked = new ParkedConnections(clock, (connection) => this.postpone(connection));
     const { tickTimeMs } = host.limits;
     this.#heartbeat = new ListenerHeartbeat({
@@ -145,7 +146,7 @@ export class ClientListener implements ConnectionHost {
       onHeartbeat: (nowMs) => this.#keepThrottledAlive(nowMs),
     });
     this.listening = this.#heartbeat.listening;
-    this.#expiry = new ConnectionExpiry({ ...host, budget: this.budget, listening: this.listening });
+    this.#expiry = new ConnectionExpiry({ ...host, scheduler: this.scheduler, listening: this.listening });
   }
 
   /** Null while the server is not serving clients. Only four-letter words are answered then. */
@@ -277,7 +278,11 @@ export class ClientListener implements ConnectionHost {
 
   /** Defers the connection's input to a later turn. */
   postpone(connection: ClientConnection): void {
-    this.#deferred.push(connection);
+    const { receiveBuffer } = connection;
+    if (!receiveBuffer.isDeferred) this.#deferred.push(connection);
+    receiveBuffer.isDeferred = true;
+    if (receiveBuffer.frames.pending >= READ_AHEAD_BYTES) receiveBuffer.readControl.pause(PauseReason.turn);
+    this.#deferredInput.schedule();
   }
 
   /** Resets the idle timeout of a connection that is new or has sent a complete message. */
@@ -385,35 +390,45 @@ export class ClientListener implements ConnectionHost {
       this.postpone(connection);
     }
     connection.memory.update();
-    this.budget.end();
+    this.scheduler.end();
   }
 
   /** Whether this turn has time left and no deferred connection is waiting. */
   #hasTime(nowMs: number): boolean {
-    return this.budget.begin(nowMs) && this.#deferred.isEmpty;
+    return this.scheduler.begin(nowMs) && this.#deferred.length === 0;
   }
 
-  #processDeferred(connection: ClientConnection, nowMs: number): void {
-    this.#advance(connection, nowMs);
-    connection.receiveBuffer.frames.keep();
+  /** Processes the input of the next deferred connection, which may be deferred again. Returns whether more wait. */
+  #processDeferred(): boolean {
+    const connection = this.#deferred.shift();
+    if (connection === undefined) return false;
+    const { receiveBuffer } = connection;
+    receiveBuffer.isDeferred = false;
+    this.#advance(connection, this.clock.monotonicMs());
+    receiveBuffer.frames.keep();
     connection.memory.update();
-    if (connection.receiveBuffer.hasEnded && !connection.receiveBuffer.isDeferred) finishHalfClose(connection);
+    if (receiveBuffer.hasEnded && !receiveBuffer.isDeferred) finishHalfClose(connection);
+    if (!receiveBuffer.isDeferred && receiveBuffer.readControl.isPausedBy(PauseReason.turn)) {
+      receiveBuffer.readControl.clear(PauseReason.turn);
+      receiveBuffer.readControl.resumeIfClear();
+    }
+    return this.#deferred.length > 0;
   }
 
   #onEnd(connection: ClientConnection): void {
     connection.receiveBuffer.end();
     if (this.#hasTime(this.#host.clock.monotonicMs())) finishHalfClose(connection);
     else this.postpone(connection);
-    this.budget.end();
+    this.scheduler.end();
   }
 
   #onDrain(connection: ClientConnection): void {
     connection.sendBuffer.releaseSent();
     const nowMs = this.#host.clock.monotonicMs();
-    this.budget.begin(nowMs);
+    this.scheduler.begin(nowMs);
     this.service?.drained(connection, nowMs);
     this.flush();
-    this.budget.end();
+    this.scheduler.end();
   }
 
   /** Logs a protocol error and closes the connection that caused it. */

@@ -1,6 +1,6 @@
-import type { Clock, TurnClock } from "@vivarium/core/runtime";
+import type { TurnClock } from "@vivarium/core/runtime";
+import type { Scheduler, Task } from "../scheduler/index.ts";
 import type { SendBuffer } from "./send-buffer.ts";
-import type { TurnBudget } from "./turn-budget.ts";
 
 /** The number of connections flushed between checks of the time budget. */
 const FLUSH_BATCH_SIZE = 16;
@@ -12,26 +12,25 @@ const MAX_BATCH_DELAY_MS = 2;
  * one write per connection. If thousands of connections have output, they are flushed in FIFO order over several turns.
  */
 export class OutputQueue {
-  readonly #clock: Clock;
   readonly #turn: TurnClock;
-  readonly #budget: TurnBudget;
+  readonly #scheduler: Scheduler;
+  readonly #flushTask: Task;
   readonly #waiting: SendBuffer[] = [];
   #isDue = false;
   /** True while there is output that an earlier flush had no time for. */
   #isBehind = false;
   /** When the oldest unflushed reply was produced. */
   #gatheredMs = 0;
-  readonly #flushDue = (): void => {
-    this.#isDue = false;
-    this.#isBehind = false;
-    this.#budget.beginSlice(this.#clock.monotonicMs());
-    this.flush();
-  };
 
-  constructor({ clock, turn, budget }: { clock: Clock; turn: TurnClock; budget: TurnBudget }) {
-    this.#clock = clock;
+  constructor({ turn, scheduler }: { turn: TurnClock; scheduler: Scheduler }) {
     this.#turn = turn;
-    this.#budget = budget;
+    this.#scheduler = scheduler;
+    this.#flushTask = scheduler.task(() => {
+      this.#isDue = false;
+      this.#isBehind = false;
+      this.flush();
+      return false;
+    });
   }
 
   push(sendBuffer: SendBuffer): void {
@@ -61,7 +60,7 @@ export class OutputQueue {
     let sent = 0;
     do {
       for (const end = Math.min(sent + FLUSH_BATCH_SIZE, waiting.length); sent < end; sent++) waiting[sent]?.flush();
-    } while (sent < waiting.length && !this.#budget.isExhausted());
+    } while (sent < waiting.length && !this.#scheduler.isExhausted());
     this.#isBehind = sent < waiting.length;
     if (this.#isBehind) {
       waiting.splice(0, sent);
@@ -72,8 +71,7 @@ export class OutputQueue {
   }
 
   #flushSoon(): void {
-    if (this.#isDue) return;
     this.#isDue = true;
-    this.#clock.defer(this.#flushDue);
+    this.#flushTask.schedule();
   }
 }

@@ -25,7 +25,6 @@ export async function gatewayOptionsOf(
     maxRequestsPerSecond: config.gatewayMaxRequestsPerSecond,
     maxSessions: config.gatewayMaxSessions,
     maxSessionsPerClient: config.gatewayMaxSessionsPerClient,
-    allowsJsonp: config.gatewayJsonp,
     maxIdentities: config.gatewayMaxIdentities,
   };
 }
