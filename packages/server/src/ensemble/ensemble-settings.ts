@@ -8,6 +8,12 @@ import type { ServerConfig } from "../config/index.ts";
 const MAX_PACKET_BYTES = 64 << 20;
 const PACKET_HEADER_BYTES = 4096;
 
+/**
+ * While a connection to another server's host name gets no response, the name is resolved again and another attempt is
+ * started at this interval. It is the delay that RFC 8305 recommends between attempts.
+ */
+export const CONNECT_ATTEMPT_INTERVAL_MS = 250;
+
 /** The ensemble settings of a member, converted to the form that the state machines and transports use. */
 export interface EnsembleSettings {
   /** The initLimit and syncLimit settings, in ticks. */
@@ -92,7 +98,7 @@ export function ensembleSettings(config: ServerConfig): EnsembleSettings {
       cnxTimeoutMs: config.cnxTimeoutMs,
       dialTimeoutMs: (config.connectToLearnerMasterLimit || initLimit) * tickTimeMs,
       redialMs: tickTimeMs,
-      attemptIntervalMs: config.connectAttemptIntervalMs,
+      attemptIntervalMs: CONNECT_ATTEMPT_INTERVAL_MS,
     },
   };
 }
