@@ -29,7 +29,7 @@ const WAITS_FOR_CAPACITY = PauseReason.limits | PauseReason.weight | PauseReason
  *
  *   reason      owner                     paused until
  *   handshake   ZooKeeperServer.connect   the session is established
- *   limits      RequestThrottle           the output is sent, or fewer requests are in flight
+ *   limits      Admission           the output is sent, or fewer requests are in flight
  *   turn        DeferredQueue             an event-loop turn has processed the buffered input
  *   auth        ClientAuthenticator       an auth packet has been verified
  *   rate        TrafficMonitor            the rate limit allows another request

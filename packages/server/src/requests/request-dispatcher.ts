@@ -18,7 +18,7 @@ import type { ClientAuthenticator } from "./client-authenticator.ts";
 import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import type { PipelineMeter } from "./pipeline-meter.ts";
 import { RecordMemory } from "./record-memory.ts";
-import { RequestThrottle } from "./request-throttle.ts";
+import { Admission } from "./admission.ts";
 import { isWrite, mayTakeLong, type Route, routeOf, sendsEvents, standardRouteOf } from "./routes.ts";
 import type { Read, TrafficMonitor } from "./traffic-monitor.ts";
 
@@ -87,7 +87,7 @@ export class RequestDispatcher {
   readonly #backlog: Backlog;
   readonly #authThrottle: AuthThrottle;
   readonly heavyWrites: HeavyWrites;
-  readonly throttle: RequestThrottle;
+  readonly throttle: Admission;
   readonly traffic: TrafficMonitor | undefined;
 
   constructor(host: DispatcherHost) {
@@ -96,7 +96,7 @@ export class RequestDispatcher {
     this.#read = host.traffic?.beginTerm(host) ?? host.read;
     this.#readTimer = new SampledTimer(host.clock);
     const { tree, limits, stats } = host;
-    this.throttle = new RequestThrottle(limits, stats);
+    this.throttle = new Admission(limits, stats);
     this.#backlog = new Backlog(tree, limits);
     this.#authThrottle = new AuthThrottle({
       bytesPerSecond: limits.authBytesPerSecond,

@@ -22,7 +22,7 @@ const REQUEST_BYTES = 256;
  *
  * @see RequestThrottler, ZooKeeperServer.shouldThrottle
  */
-export class RequestThrottle {
+export class Admission {
   readonly #limits: RequestLimits;
   readonly #stats: ServerStats;
   /** Connections that wait for their sockets to drain. */
