@@ -44,6 +44,7 @@ export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
   keptUntilMs = 0;
   #authInfo: readonly Id[];
   #identityBytes = 0;
+  #isShed = false;
   session: Session | null = null;
   /**
    * "new" until the first message arrives. Then either "answering" (a four-letter word), or "establishing" until the
@@ -107,7 +108,7 @@ export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
   /** Whether the server is processing this client's requests as they arrive. */
   get isReading(): boolean {
     return (
-      !this.receiveBuffer.readControl.isPausedBy(PauseReason.limits) &&
+      !this.receiveBuffer.readControl.isPausedBy(PauseReason.admission) &&
       this.state !== "answering" &&
       this.state !== "closed"
     );
@@ -154,12 +155,13 @@ export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
    */
   shed(): void {
     this.sendBuffer.shed();
-    this.receiveBuffer.readControl.pause(PauseReason.shed);
+    this.#isShed = true;
+    this.receiveBuffer.readControl.pause(PauseReason.closing);
     this.socket.destroy(new Error("the memory budget is exhausted and this connection was its largest consumer"));
   }
 
   get isShed(): boolean {
-    return this.receiveBuffer.readControl.isPausedBy(PauseReason.shed);
+    return this.#isShed;
   }
 
   describe(): string {

@@ -220,7 +220,7 @@ export class ClientListener implements ConnectionHost {
     for (const connection of this.#connections.values()) {
       // A closed connection must keep reading to see the client's FIN.
       if (connection.state === "closed") continue;
-      connection.receiveBuffer.readControl.pause(PauseReason.stopping);
+      connection.receiveBuffer.readControl.pause(PauseReason.closing);
     }
   }
 
@@ -281,7 +281,7 @@ export class ClientListener implements ConnectionHost {
     const { receiveBuffer } = connection;
     if (!receiveBuffer.isDeferred) this.#deferred.push(connection);
     receiveBuffer.isDeferred = true;
-    if (receiveBuffer.frames.pending >= READ_AHEAD_BYTES) receiveBuffer.readControl.pause(PauseReason.turn);
+    if (receiveBuffer.frames.pending >= READ_AHEAD_BYTES) receiveBuffer.readControl.pause(PauseReason.input);
     this.#deferredInput.schedule();
   }
 
@@ -408,11 +408,15 @@ export class ClientListener implements ConnectionHost {
     receiveBuffer.frames.keep();
     connection.memory.update();
     if (receiveBuffer.hasEnded && !receiveBuffer.isDeferred) finishHalfClose(connection);
-    if (!receiveBuffer.isDeferred && receiveBuffer.readControl.isPausedBy(PauseReason.turn)) {
-      receiveBuffer.readControl.clear(PauseReason.turn);
-      receiveBuffer.readControl.resumeIfClear();
-    }
+    this.resumeInput(connection);
     return this.#deferred.length > 0;
+  }
+
+  /** Resumes reading from the socket, unless its input still waits for a later turn or for the session. */
+  resumeInput({ state, receiveBuffer: { isDeferred, readControl } }: ClientConnection): void {
+    if (isDeferred || state === "establishing" || !readControl.isPausedBy(PauseReason.input)) return;
+    readControl.clear(PauseReason.input);
+    readControl.resumeIfClear();
   }
 
   #onEnd(connection: ClientConnection): void {
@@ -465,6 +469,8 @@ export class ClientListener implements ConnectionHost {
       }
       this.service.connect(connection, nowMs);
     }
+    // Until the session is established, early requests wait in the socket rather than in server memory.
+    if (connection.state === "establishing") connection.receiveBuffer.readControl.pause(PauseReason.input);
     if (connection.state === "open") this.service?.drain(connection, nowMs);
   }
 

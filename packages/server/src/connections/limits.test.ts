@@ -353,7 +353,7 @@ test("serving one client does not poll the sockets of clients that do not read t
     for (let request = 0; request < 4; request++) slow.send(getData("/big"));
     await bed.settle();
     const connection = bed.server.connectionOf(slow.session.sessionId);
-    assert.equal(connection?.receiveBuffer.readControl.isPausedBy(PauseReason.limits), true);
+    assert.equal(connection?.receiveBuffer.readControl.isPausedBy(PauseReason.admission), true);
     const unsent = connection.socket.bufferedBytes;
     const poll = () => {
       polls++;

@@ -30,7 +30,7 @@ export class ParkedConnections {
   /** Parks the connection if parking is active, and returns whether it did. Further input stays in the socket. */
   tryPark(connection: ClientConnection): boolean {
     if (this.#timer === null) return false;
-    connection.receiveBuffer.readControl.pause(PauseReason.turn);
+    connection.receiveBuffer.readControl.pause(PauseReason.input);
     this.#waiting.add(connection);
     return true;
   }

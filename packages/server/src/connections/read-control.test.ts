@@ -4,16 +4,16 @@ import type { Connection } from "@vivarium/core/runtime";
 import { PauseReason, ReadControl } from "./read-control.ts";
 
 test("a socket resumes when its last pause reason is cleared, in any order", () => {
-  const { handshake, limits, turn } = PauseReason;
+  const { auth, admission, input } = PauseReason;
   for (const order of [
-    [handshake, limits, turn],
-    [turn, limits, handshake],
-    [limits, turn, handshake],
+    [auth, admission, input],
+    [input, admission, auth],
+    [admission, input, auth],
   ]) {
     let isRead = true;
     const socket = { pause: () => (isRead = false), resume: () => (isRead = true) } as unknown as Connection;
     const readControl = new ReadControl(socket);
-    for (const reason of [handshake, limits, turn]) readControl.pause(reason);
+    for (const reason of [auth, admission, input]) readControl.pause(reason);
     const readingStates = order.map((reason) => {
       readControl.clear(reason);
       readControl.resumeIfClear();

@@ -2,41 +2,25 @@ import type { Connection } from "@vivarium/core/runtime";
 
 /** The reasons for pausing a socket, as bit flags. */
 export const PauseReason = {
-  handshake: 1,
-  limits: 2,
-  turn: 4,
-  auth: 8,
-  rate: 16,
-  weight: 32,
-  shed: 64,
-  barrier: 128,
-  stopping: 256,
+  input: 1,
+  admission: 2,
+  auth: 4,
+  rate: 8,
+  closing: 16,
+  barrier: 32,
 } as const;
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
-const BLOCKS_BUFFERED_REQUESTS =
-  PauseReason.limits |
-  PauseReason.auth |
-  PauseReason.rate |
-  PauseReason.weight |
-  PauseReason.shed |
-  PauseReason.barrier |
-  PauseReason.stopping;
-const WAITS_FOR_CAPACITY = PauseReason.limits | PauseReason.weight | PauseReason.barrier | PauseReason.stopping;
 
 /**
  * Applies backpressure to a client's socket. The socket is paused while at least one reason is set. Each reason is set
  * and cleared by one owner, independently of the others.
  *
- *   reason      owner                     paused until
- *   handshake   ZooKeeperServer.connect   the session is established
- *   limits      Admission           the output is sent, or fewer requests are in flight
- *   turn        DeferredQueue             an event-loop turn has processed the buffered input
- *   auth        ClientAuthenticator       an auth packet has been verified
- *   rate        TrafficMonitor            the rate limit allows another request
- *   weight      RequestDispatcher         the limits admit the next request, large write or login
- *   barrier     RequestDispatcher         a large transaction is prepared or applied
- *   shed        ClientConnection          never resumed: the memory budget has dropped the connection
- *   stopping    ClientListener            never resumed: the server is shutting down
+ *   reason      owner                 paused until
+ *   input       ClientListener        the buffered input is processed: in a later turn, or once there is a session
+ *   admission   Admission             the limits on requests in flight and unsent output admit the next request
+ *   auth        ClientAuthenticator   an auth packet has been verified
+ *   rate        TrafficMonitor        the rate limit allows another request
+ *   closing     (never cleared)       the server is shutting down, or the memory budget has dropped the connection
  *
  * A closed connection is always read, because the client's FIN arrives after all its other data.
  */
@@ -61,11 +45,11 @@ export class ReadControl {
    * Whether the processing of requests that were already received is paused too, and not only reading from the socket.
    */
   get isHeldBack(): boolean {
-    return (this.#reasons & BLOCKS_BUFFERED_REQUESTS) !== 0;
+    return (this.#reasons & ~PauseReason.input) !== 0;
   }
 
   get waitsForCapacity(): boolean {
-    return (this.#reasons & WAITS_FOR_CAPACITY) !== 0;
+    return (this.#reasons & (PauseReason.admission | PauseReason.closing | PauseReason.barrier)) !== 0;
   }
 
   /**

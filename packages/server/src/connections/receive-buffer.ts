@@ -7,6 +7,18 @@ import type { WritePlan } from "../extensions/index.ts";
 import { PendingLoad } from "./pending-load.ts";
 import { ReadControl } from "./read-control.ts";
 
+/**
+ * What a pending request is waiting for.
+ *
+ * - `ready`: only for the requests before it. It is a read, or it is answered with its `refusal`.
+ * - `submitted`: a write that waits for its transaction to be applied.
+ * - `held`: a write that is not submitted until the sync before it is answered. An older Vivarium leader could otherwise
+ *   commit the write while it confirms the sync with its quorum, and a read between the two would see it.
+ * - `syncing`: a sync that waits for the leader. It then becomes `ready`.
+ * - `resuming`: an internal sync that waits for the writes from the session's previous connection. It gets no reply.
+ */
+type RequestState = "ready" | "submitted" | "held" | "syncing" | "resuming";
+
 /** A request that has arrived and is not yet answered. */
 export interface PendingRequest {
   xid: number;
@@ -14,20 +26,15 @@ export interface PendingRequest {
   xidRest: number;
   type: number;
   receivedMs: number;
-  /** The request body, kept while the request waits. Null for a write that has been submitted. */
-  frame: RequestFrame | null;
+  state: RequestState;
+  /** The request body, kept while the request waits. Empty for a write that has been submitted. */
+  body: RequestBody;
   /** The size of the request in bytes. */
   size: number;
-  /**
-   * The bytes charged to `HeavyWrites`, which limits the total size of large writes in flight. 0 for other requests.
-   */
+  /** The bytes that a heavy write counts towards globalOutstandingBytes. 0 for other requests. */
   heavyBytes: number;
   /** The error code to reply with instead of executing the request, for example when it was throttled; usually OK. */
   refusal: number;
-  /** True for a sync that is waiting for the leader's response. */
-  isSyncing: boolean;
-  /** True for a write that is not submitted yet because it waits for an earlier sync. */
-  isHeld: boolean;
   /** The audit log entry of a write; null if the request is not audited. */
   audited: AuditedRequest | null;
   /** Null unless the request is a write that uses ClickHouse Keeper's operations. */
@@ -40,23 +47,24 @@ export function newRequest(): PendingRequest {
     xidRest: 0,
     type: 0,
     receivedMs: 0,
-    frame: null,
+    state: "ready",
+    body: NO_BODY,
     size: 0,
     heavyBytes: 0,
     refusal: ErrorCode.OK,
-    isSyncing: false,
-    isHeld: false,
     audited: null,
     plan: null,
   };
 }
 
 /** The location of a request body in a buffer. */
-export interface RequestFrame {
+export interface RequestBody {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
 }
+
+export const NO_BODY: RequestBody = { bytes: new Uint8Array(0), start: 0, end: 0 };
 
 /** Even small buffers are pooled, because a saturated server defers most requests, and each needs a copy. */
 const MIN_POOLED_FRAME_BYTES = 16;

@@ -1,36 +1,64 @@
 import { invariant } from "@vivarium/core/base";
-import { ProtocolError } from "@vivarium/core/jute";
+import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { OpCode } from "@vivarium/core/protocol";
+import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import { PauseReason, type ReadControl } from "../connections/read-control.ts";
+import { PauseReason } from "../connections/read-control.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { RequestLimits } from "../service/server-limits.ts";
+import type { DataTree } from "../tree/index.ts";
+import { AuthThrottle } from "./auth-throttle.ts";
+import { Backlog } from "./backlog.ts";
+import { inFlightBytes } from "./heavy-writes.ts";
+import type { Route } from "./routes.ts";
 
 /** The memory overhead of a pending request, in addition to its body. */
 const REQUEST_BYTES = 256;
 
+export interface AdmissionHost {
+  readonly tree: DataTree;
+  readonly clock: Clock;
+  readonly limits: RequestLimits;
+  readonly stats: ServerStats;
+  /** Drains the connection in a later turn. */
+  postpone(connection: ClientConnection): void;
+}
+
 /**
- * Limits outstanding requests by pausing connections (backpressure). Requests wait in the sockets and are not dropped
- * or reordered.
+ * Counts the requests in flight, and pauses a connection whose next request must wait (backpressure). Requests wait in
+ * the sockets and are not dropped or reordered.
  *
- *   paused because                      resumed when
- *   too much of its output is unsent    its socket has drained
- *   too many requests are outstanding   capacity is free, or it has no pending request
+ *   paused because                              resumed when
+ *   too much of its output is unsent            its socket has drained
+ *   too many requests are in flight             capacity is free, or it has no pending request
+ *   too many heavy bytes are in flight          capacity is reserved for its write, in FIFO order
+ *   it has queued too much work (`Backlog`)     it has no pending request
+ *   it authenticates too often                  `AuthThrottle` allows its packet
  *
- * A paused connection is checked only when its reason may have cleared, so the cost of a turn does not depend on how
- * many are paused.
+ * A limit on the number of writes is not enough: a thousand one-megabyte writes exceed what a leader buffers for a
+ * follower, and the leader would lose its quorum.
+ *
+ * A connection waits for one reason at a time. It is checked only when that reason may have cleared, so the cost of a
+ * turn does not depend on how many are paused.
  *
  * @see RequestThrottler, ZooKeeperServer.shouldThrottle
  */
 export class Admission {
-  readonly #limits: RequestLimits;
-  readonly #stats: ServerStats;
+  readonly #host: AdmissionHost;
+  readonly backlog: Backlog;
+  readonly #authThrottle: AuthThrottle;
   /** Connections that wait for their sockets to drain. */
   readonly #waitingForDrain = new Set<ClientConnection>();
-  /** Connections that wait for capacity, in FIFO order. */
+  /** Connections that wait for fewer requests to be in flight, in FIFO order. */
   readonly #queue = new Set<ClientConnection>();
-  /** Connections that can be resumed. */
+  /** Connections that `next` can resume. */
   readonly #ready = new Set<ClientConnection>();
+  /** Connections that wait with a heavy write, and its size. They move to `#reserved` when capacity is free. */
+  readonly #heavyQueue = new Map<ClientConnection, number>();
+  readonly #reserved = new Map<ClientConnection, number>();
+  /** Bytes of the heavy writes that are in flight or reserved. */
+  #heavyBytes = 0;
   /** Requests with an xid above 0 that are not yet answered. */
   outstanding = 0;
   /** Requests admitted and not yet answered, regardless of xid. */
@@ -42,11 +70,51 @@ export class Admission {
   /** Bytes of large requests that are not yet answered. */
   #largeBytes = 0;
 
-  constructor(limits: RequestLimits, stats: ServerStats) {
-    this.#limits = limits;
-    this.#stats = stats;
+  constructor(host: AdmissionHost) {
+    const { tree, clock, limits, stats } = host;
+    this.#host = host;
+    this.backlog = new Backlog(tree, limits);
+    this.#authThrottle = new AuthThrottle({
+      bytesPerSecond: limits.authBytesPerSecond,
+      clock,
+      wake: (connection) => this.#wake(connection),
+      onDelayed: () => stats.authDelayed++,
+    });
     const threshold = limits.largeRequestThresholdBytes;
     this.#largeThresholdBytes = threshold === -1 ? Number.MAX_SAFE_INTEGER : threshold;
+  }
+
+  /**
+   * Checks a request that cannot be answered at once. If it must wait, pauses the connection and returns true. The
+   * connection is drained again when the request may proceed.
+   */
+  delays(connection: ClientConnection, request: PendingRequest, route: Route, body: Reader): boolean {
+    if (this.#hasCapacity(connection, request, route, body)) return false;
+    connection.receiveBuffer.readControl.pause(PauseReason.admission);
+    return true;
+  }
+
+  #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route, body: Reader): boolean {
+    const { load, heldWrites } = connection.receiveBuffer;
+    if (route === "write" || request.type === OpCode.sync) {
+      load.isBlocked = !this.backlog.admitsWrite(connection, request);
+      return !load.isBlocked && this.#hasBytesFor(connection, request, body);
+    }
+    // Auth packets wait for writes that are held behind a sync, because those writes must run with the identities that
+    // the client had when it sent them.
+    load.isBlocked = route === "read" ? !this.backlog.admitsRead(connection, request, body) : heldWrites > 0;
+    if (load.isBlocked) return false;
+    return (route !== "auth" && route !== "sasl") || this.#authThrottle.admits(connection, request.size);
+  }
+
+  #hasBytesFor(connection: ClientConnection, request: PendingRequest, body: Reader): boolean {
+    const { limits } = this.#host;
+    const bytes = inFlightBytes(this.#host, connection, request, body);
+    if (bytes <= limits.lightWriteBytes) return true;
+    request.heavyBytes = bytes;
+    if (this.#heavyBytes < limits.globalOutstandingBytes || this.hasReservation(connection)) return true;
+    this.#heavyQueue.set(connection, bytes);
+    return false;
   }
 
   /**
@@ -56,6 +124,8 @@ export class Admission {
   admit(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeThresholdBytes) this.#admitLarge(request.size);
     this.#inProcess++;
+    this.#heavyBytes += request.heavyBytes;
+    if (this.#reserved.size > 0) this.#endReservation(connection);
     connection.receiveBuffer.load.memoryBytes += request.size + REQUEST_BYTES;
     if (request.xid > 0) {
       connection.receiveBuffer.outstanding++;
@@ -64,9 +134,9 @@ export class Admission {
   }
 
   #admitLarge(sizeBytes: number): void {
-    const { largeRequestMaxBytes } = this.#limits;
+    const { largeRequestMaxBytes } = this.#host.limits;
     if (this.#largeBytes + sizeBytes > largeRequestMaxBytes) {
-      this.#stats.largeRequestsRejected++;
+      this.#host.stats.largeRequestsRejected++;
       throw new ProtocolError(
         `refused a request of ${sizeBytes} bytes while ${this.#largeBytes} bytes of large requests are in flight: ` +
           `largeRequestMaxBytes is ${largeRequestMaxBytes}`,
@@ -75,8 +145,33 @@ export class Admission {
     this.#largeBytes += sizeBytes;
   }
 
-  /** Reverses `admit` when a request is answered or its connection has closed. */
+  /** Reverses `admit` when a request has been answered. */
   release(connection: ClientConnection, request: PendingRequest): void {
+    this.#uncount(connection, request);
+    if (request.heavyBytes > 0) this.#freeHeavy(request.heavyBytes);
+    const { pending, load } = connection.receiveBuffer;
+    if (pending.length > 0) return;
+    if (load.clear()) this.#wake(connection);
+    else if (this.#queue.size > 0 && this.#queue.delete(connection)) this.#ready.add(connection);
+  }
+
+  /**
+   * Reverses `admit` for a request whose connection has closed. A submitted write counts until `orphanEnded`, so that a
+   * client cannot bypass the limits by disconnecting.
+   */
+  abandon(connection: ClientConnection, request: PendingRequest): void {
+    this.#uncount(connection, request);
+    if (request.state === "submitted") this.#orphans++;
+    else if (request.heavyBytes > 0) this.#freeHeavy(request.heavyBytes);
+  }
+
+  /** Called when a write whose connection has closed is applied, or will never be. */
+  orphanEnded(request: PendingRequest): void {
+    this.#orphans--;
+    if (request.heavyBytes > 0) this.#freeHeavy(request.heavyBytes);
+  }
+
+  #uncount(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeThresholdBytes) this.#largeBytes -= request.size;
     this.#inProcess--;
     connection.receiveBuffer.load.memoryBytes -= request.size + REQUEST_BYTES;
@@ -85,38 +180,46 @@ export class Admission {
       connection.receiveBuffer.outstanding--;
       this.outstanding--;
     }
-    if (this.#queue.size > 0) this.#reconsider(connection);
   }
 
-  /**
-   * Keeps counting a released write that is still in flight, so that a client cannot bypass the limit by disconnecting.
-   */
-  orphaned(): void {
-    this.#orphans++;
+  /** Frees capacity, and reserves it for the queued heavy writes until it is used up. */
+  #freeHeavy(freedBytes: number): void {
+    this.#heavyBytes -= freedBytes;
+    for (const [connection, bytes] of this.#heavyQueue) {
+      if (this.#heavyBytes >= this.#host.limits.globalOutstandingBytes) return;
+      this.#heavyQueue.delete(connection);
+      this.#reserved.set(connection, bytes);
+      this.#heavyBytes += bytes;
+      this.#wake(connection);
+    }
   }
 
-  /** Called when a write whose connection has closed is applied or abandoned. See {@link orphaned}. */
-  orphanEnded(): void {
-    this.#orphans--;
+  /** Whether the connection has waited with a heavy write, which may now proceed. */
+  hasReservation(connection: ClientConnection): boolean {
+    return this.#reserved.has(connection);
   }
 
-  #reconsider(connection: ClientConnection): void {
-    if (connection.receiveBuffer.pending.length === 0 && this.#queue.delete(connection)) this.#ready.add(connection);
+  #endReservation(connection: ClientConnection): void {
+    const bytes = this.#reserved.get(connection);
+    this.#reserved.delete(connection);
+    if (bytes !== undefined) this.#freeHeavy(bytes);
   }
 
-  /** Pauses the connection if it has to wait, and returns whether it does. */
+  #wake(connection: ClientConnection): void {
+    connection.receiveBuffer.readControl.clear(PauseReason.admission);
+    this.#host.postpone(connection);
+    connection.receiveBuffer.readControl.resumeIfClear();
+  }
+
+  /** Checks a connection between two requests. If it must wait, pauses it and returns true. See `next`. */
   holdsBack(connection: ClientConnection): boolean {
     if (connection.sendBuffer.needsBackpressure()) this.#waitingForDrain.add(connection);
     else if (this.#isFullFor(connection)) this.#queue.add(connection);
     else return false;
-    this.#pause(connection.receiveBuffer.readControl);
+    const { readControl } = connection.receiveBuffer;
+    if (!readControl.isPausedBy(PauseReason.admission)) this.#host.stats.throttleWaits++;
+    readControl.pause(PauseReason.admission);
     return true;
-  }
-
-  #pause(readControl: ReadControl): void {
-    if (readControl.isPausedBy(PauseReason.limits)) return;
-    this.#stats.throttleWaits++;
-    readControl.pause(PauseReason.limits);
   }
 
   /**
@@ -124,7 +227,7 @@ export class Admission {
    * always send one request, unless `requestThrottleMaxRequests` is reached.
    */
   #isFullFor(connection: ClientConnection): boolean {
-    const { globalOutstandingLimit, requestThrottleMaxRequests } = this.#limits;
+    const { globalOutstandingLimit, requestThrottleMaxRequests } = this.#host.limits;
     if (requestThrottleMaxRequests > 0 && this.#inProcess >= requestThrottleMaxRequests) return true;
     if (globalOutstandingLimit <= 0) return false;
     // Uses `#inProcess` rather than `outstanding`, because a client could evade the latter by its choice of xids.
@@ -153,7 +256,7 @@ export class Admission {
       if (waiting === this.#queue && this.#isFullFor(connection)) return undefined;
       waiting.delete(connection);
       if (this.holdsBack(connection)) continue;
-      connection.receiveBuffer.readControl.clear(PauseReason.limits);
+      connection.receiveBuffer.readControl.clear(PauseReason.admission);
       return connection;
     }
     return undefined;
@@ -164,5 +267,9 @@ export class Admission {
     this.#waitingForDrain.delete(connection);
     this.#queue.delete(connection);
     this.#ready.delete(connection);
+    connection.receiveBuffer.load.clear();
+    this.#heavyQueue.delete(connection);
+    this.#endReservation(connection);
+    this.#authThrottle.forget(connection);
   }
 }

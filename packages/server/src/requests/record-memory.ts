@@ -1,6 +1,6 @@
 import { internalSizes } from "@vivarium/core/base";
 import { copyBytes } from "@vivarium/core/jute";
-import type { RequestFrame } from "../connections/receive-buffer.ts";
+import type { RequestBody } from "../connections/receive-buffer.ts";
 
 /** A body larger than this fraction of a chunk gets a separate buffer. */
 const LARGE_SHARE = 1 / 8;
@@ -14,7 +14,7 @@ export class RecordMemory {
   #used = 0;
 
   /** A copy of bytes[start, end). */
-  copy(bytes: Uint8Array, start: number, end: number): RequestFrame {
+  copy(bytes: Uint8Array, start: number, end: number): RequestBody {
     const size = end - start;
     const { recordChunkBytes } = internalSizes;
     if (size > recordChunkBytes * LARGE_SHARE) {

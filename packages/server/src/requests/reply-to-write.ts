@@ -13,10 +13,9 @@ export function replyToWrite(
 ): void {
   const { connection, request } = waiting;
   if (connection === null || request === null) return;
-  server.dispatcher.heavyWrites.release(request);
   if (request.audited !== null) server.audit?.recordResult(request.audited, applied.result);
   if (connection.state !== "open") {
-    server.dispatcher.throttle.orphanEnded();
+    server.dispatcher.admission.orphanEnded(request);
     server.stats.staleReplies++;
     return;
   }

@@ -1,42 +1,28 @@
+import { invariant } from "@vivarium/core/base";
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
-import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import { RESERVED_XID_REST, withSignOf } from "../connections/long-xids.ts";
 import { PauseReason } from "../connections/read-control.ts";
-import { newRequest, type PendingRequest, type RequestFrame } from "../connections/receive-buffer.ts";
+import { NO_BODY, newRequest, type PendingRequest } from "../connections/receive-buffer.ts";
 import type { Extensions } from "../extensions/index.ts";
 import { SampledTimer } from "../metrics/sampled-timer.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
-import type { RequestLimits } from "../service/server-limits.ts";
 import type { Session } from "../sessions/session.ts";
-import type { DataTree } from "../tree/index.ts";
-import { AuthThrottle } from "./auth-throttle.ts";
-import { Backlog } from "./backlog.ts";
+import { Admission, type AdmissionHost } from "./admission.ts";
 import type { Barrier } from "./barrier.ts";
 import type { ClientAuthenticator } from "./client-authenticator.ts";
-import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
+import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 import type { PipelineMeter } from "./pipeline-meter.ts";
 import { RecordMemory } from "./record-memory.ts";
-import { Admission } from "./admission.ts";
 import { isWrite, mayTakeLong, type Route, routeOf, sendsEvents, standardRouteOf } from "./routes.ts";
 import type { Read, TrafficMonitor } from "./traffic-monitor.ts";
-
-/** The empty body of a request that is answered with an error without being executed. */
-const NO_RECORD = { bytes: new Uint8Array(0), start: 0, end: 0 };
-/** Marks an internal sync, for which no reply is sent. */
-const BARRIER = { ...NO_RECORD };
 
 /** The number of requests of one connection processed between checks of the time budget. */
 const REQUESTS_SLICE = 8;
 
 /** The parts of the server that the dispatcher uses. */
-export interface DispatcherHost {
-  readonly tree: DataTree;
+export interface DispatcherHost extends AdmissionHost {
   readonly barrier: Barrier;
-  readonly clock: Clock;
-  readonly limits: RequestLimits;
-  readonly stats: ServerStats;
   readonly meter: PipelineMeter;
   readonly authenticator: ClientAuthenticator;
   /** Prepares and proposes a write. The reply is sent when its transaction is applied. */
@@ -54,8 +40,6 @@ export interface DispatcherHost {
   touchSession(connection: ClientConnection, atMs: number): boolean;
   /** Whether this event-loop turn has used up its time budget. */
   isBudgetExhausted(): boolean;
-  /** Drains the connection in a later turn. */
-  postpone(connection: ClientConnection): void;
   /** Logs a protocol error and closes the connection that caused it. */
   closeOnProtocolError(connection: ClientConnection, error: ProtocolError): void;
   log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
@@ -84,10 +68,7 @@ export class RequestDispatcher {
   readonly #readTimer: SampledTimer;
   /** The reads that the current call of `drain` has answered without queuing them. */
   #immediateReads = 0;
-  readonly #backlog: Backlog;
-  readonly #authThrottle: AuthThrottle;
-  readonly heavyWrites: HeavyWrites;
-  readonly throttle: Admission;
+  readonly admission: Admission;
   readonly traffic: TrafficMonitor | undefined;
 
   constructor(host: DispatcherHost) {
@@ -95,21 +76,12 @@ export class RequestDispatcher {
     this.traffic = host.traffic;
     this.#read = host.traffic?.beginTerm(host) ?? host.read;
     this.#readTimer = new SampledTimer(host.clock);
-    const { tree, limits, stats } = host;
-    this.throttle = new Admission(limits, stats);
-    this.#backlog = new Backlog(tree, limits);
-    this.#authThrottle = new AuthThrottle({
-      bytesPerSecond: limits.authBytesPerSecond,
-      clock: host.clock,
-      wake: (connection) => this.#wake(connection),
-      onDelayed: () => stats.authDelayed++,
-    });
-    this.heavyWrites = new HeavyWrites({ tree, limits, wake: (connection) => this.#wake(connection) });
+    this.admission = new Admission(host);
   }
 
   /** Requests with an xid above 0 that are not yet answered. */
   get outstanding(): number {
-    return this.throttle.outstanding;
+    return this.admission.outstanding;
   }
 
   /**
@@ -123,8 +95,8 @@ export class RequestDispatcher {
       while (connection.state === "open" && !readControl.isHeldBack && this.#nextFrame(connection)) {
         if (requestCount++ === 0 && !this.#touchSession(connection, nowMs)) return;
         const endsSlice = this.#processFrame(connection, nowMs) || requestCount % REQUESTS_SLICE === 0;
-        if (readControl.isPausedBy(PauseReason.weight)) return;
-        if (!this.throttle.holdsBack(connection) && endsSlice && this.#host.isBudgetExhausted())
+        if (readControl.isPausedBy(PauseReason.admission)) return;
+        if (!this.admission.holdsBack(connection) && endsSlice && this.#host.isBudgetExhausted())
           return this.#host.postpone(connection);
       }
     } catch (error) {
@@ -163,13 +135,13 @@ export class RequestDispatcher {
   #touchSession(connection: ClientConnection, nowMs: number): boolean {
     const { receiveBuffer } = connection;
     if (receiveBuffer.arrivedMs >= nowMs) return this.#host.touchSession(connection, nowMs);
-    if (this.heavyWrites.hasReservation(connection)) receiveBuffer.ignoreSilenceUntil(nowMs);
+    if (this.admission.hasReservation(connection)) receiveBuffer.ignoreSilenceUntil(nowMs);
     return this.#host.touchSession(connection, receiveBuffer.silentSinceMs);
   }
 
   /** Resumes connections that no longer need to wait. Called after replies are sent and after drain events. */
   resume(nowMs: number): void {
-    for (let next = this.throttle.next(); next !== undefined; next = this.throttle.next()) {
+    for (let next = this.admission.next(); next !== undefined; next = this.admission.next()) {
       if (next.receiveBuffer.hasEnded || this.#host.isBudgetExhausted()) this.#host.postpone(next);
       else this.drain(next, nowMs);
       next.receiveBuffer.readControl.resumeIfClear();
@@ -178,21 +150,15 @@ export class RequestDispatcher {
 
   /** Releases the pending requests of a closed connection. */
   closing(connection: ClientConnection): void {
-    const { session } = connection;
-    for (
-      let request = connection.receiveBuffer.pending.shift();
-      request !== undefined;
-      request = connection.receiveBuffer.pending.shift()
-    ) {
-      this.#host.meter.dequeued(request.type, connection.receiveBuffer.pending.length);
-      if (session !== null && (request.frame === null || request.frame === BARRIER)) session.hasWritesInFlight = true;
-      this.throttle.release(connection, request);
-      if (request.frame === null) this.throttle.orphaned();
-      else this.heavyWrites.release(request);
+    const { session, receiveBuffer } = connection;
+    // First, so that capacity which the requests free is not reserved for this connection.
+    this.admission.forget(connection);
+    for (let request = receiveBuffer.pending.peek(); request !== undefined; request = receiveBuffer.pending.peek()) {
+      this.#shift(connection, request);
+      const isInFlight = request.state === "submitted" || request.state === "resuming";
+      if (session !== null && isInFlight) session.hasWritesInFlight = true;
+      this.admission.abandon(connection, request);
     }
-    this.throttle.forget(connection);
-    this.heavyWrites.forget(connection);
-    this.#authThrottle.forget(connection);
   }
 
   /**
@@ -202,11 +168,10 @@ export class RequestDispatcher {
   resumed(connection: ClientConnection, session: Session): void {
     if (!session.hasWritesInFlight) return;
     session.hasWritesInFlight = false;
-    const request: PendingRequest = { ...newRequest(), type: OpCode.sync, frame: BARRIER, isSyncing: true };
-    this.throttle.admit(connection, request);
-    connection.receiveBuffer.syncs++;
+    const request: PendingRequest = { ...newRequest(), type: OpCode.sync, state: "resuming" };
+    this.admission.admit(connection, request);
     this.#push(connection, request);
-    if (!this.#host.sync(connection, request)) this.synced(connection, request);
+    this.#sync(connection, request);
   }
 
   /** Processes the current frame, or puts it back if it must wait. Returns whether the request may have been slow. */
@@ -230,9 +195,9 @@ export class RequestDispatcher {
     request.receivedMs = connection.receiveBuffer.arrivedMs;
     request.size = end - start;
     request.refusal = ErrorCode.OK;
-    if (!isImmediate && !this.#hasCapacity(connection, request, route)) {
+    if (route === "write") request.plan = this.#host.extensions?.planWrite(type, connection, reader) ?? null;
+    if (!isImmediate && this.admission.delays(connection, request, route, reader)) {
       connection.receiveBuffer.frames.putBack();
-      connection.receiveBuffer.readControl.pause(PauseReason.weight);
     } else if (this.#admits(connection, request, route, nowMs)) {
       if (isImmediate) {
         this.#immediateReads++;
@@ -261,28 +226,6 @@ export class RequestDispatcher {
     });
   }
 
-  /** Whether the request may proceed now. If not, `#wake` is called when it may. */
-  #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route): boolean {
-    const { receiveBuffer } = connection;
-    if (route === "write" || request.type === OpCode.sync) {
-      request.plan = this.#host.extensions?.planWrite(request.type, connection, this.#reader) ?? null;
-      receiveBuffer.load.isBlocked = !this.#backlog.admitsWrite(connection, request);
-      return !receiveBuffer.load.isBlocked && this.heavyWrites.hasCapacity(connection, request, this.#reader);
-    }
-    // Auth packets wait for writes that are held behind a sync, because those writes must run with the identities that
-    // the client had when it sent them.
-    receiveBuffer.load.isBlocked =
-      route === "read" ? !this.#backlog.admitsRead(connection, request, this.#reader) : receiveBuffer.heldWrites > 0;
-    if (receiveBuffer.load.isBlocked) return false;
-    return (route !== "auth" && route !== "sasl") || this.#authThrottle.admits(connection, request.size);
-  }
-
-  #wake(connection: ClientConnection): void {
-    connection.receiveBuffer.readControl.clear(PauseReason.weight);
-    this.#host.postpone(connection);
-    connection.receiveBuffer.readControl.resumeIfClear();
-  }
-
   /**
    * Admits a read or write that is to be answered in order. Returns false if the request was fully handled here
    * instead.
@@ -301,29 +244,43 @@ export class RequestDispatcher {
     }
     if (nowMs > request.receivedMs && this.#isStale(connection, request, nowMs)) return false;
     this.traffic?.onRequest(connection, request, this.#reader, nowMs);
-    this.throttle.admit(connection, request);
+    this.admission.admit(connection, request);
     return true;
   }
 
   #enqueue(connection: ClientConnection, request: PendingRequest, route: Route): void {
-    const reader = this.#reader;
-    const { bytes, end } = reader;
-    this.heavyWrites.begin(connection, request);
+    const { bytes, offset, end } = this.#reader;
     this.#push(connection, request);
-    if (route === "write" && request.refusal === ErrorCode.OK) {
-      if (connection.receiveBuffer.syncs > 0)
-        this.#hold(connection, request, this.#records.copy(bytes, reader.offset, end));
-      else this.#host.submit(connection, request, reader);
+    const isExecutedWrite = route === "write" && request.refusal === ErrorCode.OK;
+    if (isExecutedWrite && connection.receiveBuffer.syncs === 0) return this.#submit(connection, request);
+    request.body = this.#records.copy(bytes, offset, end);
+    if (isExecutedWrite) {
+      request.state = "held";
+      connection.receiveBuffer.heldWrites++;
     } else if (request.type === OpCode.sync) {
-      request.frame = this.#records.copy(bytes, reader.offset, end);
-      request.isSyncing = true;
-      connection.receiveBuffer.syncs++;
-      // On a leader with nothing in flight, `synced` is called from within this call.
-      if (!this.#host.sync(connection, request)) this.synced(connection, request);
-    } else {
-      request.frame = this.#records.copy(bytes, reader.offset, end);
-      if (connection.receiveBuffer.pending.length === 1) this.drainPending(connection);
+      request.state = "syncing";
+      this.#sync(connection, request);
+    } else if (connection.receiveBuffer.pending.length === 1) {
+      this.drainPending(connection);
     }
+  }
+
+  /** Passes a write to the write path. `#reader` must be at the start of its body. */
+  #submit(connection: ClientConnection, request: PendingRequest): void {
+    request.state = "submitted";
+    request.body = NO_BODY;
+    this.#host.submit(connection, request, this.#reader);
+  }
+
+  #sync(connection: ClientConnection, request: PendingRequest): void {
+    connection.receiveBuffer.syncs++;
+    // On a leader with nothing in flight, `synced` is called from within this call.
+    if (!this.#host.sync(connection, request)) this.synced(connection, request);
+  }
+
+  #shift({ receiveBuffer: { pending } }: ClientConnection, request: PendingRequest): void {
+    invariant(pending.shift() === request, "requests leave the queue in order");
+    this.#host.meter.dequeued(request.type, pending.length);
   }
 
   #push({ receiveBuffer: { pending } }: ClientConnection, request: PendingRequest): void {
@@ -371,26 +328,20 @@ export class RequestDispatcher {
   /** Answers a pending request without a transaction, after all earlier requests. `err` may be OK for closeSession. */
   answer(connection: ClientConnection, request: PendingRequest, err: number): void {
     request.refusal = err;
-    request.frame = NO_RECORD;
+    request.state = "ready";
     this.drainPending(connection);
   }
 
-  /** Called when the leader has answered a sync. From now on the request is treated as a read. */
+  /** Called when the leader has answered a sync. From now on a client's sync is treated as a read. */
   synced(connection: ClientConnection, request: PendingRequest): void {
-    request.isSyncing = false;
+    if (request.state === "resuming") {
+      this.#shift(connection, request);
+      this.admission.release(connection, request);
+    }
+    request.state = "ready";
     connection.receiveBuffer.syncs--;
     this.#submitHeld(connection);
     this.drainPending(connection);
-  }
-
-  /**
-   * Holds a write until the sync before it is answered. An older Vivarium leader could otherwise commit the write while
-   * it confirms the sync with its quorum, and a read between the two would see it.
-   */
-  #hold(connection: ClientConnection, request: PendingRequest, frame: RequestFrame): void {
-    request.frame = frame;
-    request.isHeld = true;
-    connection.receiveBuffer.heldWrites++;
   }
 
   /** Submits the held writes up to the next unanswered sync. */
@@ -398,31 +349,23 @@ export class RequestDispatcher {
     if (connection.receiveBuffer.heldWrites === 0) return;
     for (const request of connection.receiveBuffer.pending.toArray()) {
       // Submitting a write can close the connection, which discards its pending requests.
-      if (request.isSyncing || connection.state !== "open") return;
-      if (!request.isHeld || request.frame === null) continue;
-      const { bytes, start, end } = request.frame;
-      request.frame = null;
-      request.isHeld = false;
+      if (request.state === "syncing" || connection.state !== "open") return;
+      if (request.state !== "held") continue;
       connection.receiveBuffer.heldWrites--;
-      this.#reader.reset(bytes, start, end);
-      this.#host.submit(connection, request, this.#reader);
+      this.#reader.reset(request.body.bytes, request.body.start, request.body.end);
+      this.#submit(connection, request);
     }
   }
 
   /** Answers the reads that waited for the write just answered, up to the next write. */
   drainPending(connection: ClientConnection): void {
     const { pending } = connection.receiveBuffer;
-    for (let next = pending.peek(); next?.frame && !isWaiting(next); next = pending.peek()) {
-      if (connection.isShed) return;
-      this.#reader.reset(next.frame.bytes, next.frame.start, next.frame.end);
-      if (this.#backlog.isOverrun(connection, next, this.#reader)) return this.#closeOverrun(connection);
-      pending.shift();
-      this.#host.meter.dequeued(next.type, pending.length);
-      this.heavyWrites.release(next);
-      if (next.frame === BARRIER) this.throttle.release(connection, next);
-      else this.#answerRead(connection, next, this.#reader);
+    for (let next = pending.peek(); next?.state === "ready" && !connection.isShed; next = pending.peek()) {
+      this.#reader.reset(next.body.bytes, next.body.start, next.body.end);
+      if (this.admission.backlog.isOverrun(connection, next, this.#reader)) return this.#closeOverrun(connection);
+      this.#shift(connection, next);
+      this.#answerRead(connection, next, this.#reader);
     }
-    if (pending.length === 0 && connection.receiveBuffer.load.clear()) this.#wake(connection);
   }
 
   #closeOverrun(connection: ClientConnection): void {
@@ -445,7 +388,8 @@ export class RequestDispatcher {
     const zxid = isRefusedWrite ? -1 : this.#host.lastProcessedZxid();
     connection.sendBuffer.finishReply(at === -1 ? connection.sendBuffer.beginReply() : at, xid, zxid, err, xidRest);
     this.traffic?.onResponse(request, err, zxid);
-    this.#finish(connection, request, zxid);
+    this.admission.release(connection, request);
+    this.#host.answered(connection, request, zxid);
   }
 
   #executeRead(connection: ClientConnection, request: PendingRequest, reader: Reader): number {
@@ -456,11 +400,6 @@ export class RequestDispatcher {
     this.#readTimer.end(this.#host.stats.pipeline.readTime);
     return err;
   }
-
-  #finish(connection: ClientConnection, request: PendingRequest, zxid: number): void {
-    this.throttle.release(connection, request);
-    this.#host.answered(connection, request, zxid);
-  }
 }
 
 /** Reads a 64-bit xid. Returns its `xid` part, and stores the other part for the reply. */
@@ -469,9 +408,4 @@ function readLongXid(reader: Reader, { sendBuffer }: ClientConnection): number {
   const low = reader.int();
   sendBuffer.latestXidRest = withSignOf(high, low);
   return withSignOf(low, high);
-}
-
-/** Whether a request that still has its body must not be executed yet. */
-function isWaiting({ isSyncing, isHeld }: PendingRequest): boolean {
-  return isSyncing || isHeld;
 }

@@ -47,8 +47,7 @@ export interface WriteHost {
   readonly extensions: Extensions | null;
   readonly dispatcher: {
     readonly traffic: TrafficMonitor | undefined;
-    readonly throttle: { orphanEnded(): void };
-    readonly heavyWrites: { release(request: PendingRequest): void };
+    readonly admission: { orphanEnded(request: PendingRequest): void };
     /** Answers a pending request without a transaction, after all earlier requests. */
     answer(connection: ClientConnection, request: PendingRequest, err: number): void;
     /** Called when the leader has answered a sync. */

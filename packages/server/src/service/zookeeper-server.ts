@@ -18,7 +18,6 @@ import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { ClientListener, ClientService } from "../connections/client-listener.ts";
 import { type ConnectionKind, ConnectionThrottle } from "../connections/connection-throttle.ts";
-import { PauseReason } from "../connections/read-control.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { WatchLimit } from "../connections/watch-limit.ts";
 import { Extensions, type OutcomeHistory, readKeeperHandshake, type TermSupport } from "../extensions/index.ts";
@@ -282,8 +281,6 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   connect(connection: ClientConnection, nowMs: number): void {
     if (!this.#authenticator.authenticateCertificate(connection)) return;
     this.#establisher.connect(connection, nowMs);
-    // Pause until the session is established, so that early requests wait in the socket rather than in server memory.
-    if (connection.state === "establishing") connection.receiveBuffer.readControl.pause(PauseReason.handshake);
   }
 
   drain(connection: ClientConnection, nowMs: number): void {
@@ -291,7 +288,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   }
 
   drained(connection: ClientConnection, nowMs: number): void {
-    this.dispatcher.throttle.sent(connection);
+    this.dispatcher.admission.sent(connection);
     this.dispatcher.resume(nowMs);
   }
 
@@ -306,7 +303,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   keepAliveIfWaiting(connection: ClientConnection, forMs: number, nowMs: number): boolean {
     const { session } = connection;
     if (session === null || connection.state === "closed") return false;
-    if (this.dispatcher.throttle.waitsForClient(connection)) return false;
+    if (this.dispatcher.admission.waitsForClient(connection)) return false;
     this.sessions.keepAlive(session, forMs, nowMs);
     return true;
   }
@@ -364,13 +361,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.listener.touch(connection, nowMs);
     this.dispatcher.resumed(connection, session);
     this.drain(connection, nowMs);
-    connection.receiveBuffer.readControl.clear(PauseReason.handshake);
-    connection.receiveBuffer.readControl.resumeIfClear();
+    this.listener.resumeInput(connection);
   }
 
   /** Records statistics for an answered write, and answers the reads that waited for it. */
   answered(connection: ClientConnection, request: PendingRequest, zxid: Zxid): void {
-    this.dispatcher.throttle.release(connection, request);
+    this.dispatcher.admission.release(connection, request);
     this.#recordRequestStats(connection, request, zxid);
     const { pending } = connection.receiveBuffer;
     const queued = pending.length;

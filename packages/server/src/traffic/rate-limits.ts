@@ -87,7 +87,7 @@ export class RateLimits {
       if (connection.state !== "open") return;
       // Keep the socket paused until buffered requests are processed, because new input would overwrite their arrival
       // time.
-      readControl.pause(PauseReason.turn);
+      readControl.pause(PauseReason.input);
       readControl.clear(PauseReason.rate);
       this.#host.postpone(connection);
     };

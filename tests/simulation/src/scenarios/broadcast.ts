@@ -83,8 +83,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "writes do not wait for a sync before them",
         file: "requests/request-dispatcher.ts",
-        from: "if (connection.receiveBuffer.syncs > 0)",
-        to: "if (false)",
+        from: "isExecutedWrite && connection.receiveBuffer.syncs === 0",
+        to: "isExecutedWrite",
         // An older leader can commit a later write before it answers the sync.
         also: [{ file: "zab/leader.ts", from: "this.#answerSyncs(zxid, true);", to: "" }],
         fails: /replies arrive in request order/,

@@ -174,13 +174,11 @@ export class LearnerPath implements WritePath {
     if (connection === null || request === null || connection.receiveBuffer.pending.peek() === request) return;
     // A closed connection has no pending requests, so it reaches this point even if no request was skipped.
     connection.close("the leader skipped one of the client's requests");
-    const { heavyWrites, throttle } = this.#server.dispatcher;
     for (const [cxid, earlier] of this.#waiting) {
       if (earlier === committed) return;
       if (earlier.connection !== connection || earlier.request === null) continue;
       this.#waiting.delete(cxid);
-      heavyWrites.release(earlier.request);
-      throttle.orphanEnded();
+      this.#server.dispatcher.admission.orphanEnded(earlier.request);
     }
   }
 
