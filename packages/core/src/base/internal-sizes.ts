@@ -1,8 +1,10 @@
 /**
- * The sizes of internal buffers and of the steps into which long tasks are split. They affect speed only: the program
- * must behave the same for any positive values.
+ * The sizes of internal buffers, of waits, and of the steps into which long tasks are split. They affect speed only: the
+ * program must behave the same for any positive values.
  */
 export interface InternalSizes {
+  /** How long an election waits for a better vote once a quorum agrees. */
+  readonly finalizeWaitMs: number;
   /** The size of a pooled chunk of log entries. */
   readonly entryChunkBytes: number;
   /** The size of a chunk of queued client requests. */
@@ -26,6 +28,10 @@ export interface InternalSizes {
   readonly tailSliceCount: number;
   /** How many queued packets, or transactions of a DIFF, a syncing learner processes per event-loop turn. */
   readonly learnerSlicePackets: number;
+  /** The size of the names at which a page of children ends. */
+  readonly childrenPageBytes: number;
+  /** The size of the large writes in flight at which further ones wait. A small memory budget lowers it. */
+  readonly heavyWriteWindowBytes: number;
   /** How many operations of one transaction a server prepares or applies between two checks for a due heartbeat. */
   readonly whileBusyCount: number;
   /** The most paths of a closeSession transaction that are decoded in advance. A longer list is decoded as it is used. */
@@ -33,6 +39,7 @@ export interface InternalSizes {
 }
 
 const PRODUCTION_SIZES: InternalSizes = {
+  finalizeWaitMs: 200,
   entryChunkBytes: 64 << 10,
   recordChunkBytes: 16 << 10,
   forwardChunkBytes: 64 << 10,
@@ -42,6 +49,8 @@ const PRODUCTION_SIZES: InternalSizes = {
   minLogWindowBytes: 1 << 20,
   tailSliceCount: 256,
   learnerSlicePackets: 2048,
+  childrenPageBytes: 128 << 10,
+  heavyWriteWindowBytes: 16 << 20,
   whileBusyCount: 2048,
   decodedPathCount: 2048,
 };

@@ -1,5 +1,4 @@
 import type { ServerConfig } from "../config/index.ts";
-import type { Rules } from "../zab/index.ts";
 
 /**
  * The lowest limit on the size of a packet from another server. A closeSession transaction lists all ephemeral nodes of
@@ -9,10 +8,14 @@ import type { Rules } from "../zab/index.ts";
 const MAX_PACKET_BYTES = 64 << 20;
 const PACKET_HEADER_BYTES = 4096;
 
+/**
+ * While a connection to another server's host name gets no response, the name is resolved again and another attempt is
+ * started at this interval. It is the delay that RFC 8305 recommends between attempts.
+ */
+export const CONNECT_ATTEMPT_INTERVAL_MS = 250;
+
 /** The ensemble settings of a member, converted to the form that the state machines and transports use. */
 export interface EnsembleSettings {
-  /** The ZAB safety rules. All are enabled, except in tests that show which failure each rule prevents. */
-  readonly rules: Rules;
   /** The initLimit and syncLimit settings, in ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;
@@ -71,10 +74,9 @@ function maxNotificationIntervalMs(config: ServerConfig): number {
  *
  * @param config must have `isDistributed` set, which guarantees that initLimit and syncLimit are defined
  */
-export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSettings {
+export function ensembleSettings(config: ServerConfig): EnsembleSettings {
   const { initLimit = 0, syncLimit = 0, tickTimeMs } = config;
   return {
-    rules,
     initLimit,
     syncLimit,
     leaderServes: config.leaderServes,
@@ -96,7 +98,7 @@ export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSe
       cnxTimeoutMs: config.cnxTimeoutMs,
       dialTimeoutMs: (config.connectToLearnerMasterLimit || initLimit) * tickTimeMs,
       redialMs: tickTimeMs,
-      attemptIntervalMs: config.connectAttemptIntervalMs,
+      attemptIntervalMs: CONNECT_ATTEMPT_INTERVAL_MS,
     },
   };
 }

@@ -18,20 +18,12 @@ import type {
   ZooKeeperServer,
 } from "../service/index.ts";
 import type { DamagedDataError } from "../storage/index.ts";
-import type {
-  CommittedLog,
-  History,
-  LeaderWait,
-  LearnerWait,
-  LogEntry,
-  Membership,
-  Rules,
-  Vote,
-} from "../zab/index.ts";
+import type { CommittedLog, History, LeaderWait, LearnerWait, LogEntry, Membership, Vote } from "../zab/index.ts";
 import type { HistoryMarks } from "./integrity/history-marks.ts";
 import type { MemberIdentity } from "./integrity/member-identity.ts";
 import type { MemberRepair } from "./integrity/member-repair.ts";
 import type { ForwardedCxids } from "./learner/forwarded-cxids.ts";
+import type { MembershipApplier } from "./membership/membership-applier.ts";
 import type { ReplicationLimits } from "./replication-limits.ts";
 
 export interface PeerContext {
@@ -58,12 +50,12 @@ export interface PeerContext {
   /** Whether a learner may be synced from the log on disk. */
   readonly syncFromDisk: boolean;
   readonly concurrentSyncs: { readonly snap: number; readonly diff: number };
-  readonly rules: Rules;
   readonly cxids: ForwardedCxids;
   readonly sessionIds: SessionIds;
   /** A clock that only advances while this server is able to read from clients and learners. */
   readonly listening: ListeningTime;
   readonly membership: Membership;
+  readonly membershipApplier: MembershipApplier;
   readonly identity: MemberIdentity;
   readonly sessionSecret: SessionSecret;
   readonly marks: HistoryMarks;
@@ -101,8 +93,6 @@ export interface PeerContext {
    * @param onServing called when clients are accepted, which an unconfirmed tree delays
    */
   serve(role: Term["name"], server: ZooKeeperServer, epoch: number, onServing?: () => void): void;
-  /** Resolves when the membership known so far is on disk. */
-  membershipStored(): Promise<void>;
   /** Announces a leadership handover, so that new client connections wait for the successor. */
   beginHandover(): void;
   /** Ends the term, and returns to leader election. */

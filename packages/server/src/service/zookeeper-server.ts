@@ -1,4 +1,4 @@
-import { limitInBytes, unreachable } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import { encode, int, Reader } from "@vivarium/core/jute";
 import {
   type ClusterId,
@@ -18,9 +18,8 @@ import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { ClientListener, ClientService } from "../connections/client-listener.ts";
 import { type ConnectionKind, ConnectionThrottle } from "../connections/connection-throttle.ts";
-import { PauseReason } from "../connections/read-control.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
-import { WatchLimit } from "../connections/watch-limit.ts";
+import { WATCH_HEAP_SHARE, WatchLimit } from "../connections/watch-limit.ts";
 import { Extensions, type OutcomeHistory, readKeeperHandshake, type TermSupport } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { ClientAuthenticator } from "../requests/client-authenticator.ts";
@@ -135,8 +134,8 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     tree.watches.onWatched = (type, watchers) => this.stats.recordWatchersNotified(type, watchers);
     this.listener = listener;
     this.scheduler = listener.scheduler;
-    const limitBytes = limitInBytes(config.watchMemoryLimit, options.memory.heapBytes);
-    this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, clock, log: this.log });
+    const limitBytes = Math.floor(WATCH_HEAP_SHARE * options.memory.heapBytes);
+    this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, log: this.log });
     this.startedMs = clock.monotonicMs();
     this.#establishedZxid = options.establishedZxid ?? 0;
     this.sessions = options.sessions;
@@ -265,8 +264,6 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   connect(connection: ClientConnection, nowMs: number): void {
     if (!this.#authenticator.authenticateCertificate(connection)) return;
     this.#establisher.connect(connection, nowMs);
-    // Pause until the session is established, so that early requests wait in the socket rather than in server memory.
-    if (connection.state === "establishing") connection.receiveBuffer.readControl.pause(PauseReason.handshake);
   }
 
   drain(connection: ClientConnection, nowMs: number): void {
@@ -274,7 +271,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   }
 
   drained(connection: ClientConnection, nowMs: number): void {
-    this.dispatcher.throttle.sent(connection);
+    this.dispatcher.admission.sent(connection);
     this.dispatcher.resume(nowMs);
   }
 
@@ -289,7 +286,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   keepAliveIfWaiting(connection: ClientConnection, forMs: number, nowMs: number): boolean {
     const { session } = connection;
     if (session === null || connection.state === "closed") return false;
-    if (this.dispatcher.throttle.waitsForClient(connection)) return false;
+    if (this.dispatcher.admission.waitsForClient(connection)) return false;
     this.sessions.keepAlive(session, forMs, nowMs);
     return true;
   }
@@ -338,13 +335,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.listener.touch(connection, nowMs);
     this.dispatcher.resumed(connection, session);
     this.drain(connection, nowMs);
-    connection.receiveBuffer.readControl.clear(PauseReason.handshake);
-    connection.receiveBuffer.readControl.resumeIfClear();
+    this.listener.resumeInput(connection);
   }
 
   /** Records statistics for an answered write, and answers the reads that waited for it. */
   answered(connection: ClientConnection, request: PendingRequest, zxid: Zxid): void {
-    this.dispatcher.throttle.release(connection, request);
+    this.dispatcher.admission.release(connection, request);
     this.#recordRequestStats(connection, request, zxid);
     const { pending } = connection.receiveBuffer;
     const queued = pending.length;

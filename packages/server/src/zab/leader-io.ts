@@ -4,7 +4,7 @@ import type { LeaderIdentity } from "./cluster-id-agreement.ts";
 import type { LogEntry } from "./committed-log.ts";
 import type { History } from "./foreign-history.ts";
 import type { Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
-import type { Rules } from "./rules.ts";
+import type { MembershipChanged } from "./membership.ts";
 
 export interface LeaderOptions extends LinkOptions {
   readonly acceptedEpoch: number;
@@ -22,7 +22,6 @@ export interface LeaderOptions extends LinkOptions {
   readonly maxEpochJump?: number;
   /** The zxid counter before the first proposal. Tests set it to reach the counter's limit. Default 0. */
   readonly initialCounter?: number;
-  readonly rules?: Rules;
 }
 
 export type LeaderInput =
@@ -59,6 +58,7 @@ export type LeaderInput =
 
 export type LeaderOutput =
   | LinkOutput
+  | MembershipChanged
   /** Write the epoch atomically and durably, then report `acceptedEpochStored`. A failure must stop the process. */
   | { readonly type: "storeAcceptedEpoch"; readonly epoch: number }
   | { readonly type: "storeCurrentEpoch"; readonly epoch: number }

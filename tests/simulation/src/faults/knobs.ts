@@ -16,20 +16,24 @@ export interface Knobs {
 
 export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
 
-const SIZES: Readonly<Record<Exclude<keyof InternalSizes, "whileBusyCount" | "decodedPathCount">, readonly number[]>> =
-  {
-    // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
-    // use-after-free.
-    entryChunkBytes: [128, 512, 4096],
-    recordChunkBytes: [512, 2048],
-    forwardChunkBytes: [64, 1024],
-    fileChunkBytes: [509, 4096],
-    snapshotSliceBytes: [100, 1000],
-    snapshotWriteBytes: [300, 2048],
-    minLogWindowBytes: [1, 2048],
-    tailSliceCount: [1, 4],
-    learnerSlicePackets: [1, 8],
-  };
+/** Simulated writes and lists of children are too small to reach these sizes. */
+type UnreachedSize = "childrenPageBytes" | "heavyWriteWindowBytes";
+/** The sizes that are not drawn from a list. */
+type OtherSize = UnreachedSize | "finalizeWaitMs" | "whileBusyCount" | "decodedPathCount";
+
+const SIZES: Readonly<Record<Exclude<keyof InternalSizes, OtherSize>, readonly number[]>> = {
+  // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
+  // use-after-free.
+  entryChunkBytes: [128, 512, 4096],
+  recordChunkBytes: [512, 2048],
+  forwardChunkBytes: [64, 1024],
+  fileChunkBytes: [509, 4096],
+  snapshotSliceBytes: [100, 1000],
+  snapshotWriteBytes: [300, 2048],
+  minLogWindowBytes: [1, 2048],
+  tailSliceCount: [1, 4],
+  learnerSlicePackets: [1, 8],
+};
 
 const SETTINGS: Readonly<Record<string, readonly number[]>> = {
   maxBatchSize: [1, 3, 10],

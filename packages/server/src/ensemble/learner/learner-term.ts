@@ -320,7 +320,8 @@ export class LearnerTerm implements Term {
       case "storeSnapshot":
         return this.#storeSnapshot(output.zxid);
       case "membership":
-        return this.#peer.membership.onNewLeader(output.text);
+        this.#peer.membership.onNewLeader(output.text);
+        return this.#peer.membershipApplier.apply();
       case "refused":
         return this.#onRefused(output.refusal, { isAlarm: true });
       case "serve":
@@ -483,9 +484,8 @@ export class LearnerTerm implements Term {
    * already follows the leader. Until then, the leader may be the server whose history has diverged.
    */
   #verifyLeader(): void {
-    const { identity, marks, rules, repair } = this.#peer;
+    const { identity, marks, repair } = this.#peer;
     if (repair?.isWaiting) return this.#checkLeaderForRepair(repair);
-    if (!rules.foreignHistoryStaysOut) return this.#driver.input({ type: "leaderVerified" });
     const leader = this.#machine.leaderExtension;
     const conflict = this.#peer.repair?.verifyCluster(leader?.clusterId) ?? null;
     if (conflict !== null) return this.#peer.endTerm({ reason: `this server ${conflict}`, reload: false });
@@ -550,6 +550,7 @@ export class LearnerTerm implements Term {
     if (designatedLeader === undefined) return;
     const { membership, role } = this.#peer;
     membership.commit(zxid);
+    this.#peer.membershipApplier.apply();
     // During the sync, the role is not checked here; `#serve` checks it when the sync completes.
     if (!membership.mayChange || this.#server === null) return;
     if (designatedLeader === this.leaderId && membership.role === role) return;
@@ -565,6 +566,7 @@ export class LearnerTerm implements Term {
     const { version } = membership;
     const keepsLeader = membership.keepsLeader(this.leaderId);
     membership.established({ epoch, delivered: database.tree.lastProcessedZxid });
+    this.#peer.membershipApplier.apply();
     if (this.#peer.repair !== null) return this.#awaitRepair(this.#peer.repair);
     if ((membership.version !== version && !keepsLeader) || membership.role !== role) {
       return this.#peer.endTerm({ reason: "the membership has changed", reload: false });
@@ -680,7 +682,10 @@ export class LearnerTerm implements Term {
       );
     }
     const membership = proposedMembership(txn);
-    if (membership !== null) this.#peer.membership.propose(membership);
+    if (membership !== null) {
+      this.#peer.membership.propose(membership);
+      this.#peer.membershipApplier.apply();
+    }
     return txn;
   }
 }
