@@ -1,6 +1,7 @@
 import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
 import {
   type Clock,
+  KillableClock,
   MemoryDisk,
   MemoryNetwork,
   type Network,
@@ -15,7 +16,6 @@ import {
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { startServer } from "@vivarium/server/internal/startup";
 import { FaultNetwork } from "./fault-network.ts";
-import { KillableClock } from "./killable-clock.ts";
 import { KillableDisk } from "./killable-disk.ts";
 import { describeLeaks, findLeaks, formatSessionId, type Leaks } from "./leaks.ts";
 import { type OpName, typesOf } from "./op-names.ts";

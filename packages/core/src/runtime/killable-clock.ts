@@ -1,12 +1,11 @@
 import { unreachable } from "../base/index.ts";
-import type { Clock, Timer } from "./clock.ts";
+import type { Clock, Timer, TimerOptions } from "./clock.ts";
 
 /**
- * The clock of one run of a process, for servers that tests kill. Once `isKilled` is set its timers no longer fire,
- * while the underlying clock keeps running.
+ * The clock of one run of a process, for servers that tests kill. After `kill`, none of its callbacks runs and none of
+ * its timers stays open, while the underlying clock keeps running.
  */
 export class KillableClock implements Clock {
-  isKilled = false;
   /** How far each call of `monotonicMs` advances this clock, to simulate the time that computation takes. */
   advancePerReadMs = 0;
   /**
@@ -15,10 +14,17 @@ export class KillableClock implements Clock {
    */
   readsUntilFault = Number.POSITIVE_INFINITY;
   #aheadMs = 0;
+  #isKilled = false;
   readonly #clock: Clock;
+  readonly #timers = new Set<Timer>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  kill(): void {
+    this.#isKilled = true;
+    for (const timer of [...this.#timers]) timer.cancel();
   }
 
   monotonicMs(): number {
@@ -31,13 +37,29 @@ export class KillableClock implements Clock {
     return this.#clock.wallMs();
   }
 
-  setTimer(delayMs: number, callback: () => void): Timer {
-    return this.#clock.setTimer(delayMs, () => {
-      if (!this.isKilled) callback();
-    });
+  setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer {
+    if (this.#isKilled) return { cancel: () => {} };
+    const inner = this.#clock.setTimer(
+      delayMs,
+      () => {
+        this.#timers.delete(timer);
+        callback();
+      },
+      options,
+    );
+    const timer: Timer = {
+      cancel: () => {
+        this.#timers.delete(timer);
+        inner.cancel();
+      },
+    };
+    this.#timers.add(timer);
+    return timer;
   }
 
   defer(callback: () => void): void {
-    this.setTimer(0, callback);
+    this.#clock.defer(() => {
+      if (!this.#isKilled) callback();
+    });
   }
 }

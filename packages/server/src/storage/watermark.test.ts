@@ -126,7 +126,7 @@ test("recovery from a power failure never needs an operator, even without forceS
       await env.clock.run(env.random.int(3));
     }
     env.disk.crash();
-    server.clock.isKilled = true;
+    server.clock.kill();
     const durable = (await watermarkZxid(env)) as number;
     assert.ok((await startServer(env, config)).recovered.lastProcessedZxid >= durable, `seed ${seed}`);
   }

@@ -228,7 +228,7 @@ export class Member {
     const serverProcess = this.#process;
     if (serverProcess === null) return;
     this.#process = null;
-    serverProcess.clock.isKilled = true;
+    serverProcess.clock.kill();
     this.disk.kill();
     await serverProcess.network.end();
   }

@@ -115,7 +115,7 @@ export class TestBed {
 
   /** Simulates SIGKILL: nothing is flushed, closed or logged. */
   kill(): void {
-    this.#serverClock.isKilled = true;
+    this.#serverClock.kill();
     this.network.reset(SERVER_ADDRESS);
     this.network = new MemoryNetwork({ clock: this.clock });
     this.disk.kill();

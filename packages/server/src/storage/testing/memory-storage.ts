@@ -31,7 +31,7 @@ export interface ServerRun {
   flushed: Zxid[];
   errors: Error[];
   warnings: string[];
-  readonly clock: { isKilled: boolean };
+  readonly clock: KillableClock;
   /** Appends and applies createEntry(zxid). */
   write(zxid: Zxid, dataBytes?: number): void;
 }
@@ -47,7 +47,7 @@ export async function startServer(
   env: StorageTestEnvironment,
   config: Partial<StorageConfig> = {},
 ): Promise<ServerRun> {
-  if (env.server !== null) env.server.clock.isKilled = true;
+  env.server?.clock.kill();
   const clock = new KillableClock(env.clock);
   const flushed: Zxid[] = [];
   const errors: Error[] = [];
