@@ -1,24 +1,14 @@
-import type { Clock, Connection } from "@vivarium/core/runtime";
+import type { Clock } from "@vivarium/core/runtime";
+import { FakeConnection } from "@vivarium/test-support";
 import type { Counts } from "./counts.ts";
 
 const ERR_OFFSET = 16;
-const noop = (): void => {};
 
 /**
  * A fake client connection, as seen by the server. The benchmark feeds it request bytes and counts the packets that the
  * server writes, so that only the server is measured. It never applies backpressure.
  */
-export class FakeConnection implements Connection {
-  readonly remoteAddress = "127.0.0.1";
-  readonly remotePort: number;
-  readonly localAddress = "127.0.0.1";
-  readonly localPort = 2181;
-  readonly bufferedBytes = 0;
-  onConnect: () => void = noop;
-  onData: (chunk: Uint8Array) => void = noop;
-  onDrain: () => void = noop;
-  onEnd: () => void = noop;
-  onClose: (error: Error | null) => void = noop;
+export class CountedConnection extends FakeConnection {
   /** Number of packets received: the ConnectResponse, replies and watch events. */
   packets = 0;
   /** The error that invalidates the measurement, if one occurred. */
@@ -26,15 +16,14 @@ export class FakeConnection implements Connection {
   readonly #clock: Clock;
   readonly #counts: Counts;
   readonly #queuedChunks: Uint8Array[] = [];
-  #paused = false;
 
   constructor({ port, clock, counts }: { port: number; clock: Clock; counts: Counts }) {
-    this.remotePort = port;
+    super({ remotePort: port });
     this.#clock = clock;
     this.#counts = counts;
   }
 
-  write(bytes: Uint8Array): boolean {
+  override write(bytes: Uint8Array): boolean {
     this.#counts.socketWrites++;
     this.#counts.socketBytes += bytes.length;
     let at = 0;
@@ -51,17 +40,13 @@ export class FakeConnection implements Connection {
 
   /** Delivers bytes from the client, or queues them while the server has paused reading. */
   feed(chunk: Uint8Array): void {
-    if (this.#paused) this.#queuedChunks.push(chunk);
+    if (this.isPaused) this.#queuedChunks.push(chunk);
     else this.onData(chunk);
   }
 
-  pause(): void {
-    this.#paused = true;
-  }
-
-  resume(): void {
-    if (!this.#paused) return;
-    this.#paused = false;
+  override resume(): void {
+    if (!this.isPaused) return;
+    super.resume();
     if (this.#queuedChunks.length > 0) this.#clock.defer(() => this.#deliver());
   }
 
@@ -69,12 +54,8 @@ export class FakeConnection implements Connection {
     for (const chunk of this.#queuedChunks.splice(0)) this.feed(chunk);
   }
 
-  end(): void {
+  override end(): void {
     this.problem = "the server closed the connection";
-  }
-
-  destroy(): void {
-    this.end();
   }
 }
 

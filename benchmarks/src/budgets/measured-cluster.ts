@@ -3,8 +3,8 @@ import { parseConfig } from "@vivarium/server/internal/config";
 import type { RunningServer, ServerEnvironment } from "@vivarium/server/internal/service";
 import { loadEnsembleModule, startServer } from "@vivarium/server/internal/startup";
 import { CopyMeter } from "./copy-meter.ts";
+import { CountedConnection } from "./counted-connection.ts";
 import { CountedClock, countedDisk, noCounts } from "./counts.ts";
-import { FakeConnection } from "./fake-connection.ts";
 import { connectFrame } from "./requests.ts";
 import { VirtualEventLoop } from "./virtual-event-loop.ts";
 
@@ -30,16 +30,16 @@ export interface MeasuredClusterOptions {
  * One or three real servers with their client connections, on a virtual event loop and an in-memory disk and network. A
  * run is deterministic: it depends only on the workload.
  *
- *   rounds ─► FakeConnection ─► server ─► CountedClock, countedDisk, FakeConnection   (all add to one Counts)
- *                                 └─► other servers, over a MemoryNetwork
+ *   rounds ─► CountedConnection ─► server ─► CountedClock, countedDisk, CountedConnection   (all add to one Counts)
+ *                                    └─► other servers, over a MemoryNetwork
  */
 export class MeasuredCluster {
   readonly counts = noCounts();
   readonly copies = new CopyMeter();
   readonly loop = new VirtualEventLoop();
   readonly #network = new MemoryNetwork({ clock: this.loop });
-  readonly #accept: ((client: FakeConnection) => void)[] = [];
-  readonly #clients: FakeConnection[] = [];
+  readonly #accept: ((client: CountedConnection) => void)[] = [];
+  readonly #clients: CountedConnection[] = [];
 
   private constructor() {}
 
@@ -78,7 +78,7 @@ export class MeasuredCluster {
   }
 
   /**
-   * Returns the network of one server. Clients connect through FakeConnection. Other servers connect through the
+   * Returns the network of one server. Clients connect through CountedConnection. Other servers connect through the
    * in-memory network, where only writes are counted.
    */
   #networkOf(host: string, index: number): Network {
@@ -108,7 +108,7 @@ export class MeasuredCluster {
   #connect(index: number): void {
     const accept = this.#accept[index % this.#accept.length];
     if (accept === undefined) throw new Error("no server is listening for clients");
-    const client = new FakeConnection({ port: FIRST_REMOTE_PORT + index, clock: this.loop, counts: this.counts });
+    const client = new CountedConnection({ port: FIRST_REMOTE_PORT + index, clock: this.loop, counts: this.counts });
     this.#clients.push(client);
     accept(client);
     client.feed(connectFrame());
@@ -144,7 +144,7 @@ export class MeasuredCluster {
   }
 
   #feed(index: number, chunk: Uint8Array): void {
-    if (chunk.length > 0) (this.#clients[index] as FakeConnection).feed(chunk);
+    if (chunk.length > 0) (this.#clients[index] as CountedConnection).feed(chunk);
   }
 
   async #waitForPackets(expectedPackets: readonly number[]): Promise<void> {
@@ -153,7 +153,7 @@ export class MeasuredCluster {
 
   #hasReceived(expectedPackets: readonly number[]): boolean {
     for (let i = 0; i < expectedPackets.length; i++) {
-      const client = this.#clients[i] as FakeConnection;
+      const client = this.#clients[i] as CountedConnection;
       if (client.problem !== null) throw new Error(`connection ${i}: ${client.problem}`);
       if (client.packets < (expectedPackets[i] as number)) return false;
     }

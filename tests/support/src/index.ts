@@ -3,6 +3,7 @@ export { clockContract } from "./contracts/clock-contract.ts";
 export { diskContract } from "./contracts/disk-contract.ts";
 export { networkContract } from "./contracts/network-contract.ts";
 export { randomContract } from "./contracts/random-contract.ts";
+export { FakeConnection } from "./fake-connection.ts";
 export { checkServerOutput } from "./handshake-exceptions.ts";
 export { TEST_IO_THREADS } from "./io-threads.ts";
 export * from "./keeper-writes.ts";

@@ -1,25 +1,24 @@
 // Connections share a pool of output buffers. A buffer is reused only after its socket has finished with it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Connection, MemoryBudget, VirtualClock } from "@vivarium/core/runtime";
+import { MemoryBudget, VirtualClock } from "@vivarium/core/runtime";
+import { FakeConnection } from "@vivarium/test-support";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 
 const SIZE = 300_000;
 
 function setup() {
-  const socket = {
-    remoteAddress: "10.0.0.9",
-    bufferedBytes: 0,
-    written: [] as Uint8Array[],
-    /** A copy of the last write, made at the time of the write. */
-    taken: new Uint8Array(0),
-    write(bytes: Uint8Array) {
-      socket.written.push(bytes);
-      socket.taken = Uint8Array.from(bytes);
+  const written: Uint8Array[] = [];
+  /** A copy of each write, made at the time of the write. */
+  const taken: Uint8Array[] = [];
+  const socket = new FakeConnection({
+    write(bytes) {
+      written.push(bytes);
+      taken.push(Uint8Array.from(bytes));
       return true;
     },
-  };
+  });
   const host: ConnectionHost = {
     mayReceiveEvent: () => true,
     needsFlush: () => {},
@@ -31,7 +30,7 @@ function setup() {
   };
   const connection = new ClientConnection({
     id: 1,
-    socket: socket as unknown as Connection,
+    socket,
     host,
     maxFrameBytes: 1000,
     nowMs: 0,
@@ -40,15 +39,15 @@ function setup() {
   const send = (content: number): Uint8Array => {
     connection.sendBuffer.append(new Uint8Array(SIZE).fill(content));
     connection.sendBuffer.flush();
-    return socket.written.at(-1) as Uint8Array;
+    return written.at(-1) as Uint8Array;
   };
-  return { socket, connection, send };
+  return { socket, connection, send, taken };
 }
 
 test("a buffer that a socket has sent is reused by any connection", () => {
   const [sender, other] = [setup(), setup()];
   const first = sender.send(1);
-  assert.deepEqual(sender.socket.taken, new Uint8Array(SIZE).fill(1));
+  assert.deepEqual(sender.taken.at(-1), new Uint8Array(SIZE).fill(1));
   const second = other.send(2);
   assert.equal(second.buffer, first.buffer);
 });

@@ -12,6 +12,7 @@ import {
   plainHandshake,
   VirtualClock,
 } from "@vivarium/core/runtime";
+import { FakeConnection } from "@vivarium/test-support";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { ClientConnection } from "./client-connection.ts";
 import { ClientListener, type ClientService } from "./client-listener.ts";
@@ -53,15 +54,13 @@ function setup(count: number) {
   });
   const writes: number[] = [];
   const connections = Array.from({ length: count }, (_, id) => {
-    const socket = {
-      remoteAddress: "10.0.0.9",
-      bufferedBytes: 0,
+    const socket = new FakeConnection({
       write: () => {
         clock.spentMs += WRITE_MS;
         writes.push(id);
         return true;
       },
-    } as unknown as Connection;
+    });
     return new ClientConnection({ id, socket, host: listener, maxFrameBytes: 1000, nowMs: 0, wallMs: 0 });
   });
   return { clock, log, listener, connections, writes };
@@ -112,7 +111,7 @@ test("input that arrives on many connections at once is processed in order over 
     connect: () => assert.fail("the listener must not connect"),
     listen: (_, onConnection) => {
       for (let port = 0; port < 1000; port++) {
-        const socket = { remoteAddress: "10.0.0.9", remotePort: port } as unknown as Connection;
+        const socket = new FakeConnection({ remotePort: port });
         onConnection(socket);
         sockets.push(socket);
       }

@@ -1,23 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Connection } from "@vivarium/core/runtime";
+import { FakeConnection } from "@vivarium/test-support";
 import { ConnectionStats } from "../metrics/connection-stats.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { SendBuffer } from "./send-buffer.ts";
 
 test("a buffer is reused when its socket sends it later without a drain event", () => {
   const buffers = new Set<ArrayBufferLike>();
-  const socket = {
-    bufferedBytes: 0,
+  const socket = new FakeConnection({
     write(bytes: Uint8Array): boolean {
       buffers.add(bytes.buffer);
       socket.bufferedBytes = bytes.length;
       return true;
     },
-  };
+  });
   const host = { needsFlush: () => undefined, stats: new ServerStats() };
   const stats = new ConnectionStats({ nowMs: 0, wallMs: 0 });
-  const sendBuffer = new SendBuffer({ socket: socket as unknown as Connection, host, stats, memory: { update() {} } });
+  const sendBuffer = new SendBuffer({ socket, host, stats, memory: { update() {} } });
   for (let turn = 0; turn < 100; turn++) {
     sendBuffer.send(new Uint8Array(100_000));
     sendBuffer.flush();
@@ -28,22 +27,22 @@ test("a buffer is reused when its socket sends it later without a drain event", 
 
 test("a socket that keeps sending but never drains holds only its unsent buffers, and those stay intact", () => {
   const unsent: Uint8Array[] = [];
-  const socket = {
-    get bufferedBytes(): number {
-      return unsent.reduce((sum, bytes) => sum + bytes.length, 0);
-    },
+  const socket = new FakeConnection({
     write(bytes: Uint8Array): boolean {
       unsent.push(bytes);
+      socket.bufferedBytes += bytes.length;
       return false;
     },
-  };
+  });
   const host = { needsFlush: () => undefined, stats: new ServerStats() };
   const stats = new ConnectionStats({ nowMs: 0, wallMs: 0 });
-  const sendBuffer = new SendBuffer({ socket: socket as unknown as Connection, host, stats, memory: { update() {} } });
+  const sendBuffer = new SendBuffer({ socket, host, stats, memory: { update() {} } });
   for (let turn = 0; turn < 100; turn++) {
     sendBuffer.send(new Uint8Array(100_000).fill(turn));
     sendBuffer.flush();
-    if (turn >= 2) assert.deepEqual(unsent.shift(), new Uint8Array(100_000).fill(turn - 2));
+    if (turn < 2) continue;
+    assert.deepEqual(unsent.shift(), new Uint8Array(100_000).fill(turn - 2));
+    socket.bufferedBytes -= 100_000;
   }
   assert.ok(sendBuffer.socketBytes < 500_000, `${sendBuffer.socketBytes} bytes are held for three writes`);
 });
