@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
 import { type ClientOptions, NoAuthError, ZooKeeper } from "@vivarium/client";
-import { type CallerOrigin, clientKeyOf, type InProcessNetwork } from "@vivarium/core/runtime";
+import { type CallerOrigin, type EvictionPolicy, FairPool, type InProcessNetwork } from "@vivarium/core/runtime";
 import { type FeedPool, Feeds } from "./events/feeds.ts";
-import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
 import { type Caller, originOf, UNKNOWN_ADDRESS } from "./http/callers.ts";
 import { Problem } from "./problem.ts";
 
@@ -67,7 +66,7 @@ interface PooledAccount {
  * streams are evicted first. This protects earlier users at the same address.
  */
 const EVICTION: EvictionPolicy<PooledAccount> = {
-  idle: (existing) => existing.find(({ account }) => account.activeRequests === 0 && !account.feeds.hasReaders),
+  isIdle: ({ account }) => account.activeRequests === 0 && !account.feeds.hasReaders,
   surplus: (existing) => existing.findLast(({ account }) => account.feeds.hasReaders) ?? existing.at(-1),
   own: (existing) => existing.findLast(({ account }) => account.feeds.hasReaders),
 };
@@ -85,11 +84,10 @@ export class Accounts {
   readonly #anonymous = new Map<string, Account>();
   /** The pooled accounts, keyed by a hash of the credentials and origin. */
   readonly #accountsByKey = new Map<string, PooledAccount>();
-  readonly #pool: FairPool<PooledAccount>;
+  readonly #pool = new FairPool<PooledAccount>();
 
   constructor(options: AccountsOptions) {
     this.#options = options;
-    this.#pool = new FairPool(options.maxIdentities);
     this.#anonymousAt(options.inProcess === undefined ? UNKNOWN_ADDRESS : "127.0.0.1");
   }
 
@@ -115,12 +113,11 @@ export class Accounts {
       this.#pool.touch(existing);
       return existing.account;
     }
-    const client = clientKeyOf(caller.address);
     if (existing !== undefined) this.#pool.delete(existing);
-    if (this.#pool.isFull) this.#evictFor(client);
+    if (this.#pool.size >= this.#options.maxIdentities) this.#evictFor(caller.address);
     const newEntry = { key, account: this.#connect(identity, origin) };
     this.#accountsByKey.set(key, newEntry);
-    this.#pool.add(client, newEntry);
+    this.#pool.add(newEntry, caller.address);
     return newEntry.account;
   }
 
@@ -155,8 +152,8 @@ export class Accounts {
     };
   }
 
-  #evictFor(client: string): void {
-    const victim = this.#pool.evictFor(client, EVICTION);
+  #evictFor(address: string): void {
+    const victim = this.#pool.evictFor(address, EVICTION);
     if (victim === undefined) {
       throw new Problem(503, "Too many different users at a time (gateway.maxIdentities). Try again later.", {
         headers: { "retry-after": "5" },

@@ -3,10 +3,9 @@
  * Its ID is a bearer secret.
  */
 import { randomUUID } from "node:crypto";
-import type { Timer } from "@vivarium/core/runtime";
+import { FairPool, type Timer } from "@vivarium/core/runtime";
 import type { LockHandle } from "@vivarium/recipes";
 import { type Account, checkAdmitted } from "./accounts.ts";
-import { FairPool } from "./fair-pool.ts";
 import { Problem } from "./problem.ts";
 
 export interface GatewaySession {
@@ -27,8 +26,8 @@ interface SessionEntry extends GatewaySession {
 /** A session that is still unused this long after it was opened can be evicted. */
 const UNUSED_MS = 10_000;
 
-function firstIdle(sessions: readonly SessionEntry[]): SessionEntry | undefined {
-  return sessions.find(({ isUsed, openedMs, account }) => !isUsed && nowMsOf(account) - openedMs >= UNUSED_MS);
+function isIdle({ isUsed, openedMs, account }: SessionEntry): boolean {
+  return !isUsed && nowMsOf(account) - openedMs >= UNUSED_MS;
 }
 
 const nowMsOf = ({ zk }: Account): number => zk.environment.clock.monotonicMs();
@@ -47,12 +46,13 @@ export function sessionExpired(): Problem {
 
 export class Sessions {
   readonly #maxPerClient: number;
-  readonly #pool: FairPool<SessionEntry>;
+  readonly #maxSessions: number;
+  readonly #pool = new FairPool<SessionEntry>();
   readonly #sessionsById = new Map<string, SessionEntry>();
 
   constructor({ maxSessions, maxSessionsPerClient }: SessionLimits) {
     this.#maxPerClient = maxSessionsPerClient;
-    this.#pool = new FairPool(maxSessions);
+    this.#maxSessions = maxSessions;
   }
 
   /**
@@ -73,7 +73,7 @@ export class Sessions {
       timer: this.#scheduleExpiry(id, account, timeoutMs),
     };
     this.#sessionsById.set(id, session);
-    this.#pool.add(client, session);
+    this.#pool.add(session, client);
     try {
       await account.zk.connected();
       await checkAdmitted(account.zk);
@@ -91,8 +91,10 @@ export class Sessions {
   #makeSpaceFor(client: string): void {
     const clientSessions = this.#pool.entriesOf(client);
     const isAtClientLimit = clientSessions.length >= this.#maxPerClient;
-    if (!isAtClientLimit && !this.#pool.isFull) return;
-    const victim = isAtClientLimit ? firstIdle(clientSessions) : this.#pool.evictFor(client, { idle: firstIdle });
+    if (!isAtClientLimit && this.#pool.size < this.#maxSessions) return;
+    const victim = isAtClientLimit
+      ? clientSessions.find(isIdle)
+      : this.#pool.evictFor(client, { isIdle, surplus: () => undefined });
     if (victim !== undefined) return void this.close(victim.id);
     const detail = isAtClientLimit
       ? `Your address has ${clientSessions.length} sessions open (gateway.maxSessionsPerClient). Close one, or raise the limit.`

@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
-import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
+import { FairPool, type MemoryAccount, type MemoryBudget } from "@vivarium/core/runtime";
 import { parse, serialize } from "hono/utils/cookie";
-import { FairPool } from "./fair-pool.ts";
 import { Problem } from "./problem.ts";
 
 /** A sign-in expires after this long without a request. */
@@ -26,7 +25,8 @@ interface SignIn {
  * credentials stay in the gateway's memory.
  */
 export class SignIns {
-  readonly #pool: FairPool<SignIn>;
+  readonly #limit: number;
+  readonly #pool = new FairPool<SignIn>();
   readonly #now: () => number;
   readonly #budget: MemoryBudget;
   /** The sign-ins, keyed by the secret in their cookie. */
@@ -38,7 +38,7 @@ export class SignIns {
   #cookie = "vivarium";
 
   constructor(limit: number, now: () => number, budget: MemoryBudget) {
-    this.#pool = new FairPool(limit);
+    this.#limit = limit;
     this.#budget = budget;
     this.#now = now;
   }
@@ -53,12 +53,12 @@ export class SignIns {
    * @throws Problem 503 if too many users are signed in
    */
   open(client: string, { user, authorization }: Pick<SignIn, "user" | "authorization">, isSecure: boolean): string {
-    if (this.#pool.isFull) this.#evictFor(client);
+    if (this.#pool.size >= this.#limit) this.#evictFor(client);
     const secret = randomBytes(32).toString("base64url");
     const account = this.#budget.open({ kind: "gateway", owner: client, shed: () => this.#forget(signIn) });
     const signIn: SignIn = { secret, user, authorization, account, usedMs: this.#now(), isUsed: false };
     this.#signInsBySecret.set(secret, signIn);
-    this.#pool.add(client, signIn);
+    this.#pool.add(signIn, client);
     if (!account.charge(SIGN_IN_BYTES + 2 * user.length + authorization.length)) throw tooManySignIns();
     return this.#cookieOf(secret, IDLE_MS / 1000, isSecure);
   }
@@ -70,12 +70,10 @@ export class SignIns {
    */
   #evictFor(client: string): void {
     const nowMs = this.#now();
-    const olderThan = (ageMs: number, [oldest]: readonly SignIn[]) =>
-      oldest !== undefined && nowMs - oldest.usedMs > ageMs ? oldest : undefined;
     const expendable = (signIns: readonly SignIn[]) =>
-      signIns.findLast(({ isUsed }) => !isUsed) ?? olderThan(STALE_MS, signIns);
+      signIns.findLast(({ isUsed }) => !isUsed) ?? signIns.find(({ usedMs }) => nowMs - usedMs > STALE_MS);
     const victim = this.#pool.evictFor(client, {
-      idle: (signIns) => olderThan(IDLE_MS, signIns),
+      isIdle: ({ usedMs }) => nowMs - usedMs > IDLE_MS,
       surplus: (signIns) => expendable(signIns) ?? signIns[0],
       own: expendable,
     });

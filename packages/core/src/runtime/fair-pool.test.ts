@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FairPool } from "./fair-pool.ts";
+import { clientKeyOf } from "./http-client-key.ts";
 
 // Each entry is written as its client address, followed by "?" if it is idle. `evicted` is the index of the entry that
 // must be evicted.
@@ -32,6 +33,12 @@ for (const { title, entries, newAddress, evicted } of [
     evicted: 1,
   },
   {
+    title: "if the largest client has no idle entry, the next largest loses one",
+    entries: ["a?", "b", "b?", "c", "c", "c"],
+    newAddress: "d",
+    evicted: 2,
+  },
+  {
     title: "an IPv6 /64 is one client",
     entries: ["fd00::1", "fd00::5:0:0:2"],
     newAddress: "fd00:0:0:1::1",
@@ -47,7 +54,24 @@ for (const { title, entries, newAddress, evicted } of [
   test(title, () => {
     const pool = new FairPool<number>();
     for (const [index, entry] of entries.entries()) pool.add(index, entry.replace("?", ""));
-    const victim = pool.evictFor(newAddress, (index) => entries[index]?.endsWith("?") === true);
+    const victim = pool.evictFor(newAddress, { isIdle: (index) => entries[index]?.endsWith("?") === true });
     assert.deepEqual([victim, pool.size], [evicted, entries.length - (evicted === undefined ? 0 : 1)]);
   });
 }
+
+test("a client's key names the same client as its address", () => {
+  for (const address of ["10.0.0.1", "::ffff:10.0.0.1", "::1", "fd00:a:b:c:1:2:3:4"]) {
+    const pool = new FairPool<string>();
+    pool.add("entry", address);
+    assert.deepEqual(pool.entriesOf(clientKeyOf(address)), ["entry"], address);
+  }
+});
+
+test("a policy selects among the entries of the largest client, or else of the requesting one, in order of use", () => {
+  const pool = new FairPool<string>();
+  for (const entry of ["a1", "a2", "a3", "b1"]) pool.add(entry, entry.charAt(0));
+  pool.touch("a1");
+  const oldest = (entries: readonly string[]) => entries[0];
+  const evictions = [1, 2, 3].map(() => pool.evictFor("b", { surplus: oldest, own: oldest }));
+  assert.deepEqual(evictions, ["a2", "b1", "a3"]);
+});

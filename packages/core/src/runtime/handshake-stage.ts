@@ -175,7 +175,7 @@ export class HandshakeStage implements Handshake {
     const nowMs = this.#options.clock.monotonicMs();
     const isSlow = (candidate: Connection) =>
       nowMs - (this.#pending.get(candidate)?.sinceMs ?? nowMs) >= fairHandshakeMs;
-    const victim = this.#pool.evictFor(address, isSlow);
+    const victim = this.#pool.evictFor(address, { isIdle: isSlow });
     if (victim === undefined)
       return `${this.#pending.size} handshakes are already in progress${advice(settingNames?.all)}`;
     const problem = isSlow(victim)

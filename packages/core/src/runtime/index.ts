@@ -34,7 +34,7 @@ export {
   isDiskFull,
   OpenMode,
 } from "./disk.ts";
-export { FairPool, IDLE_CONNECTION_MS } from "./fair-pool.ts";
+export { type EvictionPolicy, FairPool, IDLE_CONNECTION_MS } from "./fair-pool.ts";
 export { maxOpenFiles } from "./file-descriptors.ts";
 export { FileMode, replaceFile } from "./file-modes.ts";
 export { freeMemory } from "./free-memory.ts";

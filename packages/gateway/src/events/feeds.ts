@@ -1,6 +1,5 @@
 import type { ZooKeeper } from "@vivarium/client";
-import type { MemoryBudget, Timer } from "@vivarium/core/runtime";
-import { FairPool } from "../fair-pool.ts";
+import { FairPool, type MemoryBudget, type Timer } from "@vivarium/core/runtime";
 import { Problem } from "../problem.ts";
 import { Feed } from "./feed.ts";
 import { JournalPool } from "./journal-pool.ts";
@@ -36,12 +35,13 @@ export class FeedPool {
   readonly journals: JournalPool;
   /** Feeds without readers, oldest first, each with the function that ends it. */
   readonly lingering = new Map<FeedEntry, () => void>();
-  readonly #slots: FairPool<{ readonly subscriber: Subscriber }>;
+  readonly #slots = new FairPool<{ readonly subscriber: Subscriber }>();
+  readonly #maxStreams: number;
 
   constructor({ maxStreams, maxJournalBytes, budget }: FeedLimits) {
     this.budget = budget;
     this.journals = new JournalPool(maxJournalBytes, budget);
-    this.#slots = new FairPool(maxStreams);
+    this.#maxStreams = maxStreams;
   }
 
   /**
@@ -51,8 +51,8 @@ export class FeedPool {
    * @throws Problem 503
    */
   acquireSlot(subscriber: Subscriber): () => void {
-    if (this.#slots.isFull) {
-      const victim = this.#slots.evictFor(subscriber.client, { surplus: (slots) => slots.at(-1) });
+    if (this.#slots.size >= this.#maxStreams) {
+      const victim = this.#slots.evictFor(subscriber.client, {});
       if (victim === undefined) {
         throw new Problem(503, "Too many streams are open (gateway.maxStreams). Try again later.", {
           headers: { "retry-after": "10" },
@@ -61,7 +61,7 @@ export class FeedPool {
       victim.subscriber.abort();
     }
     const slot = { subscriber };
-    this.#slots.add(subscriber.client, slot);
+    this.#slots.add(slot, subscriber.client);
     return () => this.#slots.delete(slot);
   }
 }

@@ -356,7 +356,7 @@ export class ClientListener implements ConnectionHost {
     const wallMs = clock.wallMs();
     const isIdle = ({ state, stats }: ClientConnection): boolean =>
       state !== "open" && state !== "establishing" && wallMs - stats.establishedMs >= IDLE_CONNECTION_MS;
-    const victim = this.#pool.evictFor(poolAddressOf(socket), isIdle);
+    const victim = this.#pool.evictFor(poolAddressOf(socket), { isIdle });
     if (victim === undefined) return false;
     const reason = isIdle(victim) ? "it has no session" : "its address has the most connections";
     log.warn("closed a connection to admit another client: maxCnxns is reached", {

@@ -465,7 +465,9 @@ export class ElectionTransport {
 
   #evictGreetingFor({ remoteAddress }: Connection): boolean {
     const nowMs = this.#options.clock.monotonicMs();
-    const victim = this.#greetings.evictFor(remoteAddress, ({ sinceMs }) => nowMs - sinceMs >= IDLE_CONNECTION_MS);
+    const victim = this.#greetings.evictFor(remoteAddress, {
+      isIdle: ({ sinceMs }) => nowMs - sinceMs >= IDLE_CONNECTION_MS,
+    });
     victim?.cancel();
     return victim !== undefined;
   }
@@ -481,7 +483,7 @@ export class ElectionTransport {
     if (this.#unlisted.size >= MAX_UNLISTED_PEERS) {
       const isIdle = ({ id, lastReceivedMs }: Peer): boolean =>
         members.has(id) || nowMs - lastReceivedMs >= IDLE_CONNECTION_MS;
-      const victim = this.#unlisted.evictFor(remoteAddress, isIdle);
+      const victim = this.#unlisted.evictFor(remoteAddress, { isIdle });
       if (victim === undefined) return false;
       // A peer that has since become a member frees its slot but stays connected.
       if (!members.has(victim.id)) this.#drop(victim);

@@ -83,10 +83,9 @@ export class QuorumListener {
 
   #evictFor({ remoteAddress }: Connection): boolean {
     const nowMs = this.#options.clock.monotonicMs();
-    const victim = this.#pool.evictFor(
-      remoteAddress,
-      ({ stream, sinceMs }) => stream.packetsReceived === 0 && nowMs - sinceMs >= IDLE_CONNECTION_MS,
-    );
+    const victim = this.#pool.evictFor(remoteAddress, {
+      isIdle: ({ stream, sinceMs }) => stream.packetsReceived === 0 && nowMs - sinceMs >= IDLE_CONNECTION_MS,
+    });
     if (victim === undefined) return false;
     const reason = "the quorum port is full, and this connection is idle or from the address with the most connections";
     this.#warnings.warn("closed a connection to admit another learner", { peer: victim.stream.name, reason });
