@@ -18,8 +18,10 @@ export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
 
 /** Simulated writes and lists of children are too small to reach these sizes. */
 type UnreachedSize = "childrenPageBytes" | "heavyWriteWindowBytes";
+/** The sizes that are not drawn from a list. */
+type OtherSize = UnreachedSize | "finalizeWaitMs" | `txnSlice${string}`;
 
-const SIZES: Readonly<Record<Exclude<keyof InternalSizes, UnreachedSize | `txnSlice${string}`>, readonly number[]>> = {
+const SIZES: Readonly<Record<Exclude<keyof InternalSizes, OtherSize>, readonly number[]>> = {
   // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
   // use-after-free.
   entryChunkBytes: [128, 512, 4096],
