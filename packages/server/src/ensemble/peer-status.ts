@@ -5,7 +5,7 @@ import type { Membership } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import type { MemberIdentity } from "./integrity/member-identity.ts";
 import type { MemberRepair } from "./integrity/member-repair.ts";
-import type { Term } from "./peer-context.ts";
+import type { Term } from "./term/term.ts";
 
 export interface PeerState {
   readonly config: ServerConfig;

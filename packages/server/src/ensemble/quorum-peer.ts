@@ -37,13 +37,13 @@ import { ObserverMasters } from "./learner/observer-masters.ts";
 import { checkAgainstData } from "./membership/configured-membership.ts";
 import { MembershipApplier } from "./membership/membership-applier.ts";
 import { membershipFiles } from "./membership/membership-files.ts";
-import type { EndOfTerm, PeerContext, Term } from "./peer-context.ts";
 import { PeerHandshakes } from "./peer-handshakes.ts";
 import { peerStatus } from "./peer-status.ts";
 import { ReadOnlyService } from "./read-only-service.ts";
 import { type ReplicationLimits, replicationLimits } from "./replication-limits.ts";
 import { ServerFactory } from "./server-factory.ts";
 import { loadCommittedLog, readLogForLearner } from "./sync/log-window.ts";
+import type { EndOfTerm, PeerContext, Term } from "./term/term.ts";
 import { watchHandover, watchTerm } from "./term/term-guards.ts";
 import { UnappliedTail } from "./term/unapplied-tail.ts";
 

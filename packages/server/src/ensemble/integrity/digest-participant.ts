@@ -2,7 +2,7 @@ import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@
 import type { Timer } from "@vivarium/core/runtime";
 import type { DigestScan, RecomputedDigest } from "../../tree/index.ts";
 import { digestVerdict, quorumDigest } from "../../zab/index.ts";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "../term/term.ts";
 
 /** Carries a member's requests and reports to the leader, which coordinates the comparison. */
 export interface DigestChannel {

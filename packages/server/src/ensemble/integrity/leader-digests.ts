@@ -15,7 +15,7 @@ import {
   type Link,
 } from "../../zab/index.ts";
 import { MachineDriver } from "../machine-driver.ts";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "../term/term.ts";
 import { DigestParticipant } from "./digest-participant.ts";
 
 export interface LeaderDigestsOptions {

@@ -1,5 +1,5 @@
 import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/core/protocol";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "../term/term.ts";
 import { DigestParticipant } from "./digest-participant.ts";
 
 export interface LearnerDigestsOptions {

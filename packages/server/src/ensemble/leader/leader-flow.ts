@@ -1,6 +1,6 @@
 import type { Timer } from "@vivarium/core/runtime";
 import { FlowControl, type Leader, type LearnerBacklog, THROTTLE_THRESHOLD } from "../../zab/index.ts";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "../term/term.ts";
 import type { LearnerStreams } from "./learner-streams.ts";
 
 /**

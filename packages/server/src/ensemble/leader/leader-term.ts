@@ -45,11 +45,11 @@ import {
 import { LeaderDigests } from "../integrity/leader-digests.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { proposedMembership } from "../membership/membership-applier.ts";
-import type { PeerContext, Term } from "../peer-context.ts";
 import { HeartbeatSchedule } from "../term/heartbeat-schedule.ts";
 import { machineOptions, storeEpoch } from "../term/machine-epochs.ts";
 import { FlushTimes, ProposalSizes, ProposalTimes } from "../term/proposal-metrics.ts";
 import { releaseWatermark } from "../term/release-watermark.ts";
+import type { PeerContext, Term } from "../term/term.ts";
 import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
 import { TermWork } from "../term/term-work.ts";
 import { TurnSlice } from "../term/turn-slice.ts";

@@ -21,9 +21,9 @@ import {
   type LinkOutput,
   type LogEntry,
 } from "../../zab/index.ts";
-import type { PeerContext } from "../peer-context.ts";
 import { OutgoingSync } from "../sync/outgoing-sync.ts";
 import { assertDurableBeforeSent } from "../term/durable-before-sent.ts";
+import type { PeerContext } from "../term/term.ts";
 import type { TermWork } from "../term/term-work.ts";
 import type { ReportedSessions } from "./reported-sessions.ts";
 

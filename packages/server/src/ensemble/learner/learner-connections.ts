@@ -11,8 +11,8 @@ import {
 import type { ServerEnvironment } from "../../service/index.ts";
 import type { Membership } from "../../zab/index.ts";
 import type { EnsembleSettings } from "../ensemble-settings.ts";
-import type { LearnerMaster, ObserverListening } from "../peer-context.ts";
 import type { PeerHandshakes } from "../peer-handshakes.ts";
+import type { LearnerMaster, ObserverListening } from "../term/term.ts";
 import type { ObserverMasters } from "./observer-masters.ts";
 
 export interface LearnerConnectionsOptions {

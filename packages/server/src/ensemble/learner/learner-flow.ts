@@ -1,6 +1,6 @@
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { Learner } from "../../zab/index.ts";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "../term/term.ts";
 
 /**
  * Applies backpressure to the leader: stops reading from it while this learner's disk is too far behind, so that the

@@ -1,6 +1,6 @@
 import type { Random } from "@vivarium/core/runtime";
 import type { Membership } from "../../zab/index.ts";
-import type { Term } from "../peer-context.ts";
+import type { Term } from "../term/term.ts";
 
 const NO_SERVER = -1;
 

@@ -21,8 +21,8 @@ import { canRefuse, failingRequest, RELAYED_FOR_APACHE, TOO_MANY_IDENTITIES } fr
 import { LearnerStreams, withCopiedPacket } from "../leader/learner-streams.ts";
 import { ReportedSessions } from "../leader/reported-sessions.ts";
 import { MachineDriver } from "../machine-driver.ts";
-import type { ObserverListening, PeerContext } from "../peer-context.ts";
 import { machineOptions } from "../term/machine-epochs.ts";
+import type { ObserverListening, PeerContext } from "../term/term.ts";
 import type { TermWork } from "../term/term-work.ts";
 import type { Forwarding } from "./learner-path.ts";
 import type { LearnerSessions } from "./learner-sessions.ts";

@@ -2,7 +2,7 @@ import { makeZxid, QuorumPacketType, quorumPacket } from "@vivarium/core/protoco
 import type { Timer } from "@vivarium/core/runtime";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { Learner, SyncStage } from "../../zab/index.ts";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "../term/term.ts";
 import { SYNC_LOG_INTERVAL_MS } from "./outgoing-sync.ts";
 
 /** The leader stops holding back commits for a learner after one tick without progress. */

@@ -1,6 +1,6 @@
 import type { Timer } from "@vivarium/core/runtime";
 import type { PacketStream } from "../../quorum-transport/index.ts";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "../term/term.ts";
 
 /** The interval between two log messages about a sync that is in progress, on either side. */
 export const SYNC_LOG_INTERVAL_MS = 5000;

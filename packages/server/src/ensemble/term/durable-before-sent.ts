@@ -1,6 +1,6 @@
 import { invariant } from "@vivarium/core/base";
 import { type QuorumPacket, QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "./term.ts";
 
 /**
  * Asserts that the state that a packet announces or acknowledges is durable, just before the packet is sent. The ZAB

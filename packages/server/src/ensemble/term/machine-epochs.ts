@@ -4,7 +4,7 @@
 
 import { type ClusterId, ownCapabilities } from "@vivarium/core/protocol";
 import { aliasOf } from "../../zab/index.ts";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "./term.ts";
 import type { TermWork } from "./term-work.ts";
 
 /** Returns the state machine options for a new term: this server's ID, epochs, last zxid and timeouts. */

@@ -1,5 +1,5 @@
 import type { Zxid } from "@vivarium/core/protocol";
-import type { PeerContext } from "../peer-context.ts";
+import type { PeerContext } from "./term.ts";
 
 /** The value that means that no log entry's memory may be reused yet. See {@link releaseWatermark}. */
 export const NOTHING_RELEASED: Zxid = -1;

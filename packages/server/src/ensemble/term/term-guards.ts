@@ -3,7 +3,7 @@
 import { Role } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { TermWatch } from "../../zab/index.ts";
-import type { PeerContext, Term } from "../peer-context.ts";
+import type { PeerContext, Term } from "./term.ts";
 
 /**
  * Falls back to an election if a term that began with a leadership handover has no epoch after about one tick.

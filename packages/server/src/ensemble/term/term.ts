@@ -2,8 +2,8 @@
 
 import type { ClusterId, Role, Zxid } from "@vivarium/core/protocol";
 import type { LogThrottle } from "@vivarium/core/runtime";
-import type { ServerConfig } from "../config/index.ts";
-import type { PacketStream, QuorumListener } from "../quorum-transport/index.ts";
+import type { ServerConfig } from "../../config/index.ts";
+import type { PacketStream, QuorumListener } from "../../quorum-transport/index.ts";
 import type {
   Database,
   DiskMonitor,
@@ -16,8 +16,8 @@ import type {
   SessionPolicy,
   SessionSecret,
   ZooKeeperServer,
-} from "../service/index.ts";
-import type { DamagedDataError } from "../storage/index.ts";
+} from "../../service/index.ts";
+import type { DamagedDataError } from "../../storage/index.ts";
 import type {
   CommittedLog,
   History,
@@ -27,13 +27,13 @@ import type {
   Membership,
   Rules,
   Vote,
-} from "../zab/index.ts";
-import type { HistoryMarks } from "./integrity/history-marks.ts";
-import type { MemberIdentity } from "./integrity/member-identity.ts";
-import type { MemberRepair } from "./integrity/member-repair.ts";
-import type { ForwardedCxids } from "./learner/forwarded-cxids.ts";
-import type { MembershipApplier } from "./membership/membership-applier.ts";
-import type { ReplicationLimits } from "./replication-limits.ts";
+} from "../../zab/index.ts";
+import type { HistoryMarks } from "../integrity/history-marks.ts";
+import type { MemberIdentity } from "../integrity/member-identity.ts";
+import type { MemberRepair } from "../integrity/member-repair.ts";
+import type { ForwardedCxids } from "../learner/forwarded-cxids.ts";
+import type { MembershipApplier } from "../membership/membership-applier.ts";
+import type { ReplicationLimits } from "../replication-limits.ts";
 
 export interface PeerContext {
   readonly role: Role;
