@@ -36,6 +36,8 @@ export interface EnsembleSettings {
   readonly maxNotificationIntervalMs: number;
   /** A learner is synced from the log on disk if the missing entries are smaller than this fraction of the tree. */
   readonly snapshotSizeFactor: number;
+  /** Whether a learner may be synced from the log on disk at all. */
+  readonly syncFromDisk: boolean;
   /**
    * The maximum numbers of concurrent SNAP and DIFF syncs. An observer whose sync would exceed a limit is disconnected
    * and retries.
@@ -88,6 +90,7 @@ export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSe
     minNotificationIntervalMs: config.minNotificationIntervalMs,
     maxNotificationIntervalMs: maxNotificationIntervalMs(config),
     snapshotSizeFactor: config.snapshotSizeFactor,
+    syncFromDisk: config.snapshotSizeFactor >= 0,
     concurrentSyncs: { snap: config.maxConcurrentSnapSyncs, diff: config.maxConcurrentDiffSyncs },
     maxPacketBytes: Math.max(MAX_PACKET_BYTES, 2 * config.maxBufferBytes + PACKET_HEADER_BYTES),
     timeouts: {

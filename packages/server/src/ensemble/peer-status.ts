@@ -1,17 +1,31 @@
-/** The state from which a member's status is built, whether it is electing a leader, syncing or serving. */
 import type { ServerConfig } from "../config/index.ts";
-import type { Database, ServerStats, ServerStatus, ZooKeeperServer } from "../service/index.ts";
+import type { Database, ServerStats, ServerStatus, SessionSecret, ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import type { MemberIdentity } from "./integrity/member-identity.ts";
 import type { MemberRepair } from "./integrity/member-repair.ts";
-import type { Term } from "./term/term.ts";
+import type { MembershipApplier } from "./membership/membership-applier.ts";
+import type { TermCycle } from "./term-cycle.ts";
 
+/** What a member has from the moment at which it has locked its data directory. */
+export interface OpenedFiles {
+  readonly database: Database;
+  readonly repair: MemberRepair;
+  readonly membershipApplier: MembershipApplier;
+}
+
+/** What a member has once it has loaded its data. */
+export interface LoadedMember {
+  readonly identity: MemberIdentity;
+  readonly sessionSecret: SessionSecret;
+  readonly cycle: TermCycle;
+}
+
+/** The state from which a member's status is built, whether it is starting, electing a leader, syncing or serving. */
 export interface PeerState {
   readonly config: ServerConfig;
   readonly settings: EnsembleSettings;
   readonly membership: Membership;
-  readonly storedConfigVersion: number;
   readonly stats: ServerStats;
   readonly budget: ServerStatus["budget"];
   readonly diskMonitor: ServerStatus["diskMonitor"];
@@ -20,22 +34,9 @@ export interface PeerState {
   readonly secureClientPort: number;
   /** The server that currently handles clients; null if clients are not served. */
   readonly server: ZooKeeperServer | null;
-  /** The current term; null during leader election. */
-  readonly term: Term | null;
-  /** Null until the database is open. */
-  readonly database: Database | null;
-  /** Null until the cluster ID is loaded. */
-  readonly identity: MemberIdentity | null;
-  readonly sessionPasswords: ServerStatus["sessionPasswords"];
-  /**
-   * The reason why this server ignores the leader of another cluster, if it does. See `ElectionDriver.foreignLeader`.
-   */
-  readonly foreignLeader: string | undefined;
-  readonly awaitedVoters: readonly number[];
-  readonly unreachedVoters: readonly number[] | undefined;
+  readonly files: OpenedFiles | null;
+  readonly loaded: LoadedMember | null;
   readonly isStopping: boolean;
-  /** Null until the database is open. */
-  readonly repair: MemberRepair | null;
 }
 
 function joinReasons(...reasons: (string | undefined)[]): string | undefined {
@@ -43,7 +44,10 @@ function joinReasons(...reasons: (string | undefined)[]): string | undefined {
 }
 
 export function peerStatus(state: PeerState): ServerStatus {
-  const { config, server, stats, clientPort, secureClientPort, settings, membership, term, database } = state;
+  const { config, server, stats, clientPort, secureClientPort, settings, membership } = state;
+  const { database, repair, membershipApplier } = state.files ?? {};
+  const { identity, sessionSecret, cycle } = state.loaded ?? {};
+  const { term, election } = cycle ?? {};
   return {
     config,
     server,
@@ -57,11 +61,11 @@ export function peerStatus(state: PeerState): ServerStatus {
     outOfService:
       (state.isStopping ? "the server is stopping" : undefined) ??
       database?.digestAlarm.outOfServiceReason ??
-      joinReasons(state.repair?.explanation, term?.syncDescription) ??
-      state.identity?.exclusion ??
-      (server === null ? state.foreignLeader : undefined),
-    clusterId: state.identity?.clusterId ?? null,
-    sessionPasswords: state.sessionPasswords,
+      joinReasons(repair?.explanation, term?.syncDescription) ??
+      identity?.exclusion ??
+      (server === null ? election?.foreignLeader : undefined),
+    clusterId: identity?.clusterId ?? null,
+    sessionPasswords: sessionSecret?.status,
     lastSnapshot: database?.lastSnapshot ?? null,
     lastSafe: database?.lastSafe ?? 0,
     diskMonitor: state.diskMonitor,
@@ -70,15 +74,15 @@ export function peerStatus(state: PeerState): ServerStatus {
     ensemble: {
       ...settings,
       membership,
-      storedConfigVersion: state.storedConfigVersion,
+      storedConfigVersion: membershipApplier?.storedVersion ?? membership.version,
       leaderId: term?.leaderId ?? null,
       masterId: term?.masterId ?? null,
-      awaitedVoters: state.awaitedVoters,
-      unreachedVoters: state.unreachedVoters,
+      awaitedVoters: cycle?.election.awaitedVoters(cycle.role !== null) ?? [],
+      unreachedVoters: election?.unreachedVoters,
       lagMs: term?.lagMs ?? 0,
       observers: term?.observers,
       leader: term?.metrics,
-      repair: state.repair?.status ?? { state: "none", recentAttempts: 0 },
+      repair: repair?.status ?? { state: "none", recentAttempts: 0 },
     },
   };
 }

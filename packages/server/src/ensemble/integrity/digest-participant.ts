@@ -1,8 +1,20 @@
 import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
-import type { Timer } from "@vivarium/core/runtime";
+import type { Clock, LogThrottle, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../../config/index.ts";
+import type { Database, ServerStats } from "../../service/index.ts";
 import type { DigestScan, RecomputedDigest } from "../../tree/index.ts";
-import { digestVerdict, quorumDigest } from "../../zab/index.ts";
-import type { PeerContext } from "../term/term.ts";
+import { digestVerdict, type Membership, quorumDigest } from "../../zab/index.ts";
+import type { EndOfTerm } from "../term/term.ts";
+
+export interface DigestParticipantOptions {
+  readonly config: ServerConfig;
+  readonly clock: Clock;
+  readonly stats: ServerStats;
+  readonly log: LogThrottle;
+  readonly database: Database;
+  readonly membership: Membership;
+  endTerm(end: EndOfTerm): void;
+}
 
 /** Carries a member's requests and reports to the leader, which coordinates the comparison. */
 export interface DigestChannel {
@@ -28,18 +40,18 @@ const SLICE_BYTES = 512 << 10;
  * docs/operations/digests.md.
  */
 export class DigestParticipant {
-  readonly #peer: PeerContext;
+  readonly #options: DigestParticipantOptions;
   readonly #epoch: number;
   readonly #channel: DigestChannel | null;
   #comparison: Comparison | null = null;
   #timer: Timer | null = null;
 
   /** @param channel null if the leader does not support comparisons */
-  constructor(peer: PeerContext, epoch: number, channel: DigestChannel | null) {
-    this.#peer = peer;
+  constructor(options: DigestParticipantOptions, epoch: number, channel: DigestChannel | null) {
+    this.#options = options;
     this.#epoch = epoch;
     this.#channel = channel;
-    const { digestAlarm } = peer.database;
+    const { digestAlarm } = options.database;
     digestAlarm.onOpened = () => this.#requestAfter(0);
     if (digestAlarm.state !== "closed") this.#requestAfter(0);
   }
@@ -47,7 +59,7 @@ export class DigestParticipant {
   /** Recomputes the digest at `zxid`. The leader sends the start message before it commits any later transaction. */
   start(zxid: Zxid): void {
     this.#abandon();
-    const { tree } = this.#peer.database;
+    const { tree } = this.#options.database;
     const comparison: Comparison = { zxid, scan: null, localDigest: null, reports: null };
     this.#comparison = comparison;
     // A zxid with counter 0 marks the start of the epoch. It has no transaction, so every serving member has already
@@ -66,24 +78,24 @@ export class DigestParticipant {
   }
 
   end(): void {
-    this.#peer.database.digestAlarm.onOpened = () => {};
+    this.#options.database.digestAlarm.onOpened = () => {};
     this.#timer?.cancel();
     this.#abandon();
   }
 
   #abandon(): void {
-    this.#peer.database.tree.digests.cancelWhenApplied();
+    this.#options.database.tree.digests.cancelWhenApplied();
     this.#comparison?.scan?.close();
     this.#comparison = null;
   }
 
   #requestAfter(delayMs: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#peer.environment.clock.setTimer(delayMs, () => this.#request());
+    this.#timer = this.#options.clock.setTimer(delayMs, () => this.#request());
   }
 
   #request(): void {
-    const { database, config } = this.#peer;
+    const { database, config } = this.#options;
     const { digestAlarm, tree } = database;
     if (digestAlarm.state === "closed") return;
     this.#requestAfter(config.tickTimeMs);
@@ -95,7 +107,7 @@ export class DigestParticipant {
         tree.digests.matchedZxid,
         "the digest of a later transaction from the leader matches this server's tree",
       );
-      if (database.digestAlarm.state === "closed") this.#peer.stats.digestComparisons++;
+      if (database.digestAlarm.state === "closed") this.#options.stats.digestComparisons++;
     }
   }
 
@@ -104,7 +116,7 @@ export class DigestParticipant {
    * the scanning itself is deferred.
    */
   #beginScan(comparison: Comparison): void {
-    const { tree } = this.#peer.database;
+    const { tree } = this.#options.database;
     const isAtZxid = tree.lastProcessedZxid <= comparison.zxid && !tree.isHalfApplied;
     const hasDigest = tree.digestEnabled && !tree.digests.isFuzzy && isAtZxid;
     if (hasDigest) comparison.scan = tree.scanDigest();
@@ -112,7 +124,7 @@ export class DigestParticipant {
   }
 
   #scanLater(comparison: Comparison): void {
-    this.#peer.environment.clock.defer(() => {
+    this.#options.clock.defer(() => {
       if (this.#comparison === comparison) this.#scanSlice(comparison);
     });
   }
@@ -132,7 +144,7 @@ export class DigestParticipant {
     const { zxid, localDigest, reports } = comparison;
     if (localDigest === null || reports === null || this.#comparison !== comparison) return;
     this.#comparison = null;
-    const { database, membership, stats, log } = this.#peer;
+    const { database, membership, stats, log } = this.#options;
     const { digestAlarm } = database;
     const verdict = digestVerdict(localDigest.digest, reports, membership);
     stats.digestComparisons++;
@@ -143,8 +155,8 @@ export class DigestParticipant {
     };
     if (verdict === "outvoted") {
       log.error("a quorum agrees on a digest that differs from this server's; run vivarium repair on it", fields);
-      // QuorumPeer checks for the quarantine after the term ends, and does not start another election.
-      if (digestAlarm.quarantine(zxid)) this.#peer.endTerm({ reason: "it is quarantined", reload: false });
+      // TermCycle checks for the quarantine after the term ends, and does not start another election.
+      if (digestAlarm.quarantine(zxid)) this.#options.endTerm({ reason: "it is quarantined", reload: false });
     } else if (verdict === "disputed") {
       log.error("the members' digests differ and no quorum agrees on one; run vivarium doctor", fields);
       digestAlarm.open("disputed", zxid);

@@ -7,6 +7,7 @@ import {
   type QuorumPacket,
   type Zxid,
 } from "@vivarium/core/protocol";
+import type { LogThrottle } from "@vivarium/core/runtime";
 import {
   aliasOf,
   DigestComparison,
@@ -15,11 +16,10 @@ import {
   type Link,
 } from "../../zab/index.ts";
 import { MachineDriver } from "../machine-driver.ts";
-import type { PeerContext } from "../term/term.ts";
-import { DigestParticipant } from "./digest-participant.ts";
+import { DigestParticipant, type DigestParticipantOptions } from "./digest-participant.ts";
 
-export interface LeaderDigestsOptions {
-  readonly peer: PeerContext;
+export interface LeaderDigestsOptions extends DigestParticipantOptions {
+  readonly alarms: LogThrottle;
   /** The last zxid assigned to a transaction. The leader has sent no COMMIT for a later zxid. */
   lastZxid(): Zxid;
   /** The links of the serving learners that support comparisons. */
@@ -51,14 +51,14 @@ export class LeaderDigests {
 
   constructor(options: LeaderDigestsOptions) {
     this.#options = options;
-    const { membership, config, environment } = options.peer;
+    const { membership, config, clock } = options;
     this.#driver = new MachineDriver<DigestComparisonInput, DigestComparisonOutput>({
       machine: new DigestComparison({
         membership,
         intervalMs: config.digestCompareIntervalMs,
         timeoutMs: config.digestCompareTimeoutMs,
       }),
-      clock: environment.clock,
+      clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
     });
@@ -69,17 +69,17 @@ export class LeaderDigests {
    * the tree to a learner nor checks writes against it.
    */
   get isUnconfirmed(): boolean {
-    return this.#options.peer.database.digestAlarm.state === "unconfirmed";
+    return this.#options.database.digestAlarm.state === "unconfirmed";
   }
 
   /** Called when the leader starts serving. */
   activate(epoch: number): void {
-    const { peer } = this.#options;
-    peer.database.computesDigests = true;
-    this.#confirmationDueMs = peer.environment.clock.monotonicMs() + peer.config.digestCompareIntervalMs;
-    this.#participant = new DigestParticipant(peer, epoch, {
+    const { database, clock, config, membership } = this.#options;
+    database.computesDigests = true;
+    this.#confirmationDueMs = clock.monotonicMs() + config.digestCompareIntervalMs;
+    this.#participant = new DigestParticipant(this.#options, epoch, {
       request: () => this.#request(),
-      report: (zxid, digest) => this.#driver.input({ type: "report", serverId: peer.membership.id, zxid, digest }),
+      report: (zxid, digest) => this.#driver.input({ type: "report", serverId: membership.id, zxid, digest }),
     });
   }
 
@@ -105,27 +105,27 @@ export class LeaderDigests {
   }
 
   end(): void {
-    this.#options.peer.database.computesDigests = false;
+    this.#options.database.computesDigests = false;
     this.#confirmationDueMs = Number.POSITIVE_INFINITY;
     this.#driver.stop();
     this.#participant?.end();
   }
 
   get #isSuspect(): boolean {
-    return this.#options.peer.database.digestAlarm.state === "mismatch";
+    return this.#options.database.digestAlarm.state === "mismatch";
   }
 
   #request(): void {
-    const { peer, lastZxid } = this.#options;
+    const { membership, lastZxid } = this.#options;
     if (!this.#isSuspect) this.#serversWithCopiedTree.clear();
     const others = [...this.#eligibleLearners().values()];
     if (others.length === 0) this.#reportIfOnlyCopies();
     if (this.#participant === null || others.length === 0) return this.#resignIfDue();
-    this.#driver.input({ type: "request", zxid: lastZxid(), witnesses: [peer.membership.id, ...others] });
+    this.#driver.input({ type: "request", zxid: lastZxid(), witnesses: [membership.id, ...others] });
   }
 
   #reportIfOnlyCopies(): void {
-    const { membership, alarms } = this.#options.peer;
+    const { membership, alarms } = this.#options;
     const others = membership.voters.filter((id) => id !== membership.id);
     if (others.length === 0 || !others.every((id) => this.#hasCopiedTree(id))) return;
     alarms.error(
@@ -158,7 +158,7 @@ export class LeaderDigests {
     }
     broadcast(digestPacket(DigestMessageKind.results, output.zxid, output.reports));
     // The verdict may end the term, which must not happen in the middle of a step of the Leader machine.
-    this.#options.peer.environment.clock.defer(() => this.#onResults(output.zxid, output.reports));
+    this.#options.clock.defer(() => this.#onResults(output.zxid, output.reports));
   }
 
   #onResults(zxid: Zxid, reports: readonly DigestReport[]): void {
@@ -168,8 +168,8 @@ export class LeaderDigests {
 
   /** An unconfirmed leader blocks writes and SNAP syncs, so it lets another voter lead if no quorum confirms its tree. */
   #resignIfDue(): void {
-    const { environment, membership } = this.#options.peer;
-    const isDue = this.isUnconfirmed && environment.clock.monotonicMs() >= this.#confirmationDueMs;
+    const { clock, membership } = this.#options;
+    const isDue = this.isUnconfirmed && clock.monotonicMs() >= this.#confirmationDueMs;
     if (!isDue || membership.voters.length === 1) return;
     this.#confirmationDueMs = Number.POSITIVE_INFINITY;
     this.#options.resign();

@@ -1,9 +1,7 @@
 import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/core/protocol";
-import type { PeerContext } from "../term/term.ts";
-import { DigestParticipant } from "./digest-participant.ts";
+import { DigestParticipant, type DigestParticipantOptions } from "./digest-participant.ts";
 
-export interface LearnerDigestsOptions {
-  readonly peer: PeerContext;
+export interface LearnerDigestsOptions extends DigestParticipantOptions {
   readonly epoch: number;
   /** Sends to the leader or observer master; null if that server does not support comparisons. */
   readonly send: ((packet: QuorumPacket) => void) | null;
@@ -21,10 +19,10 @@ export class LearnerDigests {
 
   constructor(options: LearnerDigestsOptions) {
     this.#options = options;
-    const { peer, epoch, send } = options;
-    const serverId = peer.membership.id;
+    const { membership, epoch, send } = options;
+    const serverId = membership.id;
     this.#participant = new DigestParticipant(
-      peer,
+      options,
       epoch,
       send && {
         request: () => send(digestPacket(DigestMessageKind.request, -1)),

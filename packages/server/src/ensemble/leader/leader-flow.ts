@@ -1,6 +1,10 @@
-import type { Timer } from "@vivarium/core/runtime";
+import type { MemoryAccount } from "@vivarium/core/base";
+import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../../config/index.ts";
 import { FlowControl, type Leader, type LearnerBacklog, THROTTLE_THRESHOLD } from "../../zab/index.ts";
-import type { PeerContext } from "../term/term.ts";
+import type { EnsembleSettings } from "../ensemble-settings.ts";
+import type { MemberLog } from "../member-log.ts";
+import type { ReplicationLimits } from "../replication-limits.ts";
 import type { LearnerStreams } from "./learner-streams.ts";
 
 /**
@@ -10,7 +14,12 @@ import type { LearnerStreams } from "./learner-streams.ts";
 const POLL_MS = 5;
 
 export interface LeaderFlowOptions {
-  readonly peer: PeerContext;
+  readonly config: ServerConfig;
+  readonly settings: EnsembleSettings;
+  readonly clock: Clock;
+  readonly limits: ReplicationLimits;
+  readonly buffers: MemoryAccount;
+  readonly memberLog: MemberLog;
   readonly leader: Leader;
   readonly streams: LearnerStreams;
   /** The size of the forwarded requests that wait to be proposed. */
@@ -29,7 +38,8 @@ export class LeaderFlow {
   #poll: Timer | null = null;
 
   constructor(options: LeaderFlowOptions) {
-    const { limits, config, initLimit } = options.peer;
+    const { limits, config, settings } = options;
+    const { initLimit } = settings;
     this.#options = options;
     const { tickTimeMs, syncThrottleLimitMs } = config;
     this.#control = new FlowControl({ backlogBytes: limits.backlogBytes, tickTimeMs, initLimit, syncThrottleLimitMs });
@@ -37,17 +47,16 @@ export class LeaderFlow {
 
   /** Call this once per turn of the event loop in which the leader had input. */
   check(): void {
-    const { peer, leader, streams, forwardedBytes } = this.#options;
-    const { limits } = peer;
+    const { clock, limits, buffers, memberLog, leader, streams, forwardedBytes } = this.#options;
     const inFlightBytes = leader.outstandingBytes + forwardedBytes();
     const { bufferedBytes } = streams;
-    peer.chargeBuffers(inFlightBytes + bufferedBytes);
+    buffers.set(inFlightBytes + bufferedBytes + memberLog.bufferedBytes);
     streams.throttleNonVoters(inFlightBytes > limits.outstandingBytes);
-    const isDiskBehind = peer.unflushedBytes() - leader.outstandingBytes > limits.diskBacklogBytes;
+    const isDiskBehind = memberLog.unflushedBytes - leader.outstandingBytes > limits.diskBacklogBytes;
     if (!isDiskBehind && !this.#holdsCommits && bufferedBytes <= THROTTLE_THRESHOLD * limits.backlogBytes) return;
 
     streams.shedNonVoters();
-    const nowMs = peer.environment.clock.monotonicMs();
+    const nowMs = clock.monotonicMs();
     const { holdsCommits, shed } = this.#control.decide(this.#backlogs(), leader.hasHeldCommit, nowMs);
     for (const { link, reason } of shed) streams.shed(link, reason);
     this.#hold(holdsCommits || isDiskBehind);
@@ -68,11 +77,11 @@ export class LeaderFlow {
   }
 
   #hold(isHeld: boolean): void {
-    const { peer, holdCommits } = this.#options;
+    const { clock, holdCommits } = this.#options;
     this.#poll?.cancel();
     // While commits are held, repeat the input periodically. Each input to the state machine triggers another `check`
     // after the sockets have been read.
-    this.#poll = isHeld ? peer.environment.clock.setTimer(POLL_MS, () => holdCommits(true)) : null;
+    this.#poll = isHeld ? clock.setTimer(POLL_MS, () => holdCommits(true)) : null;
     if (isHeld === this.#holdsCommits) return;
     this.#holdsCommits = isHeld;
     holdCommits(isHeld);

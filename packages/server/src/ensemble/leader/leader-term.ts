@@ -21,8 +21,10 @@ import {
 } from "@vivarium/core/protocol";
 import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
 import {
+  type ClientListener,
   ContainerReaper,
   crc32,
+  type DiskMonitor,
   type LeaderMetrics,
   LeaderPath,
   leaderSessionCheck,
@@ -42,6 +44,8 @@ import {
   type LeaderWait,
   type Link,
 } from "../../zab/index.ts";
+import type { ElectionDriver } from "../election/election-driver.ts";
+import { HistoryMarks } from "../integrity/history-marks.ts";
 import { LeaderDigests } from "../integrity/leader-digests.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { proposedMembership } from "../membership/membership-applier.ts";
@@ -49,7 +53,7 @@ import { HeartbeatSchedule } from "../term/heartbeat-schedule.ts";
 import { machineOptions, storeEpoch } from "../term/machine-epochs.ts";
 import { FlushTimes, ProposalSizes, ProposalTimes } from "../term/proposal-metrics.ts";
 import { releaseWatermark } from "../term/release-watermark.ts";
-import type { PeerContext, Term } from "../term/term.ts";
+import type { Term, TermOptions } from "../term/term.ts";
 import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
 import { TermWork } from "../term/term-work.ts";
 import { TurnSlice } from "../term/turn-slice.ts";
@@ -83,6 +87,12 @@ const UNCONFIRMED = "no quorum has confirmed this server's tree";
 
 const EMPTY = new Uint8Array(0);
 
+export interface LeaderTermOptions extends TermOptions {
+  readonly listener: ClientListener;
+  readonly diskMonitor: DiskMonitor;
+  readonly election: Pick<ElectionDriver, "historyOf">;
+}
+
 /**
  * One term as leader. Connects the Leader state machine to the learners' links, the transaction log and this server's
  * clients.
@@ -96,7 +106,7 @@ export class LeaderTerm implements Term {
   readonly name = "leader";
   readonly leaderId: number;
   readonly lagMs = 0;
-  readonly #peer: PeerContext;
+  readonly #peer: LeaderTermOptions;
   readonly #leader: Leader;
   readonly #driver: MachineDriver<LeaderInput, LeaderOutput>;
   readonly #streams: LearnerStreams;
@@ -140,15 +150,20 @@ export class LeaderTerm implements Term {
    */
   #committedZxid: Zxid = -1;
 
-  constructor(peer: PeerContext) {
+  constructor(peer: LeaderTermOptions) {
     this.#peer = peer;
     this.leaderId = peer.membership.id;
-    this.#work = new TermWork(peer.fault);
+    this.#work = new TermWork(peer.termination);
     this.#times = new ProposalTimes(peer.stats);
     this.#flushTimes = new FlushTimes(peer.stats);
-    const { config } = peer;
+    const { config, settings, environment, database, memberLog } = peer;
+    const { clock, disk } = environment;
     this.#heartbeats = new HeartbeatSchedule(config.tickTimeMs);
-    this.#sessions = new SessionTracker({ ...config, ids: peer.sessionIds, listening: peer.listening });
+    this.#sessions = new SessionTracker({
+      ...config,
+      ids: peer.servers.sessionIds,
+      listening: peer.listener.listening,
+    });
     this.#reportedSessions = new ReportedSessions({
       tickTimeMs: config.tickTimeMs,
       exists: (id) => this.#sessions.get(id) !== undefined,
@@ -162,19 +177,19 @@ export class LeaderTerm implements Term {
       ...machineOptions(peer),
       sessionSecret: this.#sessionSecret,
       membership: peer.membership,
-      syncFromDisk: peer.syncFromDisk,
-      gapBefore: () => peer.database.digestAlarm.gapBefore,
-      concurrentSyncs: peer.concurrentSyncs,
+      syncFromDisk: settings.syncFromDisk,
+      gapBefore: () => database.digestAlarm.gapBefore,
+      concurrentSyncs: settings.concurrentSyncs,
       maxEpochJump: config.maxEpochJump,
       identity: {
         clusterId: peer.identity.clusterId,
-        freshId: formatClusterId(peer.environment.random.bytes(CLUSTER_ID_BYTES)),
+        freshId: formatClusterId(environment.random.bytes(CLUSTER_ID_BYTES)),
       },
-      historyOf: (serverId) => peer.historyOf(serverId),
+      historyOf: (serverId) => peer.election.historyOf(serverId),
     });
     this.#driver = new MachineDriver<LeaderInput, LeaderOutput>({
       machine: this.#leader,
-      clock: peer.environment.clock,
+      clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
       onIdle: () => this.#onIdle(),
@@ -182,7 +197,8 @@ export class LeaderTerm implements Term {
     });
     const digestLinks = () => this.#leader.activeWith(Capability.digestComparison);
     this.#digests = new LeaderDigests({
-      peer,
+      ...peer,
+      clock,
       links: digestLinks,
       serverOf: (link) => this.#leader.serverOf(link),
       lastZxid: () => this.#zxid,
@@ -193,9 +209,9 @@ export class LeaderTerm implements Term {
         else if (this.#transfer === null) this.transferLeadership(timeoutMs, { staysUp: true });
       },
     });
-    this.#streams = new LearnerStreams({
-      peer,
-      work: this.#work,
+    const marks = new HistoryMarks(disk, database.storage, memberLog.committed);
+    const streamOptions = { ...peer, clock, marks, work: this.#work };
+    this.#streams = new LearnerStreams(streamOptions, {
       input: (input) => {
         this.#driver.input(input);
         if (input.type === "disconnected") this.#digests.disconnected(input.link);
@@ -217,7 +233,8 @@ export class LeaderTerm implements Term {
       },
     });
     this.#flow = new LeaderFlow({
-      peer,
+      ...peer,
+      clock,
       leader: this.#leader,
       streams: this.#streams,
       forwardedBytes: () => this.#forwardedQueue?.waitingBytes ?? 0,
@@ -226,7 +243,7 @@ export class LeaderTerm implements Term {
   }
 
   async begin(): Promise<void> {
-    const listener = await this.#peer.listenForLearners((stream) => this.#streams.connected(stream));
+    const listener = await this.#peer.connections.listen((stream) => this.#streams.connected(stream));
     if (this.#isEnded) return listener.close();
     this.#listener = listener;
     this.#driver.input({ type: "start" });
@@ -290,7 +307,7 @@ export class LeaderTerm implements Term {
     this.#applyCommitted();
     this.#server?.endOfTurn();
     if (this.#leader.isLeaving) this.#transfer?.onLeaving(this.#leader.successor);
-    if (this.#leader.isLeaving) this.#peer.beginHandover();
+    if (this.#leader.isLeaving) this.#peer.listener.awaitSuccessor();
     else leaveIfDiskIsBehind(this.#peer);
     if (!this.#isEnded) this.#flow.check();
   }
@@ -365,15 +382,15 @@ export class LeaderTerm implements Term {
         this.#sizes.add(output.entry.length);
         this.#peer.stats.proposals++;
         this.#times.proposed(output.zxid, this.#turnMs);
-        return this.#peer.append(output);
+        return this.#peer.memberLog.append(output);
       case "commit":
         this.#committedZxid = output.zxid;
         return this.#times.committed(output.zxid, this.#turnMs);
       case "storeAcceptedEpoch":
       case "storeCurrentEpoch":
-        return storeEpoch(output, {
-          peer: this.#peer,
+        return storeEpoch(output, this.#peer, {
           work: this.#work,
+          isRepair: false,
           clusterId: this.#leader.clusterId,
           sessionSecret: this.#sessionSecret,
           done: (stored) => this.#driver.input(stored),
@@ -453,7 +470,11 @@ export class LeaderTerm implements Term {
   /** Starts serving once a quorum has acknowledged NEWLEADER. */
   #activate(epoch: number): void {
     const sessions = this.#sessions;
-    const server = this.#peer.newServer(epoch, sessions, true);
+    const { servers, limits, database, memberLog } = this.#peer;
+    const server = servers.forTerm(epoch, sessions, {
+      writeWindowBytes: limits.writeWindowBytes,
+      hasCapableLeader: true,
+    });
     const { local } = server.sessions;
     this.#zxid = this.#leader.nextZxid - 1;
     const checkSession: (write: OwnedWrite, isEphemeral: boolean) => number =
@@ -467,7 +488,7 @@ export class LeaderTerm implements Term {
         this.#digests.isUnconfirmed ? ErrorCode.THROTTLEDOP : checkSession(write, isEphemeral),
       replication: {
         nextZxid: () => ++this.#zxid,
-        released: () => releaseWatermark(this.#peer),
+        released: () => releaseWatermark(database, memberLog.committed),
         propose: (entry, txn) => this.#propose(entry, txn),
         sync: (done) => this.#sync(done),
         reconfig: (request, zxid) => this.#validateReconfig(request, zxid),
@@ -499,7 +520,7 @@ export class LeaderTerm implements Term {
     this.#containerReaper = new ContainerReaper(server, () => this.#digests.isUnconfirmed);
     this.#containerReaper.start();
     server.sessionCloser.closeOrphaned();
-    this.#peer.serve(this.name, server, epoch);
+    this.#peer.serve(server, epoch);
   }
 
   /**

@@ -11,8 +11,10 @@ import {
   zxidCounter,
   zxidEpoch,
 } from "@vivarium/core/protocol";
+import type { Clock, LogThrottle } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../../config/index.ts";
 import type { PacketStream } from "../../quorum-transport/index.ts";
-import type { ObserverLink } from "../../service/index.ts";
+import type { Database, ObserverLink, ServerStats } from "../../service/index.ts";
 import {
   aliasOf,
   type LearnerCounts,
@@ -21,9 +23,12 @@ import {
   type LinkOutput,
   type LogEntry,
 } from "../../zab/index.ts";
+import type { EnsembleSettings } from "../ensemble-settings.ts";
+import type { HistoryMarks } from "../integrity/history-marks.ts";
+import type { MemberLog } from "../member-log.ts";
+import type { ReplicationLimits } from "../replication-limits.ts";
 import { OutgoingSync } from "../sync/outgoing-sync.ts";
 import { assertDurableBeforeSent } from "../term/durable-before-sent.ts";
-import type { PeerContext } from "../term/term.ts";
 import type { TermWork } from "../term/term-work.ts";
 import type { ReportedSessions } from "./reported-sessions.ts";
 
@@ -31,8 +36,21 @@ import type { ReportedSessions } from "./reported-sessions.ts";
 export type StreamOutput = Exclude<LinkOutput, { type: "request" | "touch" | "revalidate" }>;
 
 export interface LearnerStreamsOptions {
-  readonly peer: PeerContext;
+  readonly config: ServerConfig;
+  readonly settings: EnsembleSettings;
+  readonly clock: Clock;
+  readonly stats: ServerStats;
+  readonly log: LogThrottle;
+  readonly alarms: LogThrottle;
+  readonly limits: ReplicationLimits;
+  readonly database: Database;
+  readonly memberLog: MemberLog;
+  readonly marks: HistoryMarks;
   readonly work: TermWork;
+}
+
+/** How {@link LearnerStreams} reaches the leader or observer master whose connections it owns. */
+export interface LinkHandlers {
   /** Passes an input to the state machine's driver. */
   input(input: LinkInput): void;
   counts(): LearnerCounts;
@@ -80,6 +98,7 @@ const LOG_READ_TIMEOUT_DIVISOR = 2;
  */
 export class LearnerStreams {
   readonly #options: LearnerStreamsOptions;
+  readonly #handlers: LinkHandlers;
   readonly #streams = new Map<Link, PacketStream>();
   /** Deferred OBSERVERINFO packets of observers that are ahead of this observer master, which will catch up shortly. */
   readonly #deferred = new Map<Link, QuorumPacket>();
@@ -100,13 +119,14 @@ export class LearnerStreams {
   /** The reason passed to `end`, or null while connections are accepted. */
   #endReason: string | null = null;
 
-  constructor(options: LearnerStreamsOptions) {
+  constructor(options: LearnerStreamsOptions, handlers: LinkHandlers) {
     this.#options = options;
+    this.#handlers = handlers;
   }
 
   connected(stream: PacketStream): void {
     if (this.#endReason !== null) return stream.close(this.#endReason);
-    const { peer, input, onPacket, onWrite, reportedSessions } = this.#options;
+    const { input, onPacket, onWrite, reportedSessions } = this.#handlers;
     const link = this.#nextLink++;
     // The state machine detects timeouts itself, because it knows when silence is expected.
     stream.setReadTimeout(0);
@@ -139,7 +159,7 @@ export class LearnerStreams {
       this.#serverIds.delete(link);
       this.#reading.delete(link);
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
-      reportedSessions.disconnected(link, peer.environment.clock.monotonicMs());
+      reportedSessions.disconnected(link, this.#options.clock.monotonicMs());
     };
     input({ type: "connected", link });
   }
@@ -149,7 +169,8 @@ export class LearnerStreams {
    * histories can be compared. Then passes the learner's FOLLOWERINFO or OBSERVERINFO to the state machine.
    */
   #onLearnerInfo(link: Link, packet: QuorumPacket): void {
-    const { peer, work, input, followedEpoch } = this.#options;
+    const { memberLog, marks, work } = this.#options;
+    const { input, followedEpoch } = this.#handlers;
     let extension: QuorumExtension | null;
     try {
       extension = readLearnerExtension(packet.data);
@@ -161,18 +182,17 @@ export class LearnerStreams {
     }
     const lastZxid = extension?.history?.lastZxid;
     if (lastZxid === undefined) return input({ type: "packet", link, packet });
-    if (zxidEpoch(lastZxid) === followedEpoch && zxidCounter(lastZxid) > 0 && lastZxid > peer.committedLog.last) {
+    if (zxidEpoch(lastZxid) === followedEpoch && zxidCounter(lastZxid) > 0 && lastZxid > memberLog.committed.last) {
       this.#deferred.set(link, packet);
       return;
     }
     this.#reading.add(link);
-    work.track(peer.marks.commonPoint(lastZxid, extension), {
+    work.track(marks.commonPoint(lastZxid, extension), {
       done: (point) => {
         this.#reading.delete(link);
         input({ type: "commonPoint", link, point });
         input({ type: "packet", link, packet });
       },
-      failed: peer.fault,
     });
   }
 
@@ -185,9 +205,9 @@ export class LearnerStreams {
   }
 
   #digestReceived(link: Link, packet: QuorumPacket): void {
-    if (!this.#options.digestLinks().includes(link)) return this.close(link, "DIGEST is not expected now");
+    if (!this.#handlers.digestLinks().includes(link)) return this.close(link, "DIGEST is not expected now");
     try {
-      this.#options.digestReceived(link, packet);
+      this.#handlers.digestReceived(link, packet);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.close(link, error.message);
@@ -196,7 +216,7 @@ export class LearnerStreams {
 
   /** Sends a DIGEST packet to the learners that support digest comparisons. */
   broadcastDigest(packet: QuorumPacket): void {
-    this.#send(this.#options.digestLinks(), packet);
+    this.#send(this.#handlers.digestLinks(), packet);
   }
 
   /**
@@ -214,7 +234,7 @@ export class LearnerStreams {
 
   /** Whether a server's sync waits for a read of this server's log on disk. */
   isReadingLogFor(serverId: number): boolean {
-    return [...this.#reading].some((link) => (this.#options.serverOf(link) ?? this.#serverIds.get(link)) === serverId);
+    return [...this.#reading].some((link) => (this.#handlers.serverOf(link) ?? this.#serverIds.get(link)) === serverId);
   }
 
   isOpen(link: Link): boolean {
@@ -237,10 +257,11 @@ export class LearnerStreams {
    * bound the number of such peers, and holding commits does not stop new syncs or incomplete packets.
    */
   shedNonVoters(): void {
-    const { peer, isVoter } = this.#options;
+    const { limits, config } = this.#options;
+    const { isVoter } = this.#handlers;
     // The limit always leaves space for one learner's sync and for the largest request, however small
     // replicationMemoryLimit is.
-    const limitBytes = 2 * (peer.limits.backlogBytes + peer.limits.catchUpBytes + peer.config.maxBufferBytes);
+    const limitBytes = 2 * (limits.backlogBytes + limits.catchUpBytes + config.maxBufferBytes);
     if (this.bufferedBytes <= limitBytes) return;
     const nonVoters = [...this.#streams].filter(([link, { closeReason }]) => closeReason === null && !isVoter(link));
     let totalBytes = nonVoters.reduce((sum, [, stream]) => sum + bytesOf(stream), 0);
@@ -260,7 +281,7 @@ export class LearnerStreams {
     if (!isThrottled && this.#paused.size === 0) return;
     for (const [link, stream] of this.#streams) {
       // A peer that has not sent a packet yet may turn out to be a voter.
-      if (isThrottled && stream.packetsReceived > 0 && !this.#options.isVoter(link)) {
+      if (isThrottled && stream.packetsReceived > 0 && !this.#handlers.isVoter(link)) {
         this.#paused.add(link);
         stream.pause();
       } else if (this.#paused.delete(link)) {
@@ -273,7 +294,7 @@ export class LearnerStreams {
   shed(link: Link, reason: string): void {
     const stream = this.#streams.get(link);
     if (stream === undefined) return;
-    this.#options.peer.log.warn("disconnected a learner to free memory", { peer: stream.name, reason });
+    this.#options.log.warn("disconnected a learner to free memory", { peer: stream.name, reason });
     stream.abort(reason);
   }
 
@@ -281,7 +302,7 @@ export class LearnerStreams {
   observerStats(links: readonly Link[]): ObserverLink[] {
     return links.flatMap((link) => {
       const stream = this.#streams.get(link);
-      const serverId = this.#options.serverOf(link);
+      const serverId = this.#handlers.serverOf(link);
       return stream === undefined || serverId === undefined ? [] : [{ serverId, ...stream.stats }];
     });
   }
@@ -316,7 +337,7 @@ export class LearnerStreams {
   }
 
   #send(to: readonly Link[], packet: QuorumPacket): void {
-    assertDurableBeforeSent(packet, this.#options.peer, zxidEpoch(packet.zxid));
+    assertDurableBeforeSent(packet, this.#options.database.storage, zxidEpoch(packet.zxid));
     for (const link of to) this.#streams.get(link)?.send(packet);
     switch (packet.type) {
       case QuorumPacketType.DIFF:
@@ -335,27 +356,36 @@ export class LearnerStreams {
 
   /** @param type DIFF, TRUNC or SNAP */
   #beginSync(link: Link, type: number): void {
-    const { peer, input, counts, serverOf } = this.#options;
+    const { config, clock, log, stats, database } = this.#options;
+    const { input, counts, serverOf } = this.#handlers;
     if (type !== QuorumPacketType.SNAP) {
-      peer.stats.diffsSent++;
-      peer.stats.diffSyncsInFlight.add(counts().diffSyncsInProgress);
+      stats.diffsSent++;
+      stats.diffSyncsInFlight.add(counts().diffSyncsInProgress);
     }
     const stream = this.#streams.get(link);
     if (stream === undefined) return;
-    const onProgress = (bytes: number): void => input({ type: "syncProgress", link, bytes });
-    const mode = quorumPacketName(type);
-    this.#syncs.set(link, new OutgoingSync({ peer, stream, serverId: serverOf(link), mode, onProgress }));
+    const sync = new OutgoingSync({
+      clock,
+      log,
+      tickTimeMs: config.tickTimeMs,
+      stream,
+      serverId: serverOf(link),
+      mode: quorumPacketName(type),
+      snapshotBytes: type === QuorumPacketType.SNAP ? database.tree.snapshotBytes : 0,
+      onProgress: (bytes) => input({ type: "syncProgress", link, bytes }),
+    });
+    this.#syncs.set(link, sync);
   }
 
   close(link: Link, reason: string): void {
     const stream = this.#streams.get(link);
     if (stream === undefined) return;
-    this.#options.peer.log.warn("closed the connection of a learner", { peer: stream.name, reason });
+    this.#options.log.warn("closed the connection of a learner", { peer: stream.name, reason });
     stream.close(reason);
   }
 
   #refuse(link: Link, reason: string): void {
-    this.#options.peer.alarms.error(
+    this.#options.alarms.error(
       "refused a server whose history differs from this ensemble's. If the ensemble's data is correct, run `vivarium repair` on that server, which keeps a copy of its files. Stop it if it is an Apache or older Vivarium server, because it can still win the next election. See docs/operations/cluster-identity.md",
       { reason },
     );
@@ -365,8 +395,8 @@ export class LearnerStreams {
   #sendSnapshot(link: Link): void {
     const stream = this.#streams.get(link);
     if (stream === undefined) return;
-    const { peer, work, input, counts } = this.#options;
-    const { database, stats } = peer;
+    const { database, stats, work } = this.#options;
+    const { input, counts } = this.#handlers;
     const source = database.tree.snapshotSource();
     stats.snapshotsSent++;
     stats.snapshotSyncsInFlight.add(counts().snapSyncsInProgress);
@@ -377,8 +407,10 @@ export class LearnerStreams {
   }
 
   #readLog({ link, from, through }: { link: Link; from: Zxid; through: Zxid }): void {
-    const { peer, work, input } = this.#options;
-    const read = () => (this.get(link)?.closeReason === null ? peer.readLog(from, through) : null);
+    const { settings, clock, limits, memberLog, work } = this.#options;
+    const { input } = this.#handlers;
+    const range = { from, through, maxBytes: limits.catchUpBytes };
+    const read = () => (this.get(link)?.closeReason === null ? memberLog.read(range) : null);
     const reading = this.#logReads.then(read);
     // Drop the result, so that the chain does not retain the entries. A failure is handled below.
     this.#logReads = reading.then(
@@ -387,14 +419,14 @@ export class LearnerStreams {
     );
     // The learner receives nothing during the read, and disconnects after initLimit. On timeout, fall back to a
     // snapshot and ignore the late result.
-    const timeoutMs = (peer.initLimit * peer.config.tickTimeMs) / LOG_READ_TIMEOUT_DIVISOR;
+    const timeoutMs = settings.timeouts.initTimeoutMs / LOG_READ_TIMEOUT_DIVISOR;
     const finish = (entries: LogEntry[] | null): void => {
       this.#reading.delete(link);
       input({ type: "logRead", link, entries });
     };
     const giveUp = () => finish(null);
     this.#reading.add(link);
-    const timer = peer.environment.clock.setTimer(timeoutMs, giveUp, { background: true });
+    const timer = clock.setTimer(timeoutMs, giveUp, { background: true });
     work.track(
       reading.finally(() => timer.cancel()),
       {

@@ -12,8 +12,19 @@ import type { ServerEnvironment } from "../../service/index.ts";
 import type { Membership } from "../../zab/index.ts";
 import type { EnsembleSettings } from "../ensemble-settings.ts";
 import type { PeerHandshakes } from "../peer-handshakes.ts";
-import type { LearnerMaster, ObserverListening } from "../term/term.ts";
 import type { ObserverMasters } from "./observer-masters.ts";
+
+interface ObserverListening {
+  readonly onStream: (stream: PacketStream) => void;
+  /** Returns true once the caller no longer needs the port. */
+  readonly isCancelled: () => boolean;
+}
+
+/** The server that a learner syncs from: the leader, or a follower that serves observers. */
+interface LearnerMaster {
+  readonly id: number;
+  readonly stream: PacketStream;
+}
 
 export interface LearnerConnectionsOptions {
   readonly environment: ServerEnvironment;

@@ -1,23 +1,29 @@
+import type { MemoryAccount } from "@vivarium/core/base";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { Learner } from "../../zab/index.ts";
-import type { PeerContext } from "../term/term.ts";
+import type { MemberLog } from "../member-log.ts";
+import type { ReplicationLimits } from "../replication-limits.ts";
+
+export interface LearnerFlowOptions {
+  readonly limits: ReplicationLimits;
+  readonly buffers: MemoryAccount;
+  readonly memberLog: MemberLog;
+  readonly machine: Learner;
+  readonly stream: PacketStream;
+}
 
 /**
  * Applies backpressure to the leader: stops reading from it while this learner's disk is too far behind, so that the
  * leader's flow control slows down writes. Also charges the learner's buffers to the memory budget.
  */
 export class LearnerFlow {
-  readonly #peer: PeerContext;
-  readonly #machine: Learner;
-  readonly #stream: PacketStream;
+  readonly #options: LearnerFlowOptions;
   /** The size of the transactions that have been received but not applied. */
   #unappliedBytes = 0;
   #isPaused = false;
 
-  constructor(peer: PeerContext, machine: Learner, stream: PacketStream) {
-    this.#peer = peer;
-    this.#machine = machine;
-    this.#stream = stream;
+  constructor(options: LearnerFlowOptions) {
+    this.#options = options;
   }
 
   get isPaused(): boolean {
@@ -38,12 +44,13 @@ export class LearnerFlow {
    * @param observerBytes the bytes buffered on the connections of the observers that this follower serves
    */
   check(observerBytes: number): void {
-    const peer = this.#peer;
-    const stream = this.#stream;
-    const { diskBacklogBytes } = peer.limits;
-    peer.chargeBuffers(this.#unappliedBytes + stream.queuedBytes + stream.receivedBytes + observerBytes);
-    const isStoringSync = this.#machine.hasWaitingPackets && this.#unappliedBytes > diskBacklogBytes / 2;
-    const isPaused = isStoringSync || (this.#machine.isSynced && peer.unflushedBytes() > diskBacklogBytes);
+    const { limits, buffers, memberLog, machine, stream } = this.#options;
+    const { diskBacklogBytes } = limits;
+    buffers.set(
+      this.#unappliedBytes + stream.queuedBytes + stream.receivedBytes + observerBytes + memberLog.bufferedBytes,
+    );
+    const isStoringSync = machine.hasWaitingPackets && this.#unappliedBytes > diskBacklogBytes / 2;
+    const isPaused = isStoringSync || (machine.isSynced && memberLog.unflushedBytes > diskBacklogBytes);
     if (isPaused === this.#isPaused) return;
     this.#isPaused = isPaused;
     if (isPaused) stream.pause();

@@ -1,11 +1,8 @@
-/**
- * One term as follower or observer. Connects the Learner state machine to the leader's connection, the transaction log
- * and this server's clients.
- */
 import { Fifo } from "@vivarium/core/base";
 import { encode, ProtocolError, Reader, vector } from "@vivarium/core/jute";
 import {
   Capability,
+  type ClusterId,
   ForwardedRequestHeader,
   hasCapability,
   makeZxid,
@@ -26,6 +23,7 @@ import { SampledTimer, SessionExpiry, type ZooKeeperServer } from "../../service
 import { DamagedDataError } from "../../storage/index.ts";
 import { EntryMemory } from "../../tree/index.ts";
 import {
+  aliasOf,
   type CommittedEntry,
   Learner,
   type LearnerInput,
@@ -35,8 +33,11 @@ import {
   RepairSync,
   type Vote,
 } from "../../zab/index.ts";
+import type { ElectionDriver } from "../election/election-driver.ts";
+import { HistoryMarks } from "../integrity/history-marks.ts";
 import { LearnerDigests } from "../integrity/learner-digests.ts";
 import { SEPARATE_HISTORIES_ADVICE } from "../integrity/member-identity.ts";
+import type { MemberRepair } from "../integrity/member-repair.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { proposedMembership } from "../membership/membership-applier.ts";
 import { IncomingSync } from "../sync/incoming-sync.ts";
@@ -45,10 +46,11 @@ import { HeartbeatSchedule } from "../term/heartbeat-schedule.ts";
 import { machineOptions, storeEpoch } from "../term/machine-epochs.ts";
 import { FlushTimes } from "../term/proposal-metrics.ts";
 import { NOTHING_RELEASED, releaseWatermark } from "../term/release-watermark.ts";
-import type { PeerContext, Term } from "../term/term.ts";
+import type { Term, TermOptions } from "../term/term.ts";
 import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
 import { TermWork } from "../term/term-work.ts";
 import { TurnSlice } from "../term/turn-slice.ts";
+import type { ForwardedCxids } from "./forwarded-cxids.ts";
 import { Lag } from "./lag.ts";
 import { LearnerFlow } from "./learner-flow.ts";
 import { type Forwarding, LearnerPath } from "./learner-path.ts";
@@ -58,13 +60,32 @@ import { ObserverPort } from "./observer-port.ts";
 /** The approximate memory of a decoded transaction, excluding its entry. */
 const TXN_OVERHEAD_BYTES = 256;
 
+type Repair = Pick<MemberRepair, "isWaiting" | "minLeaderEpoch" | "isLeaderCurrent" | "verifyCluster">;
+
+export interface LearnerTermOptions extends TermOptions {
+  /** The vote that elected the leader. */
+  readonly vote: Vote;
+  readonly role: Role;
+  /** Set if this term only copies the data for a repair or a join. The role is then observer, and no client is served. */
+  readonly repair: Repair | null;
+  /** See `LearnerOptions.wantsSnapshot`. */
+  readonly wantsSnapshot: boolean;
+  /** The confirmed cluster ID that the leader is expected to have, if it is known. */
+  readonly electedCluster: ClusterId | undefined;
+  readonly cxids: ForwardedCxids;
+  readonly election: Pick<ElectionDriver, "decline">;
+}
+
+/**
+ * One term as follower or observer. Connects the Learner state machine to the leader's connection, the transaction log
+ * and this server's clients.
+ */
 export class LearnerTerm implements Term {
   readonly name: "follower" | "observer";
-  readonly #peer: PeerContext;
+  readonly #peer: LearnerTermOptions;
   readonly leaderId: number;
   readonly #lag = new Lag();
-  /** The vote that elected the leader. */
-  readonly #vote: Vote;
+  readonly #marks: HistoryMarks;
   readonly #machine: Learner;
   readonly #driver: MachineDriver<LearnerInput, LearnerOutput>;
   #stream: PacketStream | null = null;
@@ -112,22 +133,30 @@ export class LearnerTerm implements Term {
   #epoch = 0;
   #connectedMs = 0;
 
-  constructor(peer: PeerContext, vote: Vote) {
+  constructor(peer: LearnerTermOptions) {
+    const { vote, repair, database, memberLog } = peer;
     this.#peer = peer;
-    this.#work = new TermWork(peer.fault);
+    this.#work = new TermWork(peer.termination);
     this.#flushTimes = new FlushTimes(peer.stats);
     this.#relayTimer = new SampledTimer(peer.environment.clock);
     this.leaderId = vote.leader;
-    this.#vote = vote;
-    this.#entries = new EntryMemory(() => (this.#machine.isSynced ? releaseWatermark(peer) : NOTHING_RELEASED));
+    this.#marks = new HistoryMarks(peer.environment.disk, database.storage, memberLog.committed);
+    this.#entries = new EntryMemory(() =>
+      this.#machine.isSynced ? releaseWatermark(database, memberLog.committed) : NOTHING_RELEASED,
+    );
     this.name = peer.role === Role.observer ? "observer" : "follower";
     this.#heartbeats = new HeartbeatSchedule(peer.config.tickTimeMs);
     this.#machine = new Learner({
       ...machineOptions(peer),
+      ...(repair && {
+        id: aliasOf(peer.membership.id),
+        acceptedEpoch: repair.minLeaderEpoch,
+        currentEpoch: repair.minLeaderEpoch,
+      }),
       role: peer.role,
       configVersion: peer.membership.version,
       maxEpoch: peer.identity.maxEpoch(vote.peerEpoch),
-      electedCluster: peer.expectedClusterId(vote.leader),
+      electedCluster: peer.electedCluster,
       verifiesLeader: true,
       wantsSnapshot: peer.wantsSnapshot,
     });
@@ -176,19 +205,24 @@ export class LearnerTerm implements Term {
   readonly metrics = undefined;
 
   async begin(): Promise<void> {
-    const { id, stream } = await this.#peer.dialMaster(this.leaderId, this.#dialling.signal);
+    const { config, settings, environment, log, limits, buffers, memberLog, database, connections } = this.#peer;
+    const { id, stream } = await connections.dial(this.leaderId, this.#dialling.signal);
     if (this.#isEnded) return stream.close("this server is starting a new election");
     this.masterId = id;
     this.#stream = stream;
-    this.#flow = new LearnerFlow(this.#peer, this.#machine, stream);
+    this.#flow = new LearnerFlow({ limits, buffers, memberLog, machine: this.#machine, stream });
     this.#incomingSync = new IncomingSync({
-      peer: this.#peer,
+      clock: environment.clock,
+      log,
+      tickTimeMs: config.tickTimeMs,
+      initTimeoutMs: settings.timeouts.initTimeoutMs,
+      database,
       machine: this.#machine,
       stream,
       masterId: id,
       onReceived: (bytes) => this.#driver.input({ type: "syncProgress", bytes }),
     });
-    this.#connectedMs = this.#peer.environment.clock.monotonicMs();
+    this.#connectedMs = environment.clock.monotonicMs();
     stream.onPacket = (packet) => {
       this.#markExactIfDue();
       if (packet.type === QuorumPacketType.DIGEST) this.#digestReceived(packet);
@@ -305,16 +339,21 @@ export class LearnerTerm implements Term {
   #perform(output: LearnerOutput): void {
     switch (output.type) {
       case "send":
-        assertDurableBeforeSent(output.packet, this.#peer, this.#machine.epoch);
+        assertDurableBeforeSent(
+          output.packet,
+          this.#peer.database.storage,
+          this.#machine.epoch,
+          this.#peer.repair !== null,
+        );
         return this.#stream?.send(output.packet);
       case "append":
       case "commit":
         return this.#handleEntry(output);
       case "storeAcceptedEpoch":
       case "storeCurrentEpoch":
-        return storeEpoch(output, {
-          peer: this.#peer,
+        return storeEpoch(output, this.#peer, {
           work: this.#work,
+          isRepair: this.#peer.repair !== null,
           clusterId: this.#machine.leaderExtension?.clusterId ?? null,
           sessionSecret: this.#machine.leaderExtension?.sessionSecret ?? undefined,
           done: (stored) => this.#driver.input(stored),
@@ -324,7 +363,7 @@ export class LearnerTerm implements Term {
       case "verifyLeader":
         return this.#verifyLeader();
       case "declined":
-        return this.#peer.decline(this.#vote);
+        return this.#peer.election.decline(this.#peer.vote);
       case "truncate":
         return this.#truncate(output.zxid);
       case "receiveSnapshot":
@@ -393,7 +432,7 @@ export class LearnerTerm implements Term {
     this.#measureAge(txn, stats.proposalLatency);
     if (this.#server !== null) this.#flushTimes.appended(txn.header);
     this.#uncommittedTxns.push(txn);
-    this.#peer.append(entry);
+    this.#peer.memberLog.append(entry);
   }
 
   #commit(committed: CommittedEntry): void {
@@ -461,7 +500,8 @@ export class LearnerTerm implements Term {
         this.#peer.endTerm({ reason, reload: false, wantsSnapshot: true, successor: this.leaderId });
       },
       failed: (error) => {
-        if (!(error instanceof DamagedDataError)) return this.#peer.fail("the log cannot be truncated", error);
+        if (!(error instanceof DamagedDataError))
+          return this.#peer.termination.fail("the log cannot be truncated", error);
         this.#peer.endTerm({ reason: "this server's files are damaged", reload: true, damage: error });
       },
     });
@@ -484,28 +524,22 @@ export class LearnerTerm implements Term {
   }
 
   #storeSnapshot(zxid: Zxid): void {
-    this.#afterDiskOperation(this.#peer.database.replaceFiles(), "the leader's snapshot cannot be written", () => {
+    this.#work.trackWrite(this.#peer.database.replaceFiles(), "the leader's snapshot cannot be written", () => {
       this.#hasUnstoredSnapshot = false;
       this.#driver.input({ type: "snapshotStored", zxid });
     });
   }
 
-  /** Calls `done` when the disk operation succeeds, and shuts the server down if it fails. */
-  #afterDiskOperation(work: Promise<unknown>, problem: string, done: () => void): void {
-    this.#work.track(work, { done, failed: (error) => this.#peer.fail(problem, error) });
-  }
-
   #sendLearnerInfo(): void {
-    const { identity, marks, repair } = this.#peer;
+    const { identity, repair } = this.#peer;
     // A member that only checks the leader must not lend it an epoch or a cluster ID with which it passes the check.
     if (repair?.isWaiting) return this.#driver.input({ type: "start", fields: {}, maxReportedEpoch: 0 });
-    const maxReportedEpoch = identity.exclusion === undefined ? Number.POSITIVE_INFINITY : this.#vote.peerEpoch;
-    this.#work.track(identity.learnerInfoFields(marks), {
+    const maxReportedEpoch = identity.exclusion === undefined ? Number.POSITIVE_INFINITY : this.#peer.vote.peerEpoch;
+    this.#work.track(identity.learnerInfoFields(this.#marks), {
       done: (fields) => {
         this.#hasSentInfo = true;
         this.#driver.input({ type: "start", fields, maxReportedEpoch });
       },
-      failed: this.#peer.fault,
     });
   }
 
@@ -514,13 +548,13 @@ export class LearnerTerm implements Term {
    * already follows the leader. Until then, the leader may be the server whose history has diverged.
    */
   #verifyLeader(): void {
-    const { identity, marks, rules, repair } = this.#peer;
+    const { identity, rules, repair } = this.#peer;
     if (repair?.isWaiting) return this.#checkLeaderForRepair(repair);
     if (!rules.foreignHistoryStaysOut) return this.#driver.input({ type: "leaderVerified" });
     const leader = this.#machine.leaderExtension;
     const conflict = this.#peer.repair?.verifyCluster(leader?.clusterId) ?? null;
     if (conflict !== null) return this.#peer.endTerm({ reason: `this server ${conflict}`, reload: false });
-    this.#work.track(identity.verifyLeader(leader, marks), {
+    this.#work.track(identity.verifyLeader(leader, this.#marks), {
       done: (reason) => {
         if (reason === null) return this.#driver.input({ type: "leaderVerified" });
         this.#onRefused(
@@ -529,7 +563,7 @@ export class LearnerTerm implements Term {
         );
         this.#peer.endTerm({ reason: `this server ${reason}`, reload: false });
       },
-      failed: (error) => this.#peer.fail("the cluster ID cannot be written", error),
+      failed: (error) => this.#peer.termination.fail("the cluster ID cannot be written", error),
     });
   }
 
@@ -539,11 +573,11 @@ export class LearnerTerm implements Term {
    * An Apache leader does not say whether it is established. But servers put a new epoch into their election
    * notifications only after a quorum has acknowledged its NEWLEADER (see Apache's `QuorumPeer.updateElectionVote`).
    */
-  #checkLeaderForRepair(repair: NonNullable<PeerContext["repair"]>): void {
+  #checkLeaderForRepair(repair: Repair): void {
     const { leaderExtension: leader, epoch } = this.#machine;
     const conflict = repair.verifyCluster(leader?.clusterId);
     if (conflict !== null) return this.#peer.endTerm({ reason: `this server ${conflict}`, reload: false });
-    const isEstablished = leader?.isEstablished ?? this.#vote.peerEpoch === epoch;
+    const isEstablished = leader?.isEstablished ?? this.#peer.vote.peerEpoch === epoch;
     const reason = isEstablished ? "the repair can start" : "the leader is not established yet";
     this.#peer.endTerm({ reason, reload: false, startsRepair: isEstablished });
   }
@@ -555,10 +589,10 @@ export class LearnerTerm implements Term {
    * @param refusal undefined if the leader gave no reason, which is the case for Apache and older Vivarium servers
    */
   #onRefused(refusal: Refusal | undefined, { isAlarm }: { isAlarm: boolean }): void {
-    const { identity, alarms, database, committedLog } = this.#peer;
-    const { leader, peerEpoch, zxid } = this.#vote;
+    const { identity, alarms, database, memberLog } = this.#peer;
+    const { leader, peerEpoch, zxid } = this.#peer.vote;
     if (refusal?.isFinal) identity.refuse(refusal.reason);
-    else if (refusal !== undefined) this.#peer.decline(this.#vote);
+    else if (refusal !== undefined) this.#peer.election.decline(this.#peer.vote);
     if (!isAlarm) {
       const fields = { reason: `this server ${refusal?.reason}`, leader };
       return alarms.warn(`did not follow a new leader whose history differs. ${SEPARATE_HISTORIES_ADVICE}`, fields);
@@ -568,7 +602,7 @@ export class LearnerTerm implements Term {
       {
         ...(refusal && { reason: `this server ${refusal.reason}` }),
         epoch: database.storage.epochs.currentEpoch,
-        zxid: `0x${zxidHex(Math.max(0, committedLog.last))}`,
+        zxid: `0x${zxidHex(Math.max(0, memberLog.committed.last))}`,
         leader,
         leaderEpoch: peerEpoch,
         leaderZxid: `0x${zxidHex(Math.max(0, zxid))}`,
@@ -594,7 +628,7 @@ export class LearnerTerm implements Term {
     this.#epoch = epoch;
     this.#incomingSync?.finish();
     this.#incomingSync = null;
-    const { membership, role, database } = this.#peer;
+    const { membership, role, database, servers, limits } = this.#peer;
     database.resumeSnapshots();
     const { version } = membership;
     const keepsLeader = membership.keepsLeader(this.leaderId);
@@ -606,10 +640,13 @@ export class LearnerTerm implements Term {
     }
     const driver = this.#driver;
     const sessions = new LearnerSessions({
-      ids: this.#peer.sessionIds,
+      ids: servers.sessionIds,
       sendRevalidate: (sessionId, timeOut) => driver.input({ type: "revalidate", sessionId, timeOut }),
     });
-    const server = this.#peer.newServer(epoch, sessions, this.#hasCapableLeader);
+    const server = servers.forTerm(epoch, sessions, {
+      writeWindowBytes: limits.writeWindowBytes,
+      hasCapableLeader: this.#hasCapableLeader,
+    });
     const forwarding: Forwarding = {
       get consumesImmediately() {
         return driver.isIdle;
@@ -631,7 +668,8 @@ export class LearnerTerm implements Term {
     }
     const supportsDigestComparison = hasCapability(this.#machine.leaderExtension, Capability.digestComparison);
     this.#digests = new LearnerDigests({
-      peer: this.#peer,
+      ...this.#peer,
+      clock: this.#peer.environment.clock,
       epoch,
       send: supportsDigestComparison ? (packet) => this.#stream?.send(packet) : null,
       relay: (packet) => this.#observerPort?.relayDigest(packet),
@@ -641,7 +679,7 @@ export class LearnerTerm implements Term {
     const { stats, environment } = this.#peer;
     const syncMs = environment.clock.monotonicMs() - this.#connectedMs;
     (this.name === "observer" ? stats.observerSync : stats.followerSync).add(syncMs);
-    this.#peer.serve(this.name, server, epoch, () => {
+    this.#peer.serve(server, epoch, () => {
       if (this.name === "follower") this.#serveObservers({ epoch, forwarding, sessions });
     });
     if (!supportsDigestComparison && database.digestAlarm.state !== "closed") this.#requestLeaderDigest(forwarding);
@@ -652,8 +690,8 @@ export class LearnerTerm implements Term {
    * close the alarm. Closing a session that never existed changes nothing.
    */
   #requestLeaderDigest(forwarding: Forwarding): void {
-    const { sessionIds, cxids } = this.#peer;
-    const header = { sessionId: sessionIds.next(), cxid: cxids.next(), type: OpCode.closeSession };
+    const { servers, cxids } = this.#peer;
+    const header = { sessionId: servers.sessionIds.next(), cxid: cxids.next(), type: OpCode.closeSession };
     forwarding.request(encode(ForwardedRequestHeader, header), []);
   }
 
@@ -662,29 +700,32 @@ export class LearnerTerm implements Term {
     return hasCapability(this.#machine.leaderExtension, Capability.protocolExtensions);
   }
 
-  #awaitRepair(repair: NonNullable<PeerContext["repair"]>): void {
-    const { config, environment, initLimit, syncLimit } = this.#peer;
+  #awaitRepair(repair: Repair): void {
+    const { settings, environment } = this.#peer;
     this.#repairSync = new RepairSync({
       nowMs: environment.clock.monotonicMs(),
-      probationMs: (initLimit + syncLimit) * config.tickTimeMs,
+      probationMs: settings.timeouts.initTimeoutMs + settings.timeouts.syncTimeoutMs,
       isLeaderCurrent: () => repair.isLeaderCurrent(this.leaderId, this.#epoch),
     });
   }
 
   #serveObservers(options: { epoch: number; forwarding: Forwarding; sessions: LearnerSessions }): void {
-    const { listenForObservers: listen, fault } = this.#peer;
-    if (listen === undefined) return;
+    const { settings, environment, termination } = this.#peer;
+    const port = settings.observerMasterPort;
+    if (port === undefined) return;
     this.#observerPort = new ObserverPort({
+      ...this.#peer,
       ...options,
       hasExtensions: this.#peer.config.extensionsEnabled && this.#hasCapableLeader,
       hasDigestComparison: hasCapability(this.#machine.leaderExtension, Capability.digestComparison),
-      listen,
-      peer: this.#peer,
+      port,
+      clock: environment.clock,
+      marks: this.#marks,
       work: this.#work,
       applyCommitted: () => this.#server?.barrier.flush(),
       digestReceived: (packet) => this.#digests?.fromObserver(packet),
     });
-    this.#observerPort.open().catch(fault);
+    this.#observerPort.open().catch(termination.fault);
   }
 
   get lagMs(): number {
@@ -697,8 +738,8 @@ export class LearnerTerm implements Term {
     const touches = this.#sessions?.takeTouches() ?? [];
     const touchBytes = encode(vector(SessionTouch), touches).subarray(4);
     this.#stream?.send(quorumPacket(QuorumPacketType.PING, zxid, touchBytes));
-    const { committedLog, environment } = this.#peer;
-    if (this.#repairSync?.onPing(zxid, committedLog.last, environment.clock.monotonicMs())) {
+    const { memberLog, environment } = this.#peer;
+    if (this.#repairSync?.onPing(zxid, memberLog.committed.last, environment.clock.monotonicMs())) {
       this.#peer.endTerm({ reason: "the data has been copied", reload: false, repairedInEpoch: this.#epoch });
     }
   }

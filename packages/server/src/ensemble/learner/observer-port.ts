@@ -9,31 +9,34 @@ import {
   sessionHex,
 } from "@vivarium/core/protocol";
 import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
-import type { ObserverLink } from "../../service/index.ts";
+import type { ObserverLink, SessionSecret } from "../../service/index.ts";
 import {
   type CommittedEntry,
   type Link,
   type LinkOutput,
+  type Membership,
   ObserverMaster,
   type ObserverMasterInput,
 } from "../../zab/index.ts";
+import type { MemberIdentity } from "../integrity/member-identity.ts";
 import { canRefuse, failingRequest, RELAYED_FOR_APACHE, TOO_MANY_IDENTITIES } from "../leader/forwarded-limits.ts";
-import { LearnerStreams, withCopiedPacket } from "../leader/learner-streams.ts";
+import { LearnerStreams, type LearnerStreamsOptions, withCopiedPacket } from "../leader/learner-streams.ts";
 import { ReportedSessions } from "../leader/reported-sessions.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { machineOptions } from "../term/machine-epochs.ts";
-import type { ObserverListening, PeerContext } from "../term/term.ts";
-import type { TermWork } from "../term/term-work.ts";
+import type { LearnerConnections } from "./learner-connections.ts";
 import type { Forwarding } from "./learner-path.ts";
 import type { LearnerSessions } from "./learner-sessions.ts";
 
-export interface ObserverPortOptions {
+export interface ObserverPortOptions extends LearnerStreamsOptions {
   /** Applies the committed transactions that wait behind a large one. */
   applyCommitted(): void;
-  readonly peer: PeerContext;
-  readonly work: TermWork;
-  /** See `PeerContext.listenForObservers`. */
-  listen(options: ObserverListening): Promise<QuorumListener | null>;
+  readonly membership: Membership;
+  readonly identity: MemberIdentity;
+  readonly sessionSecret: SessionSecret;
+  readonly connections: LearnerConnections;
+  /** The setting `observerMasterPort`. */
+  readonly port: number;
   readonly epoch: number;
   /** Whether both this server and its leader offer the protocol extensions. */
   readonly hasExtensions: boolean;
@@ -73,18 +76,18 @@ export class ObserverPort {
   #isEnded = false;
 
   constructor(options: ObserverPortOptions) {
-    const { peer, sessions } = options;
+    const { config, database, sessions } = options;
     this.#options = options;
     this.#reportedSessions = new ReportedSessions({
-      tickTimeMs: peer.config.tickTimeMs,
-      exists: (id) => peer.database.tree.sessions.has(id),
+      tickTimeMs: config.tickTimeMs,
+      exists: (id) => database.tree.sessions.has(id),
       keepAlive: (id, { timeoutMs }) => sessions.recordTouch(id, timeoutMs),
     });
   }
 
   /** Resolves when the port is open or the term has ended. */
   async open(): Promise<void> {
-    const listener = await this.#options.listen({
+    const listener = await this.#options.connections.listenForObservers(this.#options.port, {
       onStream: (stream) => {
         if (this.#service === null) stream.close("this server is not ready for observers yet");
         else this.#service.streams.connected(stream);
@@ -97,29 +100,28 @@ export class ObserverPort {
   }
 
   #serve(listener: QuorumListener): Service {
-    const { peer, work, epoch, hasExtensions, hasDigestComparison } = this.#options;
-    const { membership, syncFromDisk, concurrentSyncs } = peer;
+    const { settings, clock, membership, identity, sessionSecret, epoch, hasExtensions, hasDigestComparison } =
+      this.#options;
+    const { syncFromDisk, concurrentSyncs } = settings;
     const machine = new ObserverMaster({
-      ...machineOptions(peer),
+      ...machineOptions(this.#options),
       capabilities: ownCapabilities(hasExtensions) & ~(hasDigestComparison ? 0 : Capability.digestComparison),
       epoch,
       membership,
       syncFromDisk,
       concurrentSyncs,
-      clusterId: () => peer.identity.clusterId,
-      sessionSecret: peer.sessionSecret.current,
+      clusterId: () => identity.clusterId,
+      sessionSecret: sessionSecret.current,
     });
     const driver = new MachineDriver<ObserverMasterInput, LinkOutput>({
       machine,
-      clock: peer.environment.clock,
+      clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
       copyInput: withCopiedPacket,
     });
     const input = (input: ObserverMasterInput): void => driver.input(input);
-    const streams = new LearnerStreams({
-      peer,
-      work,
+    const streams = new LearnerStreams(this.#options, {
       input,
       counts: () => machine.counts,
       serverOf: (link) => machine.serverOf(link),
@@ -178,7 +180,7 @@ export class ObserverPort {
   }
 
   get #nowMs(): number {
-    return this.#options.peer.environment.clock.monotonicMs();
+    return this.#options.clock.monotonicMs();
   }
 
   /** Pings the observers during a long synchronous step. */
@@ -245,7 +247,7 @@ export class ObserverPort {
   }
 
   #forward(link: Link, { data, authinfo }: QuorumPacket): void {
-    const { forwarding, peer } = this.#options;
+    const { forwarding, log } = this.#options;
     const borrowed = data ?? EMPTY;
     const request = forwarding.consumesImmediately ? borrowed : copyOf(borrowed, 0, borrowed.length);
     this.#reader.resetTo(request);
@@ -255,7 +257,7 @@ export class ObserverPort {
       return forwarding.sync(request, authinfo ?? [], () => this.#respond({ type: "synced", link }));
     }
     if (authinfo === SKIPPED_IDENTITIES && canRefuse(header.type)) {
-      peer.log.warn(TOO_MANY_IDENTITIES, { session: `0x${sessionHex(header.sessionId)}` });
+      log.warn(TOO_MANY_IDENTITIES, { session: `0x${sessionHex(header.sessionId)}` });
       return forwarding.request(failingRequest(header), []);
     }
     forwarding.request(request, authinfo ?? [], this.#service?.machine.hasExtension(link) ? -1 : RELAYED_FOR_APACHE);

@@ -1,15 +1,20 @@
 import { makeZxid, QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
-import type { Timer } from "@vivarium/core/runtime";
+import type { Clock, LogThrottle, Timer } from "@vivarium/core/runtime";
 import type { PacketStream } from "../../quorum-transport/index.ts";
+import type { Database } from "../../service/index.ts";
 import type { Learner, SyncStage } from "../../zab/index.ts";
-import type { PeerContext } from "../term/term.ts";
 import { SYNC_LOG_INTERVAL_MS } from "./outgoing-sync.ts";
 
 /** The leader stops holding back commits for a learner after one tick without progress. */
 const HEARTBEATS_PER_TICK = 4;
 
 export interface IncomingSyncOptions {
-  readonly peer: PeerContext;
+  readonly clock: Clock;
+  readonly log: LogThrottle;
+  readonly tickTimeMs: number;
+  /** initLimit in milliseconds. */
+  readonly initTimeoutMs: number;
+  readonly database: Database;
   readonly machine: Learner;
   readonly stream: PacketStream;
   /** The ID of the leader or observer master. */
@@ -38,9 +43,9 @@ export class IncomingSync {
   #work: { readonly stage: SyncStage | null; readonly steps: number; readonly atMs: number };
 
   constructor(options: IncomingSyncOptions) {
-    const { environment, database } = options.peer;
+    const { clock, database } = options;
     this.#options = options;
-    this.#startMs = environment.clock.monotonicMs();
+    this.#startMs = clock.monotonicMs();
     this.#loggedMs = this.#startMs;
     this.#earlierSnapshotBytes = database.storage.snapshotBytesWritten;
     this.#work = { stage: null, steps: 0, atMs: this.#startMs };
@@ -70,29 +75,28 @@ export class IncomingSync {
 
   /** Call this at UPTODATE. */
   finish(): void {
-    const { environment, log } = this.#options.peer;
+    const { clock, log } = this.#options;
     this.stop();
-    if (this.#loggedMs > this.#startMs)
-      log.info("synced with the leader", this.#fields(environment.clock.monotonicMs()));
+    if (this.#loggedMs > this.#startMs) log.info("synced with the leader", this.#fields(clock.monotonicMs()));
   }
 
   get #intervalMs(): number {
-    return this.#options.peer.config.tickTimeMs / HEARTBEATS_PER_TICK;
+    return this.#options.tickTimeMs / HEARTBEATS_PER_TICK;
   }
 
   #schedule(): Timer {
-    return this.#options.peer.environment.clock.setTimer(this.#intervalMs, () => this.#report(), { background: true });
+    return this.#options.clock.setTimer(this.#intervalMs, () => this.#report(), { background: true });
   }
 
   #report(): void {
-    const { peer, machine, stream, onReceived } = this.#options;
+    const { clock, log, machine, stream, onReceived } = this.#options;
     this.#timer = this.#schedule();
     this.#sendHeartbeatIfDue();
-    const nowMs = peer.environment.clock.monotonicMs();
+    const nowMs = clock.monotonicMs();
     const stage = machine.syncStage;
     if (stage !== null && nowMs - this.#loggedMs >= SYNC_LOG_INTERVAL_MS) {
       this.#loggedMs = nowMs;
-      peer.log.info("syncing with the leader", { stage, ...this.#fields(nowMs) });
+      log.info("syncing with the leader", { stage, ...this.#fields(nowMs) });
     }
     const newBytes = stream.totalReceivedBytes - this.#receivedBytes;
     this.#receivedBytes += newBytes;
@@ -100,11 +104,11 @@ export class IncomingSync {
   }
 
   #fields(nowMs: number) {
-    const { peer, stream, masterId } = this.#options;
+    const { database, stream, masterId } = this.#options;
     return {
       from: masterId,
       receivedBytes: stream.totalReceivedBytes,
-      storedBytes: peer.database.storage.snapshotBytesWritten - this.#earlierSnapshotBytes,
+      storedBytes: database.storage.snapshotBytesWritten - this.#earlierSnapshotBytes,
       elapsedMs: Math.round(nowMs - this.#startMs),
     };
   }
@@ -114,8 +118,8 @@ export class IncomingSync {
    * that sent Vivarium's extension: an Apache leader would mistake any ACK for that of NEWLEADER.
    */
   #sendHeartbeatIfDue(): void {
-    const { peer, machine, stream } = this.#options;
-    const nowMs = peer.environment.clock.monotonicMs();
+    const { clock, machine, stream } = this.#options;
+    const nowMs = clock.monotonicMs();
     // Half of the interval, so that a timer that fires slightly early does not skip its heartbeat.
     if (nowMs - this.#heartbeatMs < this.#intervalMs / 2 || !this.#isWorking(nowMs)) return;
     if (!machine.isSynced && machine.leaderExtension === null) return;
@@ -126,13 +130,12 @@ export class IncomingSync {
 
   /** Whether the learner is storing or applying the sync, and has advanced within initLimit. */
   #isWorking(nowMs: number): boolean {
-    const { peer, machine } = this.#options;
-    const { database, initLimit, config } = peer;
+    const { database, machine, initTimeoutMs } = this.#options;
     const stage = machine.syncStage;
     // Only a change of this sum matters, so its terms need no common unit.
     const steps =
       this.#txnSteps + database.loadSteps + database.storage.snapshotBytesWritten + database.storage.lastFlushed;
     if (stage !== this.#work.stage || steps !== this.#work.steps) this.#work = { stage, steps, atMs: nowMs };
-    return stage !== null && stage !== "receiving" && nowMs - this.#work.atMs < initLimit * config.tickTimeMs;
+    return stage !== null && stage !== "receiving" && nowMs - this.#work.atMs < initTimeoutMs;
   }
 }

@@ -1,17 +1,20 @@
-import type { Timer } from "@vivarium/core/runtime";
+import type { Clock, LogThrottle, Timer } from "@vivarium/core/runtime";
 import type { PacketStream } from "../../quorum-transport/index.ts";
-import type { PeerContext } from "../term/term.ts";
 
 /** The interval between two log messages about a sync that is in progress, on either side. */
 export const SYNC_LOG_INTERVAL_MS = 5000;
 const REPORTS_PER_TICK = 2;
 
 export interface OutgoingSyncOptions {
-  readonly peer: PeerContext;
+  readonly clock: Clock;
+  readonly log: LogThrottle;
+  readonly tickTimeMs: number;
   readonly stream: PacketStream;
   readonly serverId: number | undefined;
   /** DIFF, TRUNC or SNAP. */
   readonly mode: string;
+  /** The approximate size of the snapshot, or 0 if the sync has none. */
+  readonly snapshotBytes: number;
   /** Called periodically with the number of bytes of the sync that the learner has read since the last call, if any. */
   onProgress(bytes: number): void;
 }
@@ -28,8 +31,6 @@ export interface OutgoingSyncOptions {
 export class OutgoingSync {
   readonly #options: OutgoingSyncOptions;
   readonly #startMs: number;
-  /** The approximate size of the snapshot, or 0 if the sync has none. */
-  readonly #snapshotBytes: number;
   #loggedMs: number;
   #timer: Timer;
   /** The stream's `packetBytes` after the last packet that counts. */
@@ -38,11 +39,9 @@ export class OutgoingSync {
   #isAcknowledged = false;
 
   constructor(options: OutgoingSyncOptions) {
-    const { environment, database } = options.peer;
     this.#options = options;
-    this.#startMs = environment.clock.monotonicMs();
+    this.#startMs = options.clock.monotonicMs();
     this.#loggedMs = this.#startMs;
-    this.#snapshotBytes = options.mode === "SNAP" ? database.tree.snapshotBytes : 0;
     this.#timer = this.#schedule();
   }
 
@@ -62,26 +61,26 @@ export class OutgoingSync {
   }
 
   #schedule(): Timer {
-    const { environment, config } = this.#options.peer;
-    return environment.clock.setTimer(config.tickTimeMs / REPORTS_PER_TICK, () => this.#report(), { background: true });
+    const { clock, tickTimeMs } = this.#options;
+    return clock.setTimer(tickTimeMs / REPORTS_PER_TICK, () => this.#report(), { background: true });
   }
 
   #report(): void {
-    const { peer, stream, serverId, mode, onProgress } = this.#options;
+    const { clock, log, stream, serverId, mode, snapshotBytes, onProgress } = this.#options;
     const endBytes = this.#packetBytes + stream.snapshotBytes;
     const sentBytes = Math.min(endBytes, stream.packetBytes + stream.snapshotBytes - stream.queuedBytes);
-    const nowMs = peer.environment.clock.monotonicMs();
+    const nowMs = clock.monotonicMs();
     const fields = { learner: serverId, mode, sentBytes, elapsedMs: Math.round(nowMs - this.#startMs) };
     if (this.#isAcknowledged && sentBytes === endBytes) {
-      if (this.#loggedMs > this.#startMs) peer.log.info("synced a learner", fields);
+      if (this.#loggedMs > this.#startMs) log.info("synced a learner", fields);
       return;
     }
     this.#timer = this.#schedule();
     if (nowMs - this.#loggedMs >= SYNC_LOG_INTERVAL_MS) {
       this.#loggedMs = nowMs;
       const stage = this.#isAcknowledged ? "catching up" : sentBytes === endBytes ? "storing" : "receiving";
-      const expectedBytes = stage === "receiving" ? Math.max(endBytes, this.#snapshotBytes) : endBytes;
-      peer.log.info("syncing a learner", { ...fields, stage, expectedBytes, queuedBytes: stream.queuedBytes });
+      const expectedBytes = stage === "receiving" ? Math.max(endBytes, snapshotBytes) : endBytes;
+      log.info("syncing a learner", { ...fields, stage, expectedBytes, queuedBytes: stream.queuedBytes });
     }
     const newBytes = sentBytes - this.#sentBytes;
     if (newBytes <= 0) return;

@@ -1,6 +1,6 @@
 import { invariant } from "@vivarium/core/base";
 import { type QuorumPacket, QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
-import type { PeerContext } from "./term.ts";
+import type { Storage } from "../../storage/index.ts";
 
 /**
  * Asserts that the state that a packet announces or acknowledges is durable, just before the packet is sent. The ZAB
@@ -8,25 +8,28 @@ import type { PeerContext } from "./term.ts";
  * code between the state machines and the storage.
  *
  * @param epoch the epoch of the current term
+ * @param isRepair whether the term only copies the data for a repair or a join
  */
-export function assertDurableBeforeSent({ type, zxid }: QuorumPacket, peer: PeerContext, epoch: number): void {
-  const { rules } = peer;
-  const { storage } = peer.database;
+export function assertDurableBeforeSent(
+  { type, zxid }: QuorumPacket,
+  storage: Storage,
+  epoch: number,
+  isRepair = false,
+): void {
   switch (type) {
     case QuorumPacketType.LEADERINFO:
       return invariant(storage.epochs.acceptedEpoch >= epoch, "an epoch is durable before it is proposed");
     case QuorumPacketType.ACKEPOCH:
-      if (!rules.acceptedEpochFirst) return;
       return invariant(storage.epochs.acceptedEpoch >= epoch, "an epoch is durable before it is acknowledged");
     case QuorumPacketType.NEWLEADER:
       return invariant(storage.epochs.currentEpoch === epoch, "currentEpoch is durable before NEWLEADER is sent");
     case QuorumPacketType.ACK:
       if (zxidCounter(zxid) > 0) {
         const isFlushed = zxid <= storage.lastFlushed;
-        return invariant(isFlushed || !rules.ackAfterFlush, "a proposal is durable before it is acknowledged");
+        return invariant(isFlushed, "a proposal is durable before it is acknowledged");
       }
       // A member under repair acknowledges under an alias ID, which counts towards no quorum.
-      if (!rules.newLeaderAckAfterFlush || peer.repair !== null) return;
+      if (isRepair) return;
       return invariant(
         storage.epochs.currentEpoch === epoch,
         "currentEpoch is durable before NEWLEADER is acknowledged",

@@ -3,23 +3,33 @@
  */
 
 import { type ClusterId, ownCapabilities } from "@vivarium/core/protocol";
-import { aliasOf } from "../../zab/index.ts";
-import type { PeerContext } from "./term.ts";
+import type { ServerConfig } from "../../config/index.ts";
+import type { Database, SessionSecret } from "../../service/index.ts";
+import type { Membership } from "../../zab/index.ts";
+import type { EnsembleSettings } from "../ensemble-settings.ts";
+import type { MemberIdentity } from "../integrity/member-identity.ts";
+import type { MemberLog } from "../member-log.ts";
+import type { MembershipApplier } from "../membership/membership-applier.ts";
 import type { TermWork } from "./term-work.ts";
 
+export interface MachineSources {
+  readonly config: ServerConfig;
+  readonly settings: EnsembleSettings;
+  readonly membership: Membership;
+  readonly database: Database;
+  readonly memberLog: MemberLog;
+}
+
 /** Returns the state machine options for a new term: this server's ID, epochs, last zxid and timeouts. */
-export function machineOptions({ membership, config, database, committedLog, ...peer }: PeerContext) {
-  const { repair } = peer;
-  const { acceptedEpoch, currentEpoch } =
-    repair === null
-      ? database.storage.epochs
-      : { acceptedEpoch: repair.minLeaderEpoch, currentEpoch: repair.minLeaderEpoch };
+export function machineOptions({ config, settings, membership, database, memberLog }: MachineSources) {
+  const { acceptedEpoch, currentEpoch } = database.storage.epochs;
+  const committedLog = memberLog.committed;
   return {
-    id: repair === null ? membership.id : aliasOf(membership.id),
+    id: membership.id,
     capabilities: ownCapabilities(config.extensionsEnabled),
     tickTimeMs: config.tickTimeMs,
-    initLimit: peer.initLimit,
-    syncLimit: peer.syncLimit,
+    initLimit: settings.initLimit,
+    syncLimit: settings.syncLimit,
     syncMinBytesPerSecond: config.syncMinBytesPerSecond,
     snapshotBytes: () => database.tree.snapshotBytes,
     leaderDetector: config.leaderDetector,
@@ -28,7 +38,7 @@ export function machineOptions({ membership, config, database, committedLog, ...
     currentEpoch,
     lastZxid: committedLog.last,
     committedLog,
-    rules: peer.rules,
+    rules: settings.rules,
   };
 }
 
@@ -42,9 +52,21 @@ export interface StoredEpoch {
   readonly epoch: number;
 }
 
+/** The owners of the files that are written together with an epoch. */
+export interface EpochFileOwners {
+  readonly database: Database;
+  readonly identity: MemberIdentity;
+  readonly sessionSecret: SessionSecret;
+  readonly membershipApplier: MembershipApplier;
+}
+
 export interface StoreEpochOptions {
-  readonly peer: PeerContext;
   readonly work: TermWork;
+  /**
+   * A member under repair may copy from a leader whose epoch is below its acceptedEpoch. It changes currentEpoch only
+   * when the repair finishes.
+   */
+  readonly isRepair: boolean;
   /** The leader's cluster ID, stored together with currentEpoch; null if the leader has none. */
   readonly clusterId: ClusterId | null;
   /** The leader's session secret, stored before currentEpoch; undefined if the leader has none. */
@@ -58,24 +80,19 @@ export interface StoreEpochOptions {
  * Invariant: the leader's membership is durable before currentEpoch, so a server that restarts in an epoch also knows
  * that epoch's membership.
  */
-export function storeEpoch({ type, epoch }: EpochToStore, options: StoreEpochOptions): void {
-  const { peer, work, clusterId, sessionSecret, done } = options;
-  const { epochs } = peer.database.storage;
+export function storeEpoch({ type, epoch }: EpochToStore, owners: EpochFileOwners, options: StoreEpochOptions): void {
+  const { work, isRepair, clusterId, sessionSecret, done } = options;
+  const { database, identity, membershipApplier } = owners;
+  const { epochs } = database.storage;
   const isAccepted = type === "storeAcceptedEpoch";
-  // A member under repair may copy from a leader whose epoch is below its acceptedEpoch. It changes currentEpoch only
-  // when the repair finishes.
-  const isRepair = peer.repair !== null;
-  const idStored = isAccepted || clusterId === null ? null : peer.identity.storeClusterId(clusterId, epoch);
-  const secretStored = isAccepted ? null : peer.sessionSecret.adopt(sessionSecret, epoch);
+  const idStored = isAccepted || clusterId === null ? null : identity.storeClusterId(clusterId, epoch);
+  const secretStored = isAccepted ? null : owners.sessionSecret.adopt(sessionSecret, epoch);
   const prepared = (): Promise<unknown> =>
-    secretStored === null
-      ? peer.membershipApplier.stored()
-      : Promise.all([peer.membershipApplier.stored(), secretStored]);
+    secretStored === null ? membershipApplier.stored() : Promise.all([membershipApplier.stored(), secretStored]);
   const stored = isAccepted
     ? epochs.setAcceptedEpoch(isRepair ? Math.max(epoch, epochs.acceptedEpoch) : epoch)
     : prepared().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch)));
-  work.track(Promise.all([stored, idStored]), {
-    done: () => done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch }),
-    failed: (error) => peer.fail("an epoch file cannot be written", error),
-  });
+  work.trackWrite(Promise.all([stored, idStored]), "an epoch file cannot be written", () =>
+    done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch }),
+  );
 }

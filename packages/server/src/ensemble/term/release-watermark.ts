@@ -1,5 +1,6 @@
 import type { Zxid } from "@vivarium/core/protocol";
-import type { PeerContext } from "./term.ts";
+import type { Database } from "../../service/index.ts";
+import type { CommittedLog } from "../../zab/index.ts";
 
 /** The value that means that no log entry's memory may be reused yet. See {@link releaseWatermark}. */
 export const NOTHING_RELEASED: Zxid = -1;
@@ -19,7 +20,7 @@ export const NOTHING_RELEASED: Zxid = -1;
  *
  * Valid only once the member is synced. Before that, a TRUNC or SNAP can still move all three positions back.
  */
-export function releaseWatermark({ database, committedLog }: Pick<PeerContext, "database" | "committedLog">): Zxid {
+export function releaseWatermark(database: Database, committedLog: CommittedLog): Zxid {
   const logged = database.storage.lastAppended;
   const applied = database.tree.lastProcessedZxid;
   return Math.min(logged, applied, committedLog.before);

@@ -1,9 +1,12 @@
 /** Checks that end a term early: a stalled leadership handover, a futile wait, and a disk that is too far behind. */
 
-import { Role } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../../config/index.ts";
 import type { TermWatch } from "../../zab/index.ts";
-import type { PeerContext, Term } from "./term.ts";
+import type { MemberLog } from "../member-log.ts";
+import type { EndOfTerm, Term } from "./term.ts";
+
+type EndTerm = (end: EndOfTerm) => void;
 
 /**
  * Falls back to an election if a term that began with a leadership handover has no epoch after about one tick.
@@ -12,10 +15,12 @@ import type { PeerContext, Term } from "./term.ts";
  * wait syncLimit for it, and a successor that resumes late would wait as long for followers that have left. Falling
  * back too early costs little: a successor that is only slow responds to the election as LEADING.
  */
-export function watchHandover(term: Term, peer: PeerContext): void {
-  const { clock } = peer.environment;
-  const { tickTimeMs, observerReconnectDelayMs } = peer.config;
-  const reconnectMs = peer.role === Role.observer ? observerReconnectDelayMs : 0;
+export function watchHandover(
+  term: Term,
+  { clock, config, endTerm }: { clock: Clock; config: ServerConfig; endTerm: EndTerm },
+): void {
+  const { tickTimeMs, observerReconnectDelayMs } = config;
+  const reconnectMs = term.name === "observer" ? observerReconnectDelayMs : 0;
   // A successor waits two ticks, because the previous leader may take one tick to step down, and the successor may need
   // that server for a quorum.
   const limitMs = term.name === "leader" ? 2 * tickTimeMs : tickTimeMs + reconnectMs;
@@ -23,7 +28,7 @@ export function watchHandover(term: Term, peer: PeerContext): void {
     if (term.epoch !== 0) return;
     const reason = `server ${term.leaderId} did not take over as leader within ${limitMs} ms`;
     // This does nothing if the term has already ended.
-    peer.endTerm({ reason, reload: false });
+    endTerm({ reason, reload: false });
   };
   // Deferred, so that packets that arrived while this server was busy are read first.
   clock.setTimer(limitMs, () => clock.defer(check), { background: true });
@@ -50,7 +55,15 @@ export function watchTerm(
  * hangs, even if it is the leader, so that member's unflushed entries would eventually fill its memory. The next term
  * begins once the log is drained.
  */
-export function leaveIfDiskIsBehind(peer: PeerContext): void {
-  if (peer.unflushedBytes() <= peer.config.maxUnflushedBytes) return;
-  peer.endTerm({ reason: "this server's disk is behind by more than maxUnflushedBytes", reload: false });
+export function leaveIfDiskIsBehind({
+  memberLog,
+  config,
+  endTerm,
+}: {
+  memberLog: MemberLog;
+  config: ServerConfig;
+  endTerm: EndTerm;
+}): void {
+  if (memberLog.unflushedBytes <= config.maxUnflushedBytes) return;
+  endTerm({ reason: "this server's disk is behind by more than maxUnflushedBytes", reload: false });
 }

@@ -1,4 +1,5 @@
 import { isProgrammingError } from "@vivarium/core/base";
+import type { Termination } from "../../service/index.ts";
 
 /**
  * The callbacks of an operation. The server shuts down if either throws, or if the operation fails with a programming
@@ -7,7 +8,8 @@ import { isProgrammingError } from "@vivarium/core/base";
 export interface WorkCallbacks<T> {
   /** Called with the operation's result, unless the term has ended. */
   done(result: T): void;
-  failed(error: Error): void;
+  /** Default: the operation is not expected to fail, and the server shuts down with an internal error. */
+  failed?(error: Error): void;
 }
 
 /**
@@ -16,11 +18,11 @@ export interface WorkCallbacks<T> {
  */
 export class TermWork {
   readonly #running = new Set<Promise<void>>();
-  readonly #onFault: (error: Error) => void;
+  readonly #termination: Termination;
   #isEnded = false;
 
-  constructor(onFault: (error: Error) => void) {
-    this.#onFault = onFault;
+  constructor(termination: Termination) {
+    this.#termination = termination;
   }
 
   track<T>(work: Promise<T>, { done, failed }: WorkCallbacks<T>): void {
@@ -30,13 +32,21 @@ export class TermWork {
           if (!this.#isEnded) done(result);
         },
         (error: Error) => {
-          if (isProgrammingError(error)) throw error;
+          if (failed === undefined || isProgrammingError(error)) throw error;
           failed(error);
         },
       )
-      .catch(this.#onFault)
+      .catch(this.#termination.fault)
       .finally(() => this.#running.delete(running));
     this.#running.add(running);
+  }
+
+  /**
+   * Tracks a write without which the server cannot continue.
+   * @param problem the message with which the server shuts down if the write fails
+   */
+  trackWrite<T>(write: Promise<T>, problem: string, done: (result: T) => void): void {
+    this.track(write, { done, failed: (error) => this.#termination.fail(problem, error) });
   }
 
   /** Ends the term. Resolves when all pending operations have finished. */

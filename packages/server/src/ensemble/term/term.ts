@@ -1,128 +1,65 @@
-/** The state and operations that QuorumPeer provides to a leader or learner term. */
-
-import type { ClusterId, Role, Zxid } from "@vivarium/core/protocol";
+import type { MemoryAccount } from "@vivarium/core/base";
+import type { Zxid } from "@vivarium/core/protocol";
 import type { LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../../config/index.ts";
-import type { PacketStream, QuorumListener } from "../../quorum-transport/index.ts";
 import type {
   Database,
-  DiskMonitor,
   LeaderMetrics,
-  ListeningTime,
   ObserverLink,
   ServerEnvironment,
   ServerStats,
-  SessionIds,
-  SessionPolicy,
   SessionSecret,
+  Termination,
   ZooKeeperServer,
 } from "../../service/index.ts";
 import type { DamagedDataError } from "../../storage/index.ts";
-import type {
-  CommittedLog,
-  History,
-  LeaderWait,
-  LearnerWait,
-  LogEntry,
-  Membership,
-  Rules,
-  Vote,
-} from "../../zab/index.ts";
-import type { HistoryMarks } from "../integrity/history-marks.ts";
+import type { LeaderWait, LearnerWait, Membership } from "../../zab/index.ts";
+import type { EnsembleSettings } from "../ensemble-settings.ts";
 import type { MemberIdentity } from "../integrity/member-identity.ts";
-import type { MemberRepair } from "../integrity/member-repair.ts";
-import type { ForwardedCxids } from "../learner/forwarded-cxids.ts";
+import type { LearnerConnections } from "../learner/learner-connections.ts";
+import type { MemberLog } from "../member-log.ts";
 import type { MembershipApplier } from "../membership/membership-applier.ts";
 import type { ReplicationLimits } from "../replication-limits.ts";
+import type { ServerFactory } from "../server-factory.ts";
 
-export interface PeerContext {
-  readonly role: Role;
-  /** Set if this term only copies the data for a repair or a join. The role is then observer, and no client is served. */
-  readonly repair: Pick<MemberRepair, "isWaiting" | "minLeaderEpoch" | "isLeaderCurrent" | "verifyCluster"> | null;
-  /** See `LearnerOptions.wantsSnapshot`. */
-  readonly wantsSnapshot: boolean;
+/**
+ * The parts of a member that outlive a term, and that both kinds of term use. A term passes to each of its own parts
+ * only what that part declares.
+ */
+export interface MemberParts {
   readonly config: ServerConfig;
-  readonly initLimit: number;
-  readonly syncLimit: number;
+  readonly settings: EnsembleSettings;
   readonly environment: ServerEnvironment;
   readonly stats: ServerStats;
   readonly log: LogThrottle;
   /** A heavily throttled log for conditions that persist until an operator intervenes. */
   readonly alarms: LogThrottle;
-  readonly database: Database;
-  readonly diskMonitor: DiskMonitor;
+  readonly termination: Termination;
   /**
-   * The recent log entries in memory. At the start of the term, its last zxid equals the last zxid on disk, and every
-   * entry on disk is durable and applied. The last zxid is -1 if this server has no trusted history.
+   * The memory account of all replication buffers. The buffers enforce the {@link ReplicationLimits} themselves, so the
+   * memory budget never closes their connections.
    */
-  readonly committedLog: CommittedLog;
-  /** Whether a learner may be synced from the log on disk. */
-  readonly syncFromDisk: boolean;
-  readonly concurrentSyncs: { readonly snap: number; readonly diff: number };
-  readonly rules: Rules;
-  readonly cxids: ForwardedCxids;
-  readonly sessionIds: SessionIds;
-  /** A clock that only advances while this server is able to read from clients and learners. */
-  readonly listening: ListeningTime;
+  readonly buffers: MemoryAccount;
+  readonly database: Database;
+  readonly memberLog: MemberLog;
   readonly membership: Membership;
   readonly membershipApplier: MembershipApplier;
   readonly identity: MemberIdentity;
   readonly sessionSecret: SessionSecret;
-  readonly marks: HistoryMarks;
-  /** Ignores this vote in the next election, because this server cannot follow the leader that it elected. */
-  decline(vote: Vote): void;
-  /** Returns the history that a voter reported in its latest LOOKING notification. */
-  historyOf(serverId: number): History | undefined;
-  /** Returns the confirmed cluster ID that the leader of this term is expected to have, if it is known. */
-  expectedClusterId(leaderId: number): ClusterId | undefined;
-  /** Appends an entry to the log. It is applied to the tree when it is committed, or when the term ends. */
-  append(entry: LogEntry): void;
-  /** Size of the appended entries that still wait in memory: for a membership file, or for the log's next write. */
-  unflushedBytes(): number;
+  readonly servers: ServerFactory;
+}
+
+/** The options of both kinds of term. Its callbacks do nothing once the term has ended or the server is stopping. */
+export interface TermOptions extends MemberParts {
+  readonly connections: LearnerConnections;
   readonly limits: ReplicationLimits;
-  /** Charges the memory budget with the term's current buffers, plus the committed log and `unflushedBytes`. */
-  chargeBuffers(termBytes: number): void;
-  /** Opens the quorum port. */
-  listenForLearners(onStream: (stream: PacketStream) => void): Promise<QuorumListener>;
-  /**
-   * Opens the observerMasterPort, and retries until it succeeds. Resolves to null if cancelled. Undefined if followers
-   * do not serve observers.
-   */
-  readonly listenForObservers: ((options: ObserverListening) => Promise<QuorumListener | null>) | undefined;
-  /** Connects to the leader or to an observer master. @throws Error if no server can be reached in time */
-  dialMaster(leaderId: number, signal: AbortSignal): Promise<LearnerMaster>;
-  /**
-   * Reads the log from the last entry at or before `from`, up to and including `through`. Resolves to null if that
-   * range is unavailable.
-   */
-  readLog(from: Zxid, through: Zxid): Promise<LogEntry[] | null>;
-  /** Creates the ZooKeeperServer for this term. The tree must contain the complete initial history of the epoch. */
-  newServer(epoch: number, globalSessions: SessionPolicy, hasCapableLeader: boolean): ZooKeeperServer;
   /**
    * Starts accepting clients once the term is established.
    * @param onServing called when clients are accepted, which an unconfirmed tree delays
    */
-  serve(role: Term["name"], server: ZooKeeperServer, epoch: number, onServing?: () => void): void;
-  /** Announces a leadership handover, so that new client connections wait for the successor. */
-  beginHandover(): void;
+  serve(server: ZooKeeperServer, epoch: number, onServing?: () => void): void;
   /** Ends the term, and returns to leader election. */
   endTerm(end: EndOfTerm): void;
-  /** Shuts the server down after a fatal write error. */
-  fail(message: string, error: Error): void;
-  /** Shuts the server down after an unexpected exception. */
-  readonly fault: (error: Error) => void;
-}
-
-export interface ObserverListening {
-  readonly onStream: (stream: PacketStream) => void;
-  /** Returns true once the caller no longer needs the port. */
-  readonly isCancelled: () => boolean;
-}
-
-/** The server that a learner syncs from: the leader, or a follower that serves observers. */
-export interface LearnerMaster {
-  readonly id: number;
-  readonly stream: PacketStream;
 }
 
 export interface EndOfTerm {

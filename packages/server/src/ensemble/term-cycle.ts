@@ -1,0 +1,454 @@
+import { invariant, isProgrammingError, unreachable } from "@vivarium/core/base";
+import { Role, ServerState } from "@vivarium/core/protocol";
+import type { Logger, Timer } from "@vivarium/core/runtime";
+import type { ClientPort, DiskMonitor, ZooKeeperServer } from "../service/index.ts";
+import { TermWatch, type Vote } from "../zab/index.ts";
+import { Abstention } from "./election/abstention.ts";
+import { ElectionBackoff } from "./election/election-backoff.ts";
+import { ElectionDriver } from "./election/election-driver.ts";
+import type { MemberRepair } from "./integrity/member-repair.ts";
+import { LeaderTerm } from "./leader/leader-term.ts";
+import type { ForwardedCxids } from "./learner/forwarded-cxids.ts";
+import { LearnerConnections } from "./learner/learner-connections.ts";
+import { LearnerTerm } from "./learner/learner-term.ts";
+import { ObserverMasters } from "./learner/observer-masters.ts";
+import type { PeerHandshakes } from "./peer-handshakes.ts";
+import { ReadOnlyService } from "./read-only-service.ts";
+import { type ReplicationLimits, replicationLimits } from "./replication-limits.ts";
+import type { EndOfTerm, MemberParts, Term, TermOptions } from "./term/term.ts";
+import { watchHandover, watchTerm } from "./term/term-guards.ts";
+
+export interface TermCycleOptions {
+  /** What the cycle shares with each of its terms. */
+  readonly member: MemberParts;
+  readonly logger: Logger;
+  readonly handshakes: PeerHandshakes;
+  readonly port: ClientPort;
+  readonly diskMonitor: DiskMonitor;
+  readonly repair: MemberRepair;
+  readonly cxids: ForwardedCxids;
+  /** What the data on disk showed at startup. See the fields of the same names. */
+  readonly hasNoTrustedData: boolean;
+  readonly hasSynced: boolean;
+}
+
+/** Before the first election, between a term and the next election, and after a quarantine. */
+interface Idle {
+  readonly name: "idle";
+}
+
+interface Electing {
+  readonly name: "electing";
+  readonly sinceMs: number;
+  /** True if the previous leader designated the next one, so that no votes are exchanged. */
+  readonly isHandover: boolean;
+  /** True if this server abstains because the cluster refused it, its epoch is implausible, or it could not lead. */
+  readonly isExcluded: boolean;
+  /** True if the previous term ended with a TRUNC that this server could not carry out. */
+  readonly wantsSnapshot: boolean;
+  /** Null if this server may not serve read-only clients. */
+  readonly readOnly: ReadOnlyService | null;
+}
+
+interface InTerm {
+  readonly name: "inTerm";
+  readonly term: Term;
+  /** Ends the term if its wait is futile. */
+  readonly watch: TermWatch;
+  readonly watchTimer: Pick<Timer, "cancel">;
+  /** True if this server was excluded from the election of this term's leader. */
+  readonly wasExcluded: boolean;
+  isEstablished: boolean;
+}
+
+/** The last term still finishes its writes, but it can neither start to serve nor cause another election. */
+interface Stopping {
+  readonly name: "stopping";
+  readonly term: Term | null;
+  /** Resolves when the followers have left after a leadership transfer; at once if there is no transfer. */
+  transferEnded: Promise<void>;
+}
+
+const IDLE: Idle = { name: "idle" };
+
+const STATE_NAMES = { 1: "following", 2: "leading", 3: "observing" } as const;
+
+/**
+ * Alternates between leader election and terms as leader, follower or observer, once a member has loaded its data.
+ *
+ *     ┌──────────────── endTerm ────────────────┐
+ *     ▼                                         │
+ *   idle ─ backoff ─► electing ─ elected ─► in a term          any phase ─ stop ─► stopping
+ *
+ * Before the next election, the member disconnects its clients, drains the log, and applies the entries that are logged
+ * but not yet in the tree. Every vote therefore reflects exactly what is on disk.
+ */
+export class TermCycle {
+  readonly election: ElectionDriver;
+  readonly #options: TermCycleOptions;
+  readonly #member: MemberParts;
+  readonly #observerMasters: ObserverMasters;
+  readonly #connections: LearnerConnections;
+  readonly #backoff: ElectionBackoff;
+  readonly #abstention: Abstention;
+  #phase: Idle | Electing | InTerm | Stopping = IDLE;
+  /**
+   * True if the tree cannot be trusted, because there are no data files or a repair is unfinished. The server then
+   * claims no history, so its vote is ignored and the leader sends it a snapshot.
+   */
+  #hasNoTrustedData: boolean;
+  /** Whether this server has ever synced with a leader, even if the history has no transactions. */
+  #hasSynced: boolean;
+  /** When the last established term ended, or the first election began. */
+  #unavailableSinceMs = 0;
+  /** Resolves when the cleanup after the previous term has finished. */
+  #termCleanup: Promise<void> = Promise.resolve();
+
+  constructor(options: TermCycleOptions) {
+    const { member, logger, handshakes, diskMonitor, repair } = options;
+    const { config, environment, settings, membership, identity, memberLog, database } = member;
+    this.#options = options;
+    this.#member = member;
+    this.#hasNoTrustedData = options.hasNoTrustedData;
+    this.#hasSynced = options.hasSynced;
+    this.#observerMasters = new ObserverMasters({ ...environment, membership, port: settings.observerMasterPort });
+    this.#connections = new LearnerConnections({
+      ...member,
+      handshakes,
+      logger,
+      observerMasters: this.#observerMasters,
+      knownIp: (serverId) => this.election.knownIp(serverId),
+    });
+    this.#backoff = new ElectionBackoff({ ...environment, ...settings, membership });
+    this.#abstention = new Abstention(config.tickTimeMs);
+    this.election = new ElectionDriver({
+      ...member,
+      handshakes,
+      logger,
+      voter: () => ({
+        clusterId: identity.fencingId,
+        lastZxid: memberLog.committed.last,
+        maxEpoch: identity.maxEpoch(),
+      }),
+      history: () => {
+        const lastZxid = repair.isActive ? repair.storedZxid : memberLog.committed.last;
+        return lastZxid === undefined ? undefined : { currentEpoch: database.storage.epochs.currentEpoch, lastZxid };
+      },
+      elected: (state, vote) => this.#onElected(state, vote),
+      membershipChanged: () => member.membershipApplier.apply(),
+      notified: (from, notification) => {
+        if (this.#phase.name === "inTerm") this.#phase.watch.onNotification(from, notification);
+      },
+      termFields: (to) => ({
+        isDiskStalled: diskMonitor.isStalled || undefined,
+        hasLearner: this.term?.hasLearner(to),
+      }),
+    });
+  }
+
+  /** Null during an election and between terms. */
+  get term(): Term | null {
+    const phase = this.#phase;
+    return phase.name === "inTerm" || phase.name === "stopping" ? phase.term : null;
+  }
+
+  /** This server's role while it serves; null during leader election and sync. */
+  get role(): Term["name"] | null {
+    const { term } = this;
+    return term !== null && term.server !== null ? term.name : null;
+  }
+
+  /** The server of the established term or of read-only mode; null if there is neither. */
+  get server(): ZooKeeperServer | null {
+    return (this.#phase.name === "electing" ? this.#phase.readOnly : this.term)?.server ?? null;
+  }
+
+  get isQuarantined(): boolean {
+    return this.#member.database.digestAlarm.state === "quarantined";
+  }
+
+  get #nowMs(): number {
+    return this.#member.environment.clock.monotonicMs();
+  }
+
+  get #limits(): ReplicationLimits {
+    const { config, environment, membership } = this.#member;
+    return replicationLimits(config, environment.budget.limitBytes, membership.members.size);
+  }
+
+  /** Opens the election port and starts the first election. @throws Error if the port cannot be bound */
+  async start(): Promise<void> {
+    if (this.isQuarantined) return this.#leaveElections();
+    await this.election.listen();
+    if (this.#phase.name === "stopping") return;
+    const { logger, port } = this.#options;
+    logger.info("looking for a leader", { server: this.#member.membership.id, ...port.logFields });
+    this.#unavailableSinceMs = this.#nowMs;
+    this.#lookForLeader();
+  }
+
+  // Elections
+
+  /**
+   * Leaves leader election. A quarantined member looks stopped to its peers, and only responds to four-letter words and
+   * health probes.
+   */
+  async #leaveElections(): Promise<void> {
+    const reason = this.#member.database.digestAlarm.outOfServiceReason;
+    this.#options.logger.error("this server neither serves clients nor votes; run vivarium repair on it", { reason });
+    await this.election.close();
+  }
+
+  /**
+   * Enters the LOOKING state.
+   *
+   * @param successor the next leader, if it is known without an election
+   * @param hasLed whether this server led the term that has just ended
+   */
+  #lookForLeader({ successor, wantsSnapshot = false }: Partial<EndOfTerm> = {}, hasLed = false): void {
+    const { environment, database, memberLog, identity, buffers, stats, termination } = this.#member;
+    const { repair } = this.#options;
+    if (this.isQuarantined) return void this.#leaveElections().catch(termination.fault);
+    buffers.set(memberLog.committed.bytes);
+    stats.lookingCount++;
+    const sinceMs = this.#nowMs;
+    const basis = { zxid: memberLog.committed.last, peerEpoch: database.storage.epochs.currentEpoch };
+    const isRefused = !repair.isActive && identity.beginElection();
+    if (hasLed && successor === undefined && database.digestAlarm.state === "unconfirmed")
+      this.#abstention.begin(sinceMs);
+    const abstentionMs = this.#abstention.remainingMs(sinceMs);
+    const isExcluded = isRefused || abstentionMs > 0;
+    const abstains = repair.isActive || isExcluded;
+    const isHandover = successor !== undefined && !abstains;
+    const readOnly = abstains || isHandover ? null : this.#startReadOnlyService();
+    const phase: Electing = { name: "electing", sinceMs, isHandover, isExcluded, wantsSnapshot, readOnly };
+    this.#phase = phase;
+    const voteAgain = (): void => {
+      if (this.#phase === phase) this.#lookForLeader({ wantsSnapshot });
+    };
+    if (abstentionMs > 0) environment.clock.setTimer(abstentionMs, voteAgain, { background: true });
+    if (isHandover) this.election.appoint(successor, basis);
+    else this.election.lookForLeader({ ...basis, abstains });
+  }
+
+  /** Returns null if read-only mode is disabled, or this server has no data that it may serve. */
+  #startReadOnlyService(): ReadOnlyService | null {
+    const { config, environment, database, servers } = this.#member;
+    const { logger, port } = this.#options;
+    // A member that has never synced would report to read-only clients that the ensemble's nodes do not exist.
+    const hasData = this.#hasSynced || database.tree.lastProcessedZxid > 0;
+    if (!config.readOnlyModeEnabled || !hasData || database.digestAlarm.state === "unconfirmed") return null;
+    return new ReadOnlyService({
+      clock: environment.clock,
+      tickTimeMs: config.tickTimeMs,
+      listener: port.listener,
+      newServer: () => servers.forReadOnlyMode(),
+      onServing: () => {
+        database.resumeSnapshots();
+        logger.warn("no quorum: serving read-only clients", port.logFields);
+      },
+    });
+  }
+
+  #onElected(state: Exclude<ServerState, 0>, vote: Vote): void {
+    const { config, environment, database, membership, stats, termination } = this.#member;
+    const electing = this.#phase.name === "electing" ? this.#phase : unreachable("only an election elects a leader");
+    electing.readOnly?.end();
+    database.pauseSnapshots();
+    stats.electionTime.add(this.#nowMs - electing.sinceMs);
+    this.#options.logger.info("elected", { server: membership.id, leader: vote.leader, state: STATE_NAMES[state] });
+    const leads = state === ServerState.LEADING;
+    membership.beginTerm({ leads });
+    const options: TermOptions = {
+      ...this.#member,
+      connections: this.#connections,
+      limits: this.#limits,
+      serve: (server, epoch, onServing) => {
+        if (this.#phase === phase) this.#serve(phase, { server, epoch, onServing });
+      },
+      endTerm: (end) => {
+        if (this.#phase === phase) this.#endTerm(phase, end);
+      },
+    };
+    const term = leads ? this.#newLeaderTerm(options) : this.#newLearnerTerm(options, vote, electing);
+    const { clock } = environment;
+    if (electing.isHandover) watchHandover(term, { clock, config, endTerm: options.endTerm });
+    const watch = this.#newWatch(vote);
+    const watchTimer = watchTerm(term, { watch, clock, poll: (serverId) => this.election.poll(serverId) });
+    const wasExcluded = electing.isExcluded;
+    const phase: InTerm = { name: "inTerm", term, watch, watchTimer, wasExcluded, isEstablished: false };
+    this.#phase = phase;
+    term.begin().catch((error: Error) => {
+      if (isProgrammingError(error)) termination.fault(error);
+      else options.endTerm({ reason: error.message, reload: false });
+    });
+  }
+
+  // Terms
+
+  #newLeaderTerm(options: TermOptions): Term {
+    const { port, diskMonitor } = this.#options;
+    return new LeaderTerm({ ...options, listener: port.listener, diskMonitor, election: this.election });
+  }
+
+  #newLearnerTerm(options: TermOptions, vote: Vote, { isHandover, wantsSnapshot }: Electing): Term {
+    const { repair, cxids } = this.#options;
+    const { membership, identity } = this.#member;
+    return new LearnerTerm({
+      ...options,
+      vote,
+      role: repair.isActive ? Role.observer : membership.role,
+      repair: repair.isActive ? repair : null,
+      wantsSnapshot,
+      electedCluster: isHandover ? (identity.fencingId ?? undefined) : this.election.clusterIdOf(vote.leader),
+      cxids,
+      election: this.election,
+    });
+  }
+
+  #newWatch(vote: Vote): TermWatch {
+    const { config, settings, membership } = this.#member;
+    return new TermWatch({
+      membership,
+      vote,
+      tickTimeMs: config.tickTimeMs,
+      syncLimit: settings.syncLimit,
+      isPollable: (serverId) => this.election.isPollable(serverId),
+    });
+  }
+
+  #serve(
+    phase: InTerm,
+    { server, epoch, onServing }: { server: ZooKeeperServer; epoch: number; onServing: (() => void) | undefined },
+  ): void {
+    const { settings, database, identity, stats } = this.#member;
+    const { logger, port, repair } = this.#options;
+    // After a TRUNC the alarm file is read again, and counts as a quarantine if it has been damaged.
+    if (this.isQuarantined) return this.#endTerm(phase, { reason: "it is quarantined", reload: false });
+    invariant(!repair.isActive, "a member under repair serves no clients");
+    this.#abstention.end();
+    if (phase.wasExcluded) {
+      const reason = "the cluster has accepted this server, so it may vote again";
+      return this.#endTerm(phase, { reason, reload: false });
+    }
+    phase.isEstablished = true;
+    this.#hasNoTrustedData = false;
+    this.#hasSynced = true;
+    identity.beginService();
+    this.#backoff.reset();
+    const role = phase.term.name;
+    const unavailableMs = this.#nowMs - this.#unavailableSinceMs;
+    stats.unavailable.add(unavailableMs);
+    if (role === "leader") stats.leaderUnavailable.add(unavailableMs);
+    this.election.established(epoch);
+    const acceptClients = (): void => {
+      logger.info("serving clients", { role, epoch, ...port.logFields });
+      if (role !== "leader" || settings.leaderServes) port.listener.service = server;
+      onServing?.();
+    };
+    const { digestAlarm } = database;
+    if (digestAlarm.state !== "unconfirmed") return acceptClients();
+    logger.warn("not serving clients until a quorum has confirmed this server's tree", { role, epoch });
+    digestAlarm.onClosed = () => {
+      digestAlarm.onClosed = () => {};
+      if (this.#phase === phase) acceptClients();
+    };
+  }
+
+  /** See `RunningServer.learnFrom`. */
+  learnFrom(id: number): string | null {
+    const phase = this.#phase;
+    const refusal = this.#observerMasters.prefer(id, this.role === "observer" ? this.term : null);
+    if (refusal !== null || phase.name !== "inTerm" || phase.term.masterId === id) return refusal;
+    const reason = `switching to observer master ${id}`;
+    this.#endTerm(phase, { reason, reload: false, successor: phase.term.leaderId });
+    return null;
+  }
+
+  #endTerm({ term, watchTimer, isEstablished }: InTerm, end: EndOfTerm): void {
+    const { membership, identity, termination } = this.#member;
+    const { logger, port } = this.#options;
+    this.#phase = IDLE;
+    logger.warn("looking for a leader again", { server: membership.id, reason: end.reason });
+    identity.endService();
+    watchTimer.cancel();
+    this.election.withdraw();
+    if (isEstablished) this.#unavailableSinceMs = this.#nowMs;
+    port.listener.endService("this server has lost its quorum");
+    if (end.successor !== undefined) port.listener.awaitSuccessor();
+    const hasLed = term.name === "leader";
+    const beginElection = (): void => {
+      if (this.#phase.name !== "stopping") this.#lookForLeader(end, hasLed);
+    };
+    // A shutdown waits for the cleanup, but not for the backoff, whose timer does not keep the process alive.
+    this.#termCleanup = this.#cleanUpTerm(term, end)
+      .then(() => this.#backoff.schedule(beginElection))
+      .catch((error: Error) => termination.fail("cannot drain the transaction log at the end of the term", error));
+  }
+
+  /** Ends the term, and brings the tree and the log to the same zxid. */
+  async #cleanUpTerm(term: Term, end: EndOfTerm): Promise<void> {
+    const { database, memberLog, membershipApplier, identity } = this.#member;
+    const { repair } = this.#options;
+    const { damage, repairedInEpoch } = end;
+    await term.end();
+    const reload = !repair.isWaiting && (end.reload || database.isTreeDiscarded);
+    await membershipApplier.logged();
+    await database.quiesce();
+    if (reload) await identity.saved();
+    if (end.startsRepair) {
+      await repair.start();
+      await identity.load();
+    }
+    if (reload) this.#hasNoTrustedData = (await repair.reload(damage)).lastProcessedZxid < 0;
+    else await memberLog.applyTail();
+    memberLog.clearTail();
+    if (repairedInEpoch !== undefined) await repair.finish(repairedInEpoch);
+    if (repair.isActive) this.#hasNoTrustedData = true;
+    else if (database.tree.lastProcessedZxid > 0 || repairedInEpoch !== undefined) this.#hasNoTrustedData = false;
+    const isOutdated = this.#hasNoTrustedData || memberLog.committed.last !== database.tree.lastProcessedZxid;
+    if (isOutdated) await memberLog.load(this.#limits, { hasNoTrustedData: this.#hasNoTrustedData });
+  }
+
+  // Shutdown
+
+  /**
+   * Leaves leader election for good. An established leader hands over to a follower if `transfersLeadership` is set.
+   * The current term keeps running until {@link end}.
+   */
+  async stop(transfersLeadership: boolean): Promise<void> {
+    const { term } = this;
+    const previous = this.#phase;
+    const phase: Stopping = { name: "stopping", term, transferEnded: Promise.resolve() };
+    this.#phase = phase;
+    term?.server?.barrier.stop();
+    if (previous.name === "electing") previous.readOnly?.end();
+    if (previous.name === "inTerm") previous.watchTimer.cancel();
+    await this.election.close();
+    const { leaderTransferTimeoutMs: timeoutMs } = this.#member.config;
+    if (!transfersLeadership || !(term instanceof LeaderTerm) || term.server === null || timeoutMs === 0) return;
+    const transfer = term.transferLeadership(timeoutMs);
+    phase.transferEnded = transfer.ended;
+    const successor = await transfer.successor;
+    const { logger } = this.#options;
+    if (successor === undefined) logger.info("no follower can take over as leader without an election");
+    else logger.info("transferred leadership", { successor });
+  }
+
+  /** Stops waiting for a leadership transfer, now or later, because the server has failed. */
+  abandonTransfer(): void {
+    const { term } = this;
+    if (term instanceof LeaderTerm) term.endTransfer();
+  }
+
+  /** Ends the last term. Resolves when no term works on the data any more. */
+  async end(): Promise<void> {
+    const phase = this.#phase.name === "stopping" ? this.#phase : unreachable("the cycle is stopped before it ends");
+    const { identity } = this.#member;
+    await phase.transferEnded;
+    await phase.term?.end();
+    await this.#termCleanup;
+    identity.endService();
+    await identity.saved();
+  }
+}
