@@ -21,15 +21,10 @@ export async function gatewayOptionsOf(
     allowedOrigins: config.gatewayOrigins,
     trustedProxies: config.gatewayProxies,
     maxBodyBytes: config.maxBufferBytes,
-    maxBufferedBytes: config.gatewayMaxBufferedBytes,
     maxConnections: config.gatewayMaxConnections,
-    maxConnectionsPerClient: config.gatewayMaxConnectionsPerClient,
     maxRequestsPerSecond: config.gatewayMaxRequestsPerSecond,
-    maxStreams: config.gatewayMaxStreams,
     maxSessions: config.gatewayMaxSessions,
     maxSessionsPerClient: config.gatewayMaxSessionsPerClient,
-    maxJournalBytes: config.gatewayMaxJournalBytes,
-    maxWalks: config.gatewayMaxWalks,
     maxIdentities: config.gatewayMaxIdentities,
   };
 }
