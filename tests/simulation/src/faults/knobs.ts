@@ -17,7 +17,7 @@ export interface Knobs {
 export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
 
 /** Simulated writes and lists of children are too small to reach these sizes. */
-type UnreachedSize = "childrenPageBytes" | "heavyWriteWindowBytes";
+type UnreachedSize = "finalizeWaitMs" | "childrenPageBytes" | "heavyWriteWindowBytes";
 
 const SIZES: Readonly<Record<Exclude<keyof InternalSizes, UnreachedSize | `txnSlice${string}`>, readonly number[]>> = {
   // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose

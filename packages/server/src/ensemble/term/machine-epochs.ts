@@ -38,7 +38,6 @@ export function machineOptions({ config, settings, membership, database, memberL
     currentEpoch,
     lastZxid: committedLog.last,
     committedLog,
-    rules: settings.rules,
   };
 }
 
