@@ -218,8 +218,8 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "the log's tail is not replayed before the next vote",
-        file: "ensemble/quorum-peer.ts",
-        from: "else await this.#tail.applyTo(database, this.#committedLog, this.#options.environment.clock);",
+        file: "ensemble/term-cycle.ts",
+        from: "else await memberLog.applyTail();",
         to: "",
         fails: /log\.1/,
       },

@@ -130,9 +130,9 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "it waits initLimit for followers",
-        file: "ensemble/quorum-peer.ts",
-        from: "this.#watchTerm(term, vote);",
-        to: "",
+        file: "ensemble/term-cycle.ts",
+        from: "const watchTimer = watchTerm(",
+        to: "const watchTimer = { cancel() {} }; void (",
         fails: /s1 and s2 serve: not within/,
       },
     ],

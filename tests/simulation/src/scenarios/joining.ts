@@ -222,9 +222,9 @@ export const scenarios: readonly Scenario[] = [
         to: "if (type === QuorumPacketType.DIFF) return this.#history.reset(zxid);",
         also: [
           {
-            file: "ensemble/quorum-peer.ts",
-            from: "if (this.#hasNoTrustedData || this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#loadCommittedLog();",
-            to: "if (this.#hasNoTrustedData) await this.#loadCommittedLog();",
+            file: "ensemble/term-cycle.ts",
+            from: "this.#hasNoTrustedData || memberLog.committed.last !== database.tree.lastProcessedZxid;",
+            to: "this.#hasNoTrustedData;",
           },
         ],
         fails: /a transaction follows the one before it/,

@@ -172,7 +172,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the initial empty snapshot is not written",
         file: "ensemble/quorum-peer.ts",
-        from: "if (needsSnapshot && !this.#hasNoTrustedData) await database.takeSnapshot();",
+        from: "if (needsSnapshot && !hasNoTrustedData) await database.takeSnapshot();",
         to: "",
         fails: /there is a log, but no snapshot to begin from/,
       },

@@ -122,7 +122,13 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   },
   {
     title: "a leader without followers waits for all of initLimit although the others have moved on",
-    edits: [{ file: "ensemble/quorum-peer.ts", from: "this.#watchTerm(term, vote);", to: "" }],
+    edits: [
+      {
+        file: "ensemble/term-cycle.ts",
+        from: "const watchTimer = watchTerm(",
+        to: "const watchTimer = { cancel() {} }; void (",
+      },
+    ],
     from: 140,
     fails: /serve without the others/,
     isSuitable: ({ servers, hasLastingFaults }) => servers > 1 && hasLastingFaults,

@@ -67,7 +67,7 @@ export interface ElectionDriverOptions {
  * Connects the leader election state machine to the election port. It runs for the lifetime of the server, because a
  * server that already has a leader must still respond to notifications from LOOKING servers.
  *
- *   ElectionTransport ⇄ notifications ⇄ FastLeaderElection ─ elected ─► QuorumPeer
+ *   ElectionTransport ⇄ notifications ⇄ FastLeaderElection ─ elected ─► TermCycle
  */
 export class ElectionDriver {
   readonly #transport: ElectionTransport;

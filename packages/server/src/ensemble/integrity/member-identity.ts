@@ -46,7 +46,7 @@ export interface MemberIdentityOptions {
   readonly database: Database;
   readonly log: LogThrottle;
   readonly alarms: LogThrottle;
-  /** Returns QuorumPeer's current committed log, which is replaced when the data is reloaded. */
+  /** Returns the current committed log, which is replaced when the data is reloaded. */
   committedLog(): CommittedLog;
   fail(message: string, error: Error): void;
 }
