@@ -23,8 +23,8 @@ export const trace: { mask: bigint } = { mask: 0x132n };
 const NOT_SERVING = "This ZooKeeper instance is not currently serving requests\n";
 /** The bytes that telnet sends on Ctrl-C. The connection is closed without a response or a log line. */
 const TELNET_CLOSE = 0xfff4fffd | 0;
-/** How much of a long response is generated per event-loop turn: about a millisecond of work. */
-const TURN_CHARACTERS = 64 << 10;
+/** How much of a long response is generated at once: about a millisecond of work. */
+const PIECE_CHARACTERS = 64 << 10;
 /** The polling interval while a client is not reading its response. */
 const SLOW_READER_MS = 10;
 
@@ -122,28 +122,36 @@ function refusalOf({ allowed, config, requester }: FourLetterWordContext, name: 
   return "this server requires authentication: use the admin command of that name, or set enforce.auth.commands=false";
 }
 
-/** Sends one turn's worth of a long response, and the rest in later turns as fast as the client reads it. */
+/** Sends a long response in pieces, over as many turns as it takes, and no faster than the client reads it. */
 function streamResponse(
   connection: ClientConnection,
   name: string,
   chunks: Generator<string, void, void>,
-  server: ServerInService,
+  { clock, scheduler }: ServerInService,
 ): void {
-  const { clock } = server;
+  const task = scheduler.task(() => {
+    if (connection.state !== "answering") return false;
+    if (!connection.sendBuffer.needsBackpressure()) return sendPiece(connection, name, chunks);
+    clock.setTimer(SLOW_READER_MS, task.schedule);
+    return false;
+  });
+  if (sendPiece(connection, name, chunks)) task.schedule();
+}
+
+/** Sends the next piece of a long response. Returns whether more remains. */
+function sendPiece(connection: ClientConnection, name: string, chunks: Generator<string, void, void>): boolean {
   let text = "";
-  while (text.length < TURN_CHARACTERS) {
+  while (text.length < PIECE_CHARACTERS) {
     const chunk = chunks.next();
-    if (chunk.done) return finish(connection, name, text);
+    if (chunk.done) {
+      finish(connection, name, text);
+      return false;
+    }
     text += chunk.value;
   }
   connection.sendBuffer.append(Buffer.from(text, "utf8"));
   connection.sendBuffer.flush();
-  const sendNext = () => {
-    if (connection.state !== "answering") return;
-    if (connection.sendBuffer.needsBackpressure()) clock.setTimer(SLOW_READER_MS, sendNext);
-    else streamResponse(connection, name, chunks, server);
-  };
-  clock.defer(sendNext);
+  return true;
 }
 
 function finish(connection: ClientConnection, name: string, text: string): void {

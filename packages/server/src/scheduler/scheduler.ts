@@ -38,6 +38,8 @@ export class Scheduler {
   readonly #waiting = new Fifo<() => void>();
   #startMs = 0;
   #deadlineMs = 0;
+  /** When the time for all tasks of this turn ends. */
+  #tasksEndMs = 0;
   /** The time that new work has used since the last detected end of a turn. */
   #usedMs = 0;
   /** True in a busy turn and while tasks run. `begin` and `end` then leave the deadline as it is. */
@@ -111,12 +113,12 @@ export class Scheduler {
   readonly #endTurn = (): void => {
     this.#isEndAwaited = false;
     this.#isDeadlineFixed = true;
-    let nowMs = this.#clock.monotonicMs();
-    const endMs = nowMs + DEFERRED_WORK_MS;
-    for (let left = this.#waiting.length; left > 0; left--) {
-      this.#deadlineMs = nowMs + (endMs - nowMs) / left;
+    const count = this.#waiting.length;
+    for (let index = 0; index < count; index++) {
+      const nowMs = this.#clock.monotonicMs();
+      if (index === 0) this.#tasksEndMs = nowMs + DEFERRED_WORK_MS;
+      this.#deadlineMs = nowMs + (this.#tasksEndMs - nowMs) / (count - index);
       this.#waiting.shift()?.();
-      if (left > 1) nowMs = this.#clock.monotonicMs();
     }
     this.#isDeadlineFixed = false;
     this.#usedMs = 0;

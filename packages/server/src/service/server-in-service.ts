@@ -22,6 +22,7 @@ export type ServerInService = Pick<
   | "logger"
   | "memory"
   | "nowMs"
+  | "scheduler"
   | "sessions"
   | "startedMs"
   | "stats"

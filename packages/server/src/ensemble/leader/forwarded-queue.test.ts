@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
 import { KillableClock, TurnClock, VirtualClock } from "@vivarium/core/runtime";
+import { Scheduler } from "../../scheduler/index.ts";
 import { ServerStats } from "../../service/index.ts";
-import { TurnSlice } from "../term/turn-slice.ts";
 import { ForwardedQueue } from "./forwarded-queue.ts";
 
 const REQUEST_BYTES = 20_000;
 
 /**
- * Pushes five requests, alternating between links 1 and 2, from one borrowed buffer. Each request uses up a time slice.
+ * Pushes five requests, alternating between links 1 and 2, from one borrowed buffer. Each request uses up a turn.
  */
 function burst(limitBytes = Number.POSITIVE_INFINITY) {
   const time = new VirtualClock();
@@ -22,7 +22,8 @@ function burst(limitBytes = Number.POSITIVE_INFINITY) {
   const queue = new ForwardedQueue({
     clock,
     stats,
-    slice: new TurnSlice(clock, turn),
+    turn,
+    scheduler: new Scheduler(clock),
     limitBytes,
     handle: (forwarded) => handled.push(forwarded.type === "request" && forwarded.packet.data?.[0]),
     isConnected: ({ link }) => !closed.has(link),
@@ -45,7 +46,7 @@ const cases: readonly {
   now: number[];
   later: number[];
 }[] = [
-  { title: "requests that exceed the time slice are handled later, in order", now: [1], later: [1, 2, 3, 4, 5] },
+  { title: "requests that exceed the time budget are handled later, in order", now: [1], later: [1, 2, 3, 4, 5] },
   {
     title: "requests are handled immediately once the queue exceeds its byte limit",
     limitBytes: 2.5 * REQUEST_BYTES,

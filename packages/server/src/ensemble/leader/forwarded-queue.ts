@@ -1,8 +1,8 @@
 import { Fifo } from "@vivarium/core/base";
-import type { Clock } from "@vivarium/core/runtime";
-import type { ServerStats } from "../../service/index.ts";
+import type { Clock, TurnClock } from "@vivarium/core/runtime";
+import type { Scheduler, Task } from "../../scheduler/index.ts";
+import { LIGHT_WRITE_BYTES, type ServerStats } from "../../service/index.ts";
 import type { LeaderOutput } from "../../zab/index.ts";
-import type { TurnSlice } from "../term/turn-slice.ts";
 import { requestBytes } from "./forwarded-limits.ts";
 
 /**
@@ -13,11 +13,14 @@ export type Forwarded = LeaderOutput & { type: "request" | "revalidate" };
 
 /** The approximate memory used by a queued request, excluding its data and identities. */
 const OVERHEAD_BYTES = 256;
+/** The number of small requests between two checks of the time budget. */
+const REQUESTS_PER_TIME_CHECK = 16;
 
 export interface ForwardedQueueOptions {
-  readonly clock: Pick<Clock, "defer" | "monotonicMs">;
+  readonly clock: Pick<Clock, "monotonicMs">;
+  readonly turn: TurnClock;
   readonly stats: ServerStats;
-  readonly slice: TurnSlice;
+  readonly scheduler: Scheduler;
   /** Above this many queued bytes, requests are handled immediately, however long the event-loop turn takes. */
   readonly limitBytes: number;
   handle(forwarded: Forwarded): void;
@@ -28,8 +31,7 @@ export interface ForwardedQueueOptions {
 }
 
 /**
- * Spreads a burst of forwarded requests over several turns of the leader's event loop, in order of arrival. The queue
- * is nearly always empty.
+ * Spreads a burst of forwarded requests over several turns of the leader's event loop, in order of arrival.
  *
  * The leader keeps reading from its learners while requests are queued. Pausing their connections would delay the ACKs
  * and ping responses behind those requests, and the leader would drop healthy followers.
@@ -37,13 +39,19 @@ export interface ForwardedQueueOptions {
 export class ForwardedQueue {
   readonly #options: ForwardedQueueOptions;
   readonly #waiting = new Fifo<{ forwarded: Forwarded; queuedMs: number }>();
+  readonly #task: Task;
   #waitingBytes = 0;
-  /** True if processing resumes in a later turn, because the time slice is used up. */
+  #uncheckedCount = 0;
+  /** True from the moment that a turn runs out of time until the task has emptied the queue. */
   #isDeferred = false;
   #isStopped = false;
 
   constructor(options: ForwardedQueueOptions) {
     this.#options = options;
+    this.#task = options.scheduler.task(
+      () => !this.#isStopped && this.#handleNext(),
+      () => this.#afterSteps(),
+    );
   }
 
   get waitingBytes(): number {
@@ -51,7 +59,7 @@ export class ForwardedQueue {
   }
 
   /**
-   * Handles a request now if the time slice allows, and otherwise queues a copy. Its data is borrowed for this call
+   * Handles a request now if the time budget allows, and otherwise queues a copy. Its data is borrowed for this call
    * only.
    */
   push(forwarded: Forwarded): void {
@@ -59,7 +67,7 @@ export class ForwardedQueue {
     stats.pipeline.forwardedQueueSize.add(this.#waiting.length);
     if (!this.#isDeferred) {
       stats.pipeline.forwardedWait.add(0);
-      return this.#handle(forwarded);
+      return this.#handleNow(forwarded);
     }
     this.#waiting.push({ forwarded: copyOf(forwarded), queuedMs: clock.monotonicMs() });
     this.#waitingBytes += sizeOf(forwarded);
@@ -71,29 +79,36 @@ export class ForwardedQueue {
     this.#isStopped = true;
   }
 
-  #handle(forwarded: Forwarded): void {
-    const { clock, slice, handle } = this.#options;
-    slice.begin();
+  /** Marks the current request as one that can be slow although it is small, so that the time is checked after it. */
+  markSlow(): void {
+    this.#uncheckedCount = REQUESTS_PER_TIME_CHECK;
+  }
+
+  #handleNow(forwarded: Forwarded): void {
+    const { scheduler, turn, handle } = this.#options;
+    scheduler.begin(turn.monotonicMs);
     handle(forwarded);
-    if (this.#isDeferred || !slice.isExhaustedAfter(sizeOf(forwarded))) return;
-    this.#isDeferred = true;
-    clock.defer(() => this.#resume());
+    if (++this.#uncheckedCount < REQUESTS_PER_TIME_CHECK && sizeOf(forwarded) <= LIGHT_WRITE_BYTES) return;
+    this.#uncheckedCount = 0;
+    this.#isDeferred = scheduler.isExhausted();
+    if (this.#isDeferred) this.#task.schedule();
   }
 
-  #handleNext(): void {
+  /** Handles the oldest queued request. Returns false if there is none. */
+  #handleNext(): boolean {
+    const { clock, stats, isConnected, handle } = this.#options;
     const next = this.#waiting.shift();
-    if (next === undefined) return;
+    if (next === undefined) return false;
     const { forwarded, queuedMs } = next;
-    this.#options.stats.pipeline.forwardedWait.add(this.#options.clock.monotonicMs() - queuedMs);
+    stats.pipeline.forwardedWait.add(clock.monotonicMs() - queuedMs);
     this.#waitingBytes -= sizeOf(forwarded);
-    if (!this.#isStopped && this.#options.isConnected(forwarded)) this.#handle(forwarded);
+    if (!this.#isStopped && isConnected(forwarded)) handle(forwarded);
+    return true;
   }
 
-  #resume(): void {
-    if (this.#isStopped) return;
-    this.#isDeferred = false;
-    while (this.#waiting.length > 0 && !this.#isDeferred) this.#handleNext();
-    this.#options.endOfTurn();
+  #afterSteps(): void {
+    this.#isDeferred = this.#waiting.length > 0;
+    if (!this.#isStopped) this.#options.endOfTurn();
   }
 }
 

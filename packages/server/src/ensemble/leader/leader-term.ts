@@ -57,7 +57,6 @@ import { releaseWatermark } from "../term/release-watermark.ts";
 import type { Term, TermOptions } from "../term/term.ts";
 import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
 import { TermWork } from "../term/term-work.ts";
-import { TurnSlice } from "../term/turn-slice.ts";
 import { canRefuse, exceedsWriteLimit, RELAYED_FOR_APACHE, TOO_MANY_IDENTITIES } from "./forwarded-limits.ts";
 import { type Forwarded, ForwardedQueue } from "./forwarded-queue.ts";
 import { LeaderFlow } from "./leader-flow.ts";
@@ -134,7 +133,6 @@ export class LeaderTerm implements Term {
   #server: ZooKeeperServer | null = null;
   #path: LeaderPath | null = null;
   #forwardedQueue: ForwardedQueue | null = null;
-  #slice: TurnSlice | null = null;
   #expiry: SessionExpiry | null = null;
   #containerReaper: ContainerReaper | null = null;
   #nextSync = 1;
@@ -496,11 +494,11 @@ export class LeaderTerm implements Term {
       applied: (zxid) => this.#driver.inputFirst({ type: "applied", zxid }),
     });
     server.path = this.#path;
-    this.#slice = new TurnSlice(server.clock, server.listener.turn);
     this.#forwardedQueue = new ForwardedQueue({
       clock: server.clock,
       stats: server.stats,
-      slice: this.#slice,
+      scheduler: server.scheduler,
+      turn: server.listener.turn,
       limitBytes: Math.min(
         QUEUE_LIMIT_FACTOR * internalSizes.heavyWriteWindowBytes,
         this.#peer.limits.outstandingBytes,
@@ -609,7 +607,7 @@ export class LeaderTerm implements Term {
 
   #submitForwarded(write: OwnedWrite): void {
     // A recursive delete can take milliseconds, however small its request is.
-    if (write.type === ExtendedOp.extendedWrite) this.#slice?.markSlow();
+    if (write.type === ExtendedOp.extendedWrite) this.#forwardedQueue?.markSlow();
     this.#path?.submit(write, null, null);
   }
 

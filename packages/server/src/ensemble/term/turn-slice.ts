@@ -26,11 +26,6 @@ export class TurnSlice {
     this.#turnStartMs = this.#turn.monotonicMs;
   }
 
-  /** Marks the current transaction as one that can be slow although it is small, so that the clock is read after it. */
-  markSlow(): void {
-    this.#count = SMALL_TXNS_PER_CLOCK_READ - 1;
-  }
-
   /** Call this after a transaction of `sizeBytes`. Returns whether the rest should wait for the next turn. */
   isExhaustedAfter(sizeBytes: number): boolean {
     this.#count = (this.#count + 1) % SMALL_TXNS_PER_CLOCK_READ;
