@@ -1,8 +1,3 @@
-/**
- * Exposes the metrics to Prometheus, with the names and labels of Apache ZooKeeper's PrometheusMetricsProvider. The
- * server records the metrics itself; `prom-client` only formats them and adds the process metrics.
- */
-
 import { escapeControls } from "@vivarium/core/runtime";
 import { collectDefaultMetrics, type Metric as PrometheusMetric, Registry } from "prom-client";
 import {
@@ -28,6 +23,10 @@ export interface PrometheusExporterOptions {
   readonly includesProcessMetrics: boolean;
 }
 
+/**
+ * Exposes the metrics to Prometheus, with the names and labels of Apache ZooKeeper's PrometheusMetricsProvider. The
+ * server records the metrics itself; `prom-client` only formats them and adds the process metrics.
+ */
 export function prometheusExporter({ status, includesProcessMetrics }: PrometheusExporterOptions): PrometheusExporter {
   const process = new Registry();
   if (includesProcessMetrics) collectDefaultMetrics({ register: process });

@@ -1,5 +1,3 @@
-/** An HTTP client for the admin server, used by CLI commands. Failures are thrown as a `BackupError` with advice. */
-
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { Readable } from "node:stream";
@@ -17,6 +15,7 @@ export interface AdminServerOptions {
 
 const DEFAULT_TIMEOUT_MS = 300_000;
 
+/** An HTTP client for the admin server, used by CLI commands. Failures are thrown as a `BackupError` with advice. */
 export class AdminServer {
   /** The URL without credentials, for use in messages. */
   readonly url: string;

@@ -1,4 +1,3 @@
-/** The state from which a member's status is built, whether it is electing a leader, syncing or serving. */
 import type { ServerConfig } from "../config/index.ts";
 import type { Database, ServerStats, ServerStatus, ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
@@ -7,6 +6,7 @@ import type { MemberIdentity } from "./integrity/member-identity.ts";
 import type { MemberRepair } from "./integrity/member-repair.ts";
 import type { Term } from "./peer-context.ts";
 
+/** The state from which a member's status is built, whether it is electing a leader, syncing or serving. */
 export interface PeerState {
   readonly config: ServerConfig;
   readonly settings: EnsembleSettings;

@@ -1,8 +1,3 @@
-/**
- * The `dump` command: lists sessions by expiry time, ephemerals by session, and connections by expiry time. Unlike
- * Apache ZooKeeper's, it ends with the nodes whose counters are approaching overflow, if there are any.
- */
-
 import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
@@ -12,6 +7,10 @@ import type { FourLetterWordContext } from "./context.ts";
 
 const MAX_HIGH_COUNTERS = 20;
 
+/**
+ * The `dump` command: lists sessions by expiry time, ephemerals by session, and connections by expiry time. Unlike
+ * Apache ZooKeeper's, it ends with the nodes whose counters are approaching overflow, if there are any.
+ */
 export function* dump({ server }: FourLetterWordContext): Generator<string, void, void> {
   if (server === null) return;
   const { sessions, tree, listener } = server;

@@ -1,5 +1,3 @@
-/** All metric definitions, grouped by topic. */
-
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { DigestAlarm } from "../service/digest-alarm.ts";
 import type { ServerInService } from "../service/server-in-service.ts";
@@ -16,6 +14,7 @@ import { operationMetrics, requestMetrics } from "./request-metrics.ts";
 import { resolutionMetrics } from "./resolution-metrics.ts";
 import type { ServerStats } from "./server-stats.ts";
 
+/** All metric definitions, grouped by topic. */
 export const metricDefinitions: Readonly<Record<string, readonly MetricDefinition[]>> = {
   "Ensemble and elections": ensembleMetrics,
   Leader: leaderMetrics,

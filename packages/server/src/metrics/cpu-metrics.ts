@@ -1,7 +1,6 @@
-/** The utilization of the server's threads, and the cores that more threads could use. See docs/operations/io-threads.md. */
-
 import { fraction, gauge, type MetricDefinition } from "./metric.ts";
 
+/** The utilization of the server's threads, and the cores that more threads could use. See docs/operations/io-threads.md. */
 export const cpuMetrics: readonly MetricDefinition[] = [
   fraction(
     "main_thread_utilization",

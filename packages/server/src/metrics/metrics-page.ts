@@ -1,8 +1,8 @@
-/** Renders the metric definitions as docs/reference/metrics.md. */
 import { metricDefinitions } from "./all-metrics.ts";
 import type { MetricDefinition } from "./metric.ts";
 import { unsupportedMetrics } from "./unsupported-metrics.ts";
 
+/** Renders the metric definitions as docs/reference/metrics.md. */
 export function metricsPage(): string {
   const sections = Object.entries(metricDefinitions).map(([title, rows]) =>
     [`## ${title}`, "", "| Name | Kind | Unit | Description |", "|---|---|---|---|", ...rows.map(line)].join("\n"),

@@ -1,7 +1,3 @@
-/**
- * Metrics for the stages of a request. They have the names of Apache ZooKeeper's request processors, and are measured
- * where this server does the same work.
- */
 import { counter, distribution, type MetricDefinition, type MetricSource, summary } from "./metric.ts";
 import type { PipelineStats } from "./pipeline-stats.ts";
 
@@ -9,6 +5,10 @@ function field<Name extends keyof PipelineStats>(name: Name): (source: MetricSou
   return ({ stats }) => stats.pipeline[name];
 }
 
+/**
+ * Metrics for the stages of a request. They have the names of Apache ZooKeeper's request processors, and are measured
+ * where this server does the same work.
+ */
 export const pipelineMetrics: readonly MetricDefinition[] = [
   counter(
     "prep_processor_request_queued",

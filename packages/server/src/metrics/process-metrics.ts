@@ -1,5 +1,3 @@
-/** Process metrics. With `metricsProvider.exportJvmInfo`, the Prometheus endpoint adds runtime metrics. */
-
 import { readdirSync } from "node:fs";
 import process from "node:process";
 import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/core/base";
@@ -7,6 +5,7 @@ import { maxOpenFiles } from "@vivarium/core/runtime";
 import { writeLimitBytesOf } from "../requests/memory-limit.ts";
 import { counter, distribution, gauge, type MetricDefinition } from "./metric.ts";
 
+/** Process metrics. With `metricsProvider.exportJvmInfo`, the Prometheus endpoint adds runtime metrics. */
 export const processMetrics: readonly MetricDefinition[] = [
   gauge("uptime", "ms", "Time since this server last started serving clients.", ({ server }) => {
     return server === null ? undefined : server.clock.monotonicMs() - server.startedMs;

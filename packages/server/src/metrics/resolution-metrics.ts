@@ -1,6 +1,6 @@
-/** Metrics for write resolution. See docs/internals/write-resolution.md. */
 import { counter, gauge, type MetricDefinition } from "./metric.ts";
 
+/** Metrics for write resolution. See docs/internals/write-resolution.md. */
 export const resolutionMetrics: readonly MetricDefinition[] = [
   counter(
     "write_resolution_known_count",

@@ -1,4 +1,3 @@
-/** The injected I/O of a server. Tests and the simulator replace its parts. */
 import { MemoryBudget } from "@vivarium/core/base";
 import type { Txn } from "@vivarium/core/protocol";
 import {
@@ -31,6 +30,7 @@ export interface IoThreads {
   close(): Promise<void>;
 }
 
+/** The injected I/O of a server. Tests and the simulator replace its parts. */
 export interface ServerEnvironment {
   readonly clock: Clock;
   readonly random: Random;

@@ -1,5 +1,3 @@
-/** The current status of a server, as used by four-letter words, admin commands and metrics. */
-
 import type { MemoryBudget } from "@vivarium/core/base";
 import type { ClusterId, Zxid } from "@vivarium/core/protocol";
 import type { SessionPasswordStatus } from "../auth/index.ts";
@@ -10,6 +8,7 @@ import type { DigestAlarm } from "./digest-alarm.ts";
 import type { DiskMonitor } from "./disk-monitor.ts";
 import type { ServerInService } from "./server-in-service.ts";
 
+/** The current status of a server, as used by four-letter words, admin commands and metrics. */
 export interface ServerStatus {
   /** The serving server; null while it is not serving clients. */
   readonly server: ServerInService | null;

@@ -1,3 +1,5 @@
+import type { Session } from "./session.ts";
+
 /**
  * Creates, validates and expires sessions. Each role has an implementation:
  *
@@ -9,8 +11,6 @@
  * Global sessions start and end with transactions, which every implementation is notified of. Local sessions have a
  * separate SessionTracker (see `Sessions`).
  */
-import type { Session } from "./session.ts";
-
 export interface SessionPolicy {
   /**
    * The number of known sessions: all sessions if this server expires them, otherwise those that its clients have used.

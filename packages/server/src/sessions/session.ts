@@ -1,6 +1,6 @@
-/** A server's record of a session. */
 import type { Expiring } from "./expiry-queue.ts";
 
+/** A server's record of a session. */
 export interface Session extends Expiring {
   readonly id: bigint;
   /** Negotiated timeout, in milliseconds. */

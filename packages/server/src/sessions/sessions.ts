@@ -1,3 +1,8 @@
+import { invariant } from "@vivarium/core/base";
+import type { Session } from "./session.ts";
+import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
+import type { SessionTracker } from "./session-tracker.ts";
+
 /**
  * The sessions of one server: global sessions, which the whole ensemble knows, and with `localSessionsEnabled` local
  * sessions, which only this server knows.
@@ -9,11 +14,6 @@
  *
  * @see UpgradeableSessionTracker
  */
-import { invariant } from "@vivarium/core/base";
-import type { Session } from "./session.ts";
-import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
-import type { SessionTracker } from "./session-tracker.ts";
-
 export class Sessions {
   /** Null if local sessions are disabled. */
   readonly local: SessionTracker | null;

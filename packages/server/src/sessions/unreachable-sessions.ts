@@ -1,12 +1,12 @@
+import { unreachable } from "@vivarium/core/base";
+import type { Session } from "./session.ts";
+import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
+
 /**
  * The global sessions as seen by a server without a quorum. It cannot validate a known session, so that client must try
  * another server. A session that this server has never seen is treated as expired.
  * @see ReadOnlyZooKeeperServer
  */
-import { unreachable } from "@vivarium/core/base";
-import type { Session } from "./session.ts";
-import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
-
 export class UnreachableSessions implements SessionPolicy {
   readonly size = 0;
   readonly #isKnown: (id: bigint) => boolean;

@@ -1,5 +1,3 @@
-/** The suffix of the backup copies that `vivarium recover` makes of the configuration files. */
-
 import { unreachable } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import { CLUSTER_ID_BYTES, Role } from "@vivarium/core/protocol";
@@ -19,6 +17,7 @@ import {
 } from "../storage/index.ts";
 import type { DataTree } from "../tree/index.ts";
 
+/** The suffix of the backup copies that `vivarium recover` makes of the configuration files. */
 const BACKUP_SUFFIX = "before-recovery";
 
 export interface RecoverMemberOptions extends NewHistorySettings {

@@ -1,6 +1,6 @@
-/** Storage settings, named as in ZooKeeper with the unit appended. The defaults match Apache's. */
 import { Compression } from "./file-names.ts";
 
+/** Storage settings, named as in ZooKeeper with the unit appended. The defaults match Apache's. */
 export interface StorageConfig {
   /** The step by which log files are preallocated; 0 disables preallocation. */
   preAllocSizeKb: number;

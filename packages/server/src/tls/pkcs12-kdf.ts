@@ -1,7 +1,3 @@
-/**
- * The PKCS#12 key derivation function (RFC 7292, appendix B). It can take 100,000 hash iterations, so it yields to the
- * event loop periodically.
- */
 import { hash as digestOf } from "node:crypto";
 import { setImmediate as turn } from "node:timers/promises";
 
@@ -20,6 +16,10 @@ export interface KeyRequest {
   readonly size: number;
 }
 
+/**
+ * The PKCS#12 key derivation function (RFC 7292, appendix B). It can take 100,000 hash iterations, so it yields to the
+ * event loop periodically.
+ */
 export async function pkcs12Key({ hash, password, salt, iterations, purpose, size }: KeyRequest): Promise<Buffer> {
   const blockBytes = /512|384/.test(hash) ? 128 : 64;
   const secret = Buffer.from(`${password}\0`, "utf16le").swap16();

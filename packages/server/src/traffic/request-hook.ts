@@ -1,4 +1,3 @@
-/** The result of a request, as reported to hooks. */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
   ExtendedMultiReadRequest,
@@ -10,6 +9,7 @@ import {
 } from "@vivarium/core/protocol";
 import type { ClientConnection, PendingRequest } from "../service/index.ts";
 
+/** The result of a request, as reported to hooks. */
 export interface RequestOutcome {
   readonly err: number;
   readonly zxid: Zxid;

@@ -1,11 +1,3 @@
-/**
- * Tracks which subtrees have a quota, and their current usage. A subtree's limits node registers the quota. Every
- * server rewrites the stats node in place after each change in the subtree, without a transaction.
- *
- * A change counts only toward the deepest registered prefix. The root cannot have a quota.
- *
- * @see Quotas, DataTree.updateQuotaStat
- */
 import {
   baseName,
   LIMITS_NODE,
@@ -21,6 +13,14 @@ import { SubtreeMap } from "./maps/subtree-map.ts";
 import type { NodeChanges } from "./store/node-changes.ts";
 import { NONE, type NodeStore } from "./store/node-store.ts";
 
+/**
+ * Tracks which subtrees have a quota, and their current usage. A subtree's limits node registers the quota. Every
+ * server rewrites the stats node in place after each change in the subtree, without a transaction.
+ *
+ * A change counts only toward the deepest registered prefix. The root cannot have a quota.
+ *
+ * @see Quotas, DataTree.updateQuotaStat
+ */
 export class QuotaStats {
   readonly #nodes: NodeStore;
   readonly #changes: NodeChanges;

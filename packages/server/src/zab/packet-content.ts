@@ -1,4 +1,3 @@
-/** The size of the designated leader's ID, which precedes the log entry in INFORMANDACTIVATE. */
 import { encode, number, ProtocolError, Reader, utf8Length, utf8Write } from "@vivarium/core/jute";
 import {
   type QuorumPacket,
@@ -9,6 +8,7 @@ import {
   zxidEpoch,
 } from "@vivarium/core/protocol";
 
+/** The size of the designated leader's ID, which precedes the log entry in INFORMANDACTIVATE. */
 const LEADER_BYTES = 8;
 
 /**

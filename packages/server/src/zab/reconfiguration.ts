@@ -1,4 +1,3 @@
-/** The leader's state and settings against which a reconfig request is validated. */
 import {
   ErrorCode,
   type Member,
@@ -12,6 +11,7 @@ import {
 } from "@vivarium/core/protocol";
 import { quorumVerifier } from "./quorum-verifier.ts";
 
+/** The leader's state and settings against which a reconfig request is validated. */
 export interface ReconfigurationContext {
   readonly lastSeen: VersionedMembership;
   /** Whether another reconfiguration is proposed and not yet committed. */

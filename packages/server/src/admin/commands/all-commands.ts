@@ -1,4 +1,3 @@
-/** All admin commands. */
 import { clientCommands } from "./clients.ts";
 import type { Command } from "./command.ts";
 import { dataCommands } from "./data.ts";
@@ -8,6 +7,7 @@ import { historyCommands } from "./history.ts";
 import { statusCommands } from "./status.ts";
 import { topCommand } from "./top.ts";
 
+/** All admin commands. */
 export const allCommands: readonly Command[] = [
   ...statusCommands,
   ...clientCommands,

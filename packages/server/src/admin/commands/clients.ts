@@ -1,4 +1,3 @@
-/** Commands about clients: their connections, sessions and watches. */
 import { setTimeout as wait } from "node:timers/promises";
 import { ClientConnection, type ServerInService } from "../../service/index.ts";
 import { Entries } from "../json.ts";
@@ -12,6 +11,7 @@ import {
   SHOWS_STATUS,
 } from "./command.ts";
 
+/** Commands about clients: their connections, sessions and watches. */
 export const clientCommands: readonly Command[] = [
   {
     names: ["connections", "cons"],

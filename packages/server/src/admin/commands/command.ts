@@ -1,10 +1,9 @@
-/** The request and the server state that an admin command runs with. */
-
 import type { Id } from "@vivarium/core/protocol";
 import type { RunningServer, ServerInService, ServerStatus } from "../../service/index.ts";
 import type { Traffic } from "../../traffic/index.ts";
 import type { RateLimit } from "../rate-limit.ts";
 
+/** The request and the server state that an admin command runs with. */
 export interface CommandContext {
   readonly caller: Authorized;
   readonly status: ServerStatus;

@@ -1,4 +1,3 @@
-/** The commands that take a snapshot, restore one, and shed client connections. */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
@@ -6,6 +5,7 @@ import { zxidHex } from "@vivarium/core/protocol";
 import type { ServerInService } from "../../service/index.ts";
 import { type Command, type CommandContext, type CommandResponse, errorResponse } from "./command.ts";
 
+/** The commands that take a snapshot, restore one, and shed client connections. */
 export const dataCommands: readonly Command[] = [
   { names: ["snapshot", "snap"], access: { origin: "apache", exposes: "data", changes: "nothing" }, respond: snapshot },
   {

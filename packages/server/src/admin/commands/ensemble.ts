@@ -1,4 +1,3 @@
-/** Commands about the ensemble: the leader, the membership and this server's Zab state. */
 import {
   formatHostAndPort,
   type Member,
@@ -19,6 +18,7 @@ import {
   SHOWS_STATUS,
 } from "./command.ts";
 
+/** Commands about the ensemble: the leader, the membership and this server's Zab state. */
 export const ensembleCommands: readonly Command[] = [
   {
     names: ["leader", "lead"],

@@ -1,7 +1,3 @@
-/**
- * The `files` command serves the snapshot and log files unchanged, so that `vivarium backup` can copy them remotely at
- * little cost to the server. `record_backup` notes that such a backup was stored. Apache ZooKeeper has neither command.
- */
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { zxidHex } from "@vivarium/core/protocol";
@@ -10,6 +6,10 @@ import type { ServerInService } from "../../service/index.ts";
 import { StorageError, writeLastBackup } from "../../storage/index.ts";
 import { type Command, type CommandContext, type CommandResponse, errorResponse } from "./command.ts";
 
+/**
+ * The `files` command serves the snapshot and log files unchanged, so that `vivarium backup` can copy them remotely at
+ * little cost to the server. `record_backup` notes that such a backup was stored. Apache ZooKeeper has neither command.
+ */
 export const fileCommands: readonly Command[] = [
   {
     names: ["files"],

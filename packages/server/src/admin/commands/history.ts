@@ -1,7 +1,3 @@
-/**
- * The history of a node, read from this server's logs. Each entry is authorized by the ACL that the node had at the time.
- * Apache ZooKeeper has no such command.
- */
 import { join } from "node:path";
 import type { Id } from "@vivarium/core/protocol";
 import { NodeDisk } from "@vivarium/core/runtime";
@@ -16,6 +12,10 @@ import {
 import type { ServerInService } from "../../service/index.ts";
 import { type Command, type CommandContext, type CommandResponse, errorResponse } from "./command.ts";
 
+/**
+ * The history of a node, read from this server's logs. Each entry is authorized by the ACL that the node had at the time.
+ * Apache ZooKeeper has no such command.
+ */
 export const historyCommands: readonly Command[] = [
   {
     names: ["history"],

@@ -1,5 +1,3 @@
-/** Commands that report the server's metrics, configuration and environment. */
-
 import { DIGEST_VERSION } from "@vivarium/core/protocol";
 import { shownValue } from "../../config/index.ts";
 import {
@@ -13,6 +11,7 @@ import {
 import { connections } from "./clients.ts";
 import { CHANGES_COUNTERS, type Command, type CommandContext, type Data, SHOWS_STATUS } from "./command.ts";
 
+/** Commands that report the server's metrics, configuration and environment. */
 export const statusCommands: readonly Command[] = [
   { names: ["ruok"], access: SHOWS_STATUS, isHealthCheck: true, run: () => ({}) },
   {

@@ -1,6 +1,6 @@
-/** One audit log entry. The fields and their order match Apache ZooKeeper. @see AuditEvent */
 import { escapeControls } from "@vivarium/core/runtime";
 
+/** One audit log entry. The fields and their order match Apache ZooKeeper. @see AuditEvent */
 export interface AuditEvent {
   /** The session ID in hexadecimal, with the prefix "0x". */
   readonly session?: string | undefined;

@@ -1,8 +1,3 @@
-/**
- * One change to a node, reconstructed from the transaction log. The state before the first logged change comes from a
- * snapshot, if one is old enough.
- */
-
 import { escapeControls } from "@vivarium/core/base";
 import { type ACL, OpCode, type Txn, type TxnBody, type TxnHeader, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
@@ -15,6 +10,10 @@ import { LogWalk } from "./log-walk.ts";
 import { endText, isDamaged, readLogFile, recordOf } from "./read-log.ts";
 import { timeText } from "./txn-text.ts";
 
+/**
+ * One change to a node, reconstructed from the transaction log. The state before the first logged change comes from a
+ * snapshot, if one is old enough.
+ */
 export interface NodeChange {
   readonly header: TxnHeader;
   readonly what: "created" | "changed" | "acl" | "deleted";

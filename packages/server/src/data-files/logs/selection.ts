@@ -1,7 +1,7 @@
-/** A transaction filter. An omitted field matches every transaction. */
 import { OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
 import { txnName, txnText } from "./txn-text.ts";
 
+/** A transaction filter. An omitted field matches every transaction. */
 export interface Selection {
   /** Matches this node and its descendants. */
   readonly path?: string | undefined;

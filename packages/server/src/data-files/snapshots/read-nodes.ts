@@ -1,4 +1,3 @@
-/** A node read from a snapshot file. */
 import { ProtocolError } from "@vivarium/core/jute";
 import {
   type ACL,
@@ -24,6 +23,7 @@ import { inBatches } from "../in-batches.ts";
 import { versionDirectory } from "../logs/log-files.ts";
 import { isBelow } from "../logs/selection.ts";
 
+/** A node read from a snapshot file. */
 export interface NodeEntry {
   /** The node's path; "/" for the root. */
   readonly path: string;

@@ -1,12 +1,12 @@
-/**
- * Node counts and data sizes of one subtree. Totals are kept only down to a given depth, so a snapshot of any size
- * needs little memory.
- */
 import type { SnapshotNode } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { isBelow } from "../logs/selection.ts";
 import { pathOf, readNodes, type SnapshotInfo } from "./read-nodes.ts";
 
+/**
+ * Node counts and data sizes of one subtree. Totals are kept only down to a given depth, so a snapshot of any size
+ * needs little memory.
+ */
 export interface SubtreeTotals {
   readonly path: string;
   /** The number of nodes, including the subtree's root. */

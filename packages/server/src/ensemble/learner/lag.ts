@@ -1,10 +1,10 @@
+import type { Zxid } from "@vivarium/core/protocol";
+
 /**
  * Measures how long a learner has been behind its leader: the time since the first ping that announced a transaction
  * that is still unapplied. The leader pings twice per tick, so a learner that keeps up reports almost no lag under any
  * load.
  */
-import type { Zxid } from "@vivarium/core/protocol";
-
 export class Lag {
   /** The leader's last proposed zxid in the ping that is being tracked. */
   #awaitedZxid: Zxid = -1;

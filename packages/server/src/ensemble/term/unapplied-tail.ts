@@ -1,8 +1,3 @@
-/**
- * The entries that this member has logged in the current term but not yet applied. When the term ends they are applied,
- * committed or not, so that the next vote reflects everything on disk. They are kept in memory because rereading a long
- * log would prolong the failover.
- */
 import { Fifo, internalSizes, invariant } from "@vivarium/core/base";
 import { Reader } from "@vivarium/core/jute";
 import { assertEntryZxid, readTxn, type Zxid } from "@vivarium/core/protocol";
@@ -11,6 +6,11 @@ import type { Database } from "../../service/index.ts";
 import type { DataTree } from "../../tree/index.ts";
 import type { CommittedLog, LogEntry } from "../../zab/index.ts";
 
+/**
+ * The entries that this member has logged in the current term but not yet applied. When the term ends they are applied,
+ * committed or not, so that the next vote reflects everything on disk. They are kept in memory because rereading a long
+ * log would prolong the failover.
+ */
 export class UnappliedTail {
   readonly #entries = new Fifo<LogEntry>();
 

@@ -1,15 +1,15 @@
-/**
- * The "ensemble" scheme: a client names the ensemble that it expects, and is disconnected if this is a different one,
- * so that it tries its next address. It grants no identity and cannot appear in an ACL.
- *
- * @see EnsembleAuthenticationProvider
- */
 import { utf8Read } from "@vivarium/core/jute";
 import type { Id } from "@vivarium/core/protocol";
 import type { AuthProvider } from "./auth-provider.ts";
 
 export type NameCheck = "success" | "fail" | "skip";
 
+/**
+ * The "ensemble" scheme: a client names the ensemble that it expects, and is disconnected if this is a different one,
+ * so that it tries its next address. It grants no identity and cannot appear in an ACL.
+ *
+ * @see EnsembleAuthenticationProvider
+ */
 export class EnsembleProvider implements AuthProvider {
   readonly scheme = "ensemble";
   readonly isAuthenticated = false;

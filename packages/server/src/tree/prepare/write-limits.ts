@@ -1,7 +1,3 @@
-/**
- * Checks a write against quotas, the per-session ephemeral limit and memory limits. A write that exceeds any of them
- * fails with QUOTAEXCEEDED.
- */
 import { type ACL, QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack } from "@vivarium/core/protocol";
 import type { DataTree } from "../data-tree.ts";
 import { quotaExceeded } from "../quota.ts";
@@ -11,6 +7,10 @@ import type { ChangeRecords } from "./change-records.ts";
 import type { WriteOp } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
 
+/**
+ * Checks a write against quotas, the per-session ephemeral limit and memory limits. A write that exceeds any of them
+ * fails with QUOTAEXCEEDED.
+ */
 export class WriteLimits {
   readonly #tree: DataTree;
   readonly #records: ChangeRecords;

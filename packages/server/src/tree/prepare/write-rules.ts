@@ -1,7 +1,7 @@
-/** The server-specific inputs to write validation: limits, session checks, and callbacks for rejected writes. */
 import type { OwnerRules } from "@vivarium/core/protocol";
 import type { WriteRequest } from "./write-request.ts";
 
+/** The server-specific inputs to write validation: limits, session checks, and callbacks for rejected writes. */
 export interface WriteRules extends OwnerRules {
   /** Whether hard quotas refuse writes: `zookeeper.enforceQuota`. */
   enforceQuota: boolean;

@@ -1,13 +1,13 @@
+import { ProtocolError } from "@vivarium/core/jute";
+import type { ACL, SnapshotNode, SnapshotSink, Zxid, ZxidDigest } from "@vivarium/core/protocol";
+import { DataTree, type DataTreeOptions } from "../data-tree.ts";
+
 /**
  * Builds a tree from a snapshot's records. Child lists, owner lists, quotas and the digest are derived from the nodes.
  * Create a new loader for each attempt, so that a partly read snapshot leaves no state behind.
  *
  * @see Apache's DataTree.deserialize
  */
-import { ProtocolError } from "@vivarium/core/jute";
-import type { ACL, SnapshotNode, SnapshotSink, Zxid, ZxidDigest } from "@vivarium/core/protocol";
-import { DataTree, type DataTreeOptions } from "../data-tree.ts";
-
 export class SnapshotLoader implements SnapshotSink {
   readonly #tree: DataTree;
   #digest: ZxidDigest | undefined;

@@ -1,9 +1,9 @@
-/** Manages cells. A cell is the slab slot that holds a node's name followed by its data. */
 import { copyBytes } from "@vivarium/core/jute";
 import type { NodeLinks } from "./node-links.ts";
 import type { NodeId, NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";
 
+/** Manages cells. A cell is the slab slot that holds a node's name followed by its data. */
 export class NodeCells {
   readonly #memory: NodeMemory;
   readonly #links: NodeLinks;

@@ -1,7 +1,3 @@
-/**
- * Maintains the tree structure. A node's children form a doubly linked list in creation order, and each node with
- * children keeps totals for its descendants. The root's totals cover the whole tree.
- */
 import { invariant } from "@vivarium/core/base";
 import type { NodeExtras } from "./node-extras.ts";
 import { NONE, type NodeId, type NodeMemory } from "./node-memory.ts";
@@ -16,6 +12,10 @@ export interface SiblingChain {
   readonly dataBytes: number;
 }
 
+/**
+ * Maintains the tree structure. A node's children form a doubly linked list in creation order, and each node with
+ * children keeps totals for its descendants. The root's totals cover the whole tree.
+ */
 export class NodeLinks {
   readonly #memory: NodeMemory;
   readonly #extras: NodeExtras;

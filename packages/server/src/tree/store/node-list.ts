@@ -1,12 +1,12 @@
+import { NONE, type NodeId, type NodeMemory } from "./node-memory.ts";
+import * as at from "./node-record.ts";
+
 /**
  * An intrusive list of the nodes of one owner, in insertion order. The links are stored in each node's extra record
  * (see node-record.ts), so the list uses no heap.
  *
  * Invariant: a node is in at most one list. It has an extra record, like every node with an owner.
  */
-import { NONE, type NodeId, type NodeMemory } from "./node-memory.ts";
-import * as at from "./node-record.ts";
-
 export class NodeList {
   readonly #memory: NodeMemory;
   #first = NONE;

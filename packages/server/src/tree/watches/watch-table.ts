@@ -1,3 +1,6 @@
+import { AddWatchMode, EventType, WatcherType } from "@vivarium/core/protocol";
+import { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-index.ts";
+
 /**
  * The watches of one server. Watches belong to a connection: they are not replicated or logged, and are removed when
  * the connection closes.
@@ -11,9 +14,6 @@
  *
  * @see WatchManager, DataTree
  */
-import { AddWatchMode, EventType, WatcherType } from "@vivarium/core/protocol";
-import { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watch-index.ts";
-
 export class WatchTable {
   readonly data: WatchIndex;
   readonly child: WatchIndex;
