@@ -421,7 +421,6 @@ export class TermCycle {
     const previous = this.#phase;
     const phase: Stopping = { name: "stopping", term, transferEnded: Promise.resolve() };
     this.#phase = phase;
-    term?.server?.barrier.stop();
     if (previous.name === "electing") previous.readOnly?.end();
     if (previous.name === "inTerm") previous.watchTimer.cancel();
     await this.election.close();
