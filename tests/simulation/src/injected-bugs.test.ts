@@ -44,7 +44,7 @@ const cases: readonly Case[] = [
   },
   {
     disabledRules: ["noAckBeforeNewLeader"],
-    from: 22,
+    from: 33,
     options: { runSize: "short", members: "fixed" },
     isSuitable: ({ thinkMs }) => thinkMs === 10,
   },

@@ -141,7 +141,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "only the ephemerals found in the tree are deleted",
         file: "tree/data-tree.ts",
-        from: "this.#znodes.delete(path.value, zxid, owned.first);",
+        from: "this.#znodes.delete(path, zxid, owned.first);",
         to: "",
         fails: SAME_TREE,
       },
