@@ -45,13 +45,15 @@ export const storageSettings = {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "1000",
-    doc: "Maximum delay before the watermark file records a write as durable. After a crash, corruption within this last interval cannot be distinguished from an interrupted write. Vivarium only.",
+    doc: "Maximum delay before the watermark file records a write as durable. After a crash, corruption within this last interval cannot be distinguished from an interrupted write.",
+    whenToChange: "Lower it if recovery must detect corruption in more recent writes, at the cost of more disk writes.",
   }),
   truncatedLogRetainCount: withDefault("truncatedLogRetainCount", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "10",
-    doc: "Number of log tails truncated during recovery that are kept in dataLogDir/truncated-logs. Vivarium only.",
+    doc: "Number of log tails truncated during recovery that are kept in dataLogDir/truncated-logs.",
+    whenToChange: "Raise it while you investigate repeated crashes, so that no truncated tail is deleted.",
   }),
   fsyncWarningThresholdMs: withDefault("fsync.warningthresholdms", {
     form: "property",
@@ -87,7 +89,9 @@ export const storageSettings = {
     form: "property",
     kind: decimal({ min: 0, max: 100 }),
     default: "0.55",
-    doc: "Delays a snapshot until the transaction log since the last one is this fraction of the snapshot's uncompressed size, plus up to a fifth at random, or the last one is about an hour old. A lower value shortens restarts and writes more to disk. 0 schedules snapshots as Apache ZooKeeper does, and is the default if snapCount is set. Ignored if txnLogSizeLimitInKb is set. Vivarium only.",
+    doc: "Delays a snapshot until the transaction log since the last one is this fraction of the snapshot's uncompressed size, plus up to a fifth at random, or the last one is about an hour old. 0 schedules snapshots as Apache ZooKeeper does, and is the default if snapCount is set. Ignored if txnLogSizeLimitInKb is set.",
+    whenToChange: "Lower it if restart time matters more than disk writes.",
+    isUnstable: true,
   }),
   txnLogSizeLimitBytes: withDefault("txnLogSizeLimitInKb", {
     form: "property",
@@ -138,19 +142,23 @@ export const treeSettings = {
     form: "property",
     kind: choice<"compare" | "log">({ compare: "compare", log: "log" }),
     default: "compare",
-    doc: "Action on a digest mismatch. With compare, an alarm is raised and the members compare recomputed digests; a member that disagrees with a quorum stops serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded. Vivarium only.",
+    doc: "Action on a digest mismatch. With compare, an alarm is raised and the members compare recomputed digests; a member that disagrees with a quorum stops serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded.",
+    whenToChange:
+      "Set it to log for one start to accept the data as it is after an alarm (docs/operations/digests.md).",
   }),
   digestCompareIntervalMs: withDefault("digest.compareIntervalMs", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "10000",
-    doc: "Minimum interval between two digest comparisons of the same members. The interval is also at least ten times as long as the leader took to recompute its digest. Vivarium only.",
+    doc: "Minimum interval between two digest comparisons of the same members. The interval is also at least ten times as long as the leader took to recompute its digest.",
+    whenToChange: "Raise it if repeated comparisons of a large tree slow the members down.",
   }),
   digestCompareTimeoutMs: withDefault("digest.compareTimeoutMs", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "120000",
-    doc: "Time that the leader waits for the members to recompute their digests. Vivarium only.",
+    doc: "Time that the leader waits for the members to recompute their digests.",
+    whenToChange: "Raise it if a slow member cannot recompute the digest of a very large tree in time.",
   }),
   closeSessionTxnEnabled: withDefault("closeSessionTxn.enabled", {
     form: "property",
@@ -169,6 +177,8 @@ export const treeSettings = {
     kind: integer({ min: -1, unit: "bytes" }),
     default: "62914560",
     doc: "Maximum total size of the paths of one session's ephemeral nodes, counting 4 extra bytes per path. Further creates fail. Closing a session sends all its paths in one packet, and servers accept packets of up to 64 MiB or twice jute.maxbuffer. -1 means no limit.",
+    whenToChange:
+      "Lower it to `jute.maxbuffer` if clients are not trusted, or if the ensemble has Apache ZooKeeper members.",
   }),
   extendedTypesEnabled: withDefault("extendedTypesEnabled", {
     form: "property",
@@ -212,25 +222,29 @@ export const auditSettings = {
   auditFile: optional("audit.file", {
     form: "property",
     kind: word("file"),
-    doc: "Path of the audit log. If unset, audit events go to the server log. Vivarium only; Apache configures this in logback.xml.",
+    doc: "Path of the audit log. If unset, audit events go to the server log. Apache configures this in logback.xml.",
+    whenToChange: "Set it to keep audit events apart from the server log.",
   }),
   auditFormat: withDefault("audit.format", {
     form: "property",
     kind: choice<"apache" | "json">({ apache: "apache", json: "json" }),
     default: "apache",
-    doc: "Format of the audit file: Apache's text format, or one JSON object per line. Vivarium only.",
+    doc: "Format of the audit file: Apache's text format, or one JSON object per line.",
+    whenToChange: "Set it to json if a log collector parses the file.",
   }),
   auditMaxFileBytes: withDefault("audit.maxFileSizeInKb", {
     form: "property",
     kind: integer({ min: 1, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "10240",
-    doc: "Size at which the audit file is rotated. Vivarium only.",
+    doc: "Size at which the audit file is rotated.",
+    whenToChange: "Raise it if audit events are rotated away before they are collected.",
   }),
   auditMaxFiles: withDefault("audit.maxFiles", {
     form: "property",
     kind: integer({ min: 1, max: 1000 }),
     default: "10",
-    doc: "Number of rotated audit files to keep. Vivarium only.",
+    doc: "Number of rotated audit files to keep.",
+    whenToChange: "Raise it if your retention policy requires a longer history.",
   }),
 };
 
@@ -294,7 +308,8 @@ export const accessSettings = {
     form: "property",
     kind: strictFlag,
     default: "true",
-    doc: "If authentication is required, also requires it for the four-letter words and admin commands cons, dump, wchc, wchp, crst, srst, orst and stmk. If false, anonymous callers can use them, as in Apache ZooKeeper. Vivarium only.",
+    doc: "If authentication is required, also requires it for the four-letter words and admin commands cons, dump, wchc, wchp, crst, srst, orst and stmk. If false, anonymous callers can use them, as in Apache ZooKeeper.",
+    whenToChange: "Set it to false if a monitoring agent needs these commands and cannot authenticate.",
   }),
   ensembleNames: optional("ensembleAuthName", {
     form: "property",
@@ -304,18 +319,22 @@ export const accessSettings = {
   sessionSecretFile: optional("session.secretFile", {
     form: "zoo.cfg",
     kind: word("file"),
-    doc: "File with a secret of at least 32 characters, from which session passwords are derived. Must be the same on all servers. Takes precedence over a generated secret. Vivarium only.",
+    doc: "File with a secret of at least 32 characters, from which session passwords are derived. Must be the same on all servers. Takes precedence over a generated secret.",
+    whenToChange: "Set it if you manage secrets yourself, or if secret passwords must stay valid after a restore.",
   }),
   sessionGenerateSecret: optional("session.generateSecret", {
     form: "zoo.cfg",
     kind: strictFlag,
-    doc: "Generates a secret for session passwords when a new server or ensemble first starts. Existing data is not affected. Apache ZooKeeper cannot resume such sessions. If unset: true on a standalone server, false in an ensemble. Vivarium only.",
+    doc: "Generates a secret for session passwords when a new server or ensemble first starts. Existing data is not affected. Apache ZooKeeper cannot resume such sessions. If unset: true on a standalone server, false in an ensemble.",
+    whenToChange: "Enable it before the first start of an ensemble that will have no Apache ZooKeeper members.",
   }),
   sessionPasswords: withDefault("session.passwords", {
     form: "zoo.cfg",
     kind: choice<"secret" | "both" | "computed">({ secret: "secret", both: "both", computed: "computed" }),
     default: "secret",
     doc: "Session passwords to use if there is a secret. secret: issue and accept only passwords derived from the secret. both: also accept Apache's passwords, which are computed from the session ID. computed: accept both kinds, and issue Apache's. Setting secret or both explicitly generates a secret if there is none.",
+    whenToChange:
+      "Change it in steps to introduce a secret without losing sessions, or before a return to Apache ZooKeeper (docs/operations/security.md).",
   }),
   standaloneEnabled: withDefault("standaloneEnabled", {
     form: "zoo.cfg",

@@ -22,13 +22,15 @@ export const ensembleSettings = {
     form: "both",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "65536",
-    doc: "Minimum rate at which a follower or observer must receive and store its sync. A sync that falls behind this rate by initLimit plus syncLimit is abandoned. 0 accepts any progress. Vivarium only.",
+    doc: "Minimum rate at which a follower or observer must receive and store its sync. A sync that falls behind this rate by initLimit plus syncLimit is abandoned. 0 accepts any progress.",
+    whenToChange: "Lower it on both servers if the log reports that a sync over a slow link was abandoned.",
   }),
   syncThrottleLimitMs: withDefault("syncThrottleLimitMs", {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),
     default: "120000",
-    doc: "Total time for which a leader delays writes so that they fit into the queue of a syncing follower or observer. After that, it disconnects such a learner when its queue is full, for a period of ten times this limit. Voters and observers are counted separately, and a completed sync of a voter restarts the count for voters. Vivarium only.",
+    doc: "Total time for which a leader delays writes so that they fit into the queue of a syncing follower or observer. After that, it disconnects such a learner when its queue is full, for a period of ten times this limit. Voters and observers are counted separately, and a completed sync of a voter restarts the count for voters.",
+    whenToChange: "Raise it if a member repeatedly fails to join because its sync takes longer under write load.",
   }),
   connectToLearnerMasterLimit: optional("connectToLearnerMasterLimit", {
     form: "zoo.cfg",
@@ -93,6 +95,7 @@ export const ensembleSettings = {
     kind: integer({ min: 1 }),
     default: "10000",
     doc: "A leader refuses a learner whose accepted epoch is more than this above its own. A server ignores a candidate that is more than twice this ahead, but follows an established leader at any epoch.",
+    whenToChange: "Raise it if you have deliberately raised a member's epoch by more than this.",
   }),
   snapshotSizeFactor: withDefault("snapshotSizeFactor", {
     form: "property",
@@ -164,24 +167,29 @@ export const ensembleSettings = {
     kind: strictFlag,
     default: "false",
     doc: "A member that starts without data never votes or starts a new cluster until it has copied the data from a leader. No effect once it has data.",
+    whenToChange:
+      "Enable it on every member once the cluster exists, so that members with replaced disks cannot start an empty cluster.",
   }),
   autoRepair: withDefault("repair.automatic", {
     form: "both",
     kind: strictFlag,
     default: "true",
     doc: "A member with corrupt files waits for a leader, moves them to dataDir/quarantine and copies the data from the leader. If false, it refuses to start.",
+    whenToChange: "Set it to false if an operator must inspect a damaged member before it is repaired.",
   }),
   repairMaxAttempts: withDefault("repair.maxAttempts", {
     form: "both",
     kind: integer({ min: 1 }),
     default: "3",
     doc: "Maximum number of automatic repairs within repair.attemptWindowMs. Beyond it, a member with corrupt files refuses to start.",
+    whenToChange: "Lower it to 1 to take a member with a failing disk out of service sooner.",
   }),
   repairAttemptWindowMs: withDefault("repair.attemptWindowMs", {
     form: "both",
     kind: integer({ min: 1, unit: "ms" }),
     default: "86400000",
     doc: "How long an automatic repair counts towards repair.maxAttempts.",
+    whenToChange: "Raise it to stop a member whose disk damages files only every few days.",
   }),
   cnxTimeoutMs: withDefault("cnxTimeout", {
     form: "property",
@@ -193,13 +201,18 @@ export const ensembleSettings = {
     form: "both",
     kind: strictFlag,
     default: "false",
-    doc: "Also dials a server at the IP address from which its election connection came, so that a stale DNS cache does not delay a failover. For networks without NAT between the servers, such as a Kubernetes pod network. Vivarium only.",
+    doc: "Also dials a server at the IP address from which its election connection came, so that a stale DNS cache does not delay a failover.",
+    whenToChange:
+      "Enable it if servers change their IP addresses and there is no NAT between them, as in a Kubernetes pod network.",
   }),
   leaderTransferTimeoutMs: withDefault("leaderTransferTimeoutMs", {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),
     default: "500",
-    doc: "Time that a leader waits after SIGTERM for a follower to catch up and take over. Without a successor, the other servers hold an election. 0 disables the transfer. Vivarium only.",
+    doc: "Time that a leader waits after SIGTERM for a follower to catch up and take over. Without a successor, the other servers hold an election. 0 disables the transfer.",
+    whenToChange:
+      "Raise it if followers on a slow network cannot catch up in time. Set it to 0 if a script expects the server to exit at once.",
+    isUnstable: true,
   }),
   electionPortBindRetry: withDefault("electionPortBindRetry", {
     form: "property",

@@ -14,20 +14,25 @@ export const detectorSettings = {
     form: "property",
     kind,
     doc: "Failure detector with which a follower or observer abandons an unresponsive leader before syncLimit expires. Example: phi marginMs=200.",
+    whenToChange:
+      "Set it, together with failureDetector.learners, to fail over from a hung leader sooner (docs/operations/failure-detection.md).",
   }),
   learnerDetector: optional("failureDetector.learners", {
     form: "property",
     kind,
     doc: "Failure detector with which the leader disconnects an unresponsive follower or observer before syncLimit expires.",
+    whenToChange: "Set it whenever failureDetector.leader is set, with the same or a smaller margin.",
   }),
   connectionDetector: optional("failureDetector.connections", {
     form: "property",
     kind,
     doc: "Failure detector that closes the connection of an unresponsive client before its session times out. The session stays open.",
+    whenToChange: "Set it if the connections of dead clients with long session timeouts use up maxClientCnxns.",
   }),
   sessionDetector: optional("failureDetector.sessions", {
     form: "property",
     kind,
     doc: "Failure detector that extends the session timeout of a client with a history of pauses, up to maxSessionTimeout. It never shortens a timeout.",
+    whenToChange: "Set it if clients lose their sessions in recurring pauses, such as garbage collections.",
   }),
 };

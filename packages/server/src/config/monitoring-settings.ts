@@ -86,25 +86,29 @@ export const otlpSettings = {
   otlpEndpoint: optional("otlp.endpoint", {
     form: "property",
     kind: collectorUrl,
-    doc: "URL of an OpenTelemetry collector that receives metrics and traces by OTLP over HTTP. Example: http://127.0.0.1:4318. Vivarium only.",
+    doc: "URL of an OpenTelemetry collector that receives metrics and traces by OTLP over HTTP. Example: http://127.0.0.1:4318.",
+    whenToChange: "Set it if you monitor with OpenTelemetry.",
   }),
   otlpIntervalMs: withDefault("otlp.interval", {
     form: "property",
     kind: integer({ min: 100, unit: "ms" }),
     default: "60000",
-    doc: "Interval at which metrics are exported to the collector. Vivarium only.",
+    doc: "Interval at which metrics are exported to the collector.",
+    whenToChange: "Lower it if your dashboards or alerts need a finer resolution.",
   }),
   otlpTraces: withDefault("otlp.traces", {
     form: "property",
     kind: strictFlag,
     default: "true",
-    doc: "Records a server span for each request that the client traces, as a child of the client's span. Vivarium only.",
+    doc: "Records a server span for each request that the client traces, as a child of the client's span.",
+    whenToChange: "Set it to false if the collector accepts only metrics.",
   }),
   otlpSampleRate: withDefault("otlp.sampleRate", {
     form: "property",
     kind: decimal({ min: 0, max: 1 }),
     default: "0",
-    doc: "Fraction of untraced requests for which the server starts a new trace. Vivarium only.",
+    doc: "Fraction of untraced requests for which the server starts a new trace.",
+    whenToChange: "Set it, for example to 0.001, to trace clients that send no trace context, such as Apache's.",
   }),
 };
 
@@ -142,13 +146,16 @@ export const adminSettings = {
     form: "property",
     kind: integer({ min: 1 }),
     default: "256",
-    doc: "Maximum number of open connections on the admin port, and separately on the metrics port. At the limit, a connection of the client with the most connections is closed. One IPv4 address or IPv6 /64 network may have 128. Vivarium only.",
+    doc: "Maximum number of open connections on the admin port, and separately on the metrics port. At the limit, a connection of the client with the most connections is closed. One IPv4 address or IPv6 /64 network may have 128.",
+    whenToChange: "Raise it if more monitoring agents than this keep connections open.",
+    isUnstable: true,
   }),
   httpAllowedHosts: withDefault("http.allowedHosts", {
     form: "property",
     kind: list,
     default: "",
-    doc: "Additional host names that the admin, metrics and gateway ports accept, separated by commas, such as zk.example.com or *.example.com. Unknown names are refused to prevent DNS rebinding; * accepts all. Vivarium only.",
+    doc: "Additional host names that the admin, metrics and gateway ports accept, separated by commas, such as zk.example.com or *.example.com. Unknown names are refused to prevent DNS rebinding; * accepts all.",
+    whenToChange: "Set it if callers reach these ports through a load balancer, an ingress or a DNS alias.",
   }),
   adminForceHttps: withDefault("admin.forceHttps", {
     form: "property",
@@ -178,7 +185,8 @@ export const adminSettings = {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Lets the superuser run vivarium backup against the admin server although admin.snapshot.enabled is false. Vivarium only.",
+    doc: "Lets the superuser run vivarium backup against the admin server although admin.snapshot.enabled is false.",
+    whenToChange: "Enable it if you have disabled the snapshot command and still need online backups.",
   }),
   adminRestoreEnabled: withDefault("admin.restore.enabled", {
     form: "property",
@@ -202,12 +210,18 @@ export const adminSettings = {
     form: "property",
     kind: milliseconds,
     default: "10000",
-    doc: "Time that a server may lag behind its leader before /readyz reports it as not ready. Vivarium only.",
+    doc: "Time that a server may lag behind its leader before /readyz reports it as not ready.",
+    whenToChange:
+      "Lower it if a load balancer must avoid servers with stale data sooner. Raise it for observers on a slow link.",
+    isUnstable: true,
   }),
   adminReachabilityTimeoutMs: withDefault("admin.reachabilityTimeoutMs", {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),
     default: "0",
-    doc: "After a member starts, /readyz fails until every other voter has answered on an election connection, but at most for this time. Set it a little above the time for which DNS answers are cached. 0 disables the check. Vivarium only.",
+    doc: "After a member starts, /readyz fails until every other voter has answered on an election connection, but at most for this time. 0 disables the check.",
+    whenToChange:
+      "Set it a little above the time for which DNS answers are cached, if servers get new IP addresses in a rolling restart.",
+    isUnstable: true,
   }),
 };

@@ -25,13 +25,16 @@ export const listenerSettings = {
     form: "property",
     kind: flag,
     default: "false",
-    doc: "Lets members of one ensemble on the same machine share a client port (SO_REUSEPORT). The kernel distributes clients among them. Requires Linux and Node.js 22.12 or later. Vivarium only.",
+    doc: "Lets members of one ensemble on the same machine share a client port (SO_REUSEPORT). The kernel distributes clients among them. Requires Linux and Node.js 22.12 or later.",
+    whenToChange: "Enable it to serve more reads from one machine with several observers.",
   }),
   ioThreads: withDefault("ioThreads", {
     form: "property",
     kind: integer({ min: 0, max: 64 }),
     default: "0",
-    doc: "Number of worker threads that accept, read, decrypt and write client connections. With 0, the main thread does that. More than one requires Linux and Node.js 22.12 or later; elsewhere the server warns and starts one. Vivarium only.",
+    doc: "Number of worker threads that accept, read, decrypt and write client connections. With 0, the main thread does that. More than one requires Linux and Node.js 22.12 or later; elsewhere the server warns and starts one.",
+    whenToChange:
+      "Set it if the main thread is saturated and the machine has idle cores, especially with TLS. `vivarium doctor` reports this.",
   }),
   clientTcpKeepAlive: withDefault("clientTcpKeepAlive", {
     form: "property",
@@ -43,13 +46,17 @@ export const listenerSettings = {
     form: "property",
     kind: integer({ min: 0, unit: "µs" }),
     default: "150",
-    doc: "While requests arrive within this interval of each other, the server busy-polls this long for the next one before it sleeps. This lowers latency and raises CPU usage. 0 disables it. Vivarium only.",
+    doc: "While requests arrive within this interval of each other, the server busy-polls this long for the next one before it sleeps. This lowers latency and raises CPU usage. 0 disables it.",
+    whenToChange: "Set it to 0 if CPU usage matters more than the latency of a single busy client.",
+    isUnstable: true,
   }),
   useNodeInternals: withDefault("useNodeInternals", {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Uses undocumented Node.js APIs for zero-copy reads and to count file descriptors. Set it to false if a new version of Node.js breaks them: the whole process then uses only documented APIs, which are slower, and `busyPollMicros` has no effect. Vivarium only.",
+    doc: "Uses undocumented Node.js APIs for zero-copy reads and to count file descriptors. If false, the whole process uses only documented APIs, which are slower, and `busyPollMicros` has no effect.",
+    whenToChange: "Set it to false if a new version of Node.js breaks those APIs.",
+    isUnstable: true,
   }),
   maxClientCnxns: withDefault("maxClientCnxns", {
     form: "zoo.cfg",
@@ -121,7 +128,10 @@ export const requestSettings = {
     form: "property",
     kind: integer({ min: 1, unit: "bytes" }),
     default: "536870912",
-    doc: "Maximum size of the transactions waiting to be written to disk, including those delayed while a reconfiguration is persisted. Above it, the member leaves the ensemble until its log is written, then rejoins. Vivarium only.",
+    doc: "Maximum size of the transactions waiting to be written to disk, including those delayed while a reconfiguration is persisted. Above it, the member leaves the ensemble until its log is written, then rejoins.",
+    whenToChange:
+      "Lower it on a member with less than 1 GiB of memory, so that it leaves the ensemble before a stalled disk exhausts that memory.",
+    isUnstable: true,
   }),
   largeRequestThresholdBytes: withDefault("largeRequestThreshold", {
     form: "property",
@@ -140,42 +150,56 @@ export const requestSettings = {
     kind: integer({ min: 0, unit: "bytes" }),
     default: "33554432",
     doc: "Maximum response size of a multiRead. If it is exceeded while operations remain, the request fails with MARSHALLINGERROR. Capped at a quarter of `bufferMemoryLimit`.",
+    whenToChange: "Raise it if the log reports refused reads that name it, for example large batches from ClickHouse.",
+    isUnstable: true,
   }),
   getChildrenMaxBytes: withDefault("getChildrenMaxBytes", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "134217728",
-    doc: "Maximum response size of getChildren. A larger response fails with MARSHALLINGERROR. Capped at a quarter of `bufferMemoryLimit`. Vivarium only.",
+    doc: "Maximum response size of getChildren. A larger response fails with MARSHALLINGERROR. Capped at a quarter of `bufferMemoryLimit`.",
+    whenToChange:
+      "Raise it if a client that cannot list in pages must read a larger list. Lower it if single lists stall other clients.",
+    isUnstable: true,
   }),
   memoryLimit: withDefault("memoryLimit", {
     form: "property",
     kind: bytesOrPercentage,
     default: "90%",
-    doc: "Memory limit of the process. `bufferMemoryLimit` and 45% (at most 256 MiB) for garbage are reserved. When the rest is used, writes that grow the tree fail with QUOTAEXCEEDED. A percentage refers to the machine's memory, or to the cgroup limit if that is lower. 0 means no limit. Vivarium only.",
+    doc: "Memory limit of the process. `bufferMemoryLimit` and 45% (at most 256 MiB) for garbage are reserved. When the rest is used, writes that grow the tree fail with QUOTAEXCEEDED. A percentage refers to the machine's memory, or to the cgroup limit if that is lower. 0 means no limit.",
+    whenToChange: "Set it if the server shares its machine or container with other processes.",
   }),
   bufferMemoryLimit: withDefault("bufferMemoryLimit", {
     form: "property",
     kind: bytesOrPercentage,
     default: "15%",
-    doc: "Memory budget for all buffers that clients, HTTP callers and other members can grow, including watches. When it is exhausted, the largest consumer is disconnected. A percentage refers to `memoryLimit`, with a minimum of 32 MiB. 0 means no limit. Vivarium only.",
+    doc: "Memory budget for all buffers that clients, HTTP callers and other members can grow, including watches. When it is exhausted, the largest consumer is disconnected. A percentage refers to `memoryLimit`, with a minimum of 32 MiB. 0 means no limit.",
+    whenToChange:
+      "Raise it if the log reports that well-behaved clients are disconnected for memory, for example with millions of watches.",
   }),
   replicationMemoryLimit: withDefault("replicationMemoryLimit", {
     form: "property",
     kind: bytesOrPercentage,
     default: "50%",
-    doc: "Part of the memory budget from which an ensemble member sizes its replication buffers: the committed log, the queues of lagging learners, transactions waiting for the disk, and writes in flight. A percentage refers to `bufferMemoryLimit`. With 0, only the fixed limits apply. Vivarium only.",
+    doc: "Part of the memory budget from which an ensemble member sizes its replication buffers: the committed log, the queues of lagging learners, transactions waiting for the disk, and writes in flight. A percentage refers to `bufferMemoryLimit`. With 0, only the fixed limits apply.",
+    whenToChange:
+      "Raise it if the leader pauses writes for lagging members, few clients are connected, and `bufferMemoryLimit` cannot grow.",
+    isUnstable: true,
   }),
   authMaxPacketBytes: withDefault("auth.maxPacketBytes", {
     form: "property",
     kind: integer({ min: 1024, unit: "bytes" }),
     default: "131072",
-    doc: "Maximum size of an `auth` packet. A larger packet fails with AUTHFAILED before it is parsed. Vivarium only.",
+    doc: "Maximum size of an `auth` packet. A larger packet fails with AUTHFAILED before it is parsed.",
+    whenToChange:
+      "Lower it to the size of your largest credential if untrusted clients can reach the port. Raise it if an authentication plug-in needs larger packets.",
   }),
   authBytesPerSecond: withDefault("auth.bytesPerSecond", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "2097152",
-    doc: "Rate limit for the `auth` and SASL packets of all connections. Each packet counts as its size plus 1 KiB. Excess packets wait, except for the first 24 KiB per connection and minute. 0 means no limit. Vivarium only.",
+    doc: "Rate limit for the `auth` and SASL packets of all connections. Each packet counts as its size plus 1 KiB. Excess packets wait, except for the first 24 KiB per connection and minute. 0 means no limit.",
+    whenToChange: "Raise it if `auth_delayed_count` grows when many clients with large tokens reconnect.",
   }),
   requestThrottleMaxRequests: withDefault("request_throttle_max_requests", {
     form: "property",

@@ -13,7 +13,7 @@ import { checkJdkProperties, isSecuritySetting, mergeSystemProperties } from "./
 import { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./properties.ts";
 import { isPlugIn, resolveConfig } from "./resolve-config.ts";
 import type { ServerConfig } from "./server-config.ts";
-import type { Setting } from "./setting.ts";
+import { isOwn, type Setting } from "./setting.ts";
 import { findSetting, type ParsedValues, settingGroups, shownValue, supportedSettings } from "./settings.ts";
 
 /** A setting given outside the file. */
@@ -175,7 +175,8 @@ function overrideValue({ name, value, option }: Override): NamedValue {
  * Whether a value is the blank that a template leaves for an unused setting. Apache then uses the default for TLS settings
  * and numeric properties. Other blanks stay errors, because their default could be less secure than the operator intended.
  */
-export function meansUnset({ name, form, kind, doc }: Setting, value: string): boolean {
+export function meansUnset(setting: Setting, value: string): boolean {
+  const { name, form, kind } = setting;
   if (value !== "") return false;
   if (
     /^ssl\.(?:quorum\.)?(?:(?:key|trust)Store\.|protocol$|enabledProtocols$|ciphersuites$|clientAuth$|context\.)/.test(
@@ -187,12 +188,13 @@ export function meansUnset({ name, form, kind, doc }: Setting, value: string): b
   return (
     (form === "property" || form === "unprefixed") &&
     /^(?:integer|port)/.test(kind.label) &&
-    !doc.includes("Vivarium only")
+    (!isOwn(setting) || OWN_SETTINGS_THAT_ACCEPT_BLANKS.test(name))
   );
 }
 
-/** The properties that Apache lacks, although their description does not say "Vivarium only". */
-const OWN_PROPERTIES = /^(?:archive|gateway|failureDetector|ephemeralNodes)\.|^(?:multiReadMaxBytes|maxEpochJump)$/;
+/** Vivarium's numeric properties that follow Apache's rule for blanks. */
+const OWN_SETTINGS_THAT_ACCEPT_BLANKS =
+  /^(?:archive|gateway|ephemeralNodes|ssl\.x509)\.|^(?:multiReadMaxBytes|maxEpochJump)$/;
 
 /**
  * Replaces the invalid values of Apache's properties with warnings. Apache uses the default for most of them
@@ -202,9 +204,9 @@ function dropInvalidTuningValues(given: Map<string, RawValue>, warnings: ConfigP
   for (const [name, value] of given) {
     const lookup = findSetting(name);
     if (lookup.as !== "setting" || (value.file === undefined && !value.key.startsWith("-D"))) continue;
-    const { form, doc, kind } = lookup.setting;
+    const { form, kind } = lookup.setting;
     if (form !== "property" && form !== "unprefixed") continue;
-    if (isSecuritySetting(name) || doc.includes("Vivarium only") || OWN_PROPERTIES.test(name)) continue;
+    if (isSecuritySetting(name) || isOwn(lookup.setting)) continue;
     const parsed = kind.parse(value.value);
     if (!("problem" in parsed)) continue;
     given.delete(name);

@@ -1,12 +1,39 @@
 // Renders the settings table as docs/reference/configuration.md and as the output of `vivarium server --help-settings`.
 
-import type { Setting } from "./setting.ts";
+import { removedSettings } from "./removed-settings.ts";
+import { isOwn, type Setting } from "./setting.ts";
 import { ignoredSettings, settingPatterns, settingsByArea, unimplementedSettings } from "./settings.ts";
+
+/** The settings that most deployments need, each with a summary for the top of the page. */
+export const mostUsefulSettings: readonly (readonly [name: string, purpose: string])[] = [
+  ["dataDir", "Where snapshots are stored, and by default the transaction log."],
+  ["dataLogDir", "A dedicated disk for the transaction log, for faster writes."],
+  ["clientPort", "The port for clients."],
+  ["server.N", "The members of an ensemble."],
+  ["tickTime", "The time unit of session timeouts and of the next two settings, in milliseconds."],
+  ["initLimit", "How many ticks a member may take to connect to the leader. Required in an ensemble."],
+  ["syncLimit", "How many ticks a member may be unresponsive. Required in an ensemble."],
+  ["joinExistingCluster", "Keeps members without data from starting a new, empty cluster."],
+  ["reconfigEnabled", "Allows adding and removing members without a restart."],
+  ["autopurge.purgeInterval", "Deletes old snapshots and logs, which otherwise fill the disk."],
+  ["archive.folder", "Continuous backup to a directory or to S3."],
+  ["memoryLimit", "The memory that the server may use. The limits on buffers follow from it."],
+  ["maxClientCnxns", "The number of connections that one client address may have."],
+  ["maxSessionTimeout", "The longest session timeout that a client can get."],
+  ["jute.maxbuffer", "The maximum size of a request, and therefore of a znode."],
+  ["admin.enableServer", "Health checks, Prometheus metrics and admin commands over HTTP."],
+  ["4lw.commands.whitelist", "The four-letter words, such as mntr, that monitoring tools may use."],
+  ["gateway.port", "The REST API and the web console."],
+  ["secureClientPort", "TLS for clients."],
+  ["sslQuorum", "TLS between servers."],
+];
 
 /** Returns the contents of docs/reference/configuration.md. */
 export function configurationPage(): string {
   return `${[
     introduction,
+    mostUsefulSection(),
+    conventions,
     ...Object.entries(settingsByArea).map(([area, group]) => section(`## ${area}`, Object.values<Setting>(group))),
     patternSection(),
     "## Not implemented\n\nThese settings are validated but have no effect. A value that requests one of these features causes a warning at startup.",
@@ -19,6 +46,7 @@ export function configurationPage(): string {
       "## Environment variables of Apache's scripts\n\nApache's `zkServer.sh` reads these variables. The table shows how Vivarium treats each.",
       ignoredSettings.filter(({ form }) => form === "environment"),
     ),
+    removedSection(),
   ].join("\n\n")}\n`;
 }
 
@@ -26,11 +54,15 @@ export function configurationPage(): string {
 export function settingsHelp(): string {
   const lines = [
     "Settings for zoo.cfg and --set name=value. Full reference: https://unpkg.com/vivarium/docs/reference/configuration.md",
+    "A minor release may change or remove a setting that is marked unstable.",
   ];
   for (const [area, group] of Object.entries(settingsByArea)) {
     lines.push("", `${area}:`);
     for (const setting of Object.values<Setting>(group)) {
-      lines.push(`  ${setting.name}  (${setting.kind.label}; ${defaultText(setting)})`, `      ${setting.doc}`);
+      const facts = [setting.kind.label, defaultText(setting)];
+      if (isOwn(setting)) facts.push("Vivarium only");
+      if (setting.isUnstable) facts.push("unstable");
+      lines.push(`  ${setting.name}  (${facts.join("; ")})`, `      ${description(setting)}`);
     }
   }
   lines.push("", "Key patterns:");
@@ -49,7 +81,9 @@ This page lists every server setting, with its type and default value.
 \`vivarium server zoo.cfg\` reads an Apache ZooKeeper configuration file unchanged. Without a file, the server listens on
 127.0.0.1:2181 and stores its data in \`./data\`.
 
-Command-line options (\`--set name=value\`, \`--port\`, \`--host\`, \`--data-dir\`) override the file, and the file overrides the defaults.
+Command-line options (\`--set name=value\`, \`--port\`, \`--host\`, \`--data-dir\`) override the file, and the file overrides the defaults.`;
+
+const conventions = `## Syntax and errors
 
 The file uses the Java Properties syntax: one \`name=value\` per line, \`#\` and \`!\` start a comment, a trailing backslash
 continues a line, and \`\\uXXXX\` is a Unicode escape. If a name occurs twice, the last value is used and the server logs a warning.
@@ -83,7 +117,12 @@ Vivarium accepts every setting both in the file and with \`--set\`. The column *
 | file | zoo.cfg only |
 | property | The Java property \`zookeeper.<name>\`, or \`<name>\` in zoo.cfg |
 | both | A zoo.cfg key that is also a Java property |
-| unprefixed | A Java property without the \`zookeeper.\` prefix |`;
+| unprefixed | A Java property without the \`zookeeper.\` prefix |
+| Vivarium only | Nowhere. The description ends with the situation in which to change the setting. Otherwise, keep its default |
+
+A setting that is marked *unstable* tunes the current implementation. A minor release may change its default or its meaning, or remove it,
+even after version 1.0. A [removed setting](#removed-settings) causes a warning and is ignored, so the server still starts. All other
+settings follow the [versioning policy](versioning.md#unstable-settings).`;
 
 const formLabels = {
   "zoo.cfg": "file",
@@ -104,9 +143,37 @@ function section(heading: string, settings: readonly Setting[]): string {
     const names = [name, ...(aliases ?? [])].map((alias) => `\`${alias}\``).join(", ");
     const defaultCell =
       setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
-    return `| ${names} | ${cell(kind.label)} | ${defaultCell} | ${formLabels[form]} | ${cell(doc)} |`;
+    const mark = setting.isUnstable ? " *(unstable)*" : "";
+    const where = isOwn(setting) ? "Vivarium only" : formLabels[form];
+    return `| ${names}${mark} | ${cell(kind.label)} | ${defaultCell} | ${where} | ${cell(description(setting))} |`;
   });
   return `${heading}\n\n${[head, ...rows].join("\n")}`;
+}
+
+function description({ doc, whenToChange }: Setting): string {
+  return whenToChange === undefined ? doc : `${doc} ${whenToChange}`;
+}
+
+function mostUsefulSection(): string {
+  const rows = mostUsefulSettings.map(([name, purpose]) => `| [\`${name}\`](#${anchorOf(name)}) | ${purpose} |`);
+  return `## The most useful settings\n\nMost deployments need few settings besides these.\n\n| Name | Purpose |\n|--|--|\n${rows.join("\n")}`;
+}
+
+/** The anchor of the section that describes a setting or a key pattern. */
+function anchorOf(name: string): string {
+  const [heading = "Key patterns"] =
+    Object.entries(settingsByArea).find(([, group]) =>
+      Object.values<Setting>(group).some((setting) => setting.name === name),
+    ) ?? [];
+  return heading
+    .toLowerCase()
+    .replaceAll(/[^a-z ]/g, "")
+    .replaceAll(" ", "-");
+}
+
+function removedSection(): string {
+  const rows = [...removedSettings].map(([name, replacement]) => `| \`${name}\` | ${cell(replacement)} |`);
+  return `## Removed settings\n\nThese names no longer have an effect. Each causes a warning at startup; remove it from your configuration.\n\n| Name | What applies instead |\n|--|--|\n${rows.join("\n")}`;
 }
 
 function patternSection(): string {

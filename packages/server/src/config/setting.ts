@@ -36,13 +36,20 @@ export interface Setting<T = unknown> {
   readonly off?: string;
   /** Alternative names that Apache also accepts. */
   readonly aliases?: readonly string[];
+  /**
+   * For a setting that Apache lacks, and only for those: the situation in which an operator should change it. A value
+   * without such a situation is a constant, or is derived from another setting.
+   */
+  readonly whenToChange?: string;
+  /** Marks one of Vivarium's tuning settings, which a minor release may change or remove. */
+  readonly isUnstable?: true;
 }
 
-interface Row<T> {
-  readonly form: Form;
-  readonly kind: Kind<T>;
-  readonly doc: string;
-  readonly aliases?: readonly string[];
+type Row<T> = Pick<Setting<T>, "form" | "kind" | "doc" | "aliases" | "whenToChange" | "isUnstable">;
+
+/** Whether a setting is Vivarium's own, and not one of Apache ZooKeeper. */
+export function isOwn(setting: Setting): boolean {
+  return setting.whenToChange !== undefined;
 }
 
 /** Defines a supported setting with a default. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { configurationPage, settingsHelp } from "./reference-page.ts";
+import { configurationPage, mostUsefulSettings, settingsHelp } from "./reference-page.ts";
 import { allSettings, findSetting, ignoredSettings } from "./settings.ts";
 
 // Apache ZooKeeper 3.9.5's settings and defaults, taken from its source code independently of our table. `-` means no
@@ -226,6 +226,22 @@ test("the table has no other settings and no duplicates", () => {
     names.filter((name) => !known.has(name)),
     [],
   );
+});
+
+test("each of Vivarium's own settings says when to change it, and only those can be unstable", () => {
+  for (const { name, whenToChange, isUnstable } of allSettings) {
+    if (vivariumOnly.includes(name)) assert.match(whenToChange ?? "", /^[A-Z].*\.$/, name);
+    else assert.deepEqual([whenToChange, isUnstable], [undefined, undefined], name);
+  }
+});
+
+test("the 20 most useful settings exist, and are supported and stable", () => {
+  assert.equal(new Set(mostUsefulSettings.map(([name]) => name)).size, 20);
+  for (const [name] of mostUsefulSettings) {
+    const lookup = findSetting(name);
+    const isStable = lookup.as === "setting" && lookup.setting.status === "supported" && !lookup.setting.isUnstable;
+    assert.ok(isStable || lookup.as === "pattern", name);
+  }
 });
 
 test("every default parses without a warning", () => {

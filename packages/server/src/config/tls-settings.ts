@@ -49,7 +49,8 @@ export const tlsPortSettings = {
     form: "property",
     kind: strictFlag,
     default: "true",
-    doc: "Accepts a server whose ID is not in the membership, such as a joining one, if its certificate is for the address it connects from. Set it to false if clients have certificates from the same CA. Requires host name verification. Vivarium only.",
+    doc: "Accepts a server whose ID is not in the membership, such as a joining one, if its certificate is for the address it connects from. Requires host name verification.",
+    whenToChange: "Set it to false if clients have certificates from the same CA as the servers.",
   }),
   maxHandshakes: withDefault("netty.server.outstandingHandshake.limit", {
     form: "property",
@@ -83,30 +84,35 @@ export const certificateIdSettings = {
     kind: choice<"subject" | "san">({ SDN: "subject", SAN: "san" }),
     default: "SDN",
     doc: "Source of a client's x509 ID: the certificate's subject distinguished name (SDN), or a subject alternative name (SAN).",
+    whenToChange: "Set it to SAN if your certificates carry the identity there, as SPIFFE certificates do.",
   }),
   certIdSanMatchType: withDefault("ssl.x509.clientCertIdSanMatchType", {
     form: "property",
     kind: integer({ min: 0, max: 8 }),
     default: "6",
     doc: "Type of subject alternative name to use: 1 (email address), 2 (DNS name), 6 (URI) or 7 (IP address).",
+    whenToChange: "Change it if the identity is not a URI.",
   }),
   certIdSanMatchRegex: withDefault("ssl.x509.clientCertIdSanMatchRegex", {
     form: "property",
     kind: pattern,
     default: ".*",
     doc: "Pattern that selects the subject alternative name. Exactly one name must match.",
+    whenToChange: "Set it if a certificate has several names of that type.",
   }),
   certIdSanExtractRegex: withDefault("ssl.x509.clientCertIdSanExtractRegex", {
     form: "property",
     kind: pattern,
     default: ".*",
     doc: "Pattern that extracts the ID from the selected subject alternative name.",
+    whenToChange: "Set it if ACLs should contain only a part of the name.",
   }),
   certIdSanExtractGroup: withDefault("ssl.x509.clientCertIdSanExtractMatcherGroupIndex", {
     form: "property",
     kind: integer({ min: 0 }),
     default: "0",
     doc: "Capturing group of ssl.x509.clientCertIdSanExtractRegex that contains the ID. 0 means the entire match.",
+    whenToChange: "Set it if that pattern captures the ID in a group.",
   }),
 };
 
@@ -161,7 +167,9 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { peers, verifiesClientHost
     keyStoreKeyPath: optional(`${prefix}keyStore.keyPath`, {
       form: "property",
       kind: word("file"),
-      doc: "PEM file with the private key, if the key store is a PEM file with only the certificates, such as tls.crt of a Kubernetes Secret. Vivarium only.",
+      doc: "PEM file with the private key, if the key store is a PEM file with only the certificates.",
+      whenToChange:
+        "Set it if the key and the certificates are separate files, such as tls.key and tls.crt of a Kubernetes Secret.",
     }),
     keyStorePassword: keyStore.password,
     keyStorePasswordPath: keyStore.passwordPath,
@@ -200,7 +208,8 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { peers, verifiesClientHost
     crlLocation: optional(`${prefix}crl.location`, {
       form: "property",
       kind: word("file"),
-      doc: "PEM file with the CRLs of all CAs. CRLs are not downloaded automatically. Vivarium only.",
+      doc: "PEM file with the CRLs of all CAs. CRLs are not downloaded automatically.",
+      whenToChange: "Set it when you enable CRL checks.",
     }),
     ocsp: withDefault(`${prefix}ocsp`, {
       form: "property",
@@ -211,7 +220,8 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { peers, verifiesClientHost
     ocspResponderUrl: optional(`${prefix}ocsp.responderUrl`, {
       form: "property",
       kind: word("address"),
-      doc: `URL of the responder for ${prefix}ocsp. If unset, the URL in each certificate is used. Vivarium only.`,
+      doc: `URL of the responder for ${prefix}ocsp. If unset, the URL in each certificate is used.`,
+      whenToChange: "Set it if the certificates name no responder, or one that this server cannot reach.",
     }),
     clientAuth: withDefault(`${prefix}clientAuth`, {
       form: "property",
