@@ -1,8 +1,10 @@
 /**
- * The sizes of internal buffers and of the steps into which long tasks are split. They affect speed only: the program
- * must behave the same for any positive values.
+ * The sizes of internal buffers, of waits, and of the steps into which long tasks are split. They affect speed only: the
+ * program must behave the same for any positive values.
  */
 export interface InternalSizes {
+  /** How long an election waits for a better vote once a quorum agrees. */
+  readonly finalizeWaitMs: number;
   /** The size of a pooled chunk of log entries. */
   readonly entryChunkBytes: number;
   /** The size of a chunk of queued client requests. */
@@ -30,16 +32,14 @@ export interface InternalSizes {
   readonly childrenPageBytes: number;
   /** The size of the large writes in flight at which further ones wait. A small memory budget lowers it. */
   readonly heavyWriteWindowBytes: number;
-  /** How many operations of a multi, or ephemerals of a closing session, are prepared or applied per event-loop turn. */
-  readonly txnSliceCount: number;
-  /**
-   * The pause before each of those slices; 0 means the next turn. A turn takes no time on a virtual clock, so tests need a
-   * pause for anything to happen between two slices.
-   */
-  readonly txnSlicePauseMs: number;
+  /** How many operations of one transaction a server prepares or applies between two checks for a due heartbeat. */
+  readonly whileBusyCount: number;
+  /** The most paths of a closeSession transaction that are decoded in advance. A longer list is decoded as it is used. */
+  readonly decodedPathCount: number;
 }
 
 const PRODUCTION_SIZES: InternalSizes = {
+  finalizeWaitMs: 200,
   entryChunkBytes: 64 << 10,
   recordChunkBytes: 16 << 10,
   forwardChunkBytes: 64 << 10,
@@ -51,8 +51,8 @@ const PRODUCTION_SIZES: InternalSizes = {
   learnerSlicePackets: 2048,
   childrenPageBytes: 128 << 10,
   heavyWriteWindowBytes: 16 << 20,
-  txnSliceCount: 2048,
-  txnSlicePauseMs: 0,
+  whileBusyCount: 2048,
+  decodedPathCount: 2048,
 };
 
 /** The current sizes. Read a size where it is used; a copy made at module load would miss {@link setInternalSizes}. */

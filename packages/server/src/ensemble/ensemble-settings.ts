@@ -1,5 +1,4 @@
 import type { ServerConfig } from "../config/index.ts";
-import type { Rules } from "../zab/index.ts";
 
 /**
  * The lowest limit on the size of a packet from another server. A closeSession transaction lists all ephemeral nodes of
@@ -17,8 +16,6 @@ export const CONNECT_ATTEMPT_INTERVAL_MS = 250;
 
 /** The ensemble settings of a member, converted to the form that the state machines and transports use. */
 export interface EnsembleSettings {
-  /** The ZAB safety rules. All are enabled, except in tests that show which failure each rule prevents. */
-  readonly rules: Rules;
   /** The initLimit and syncLimit settings, in ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;
@@ -42,6 +39,8 @@ export interface EnsembleSettings {
   readonly maxNotificationIntervalMs: number;
   /** A learner is synced from the log on disk if the missing entries are smaller than this fraction of the tree. */
   readonly snapshotSizeFactor: number;
+  /** Whether a learner may be synced from the log on disk at all. */
+  readonly syncFromDisk: boolean;
   /**
    * The maximum numbers of concurrent SNAP and DIFF syncs. An observer whose sync would exceed a limit is disconnected
    * and retries.
@@ -77,10 +76,9 @@ function maxNotificationIntervalMs(config: ServerConfig): number {
  *
  * @param config must have `isDistributed` set, which guarantees that initLimit and syncLimit are defined
  */
-export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSettings {
+export function ensembleSettings(config: ServerConfig): EnsembleSettings {
   const { initLimit = 0, syncLimit = 0, tickTimeMs } = config;
   return {
-    rules,
     initLimit,
     syncLimit,
     leaderServes: config.leaderServes,
@@ -94,6 +92,7 @@ export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSe
     minNotificationIntervalMs: config.minNotificationIntervalMs,
     maxNotificationIntervalMs: maxNotificationIntervalMs(config),
     snapshotSizeFactor: config.snapshotSizeFactor,
+    syncFromDisk: config.snapshotSizeFactor >= 0,
     concurrentSyncs: { snap: config.maxConcurrentSnapSyncs, diff: config.maxConcurrentDiffSyncs },
     maxPacketBytes: Math.max(MAX_PACKET_BYTES, 2 * config.maxBufferBytes + PACKET_HEADER_BYTES),
     timeouts: {

@@ -18,8 +18,10 @@ export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
 
 /** Simulated writes and lists of children are too small to reach these sizes. */
 type UnreachedSize = "childrenPageBytes" | "heavyWriteWindowBytes";
+/** The sizes that are not drawn from a list. */
+type OtherSize = UnreachedSize | "finalizeWaitMs" | "whileBusyCount" | "decodedPathCount";
 
-const SIZES: Readonly<Record<Exclude<keyof InternalSizes, UnreachedSize | `txnSlice${string}`>, readonly number[]>> = {
+const SIZES: Readonly<Record<Exclude<keyof InternalSizes, OtherSize>, readonly number[]>> = {
   // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
   // use-after-free.
   entryChunkBytes: [128, 512, 4096],
@@ -43,9 +45,8 @@ const SETTINGS: Readonly<Record<string, readonly number[]>> = {
   replicationMemoryLimit: [512, 4096, 32_768],
 };
 
-/** With these, most multis are prepared and applied in slices, and packets and faults arrive between the slices. */
-const TXN_SLICE_COUNTS = [1, 1, 2];
-const TXN_SLICE_PAUSES_MS = [0, 1, 5, 20];
+/** With these, most multis and session closes send heartbeats in the middle of a transaction, as large ones do. */
+const LARGE_TXN_COUNTS = [1, 1, 2];
 
 /** A simulated tree is small, so only high ratios delay a snapshot by many rolls of the log. */
 const SNAP_LOG_RATIOS = [0.55, 2, 10];
@@ -64,12 +65,12 @@ export function drawKnobs(rng: Rng): Knobs {
         .map(([name, values]) => [name, rng.pick(values)]),
     );
   const knobs = { sizes: draw(SIZES), settings: draw(SETTINGS), ...draw({ commitLogCount: COMMIT_LOG_COUNTS }) };
-  const slices = rng.chance(share)
-    ? { txnSliceCount: rng.pick(TXN_SLICE_COUNTS), txnSlicePauseMs: rng.pick(TXN_SLICE_PAUSES_MS) }
+  const largeTxns = rng.chance(share)
+    ? { whileBusyCount: rng.pick(LARGE_TXN_COUNTS), decodedPathCount: rng.pick(LARGE_TXN_COUNTS) }
     : {};
   // Drawn last, so that the other knobs of a seed keep their values.
   const schedule = draw({ snapLogRatio: SNAP_LOG_RATIOS });
-  return { ...knobs, sizes: { ...knobs.sizes, ...slices }, settings: { ...knobs.settings, ...schedule } };
+  return { ...knobs, sizes: { ...knobs.sizes, ...largeTxns }, settings: { ...knobs.settings, ...schedule } };
 }
 
 export function describeKnobs({ sizes, settings, ...others }: Knobs): string {

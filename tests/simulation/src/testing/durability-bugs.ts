@@ -1,13 +1,7 @@
 // The simulator must find each of these injected bugs with the options of `npm run sim -- --servers 1,3,5`. Most revert
 // fixes for real bugs that earlier runs of the simulator missed. The last two show that restores are checked.
-import assert from "node:assert/strict";
-import { register } from "node:module";
-import { test } from "node:test";
-import { failureReport } from "./failure-report.ts";
-import type { SwarmOptions } from "./faults/swarm.ts";
-import { runSeed } from "./run-seed.ts";
-import type { Edit } from "./scenarios/scenario.ts";
-import { findSeed } from "./testing/find-seed.ts";
+import type { Edit } from "@vivarium/test-support/mutants";
+import type { SwarmOptions } from "../faults/swarm.ts";
 
 interface Bug {
   readonly title: string;
@@ -17,7 +11,7 @@ interface Bug {
   readonly isSuitable?: (swarm: SwarmOptions) => boolean;
 }
 
-const bugs: readonly Bug[] = [
+export const DURABILITY_BUGS: readonly Bug[] = [
   {
     title: "the memory of log entries is reused while they still wait for a reconfig to be stored",
     edits: [
@@ -128,7 +122,13 @@ const bugs: readonly Bug[] = [
   },
   {
     title: "a leader without followers waits for all of initLimit although the others have moved on",
-    edits: [{ file: "ensemble/quorum-peer.ts", from: "this.#watchTerm(term, vote);", to: "" }],
+    edits: [
+      {
+        file: "ensemble/term-cycle.ts",
+        from: "const watchTimer = watchTerm(",
+        to: "const watchTimer = { cancel() {} }; void (",
+      },
+    ],
     from: 140,
     fails: /serve without the others/,
     isSuitable: ({ servers, hasLastingFaults }) => servers > 1 && hasLastingFaults,
@@ -148,14 +148,6 @@ const bugs: readonly Bug[] = [
     from: 11,
     fails: /an Apache member gets its answers in order/,
     isSuitable: ({ apacheMember }) => apacheMember !== "none",
-  },
-  {
-    title: "an observer master holds the answer to a sync behind a large transaction",
-    edits: [{ file: "ensemble/learner/learner-term.ts", from: "done?.();", to: "if (done) this.#afterCommits(done);" }],
-    from: 943,
-    fails: /an Apache member gets its answers in order/,
-    isSuitable: ({ apacheMember, knobs }) =>
-      apacheMember === "relayedObserver" && knobs.sizes.txnSliceCount !== undefined,
   },
   {
     title: "a leader assumes that an Apache learner discards history as Vivarium does",
@@ -192,15 +184,3 @@ const bugs: readonly Bug[] = [
     isSuitable: ({ ending }) => ending === "recover",
   },
 ];
-
-register("./testing/mutant-hooks.js", import.meta.url, { data: bugs.map(({ edits }) => edits) });
-
-for (const [number, { title, from, fails, isSuitable }] of bugs.entries()) {
-  test(`the simulator detects that ${title}`, async (t) => {
-    const mutant = (await import(`./run-seed.js?mutant=${number}`)) as { runSeed: typeof runSeed };
-    const optionsOf = (seed: number) => ({ seed, servers: [1, 3, 5][seed % 3] as number });
-    const options = await findSeed(t, { from, limit: 500, optionsOf, isSuitable, run: mutant.runSeed, fails });
-    const fixed = await runSeed(options);
-    assert.equal(fixed.violation, null, failureReport(fixed));
-  });
-}
