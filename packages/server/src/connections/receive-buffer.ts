@@ -31,7 +31,7 @@ export interface PendingRequest {
   body: RequestBody;
   /** The size of the request in bytes. */
   size: number;
-  /** The bytes that a heavy write counts towards globalOutstandingBytes. 0 for other requests. */
+  /** The bytes that a heavy write counts towards heavyWriteWindowBytes. 0 for other requests. */
   heavyBytes: number;
   /** The error code to reply with instead of executing the request, for example when it was throttled; usually OK. */
   refusal: number;

@@ -112,7 +112,7 @@ export class Admission {
     const bytes = inFlightBytes(this.#host, connection, request, body);
     if (bytes <= limits.lightWriteBytes) return true;
     request.heavyBytes = bytes;
-    if (this.#heavyBytes < limits.globalOutstandingBytes || this.hasReservation(connection)) return true;
+    if (this.#heavyBytes < limits.heavyWriteWindowBytes || this.hasReservation(connection)) return true;
     this.#heavyQueue.set(connection, bytes);
     return false;
   }
@@ -186,7 +186,7 @@ export class Admission {
   #freeHeavy(freedBytes: number): void {
     this.#heavyBytes -= freedBytes;
     for (const [connection, bytes] of this.#heavyQueue) {
-      if (this.#heavyBytes >= this.#host.limits.globalOutstandingBytes) return;
+      if (this.#heavyBytes >= this.#host.limits.heavyWriteWindowBytes) return;
       this.#heavyQueue.delete(connection);
       this.#reserved.set(connection, bytes);
       this.#heavyBytes += bytes;

@@ -7,7 +7,7 @@ import type { DataTree } from "../tree/index.ts";
 /**
  * The size up to which a write is "light" and is only counted. Larger writes are "heavy", and `Admission` also limits
  * their bytes. With the default settings, globalOutstandingLimit writes of this size take about as much memory as
- * globalOutstandingBytes allows for heavy writes.
+ * heavyWriteWindowBytes allows for heavy writes.
  */
 export const LIGHT_WRITE_BYTES = 16 << 10;
 /** The lower bound of `lightWriteBytes`, which applies even if very little memory is available. */
@@ -17,19 +17,19 @@ const AUTH_SCHEME = encode(ustring, "auth");
 
 export interface WriteLimits {
   /** Further heavy writes wait once this many bytes of them are in flight. */
-  readonly globalOutstandingBytes: number;
+  readonly heavyWriteWindowBytes: number;
   /** Writes up to this size are light. */
   readonly lightWriteBytes: number;
 }
 
 /** Lowers the limits on writes in flight so that light and heavy ones each fit into about `windowBytes`. */
 export function writeLimits(
-  limits: { readonly globalOutstandingBytes: number; readonly globalOutstandingLimit: number },
+  limits: { readonly heavyWriteWindowBytes: number; readonly globalOutstandingLimit: number },
   windowBytes: number,
 ): WriteLimits {
   const perWriteBytes = Math.floor(windowBytes / Math.max(1, limits.globalOutstandingLimit));
   return {
-    globalOutstandingBytes: Math.min(limits.globalOutstandingBytes, windowBytes),
+    heavyWriteWindowBytes: Math.min(limits.heavyWriteWindowBytes, windowBytes),
     lightWriteBytes: Math.min(LIGHT_WRITE_BYTES, Math.max(MIN_LIGHT_WRITE_BYTES, perWriteBytes)),
   };
 }

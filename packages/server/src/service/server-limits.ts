@@ -54,7 +54,7 @@ export function requestLimits(
   writeWindowBytes = Number.POSITIVE_INFINITY,
 ): RequestLimits {
   const { globalOutstandingLimit } = config;
-  const maxima = { globalOutstandingLimit, globalOutstandingBytes: internalSizes.heavyWriteWindowBytes };
+  const maxima = { globalOutstandingLimit, heavyWriteWindowBytes: internalSizes.heavyWriteWindowBytes };
   return {
     globalOutstandingLimit,
     ...writeLimits(maxima, Math.min(writeWindowBytes, Math.floor(budgetBytes / 8))),
