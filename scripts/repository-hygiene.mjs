@@ -15,6 +15,7 @@ const allowedAtRoot = new Set(
 
 const code = (path) => /\.(tsx?|mjs|js)$/.test(path) && path !== "scripts/repository-hygiene.mjs";
 const packageSource = (path) => /^packages\/\w+\/src\/.*\.tsx?$/.test(path);
+const productSource = (path) => packageSource(path) && !/\.test\.ts$|\/(testing|contract)\//.test(path);
 const text = (path) =>
   !/\/testdata\//.test(path) && !["package-lock.json", "LICENSE", "scripts/repository-hygiene.mjs"].includes(path);
 
@@ -46,6 +47,15 @@ function candidatePaths(source) {
   );
   return [source, ...inProjects];
 }
+
+/** Returns the names of the classes that a file declares. */
+const classNames = (content) =>
+  [...content.matchAll(/^(?:export )?(?:abstract )?class (\w+)/gm)].map(([, name]) => name);
+
+/** Maps each class name in product code to the first file that declares it. */
+const classFiles = new Map();
+for (const path of checkoutFiles().filter(productSource).reverse())
+  for (const name of classNames(readFileSync(join(root, path), "utf8"))) classFiles.set(name, path);
 
 /**
  * @typedef {object} Rule
@@ -92,6 +102,15 @@ const rules = [
     files: packageSource,
     find: lines(/^import ["']/),
     badExample: ["packages/server/src/tree/a.ts", 'import "@vivarium/server";'],
+  },
+  {
+    message: "two classes have the same name: give one of them a more specific name",
+    files: productSource,
+    find: (content, path) =>
+      classNames(content)
+        .filter((name) => classFiles.get(name) !== path)
+        .map((name) => `class ${name} is also declared in ${classFiles.get(name)}`),
+    badExample: ["packages/server/src/tree/a.ts", "export class ZooKeeper {}"],
   },
   {
     message: "a reference to a file that does not exist",

@@ -5,14 +5,14 @@ import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { ErrorCode, SaslToken } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { Accounts, DigestMd5Server, SaslError, type SaslServer, ScramServer } from "@vivarium/core/sasl";
+import { DigestMd5Server, SaslAccounts, SaslError, type SaslServer, ScramServer } from "@vivarium/core/sasl";
 import { AuthFailedError, ClientOptionError, type SaslOptions, ZooKeeper } from "./index.ts";
 import { startHarness } from "./testing/harness.ts";
 import type { ScriptedServer, ServerConnection } from "./testing/scripted-server.ts";
 
 const random = new SeededRandom(5);
 const saslServerFactories = (password: string) => {
-  const accounts = new Accounts([["bob", password]], random);
+  const accounts = new SaslAccounts([["bob", password]], random);
   return {
     "DIGEST-MD5": () => new DigestMd5Server({ accounts, random, service: "zookeeper", host: "zk-sasl-md5" }),
     "SCRAM-SHA-256": () => new ScramServer({ accounts, random }),

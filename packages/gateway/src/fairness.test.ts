@@ -5,9 +5,9 @@ import { MemoryBudget } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { Account } from "./accounts.ts";
 import { FeedPool } from "./events/feeds.ts";
-import { BufferPool } from "./http/buffer-pool.ts";
+import { Sessions } from "./gateway-sessions.ts";
+import { HttpBufferPool } from "./http/http-buffer-pool.ts";
 import type { GatewayOptions } from "./index.ts";
-import { Sessions } from "./sessions.ts";
 import { SignIns } from "./sign-ins.ts";
 import { startGateway } from "./testing/gateway-fixture.ts";
 import { WalkLimiter } from "./walk-limiter.ts";
@@ -92,7 +92,7 @@ test("one address may open at most half of the sessions, across /v1/sessions and
 test("an unused session can be evicted, and a used one cannot", async (t) => {
   const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
-  const feedPool = new FeedPool({ maxStreams: 1, maxJournalBytes: 1, budget: new MemoryBudget() });
+  const feedPool = new FeedPool({ maxStreams: 1, maxEventBufferBytes: 1, budget: new MemoryBudget() });
   const sessions = new Sessions({ maxSessions: 2, maxSessionsPerClient: 2 });
   const open = async (client: string) => {
     const account = new Account(await server.connect(), feedPool);
@@ -107,7 +107,7 @@ test("an unused session can be evicted, and a used one cannot", async (t) => {
 });
 
 test("when the buffer pool is full, the largest request of the address with the most bytes is aborted", () => {
-  const pool = new BufferPool(100_000, new MemoryBudget());
+  const pool = new HttpBufferPool(100_000, new MemoryBudget());
   const aborted: string[] = [];
   const grow = (client: string, name: string, bytes: number) =>
     pool.lease(client, () => aborted.push(name)).grow(bytes);

@@ -21,29 +21,29 @@ async function feedsOf(t: TestContext, limits: Omit<FeedLimits, "maxStreams">) {
   return { server, zk, join };
 }
 
-for (const [title, maxJournalBytes, limitBytes] of [
-  ["maxJournalBytes", MIB, Number.POSITIVE_INFINITY],
+for (const [title, maxEventBufferBytes, limitBytes] of [
+  ["maxEventBufferBytes", MIB, Number.POSITIVE_INFINITY],
   ["an eighth of the budget", 32 * MIB, 8 * MIB],
 ] as const) {
   test(`the event buffers of all feeds together stay within ${title}, and the largest lose events first`, async (t) => {
     const budget = new MemoryBudget(limitBytes);
-    const { server, zk, join } = await feedsOf(t, { maxJournalBytes, budget });
+    const { server, zk, join } = await feedsOf(t, { maxEventBufferBytes, budget });
     const quiet = await join("/quiet");
     await server.advanceUntil(zk.create("/quiet"));
     const feeds = [];
     for (let depth = 1; depth <= 10; depth++) feeds.push(await join("/a".repeat(depth)));
     await server.advanceUntil(zk.create("/a".repeat(10), Buffer.alloc(60_000, 1), { makeParents: true }));
     await server.advance(100);
-    const journalBytes = feeds.reduce((sum, { journal }) => sum + journal.sizeBytes, 0);
-    assert.ok(journalBytes > 0 && journalBytes <= MIB && budget.usedBytes > journalBytes, String(journalBytes));
-    assert.equal(typeof quiet.journal.at(0), "object");
+    const bufferedBytes = feeds.reduce((sum, { eventBuffer }) => sum + eventBuffer.sizeBytes, 0);
+    assert.ok(bufferedBytes > 0 && bufferedBytes <= MIB && budget.usedBytes > bufferedBytes, String(bufferedBytes));
+    assert.equal(typeof quiet.eventBuffer.at(0), "object");
     await server.advanceUntil(Promise.all([quiet, ...feeds].map((feed) => feed.close())));
     assert.equal(budget.usedBytes, 0);
   });
 }
 
 test("a feed is closed when its pending events exhaust the memory budget", async (t) => {
-  const { server, zk, join } = await feedsOf(t, { maxJournalBytes: MIB, budget: new MemoryBudget(100_000) });
+  const { server, zk, join } = await feedsOf(t, { maxEventBufferBytes: MIB, budget: new MemoryBudget(100_000) });
   const feed = await join("/");
   const transaction = zk.multi();
   for (let nth = 0; nth < 20; nth++) transaction.create(`/${"x".repeat(5000)}${nth}`, null);

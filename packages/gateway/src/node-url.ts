@@ -1,5 +1,5 @@
 /** Converts between znode paths and URL paths. */
-import type { Exchange } from "./http/exchange.ts";
+import type { HttpExchange } from "./http/http-exchange.ts";
 import { Problem } from "./problem.ts";
 
 /** Returns the URL path of a znode, percent-encoding each name. */
@@ -36,7 +36,7 @@ const MAX_CREATED_DEPTH = 128;
  * the cost is quadratic in the depth.
  * @throws Problem 400 if the path is too deep, or 503
  */
-export function reserveForParents(path: string, exchange: Pick<Exchange, "reserveMemory">): void {
+export function reserveForParents(path: string, exchange: Pick<HttpExchange, "reserveMemory">): void {
   const depth = path.split("/").length - 1;
   if (depth > MAX_CREATED_DEPTH) {
     const detail = `The path has ${depth} levels, and a request that creates missing parents may have ${MAX_CREATED_DEPTH}. Use a shorter path, or create the nodes one at a time.`;

@@ -14,20 +14,20 @@ import { Accounts, type InProcessServer } from "./accounts.ts";
 import { AdminServer, type RunAdminCommand } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";
 import { FeedPool } from "./events/feeds.ts";
-import { BufferPool } from "./http/buffer-pool.ts";
+import { GatewaySessions } from "./gateway-sessions.ts";
 import { Callers, plainAddress } from "./http/callers.ts";
 import { type ClientLimitOptions, ClientLimits } from "./http/client-limits.ts";
+import { HttpBufferPool } from "./http/http-buffer-pool.ts";
 import { Middleware } from "./http/middleware.ts";
 import { Problem } from "./problem.ts";
 import type { TransferLeadership } from "./route.ts";
 import { createRouter } from "./router.ts";
 import { Servers } from "./servers.ts";
-import { Sessions } from "./sessions.ts";
 import { SignIns } from "./sign-ins.ts";
 import { WalkLimiter } from "./walk-limiter.ts";
 
 /** The total size of the recent events that are buffered for slow or reconnecting readers. */
-const MAX_JOURNAL_BYTES = 32 << 20;
+const MAX_EVENT_BUFFER_BYTES = 32 << 20;
 /** The number of concurrent subtree operations. Further ones wait. */
 const MAX_WALKS = 8;
 
@@ -153,7 +153,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     Math.ceil(maxSessions / 2),
     inProcess === undefined ? SESSIONS_OVER_TCP : maxSessions,
   );
-  const sessions = new Sessions({
+  const sessions = new GatewaySessions({
     maxSessions,
     maxSessionsPerClient: options.maxSessionsPerClient ?? defaultSessionsPerClient,
   });
@@ -164,7 +164,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     connectString,
     inProcess,
     maxIdentities,
-    feedPool: new FeedPool({ maxStreams, maxJournalBytes: MAX_JOURNAL_BYTES, budget }),
+    feedPool: new FeedPool({ maxStreams, maxEventBufferBytes: MAX_EVENT_BUFFER_BYTES, budget }),
     client: { requestTimeoutMs: ZOOKEEPER_TIMEOUT_MS, maxRequestBytes: maxBodyBytes, ...client },
   });
   const servers = new Servers({ connectString, tls: client.tls, now: Date.now });
@@ -175,7 +175,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     callers,
     clientLimits,
     origins: { allowedOrigins: new Set(options.allowedOrigins) },
-    limits: { maxBodyBytes, buffers: new BufferPool(options.maxBufferedBytes ?? 128 << 20, budget) },
+    limits: { maxBodyBytes, buffers: new HttpBufferPool(options.maxBufferedBytes ?? 128 << 20, budget) },
     onInternalError: (error, route) => errorLog.error("gateway: internal error; please report it", { route, error }),
   });
   const router = createRouter({

@@ -9,11 +9,11 @@ import type { Accounts } from "./accounts.ts";
 import type { AdminServer } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";
 import type { Feeds } from "./events/feeds.ts";
+import type { GatewaySession, GatewaySessions } from "./gateway-sessions.ts";
 import type { Caller } from "./http/callers.ts";
-import type { Exchange } from "./http/exchange.ts";
+import type { HttpExchange } from "./http/http-exchange.ts";
 import type { Reply } from "./reply.ts";
 import type { Servers } from "./servers.ts";
-import type { GatewaySession, Sessions } from "./sessions.ts";
 import type { SignIns } from "./sign-ins.ts";
 import type { WalkLimiter } from "./walk-limiter.ts";
 
@@ -39,14 +39,14 @@ export interface RouteContext<Query, Body> {
    * and locks.
    */
   readonly session: GatewaySession | undefined;
-  readonly exchange: Pick<Exchange, "onFinished" | "client" | "abort" | "reserveMemory">;
+  readonly exchange: Pick<HttpExchange, "onFinished" | "client" | "abort" | "reserveMemory">;
   readonly walks: WalkLimiter;
   /** Limits reads of the server's transaction logs to one request at a time. */
   readonly logReads: WalkLimiter;
   readonly caller: Caller;
   readonly accounts: Accounts;
   readonly feeds: Feeds;
-  readonly sessions: Sessions;
+  readonly sessions: GatewaySessions;
   readonly servers: Servers;
   readonly admin: AdminServer;
   readonly transferLeadership: TransferLeadership | undefined;

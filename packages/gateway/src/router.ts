@@ -3,6 +3,7 @@ import { type Accounts, checkAdmitted } from "./accounts.ts";
 import type { AdminServer } from "./admin-server.ts";
 import { type ConsoleOptions, consoleHandler } from "./console.ts";
 import { contribRouter } from "./contrib/router.ts";
+import { type GatewaySessions, sessionExpired } from "./gateway-sessions.ts";
 import { PREFLIGHT, rejectConsoleWrite } from "./http/cors.ts";
 import type { Env, Middleware, RequestHandler } from "./http/middleware.ts";
 import { pathOf } from "./node-url.ts";
@@ -23,7 +24,6 @@ import { nodeRoutes } from "./routes/nodes.ts";
 import { sessionRoutes } from "./routes/sessions.ts";
 import { signInRoutes } from "./routes/sign-ins.ts";
 import type { Servers } from "./servers.ts";
-import { type Sessions, sessionExpired } from "./sessions.ts";
 import type { SignIns } from "./sign-ins.ts";
 import { parseBody, validate } from "./validation.ts";
 import type { WalkLimiter } from "./walk-limiter.ts";
@@ -54,7 +54,7 @@ const routes: readonly AnyRoute[] = [
 
 export interface RouterOptions {
   readonly accounts: Accounts;
-  readonly sessions: Sessions;
+  readonly sessions: GatewaySessions;
   readonly servers: Servers;
   readonly admin: AdminServer;
   readonly transferLeadership: TransferLeadership | undefined;

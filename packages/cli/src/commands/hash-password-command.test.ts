@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { NodeRandom } from "@vivarium/core/runtime";
-import { Accounts, ScramClient, ScramServer } from "@vivarium/core/sasl";
+import { SaslAccounts, ScramClient, ScramServer } from "@vivarium/core/sasl";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { cliCommand } from "../testing/cli-command.ts";
 import { FakeTerminal } from "../testing/fake-terminal.ts";
@@ -17,7 +17,7 @@ test("the output is a JAAS entry with which the user can authenticate", async ()
   const text = `Server { org.apache.zookeeper.server.auth.DigestLoginModule required ${terminal.printed}; };`;
   const { clientLogin } = parseConfig({ jaas: { file: "jaas.conf", text } }).config;
   const random = new NodeRandom();
-  const server = new ScramServer({ accounts: new Accounts(clientLogin?.users ?? [], random), random });
+  const server = new ScramServer({ accounts: new SaslAccounts(clientLogin?.users ?? [], random), random });
   const bob = { user: "bob", password: "secret", service: "zookeeper", host: "", random };
   const client = new ScramClient(bob);
   let token = client.respond(new Uint8Array(0));

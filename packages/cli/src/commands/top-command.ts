@@ -1,4 +1,4 @@
-import { AdminServer, BackupError } from "@vivarium/server/internal/backup";
+import { AdminClient, BackupError } from "@vivarium/server/internal/backup";
 import { pathText } from "@vivarium/server/internal/data-files";
 import { type CommandLine, type Invocation, UsageError } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -40,7 +40,7 @@ function readPlan(line: CommandLine) {
     throw new UsageError("expected the URL of an admin server, such as http://zk1:8080.");
   const parameters = PARAMETERS.flatMap((name) => line.values(name).map((value) => [name, value]));
   const auth = readAuth(line.value("auth-file"));
-  const server = new AdminServer(url, auth === undefined ? null : `digest ${auth}`, { tls: readAdminTls(line) });
+  const server = new AdminClient(url, auth === undefined ? null : `digest ${auth}`, { tls: readAdminTls(line) });
   return { server, query: new URLSearchParams(Object.fromEntries(parameters)), asJson: line.has("json") };
 }
 

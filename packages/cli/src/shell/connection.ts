@@ -1,5 +1,5 @@
 import { type ClientOptions, type SessionEvent, type SessionState, ZooKeeper } from "@vivarium/client";
-import { UsageError } from "./language/usage-error.ts";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
 
 export interface ConnectionOptions {
   readonly hosts: string;
@@ -40,10 +40,10 @@ export class Connection {
   /**
    * The client. Its calls wait until the session is established.
    *
-   * @throws UsageError after `close`
+   * @throws ShellUsageError after `close`
    */
   get zk(): ZooKeeper {
-    if (this.#isClosed) throw new UsageError("Not connected. Use connect HOSTS to open a new session.");
+    if (this.#isClosed) throw new ShellUsageError("Not connected. Use connect HOSTS to open a new session.");
     this.#zk ??= this.#connect(this.#hosts);
     return this.#zk;
   }

@@ -1,7 +1,7 @@
 import type { ClientOptions, SaslOptions, TlsOptions } from "@vivarium/client";
 import { booleanFlag, file, oneOf, text, valueFlag } from "./commands/parameters.ts";
 import type { JavaClient } from "./java-client.ts";
-import { UsageError } from "./language/usage-error.ts";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { readText } from "./read-text.ts";
 
 /** The TLS and authentication flags of the shell. */
@@ -38,7 +38,7 @@ export interface IdentityOptions {
  * the system properties in `java`.
  * Passwords come from a file or the environment, because other local users can read a process's command line.
  *
- * @throws UsageError if a file cannot be read, or if options are missing or conflict
+ * @throws ShellUsageError if a file cannot be read, or if options are missing or conflict
  */
 export async function clientIdentity(
   options: IdentityOptions,
@@ -83,7 +83,8 @@ async function tokenOf({ tokenFile }: IdentityOptions): Promise<ClientOptions> {
 }
 
 function tlsOf({ tls, ca, cert, key }: IdentityOptions): TlsOptions | undefined {
-  if ((cert === undefined) !== (key === undefined)) throw new UsageError("--cert and --key must be used together.");
+  if ((cert === undefined) !== (key === undefined))
+    throw new ShellUsageError("--cert and --key must be used together.");
   if (!tls && ca === undefined && cert === undefined) return undefined;
   return {
     ...(ca === undefined ? {} : { caFile: ca }),
@@ -98,11 +99,11 @@ async function saslOf(
   if (mechanism === "GSSAPI") return { mechanism, ...(user === undefined ? {} : { user }) };
   if (user === undefined) {
     if (passwordFile === undefined && mechanism === undefined) return undefined;
-    throw new UsageError("--password-file and --mechanism require --user.");
+    throw new ShellUsageError("--password-file and --mechanism require --user.");
   }
   const text = passwordFile === undefined ? environment["VIVARIUM_PASSWORD"] : await readText(passwordFile);
   if (text === undefined)
-    throw new UsageError(`No password for ${user}. Set VIVARIUM_PASSWORD or use --password-file.`);
+    throw new ShellUsageError(`No password for ${user}. Set VIVARIUM_PASSWORD or use --password-file.`);
   const password = text.split(/\r?\n/, 1)[0] ?? "";
   return { user, password, ...(mechanism === undefined ? {} : { mechanism }) };
 }

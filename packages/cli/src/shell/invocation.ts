@@ -81,7 +81,7 @@ completion and history.
 /**
  * Parses the arguments of `vivarium shell`.
  *
- * @throws UsageError if they are invalid
+ * @throws ShellUsageError if they are invalid
  */
 export function readInvocation(args: readonly string[], commands: readonly Command[]): Invocation {
   const names = new Set(commands.flatMap(({ name, aliases = [] }) => [name, ...aliases]));

@@ -9,7 +9,7 @@ import {
   parseProperties,
   type SystemProperty,
 } from "@vivarium/server/internal/config";
-import { UsageError } from "./language/usage-error.ts";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { readText } from "./read-text.ts";
 
 export interface JavaClient {
@@ -32,7 +32,7 @@ interface JavaClientOptions extends JavaClient {
 const TLS_RESTRICTIONS = /^zookeeper\.ssl\.(?:crl|ocsp|protocol|enabledProtocols|ciphersuites)$/;
 const TRUST_STORES = /^(?:zookeeper\.ssl\.trustStore\.location|javax\.net\.ssl\.trustStore)$/;
 
-/** @throws UsageError if a property is invalid, or a store cannot be used */
+/** @throws ShellUsageError if a property is invalid, or a store cannot be used */
 export async function javaClientOptions(options: JavaClientOptions): Promise<ClientOptions> {
   const { serverNames: otherNames, onWarning } = options;
   try {
@@ -48,8 +48,8 @@ export async function javaClientOptions(options: JavaClientOptions): Promise<Cli
     return { ...(requestTimeoutMs && { requestTimeoutMs }), ...(tls && { tls }), ...(sasl && { sasl }) };
   } catch (error) {
     if (error instanceof PropertiesSyntaxError)
-      throw new UsageError(`${options.file}:${error.line}: ${error.message}.`);
-    throw error instanceof ConfigError ? new UsageError(error.message) : error;
+      throw new ShellUsageError(`${options.file}:${error.line}: ${error.message}.`);
+    throw error instanceof ConfigError ? new ShellUsageError(error.message) : error;
   }
 }
 

@@ -1,15 +1,15 @@
 /**
  * Reads a text file that the user specified.
  *
- * @throws UsageError if it cannot be read
+ * @throws ShellUsageError if it cannot be read
  */
 import { readFile } from "node:fs/promises";
-import { UsageError } from "./language/usage-error.ts";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
 
 export async function readText(file: string): Promise<string> {
   try {
     return await readFile(file, "utf8");
   } catch (error) {
-    throw new UsageError((error as Error).message);
+    throw new ShellUsageError((error as Error).message);
   }
 }

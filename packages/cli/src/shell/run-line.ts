@@ -1,7 +1,7 @@
 import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
 import { ADVICE, adviceFor, isProgrammingError } from "@vivarium/core/base";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { quoted } from "./language/tokens.ts";
-import { UsageError } from "./language/usage-error.ts";
 import { failureText } from "./results/failure-text.ts";
 import { notice } from "./results/result.ts";
 import type { Screen } from "./results/screen.ts";
@@ -47,14 +47,14 @@ export async function runCommand(
     // shell.
     const isUserError = error instanceof ClientOptionError;
     if (!(error instanceof Error) || (isProgrammingError(error) && !isUserError)) throw error;
-    // An interrupted command can throw a UsageError to report its progress.
-    if (!shell.signal.aborted || error instanceof UsageError) screen.printError(failureText(error));
+    // An interrupted command can throw a ShellUsageError to report its progress.
+    if (!shell.signal.aborted || error instanceof ShellUsageError) screen.printError(failureText(error));
     if (shell.signal.aborted) return INTERRUPTED;
     // A script on standard input gets exactly zkCli's message.
     const { isVisible } = screen.progress;
     const hints = [isVisible && (await hintFor(error, shell)), (isVisible || isOneShot) && parentHintFor(error, args)];
     for (const hint of hints) if (hint) await screen.show(notice(hint));
-    return error instanceof UsageError ? error.exitCode : 1;
+    return error instanceof ShellUsageError ? error.exitCode : 1;
   } finally {
     screen.progress.clear();
     screen.asJson = before.asJson;

@@ -5,8 +5,8 @@ import { ConnectFailures } from "./connect-failures.ts";
 import { Connection } from "./connection.ts";
 import { clientIdentity } from "./identity.ts";
 import { type Invocation, readInvocation, shellHelp } from "./invocation.ts";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { tokenize } from "./language/tokens.ts";
-import { UsageError } from "./language/usage-error.ts";
 import { plain } from "./results/plain.ts";
 import type { Printer } from "./results/printer.ts";
 import type { Result } from "./results/result.ts";
@@ -49,7 +49,13 @@ export async function runShell(options: RunShellOptions): Promise<number> {
     return await runNonInteractive(invocation, options);
   } catch (error) {
     // ConfigError is matched by name, so that its module is loaded only for Java properties.
-    if (!(error instanceof UsageError || error instanceof ClientOptionError || (error as Error).name === "ConfigError"))
+    if (
+      !(
+        error instanceof ShellUsageError ||
+        error instanceof ClientOptionError ||
+        (error as Error).name === "ConfigError"
+      )
+    )
       throw error;
     errors.write(`vivarium shell: ${(error as Error).message}\n`);
     return INVALID_INVOCATION;

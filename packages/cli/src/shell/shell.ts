@@ -4,7 +4,7 @@ import type { ProgressLine } from "../progress-line.ts";
 import type { Command, Shell } from "./commands/command.ts";
 import type { Connection } from "./connection.ts";
 import { readInput } from "./language/read-input.ts";
-import { UsageError } from "./language/usage-error.ts";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { notice, type Result } from "./results/result.ts";
 import { Watches } from "./watches.ts";
 
@@ -119,7 +119,7 @@ export class CommandShell implements Shell {
       nearest === undefined
         ? "Type help for a list of commands."
         : `Did you mean ${nearest.name}? For example: ${nearest.example}`;
-    throw new UsageError(`Command not found: ${name}. ${hint}`, 127);
+    throw new ShellUsageError(`Command not found: ${name}. ${hint}`, 127);
   }
 
   async *execute([name = "", ...args]: readonly string[]): AsyncGenerator<Result, void, undefined> {
@@ -127,11 +127,11 @@ export class CommandShell implements Shell {
     const { values, unused } = readInput(command, args, this);
     if (unused.length > 0) {
       const hint = `Unexpected arguments for ${command.name}: ${unused.join(" ")}. Put data that contains spaces in quotes.`;
-      if (this.isInteractive) throw new UsageError(hint);
+      if (this.isInteractive) throw new ShellUsageError(hint);
       yield notice(hint);
     }
     if (command.writes === true && this.#options.readOnly) {
-      throw new UsageError(`${command.name} modifies nodes, but this shell was started with --read-only.`);
+      throw new ShellUsageError(`${command.name} modifies nodes, but this shell was started with --read-only.`);
     }
     if (!this.assumeYes && command.confirmationPrompt !== undefined) await this.#confirmCommand(command, values);
     const outcome = command.run(values, this);
@@ -150,7 +150,7 @@ export class CommandShell implements Shell {
     const { ask } = this.#options;
     this.progress.clear();
     if (ask === undefined)
-      throw new UsageError(`${question} Cannot ask for confirmation in non-interactive mode; use --yes.`);
-    if (!(await ask(question))) throw new UsageError("Nothing was changed.");
+      throw new ShellUsageError(`${question} Cannot ask for confirmation in non-interactive mode; use --yes.`);
+    if (!(await ask(question))) throw new ShellUsageError("Nothing was changed.");
   }
 }

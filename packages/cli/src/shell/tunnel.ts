@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { parseConnectString } from "@vivarium/client";
 import { formatHostAndPort } from "@vivarium/core/protocol";
-import { UsageError } from "./language/usage-error.ts";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
 
 const LOOPBACK = "127.0.0.1";
 
@@ -23,7 +23,7 @@ export interface TunnelOptions {
 export async function tunnelTo(hosts: string, options: TunnelOptions): Promise<string> {
   const { hosts: servers, chroot, srvName } = parseConnectString(hosts);
   if (srvName !== undefined)
-    throw new UsageError("--tunnel does not support DNS SRV lookup. List the servers as host:port,host:port.");
+    throw new ShellUsageError("--tunnel does not support DNS SRV lookup. List the servers as host:port,host:port.");
   const localAddresses = servers.map(async (server) => {
     const listener = createServer({ noDelay: true }, (socket) => forward(socket, formatHostAndPort(server), options));
     await once(listener.listen(0, LOOPBACK), "listening");

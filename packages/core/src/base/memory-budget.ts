@@ -145,7 +145,7 @@ export class MemoryBudget {
 
   /** Opens an empty account. The consumer must close it when it ends. */
   open(consumer: MemoryConsumer): MemoryAccount {
-    const account = new Account(this.#ledger, consumer);
+    const account = new BudgetAccount(this.#ledger, consumer);
     this.#ledger.accounts.add(account);
     return account;
   }
@@ -183,13 +183,13 @@ export class MemoryBudget {
 }
 
 interface Ledger {
-  readonly accounts: Set<Account>;
+  readonly accounts: Set<BudgetAccount>;
   usedBytes: number;
   sheddableBytes: number;
   grown(bytes: number): void;
 }
 
-class Account implements MemoryAccount {
+class BudgetAccount implements MemoryAccount {
   readonly consumer: MemoryConsumer;
   bytes = 0;
   isOpen = true;
@@ -226,7 +226,7 @@ class Account implements MemoryAccount {
   }
 }
 
-function chooseVictim(accounts: Iterable<Account>): Account | undefined {
+function chooseVictim(accounts: Iterable<BudgetAccount>): BudgetAccount | undefined {
   const sheddable = [...accounts].filter(({ consumer, bytes }) => consumer.shed !== undefined && bytes > 0);
   const unprotected = sheddable.filter(({ consumer, bytes }) => bytes > (consumer.protectedBytes ?? 0));
   // Include protected consumers if the unprotected ones hold very little. Otherwise an attacker that stays below
@@ -238,14 +238,14 @@ function chooseVictim(accounts: Iterable<Account>): Account | undefined {
   return largest(isStalledSignificant ? stalled : candidates, weightOf);
 }
 
-function weightOf({ consumer, bytes }: Account): number {
+function weightOf({ consumer, bytes }: BudgetAccount): number {
   const inTransitBytes = Math.min(bytes, consumer.inTransitBytes?.() ?? 0);
   const weight = bytes - inTransitBytes + IN_TRANSIT_WEIGHT * inTransitBytes;
   return consumer.isEstablished?.() === true ? ESTABLISHED_WEIGHT * weight : weight;
 }
 
-function accountsOfLargestOwner(accounts: readonly Account[]): Account[] {
-  const byOwner = new Map<string | Account, Account[]>();
+function accountsOfLargestOwner(accounts: readonly BudgetAccount[]): BudgetAccount[] {
+  const byOwner = new Map<string | BudgetAccount, BudgetAccount[]>();
   for (const account of accounts) {
     const owner = account.consumer.owner ?? account;
     const ownerAccounts = byOwner.get(owner);
@@ -258,7 +258,7 @@ function accountsOfLargestOwner(accounts: readonly Account[]): Account[] {
   );
 }
 
-function sumOf(accounts: readonly Account[]): number {
+function sumOf(accounts: readonly BudgetAccount[]): number {
   return accounts.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 

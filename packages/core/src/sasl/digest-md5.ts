@@ -9,9 +9,9 @@
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { Random } from "../runtime/index.ts";
-import type { Accounts } from "./accounts.ts";
 import { readDirectives, writeDirectives } from "./directives.ts";
 import { type SaslClient, SaslError, type SaslServer } from "./exchange.ts";
+import type { SaslAccounts } from "./sasl-accounts.ts";
 
 /** Advice to append to errors that suggest that the peer does not offer DIGEST-MD5. It has no final full stop. */
 export const FIPS_MODE_ADVICE =
@@ -61,7 +61,7 @@ function isSame(expected: string, actual: string | undefined): boolean {
 const newNonce = (random: Pick<Random, "bytes">): string => Buffer.from(random.bytes(NONCE_BYTES)).toString("base64");
 
 export interface DigestServerOptions {
-  readonly accounts: Accounts;
+  readonly accounts: SaslAccounts;
   /** The server name, which is also the realm: "zk-sasl-md5". */
   readonly host: string;
   /** The service name: "zookeeper" or "zookeeper-quorum". */

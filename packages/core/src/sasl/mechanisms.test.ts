@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../runtime/index.ts";
-import { Accounts } from "./accounts.ts";
 import { DigestMd5Client, DigestMd5Server, digestResponse } from "./digest-md5.ts";
 import { readDirectives } from "./directives.ts";
 import { type SaslClient, SaslError, type SaslServer } from "./exchange.ts";
+import { SaslAccounts } from "./sasl-accounts.ts";
 import { isScram, ScramClient, ScramServer } from "./scram.ts";
 import { createVerifier, writeVerifier } from "./scram-verifier.ts";
 
@@ -15,7 +15,7 @@ const bytes = (text: string): Uint8Array => Buffer.from(text);
 const text = (token: Uint8Array | null): string => Buffer.from(token ?? []).toString();
 const endpoint = { service: "zookeeper", host: "zk-sasl-md5", random };
 const storedVerifier = writeVerifier(createVerifier("hidden", random.bytes(16)));
-const accounts = new Accounts(
+const accounts = new SaslAccounts(
   [
     ["bob", "secret"],
     ["Jürgen", "süß"],

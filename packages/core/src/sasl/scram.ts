@@ -6,9 +6,9 @@
  */
 import { timingSafeEqual } from "node:crypto";
 import type { Random } from "../runtime/index.ts";
-import type { Account, Accounts } from "./accounts.ts";
 import type { PasswordClientOptions } from "./digest-md5.ts";
 import { type SaslClient, SaslError, type SaslServer } from "./exchange.ts";
+import type { Account, SaslAccounts } from "./sasl-accounts.ts";
 import { hmac, ITERATIONS, MAX_ITERATIONS, saltPassword, sha256 } from "./scram-verifier.ts";
 
 const NONCE_BYTES = 18;
@@ -49,12 +49,12 @@ interface ChallengeState {
 }
 
 export class ScramServer implements SaslServer {
-  readonly #accounts: Accounts;
+  readonly #accounts: SaslAccounts;
   readonly #random: Pick<Random, "bytes">;
   #challengeState: ChallengeState | undefined;
   #user: string | undefined;
 
-  constructor({ accounts, random }: { accounts: Accounts; random: Pick<Random, "bytes"> }) {
+  constructor({ accounts, random }: { accounts: SaslAccounts; random: Pick<Random, "bytes"> }) {
     this.#accounts = accounts;
     this.#random = random;
   }

@@ -4,16 +4,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../runtime/index.ts";
-import { Accounts } from "./accounts.ts";
 import { DigestMd5Server, digestResponse } from "./digest-md5.ts";
 import { readDirectives, writeDirectives } from "./directives.ts";
 import { SaslError } from "./exchange.ts";
+import { SaslAccounts } from "./sasl-accounts.ts";
 import { ScramClient, ScramServer } from "./scram.ts";
 import { hmac, ITERATIONS, MAX_ITERATIONS, saltPassword, sha256 } from "./scram-verifier.ts";
 
 const random = new SeededRandom(7);
 const endpoint = { service: "zookeeper", host: "zk-sasl-md5", random };
-const accounts = new Accounts([["bob", "secret"]], random);
+const accounts = new SaslAccounts([["bob", "secret"]], random);
 const text = (token: Uint8Array | null): string => Buffer.from(token ?? []).toString();
 
 interface ScramFields {

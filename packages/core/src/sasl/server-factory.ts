@@ -1,8 +1,8 @@
 import type { Random } from "../runtime/index.ts";
-import { Accounts } from "./accounts.ts";
 import { DigestMd5Server } from "./digest-md5.ts";
 import type { SaslServer } from "./exchange.ts";
 import { Kerberos, type KerberosLogin } from "./gssapi/kerberos.ts";
+import { SaslAccounts } from "./sasl-accounts.ts";
 import { isScram, ScramServer } from "./scram.ts";
 
 export interface SaslServerFactoryOptions {
@@ -17,7 +17,7 @@ export interface SaslServerFactoryOptions {
 }
 
 interface Mechanisms extends Omit<SaslServerFactoryOptions, "kerberos"> {
-  readonly accounts: Accounts;
+  readonly accounts: SaslAccounts;
   readonly kerberos: (() => SaslServer) | undefined;
 }
 
@@ -46,7 +46,7 @@ export class SaslServerFactory {
    * @throws SaslError if the keytab has no key for the principal
    */
   static async open(options: SaslServerFactoryOptions): Promise<SaslServerFactory> {
-    const accounts = new Accounts(options.users, options.random);
+    const accounts = new SaslAccounts(options.users, options.random);
     if (options.kerberos === undefined) return new SaslServerFactory({ ...options, accounts, kerberos: undefined }, "");
     const kerberos = await Kerberos.load();
     return new SaslServerFactory(

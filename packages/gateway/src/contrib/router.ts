@@ -2,13 +2,13 @@ import { CreateMode, type Stat, type ZooKeeper } from "@vivarium/client";
 import { adviceFor } from "@vivarium/core/base";
 import { type Context, type Handler, Hono } from "hono";
 import type { Accounts } from "../accounts.ts";
+import type { GatewaySessions } from "../gateway-sessions.ts";
 import { rejectConsoleWrite } from "../http/cors.ts";
-import type { Exchange } from "../http/exchange.ts";
+import type { HttpExchange } from "../http/http-exchange.ts";
 import type { Env, Middleware, RequestHandler } from "../http/middleware.ts";
 import { childOf, nodeUrl as nodeAddress, pathOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import type { Reply } from "../reply.ts";
-import type { Sessions } from "../sessions.ts";
 import { bytesOfNames } from "../walk.ts";
 import { contentTypeOf, type Fields, type Format, negotiateFormat, serialize } from "./formats.ts";
 
@@ -20,7 +20,7 @@ const requestedFormat = (c: Context): Format => negotiateFormat(c.req.header("ac
 
 export interface ContribOptions {
   readonly accounts: Accounts;
-  readonly sessions: Sessions;
+  readonly sessions: GatewaySessions;
   readonly middleware: Middleware;
   readonly isConsoleWritable: boolean;
 }
@@ -39,7 +39,7 @@ export function contribRouter({ accounts, sessions, middleware, isConsoleWritabl
 
   /** Wraps a handler so that it runs in the session named by `?session=`, or else in the caller's shared session. */
   const withClient = (
-    handle: (c: Context, request: { zk: ZooKeeper; path: string; exchange: Exchange }) => Promise<Reply>,
+    handle: (c: Context, request: { zk: ZooKeeper; path: string; exchange: HttpExchange }) => Promise<Reply>,
   ) =>
     serve((c, exchange, caller) => {
       const id = c.req.query("session") ?? "";
@@ -178,7 +178,7 @@ function requestUrl(c: Context): string {
   return c.req.url.replace(/[?#].*$/, "");
 }
 
-async function dataOf(c: Context, exchange: Exchange): Promise<Buffer | null> {
+async function dataOf(c: Context, exchange: HttpExchange): Promise<Buffer | null> {
   return c.req.query("null") === "true" ? null : exchange.body();
 }
 

@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 import type { MemoryBudget } from "@vivarium/core/runtime";
 import type { Reply } from "../reply.ts";
-import { type EventId, eventBytes } from "./journal.ts";
-import type { Reader } from "./reader.ts";
+import { type EventId, eventBytes } from "./event-buffer.ts";
+import type { EventReader } from "./event-reader.ts";
 
 /** The server-sent events field that sets the delay after which EventSource reconnects. */
 const RETRY = Buffer.from("retry: 3000\n");
@@ -21,7 +21,7 @@ interface ChargeTarget {
  * @param ready the first event; no change after it is missed
  */
 export function eventStream(
-  readers: readonly Reader[],
+  readers: readonly EventReader[],
   ready: { readonly id: EventId; readonly event: object },
   chargeTarget: ChargeTarget,
 ): Reply {
@@ -38,11 +38,11 @@ export function eventStream(
  * mark. Unsent bytes are charged to the memory budget, because the socket keeps them in memory even after the feed's
  * buffer of recent events has dropped them.
  */
-function pipeEvents(readers: readonly Reader[], socket: Socket, { budget, client }: ChargeTarget): void {
+function pipeEvents(readers: readonly EventReader[], socket: Socket, { budget, client }: ChargeTarget): void {
   const account = budget.open({ kind: "gateway", owner: client, shed: () => socket.destroy() });
   /** Readers waiting for the socket to drain, in FIFO order, so that a busy feed cannot starve the others. */
-  const stalled = new Set<Reader>();
-  const flush = (reader: Reader, isHeartbeat = false) => {
+  const stalled = new Set<EventReader>();
+  const flush = (reader: EventReader, isHeartbeat = false) => {
     if (!socket.writable) return;
     while (!socket.writableNeedDrain) {
       const entry = reader.take();

@@ -1,10 +1,10 @@
 import { NoAuthError, NoNodeError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
 import type { MemoryAccount, MemoryBudget, Timer } from "@vivarium/core/runtime";
 import { dataJson, statJson } from "../node-json.ts";
-import { Journal } from "./journal.ts";
-import type { JournalPool } from "./journal-pool.ts";
+import { EventBuffer } from "./event-buffer.ts";
+import type { EventBufferPool } from "./event-buffer-pool.ts";
 
-/** The size limits of a feed's {@link Journal}, which buffers recent events for slow or reconnecting readers. */
+/** The size limits of a feed's {@link EventBuffer}, which keeps recent events for slow or reconnecting readers. */
 const LIMITS = { entries: 1000, characters: 2 << 20 };
 /**
  * The maximum size of the znode data in an event. Larger data is omitted, because each slow reader can hold one event
@@ -29,7 +29,7 @@ export interface FeedOptions {
   /** The client that the feed is charged to. */
   readonly owner: string;
   readonly budget: MemoryBudget;
-  readonly journals: JournalPool;
+  readonly eventBuffers: EventBufferPool;
 }
 
 export type Pending = Pick<WatchEvent, "type" | "path" | "zxid">;
@@ -49,7 +49,7 @@ export class Feed {
    */
   readonly #account: MemoryAccount;
   readonly #pending: Pending[] = [];
-  #journal = new Journal(0, LIMITS);
+  #eventBuffer = new EventBuffer(0, LIMITS);
   #watch: Watch | undefined;
   #isReading = false;
   /** The latest gap stands for the events up to this zxid. */
@@ -85,15 +85,15 @@ export class Feed {
       feed.#end();
       throw error;
     }
-    feed.#journal = new Journal(zk.session.lastZxid ?? 0, LIMITS);
+    feed.#eventBuffer = new EventBuffer(zk.session.lastZxid ?? 0, LIMITS);
     if (feed.#isClosed) await feed.#watch.close();
     else feed.#heartbeat = feed.#scheduleHeartbeat();
     void feed.#readPending();
     return feed;
   }
 
-  get journal(): Journal {
-    return this.#journal;
+  get eventBuffer(): EventBuffer {
+    return this.#eventBuffer;
   }
 
   /** Whether the feed has ended. */
@@ -143,10 +143,14 @@ export class Feed {
         const change = await this.#withNodeState(event);
         if (this.#isClosed) return;
         this.#account.release(bytesOfPending(event));
-        this.#journal.push(event.zxid ?? this.#zk.session.lastZxid ?? 0, JSON.stringify(change), event.type === "gap");
-        // Notify the readers first, so that those that keep up take the event before the JournalPool can drop it.
+        this.#eventBuffer.push(
+          event.zxid ?? this.#zk.session.lastZxid ?? 0,
+          JSON.stringify(change),
+          event.type === "gap",
+        );
+        // Notify the readers first, so that those that keep up take the event before the EventBufferPool can drop it.
         this.#wake();
-        this.#options.journals.update(this.#journal);
+        this.#options.eventBuffers.update(this.#eventBuffer);
       }
     } catch {
       // The znode cannot be read. Close the feed, so that its readers reconnect and get a `gap` event.
@@ -202,7 +206,7 @@ export class Feed {
     this.#heartbeat?.cancel();
     this.#pending.length = 0;
     this.#account.close();
-    this.#options.journals.remove(this.#journal);
+    this.#options.eventBuffers.remove(this.#eventBuffer);
     this.#wake();
   }
 }

@@ -9,7 +9,7 @@ test("a feed stays open while a reader returns within 30 seconds, and closes aft
   t.after(() => server.stop());
   const feeds = new Feeds(
     await server.connect(),
-    new FeedPool({ maxStreams: 1, maxJournalBytes: 1 << 20, budget: new MemoryBudget() }),
+    new FeedPool({ maxStreams: 1, maxEventBufferBytes: 1 << 20, budget: new MemoryBudget() }),
   );
   const join = () => server.advanceUntil(feeds.join("/", false, { client: "a", abort: () => {} }));
   const first = await join();

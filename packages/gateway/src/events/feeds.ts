@@ -1,8 +1,8 @@
 import type { ZooKeeper } from "@vivarium/client";
 import { FairPool, type MemoryBudget, type Timer } from "@vivarium/core/runtime";
 import { Problem } from "../problem.ts";
+import { EventBufferPool } from "./event-buffer-pool.ts";
 import { Feed } from "./feed.ts";
-import { JournalPool } from "./journal-pool.ts";
 
 /** How long a feed without readers stays open. EventSource reconnects after three seconds, well within this time. */
 const LINGER_MS = 30_000;
@@ -25,22 +25,22 @@ export interface Subscriber {
 
 export interface FeedLimits {
   readonly maxStreams: number;
-  readonly maxJournalBytes: number;
+  readonly maxEventBufferBytes: number;
   readonly budget: MemoryBudget;
 }
 
 /** The limits and state shared by the feeds of all sessions of a gateway. */
 export class FeedPool {
   readonly budget: MemoryBudget;
-  readonly journals: JournalPool;
+  readonly eventBuffers: EventBufferPool;
   /** Feeds without readers, oldest first, each with the function that ends it. */
   readonly lingering = new Map<FeedEntry, () => void>();
   readonly #slots = new FairPool<{ readonly subscriber: Subscriber }>();
   readonly #maxStreams: number;
 
-  constructor({ maxStreams, maxJournalBytes, budget }: FeedLimits) {
+  constructor({ maxStreams, maxEventBufferBytes, budget }: FeedLimits) {
     this.budget = budget;
-    this.journals = new JournalPool(maxJournalBytes, budget);
+    this.eventBuffers = new EventBufferPool(maxEventBufferBytes, budget);
     this.#maxStreams = maxStreams;
   }
 
@@ -95,10 +95,10 @@ export class Feeds {
    */
   async join(path: string, recursive: boolean, subscriber: Subscriber): Promise<{ feed: Feed; leave: () => void }> {
     const releaseSlot = this.#pool.acquireSlot(subscriber);
-    const { budget, journals, lingering } = this.#pool;
+    const { budget, eventBuffers, lingering } = this.#pool;
     const key = `${recursive ? "all" : "one"} ${path}`;
     const entry = this.#entries.get(key) ?? {
-      feed: Feed.open(this.#zk, { path, recursive, owner: subscriber.client, budget, journals }),
+      feed: Feed.open(this.#zk, { path, recursive, owner: subscriber.client, budget, eventBuffers }),
       readers: 0,
       end: undefined,
     };

@@ -8,10 +8,10 @@ import type { Reply } from "../reply.ts";
 import type { Caller, Callers } from "./callers.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import { corsHeaders, type Origins } from "./cors.ts";
-import { type BodyLimits, Exchange } from "./exchange.ts";
+import { type BodyLimits, HttpExchange } from "./http-exchange.ts";
 
 export type Env = { Bindings: HttpBindings };
-export type RequestHandler = (c: Context<Env>, exchange: Exchange, caller: Caller) => Reply | Promise<Reply>;
+export type RequestHandler = (c: Context<Env>, exchange: HttpExchange, caller: Caller) => Reply | Promise<Reply>;
 
 export interface MiddlewareOptions {
   readonly callers: Callers;
@@ -41,7 +41,7 @@ export class Middleware {
     const { limits, origins } = this.#options;
     return async (c: Context<Env>): Promise<Response> => {
       const { incoming, outgoing } = c.env;
-      const exchange = new Exchange(incoming, outgoing, limits);
+      const exchange = new HttpExchange(incoming, outgoing, limits);
       let reply: Reply;
       try {
         const caller = this.#admit(incoming);

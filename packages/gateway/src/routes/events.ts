@@ -2,7 +2,6 @@
 
 import { NoAuthError, RequestError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
-import { eventStream } from "../events/event-stream.ts";
 import {
   type EventId,
   endOfTransaction,
@@ -10,9 +9,10 @@ import {
   formatEventId,
   lastCompleteZxid,
   parseEventId,
-} from "../events/journal.ts";
-import { Reader } from "../events/reader.ts";
-import { Replay } from "../events/replay.ts";
+} from "../events/event-buffer.ts";
+import { EventReader } from "../events/event-reader.ts";
+import { EventReplay } from "../events/event-replay.ts";
+import { eventStream } from "../events/event-stream.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { flag, integerParameter, type RouteContext, route } from "../route.ts";
@@ -70,10 +70,10 @@ const chargeTargetOf = ({ feeds, exchange }: StreamContext) => ({ budget: feeds.
 async function readerOf(
   { zk, feeds, exchange }: StreamContext,
   { path, recursive, since }: { path: string; recursive: boolean; since: EventId | undefined },
-): Promise<Reader> {
+): Promise<EventReader> {
   const { feed, leave } = await feeds.join(path, recursive, exchange);
   exchange.onFinished(leave);
-  const reader = new Reader(feed, path, since);
+  const reader = new EventReader(feed, path, since);
   if (since === undefined) return reader;
   if (!(await hasReached(zk, since))) {
     reader.startWithGap();
@@ -84,7 +84,7 @@ async function readerOf(
     reader.clearGap();
     return reader;
   }
-  const replay = new Replay(zk, { path, recursive, since, owner: exchange.client, budget: feeds.budget });
+  const replay = new EventReplay(zk, { path, recursive, since, owner: exchange.client, budget: feeds.budget });
   exchange.onFinished(() => replay.close());
   await replay.start();
   if (!replay.hasFailed) reader.fillGap(replay);
@@ -121,7 +121,7 @@ async function isUnchanged(zk: ZooKeeper, path: string, since: EventId): Promise
   return stat !== null && stat.mzxid <= zxid && stat.pzxid <= zxid;
 }
 
-function waitForEvent({ zk, exchange }: StreamContext, reader: Reader, waitMs: number): Promise<void> {
+function waitForEvent({ zk, exchange }: StreamContext, reader: EventReader, waitMs: number): Promise<void> {
   return new Promise((resolve) => {
     const check = () => (reader.hasNext || reader.feed.isClosed) && resolve();
     const timer = zk.environment.clock.setTimer(waitMs, resolve);

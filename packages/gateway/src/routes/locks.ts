@@ -11,13 +11,13 @@ import {
   Mutex,
 } from "@vivarium/recipes";
 import { z } from "zod";
-import type { Exchange } from "../http/exchange.ts";
+import type { GatewaySession } from "../gateway-sessions.ts";
+import type { HttpExchange } from "../http/http-exchange.ts";
 import { sessionText } from "../node-json.ts";
 import { childOf, reserveForParents } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
-import type { GatewaySession } from "../sessions.ts";
 import { areLeaves, BATCH_SIZE, bytesOfNames, visibleChildren } from "../walk.ts";
 
 const address = "/v1/locks";
@@ -165,7 +165,7 @@ const CONTENDER_BYTES = 512;
 const CHARACTER_BYTES = 4;
 
 /** Returns the options that charge a lock report to the request. Any client can make a holder name a megabyte long. */
-function chargedTo(exchange: Pick<Exchange, "reserveMemory">, timeoutMs: number | undefined): InspectLocksOptions {
+function chargedTo(exchange: Pick<HttpExchange, "reserveMemory">, timeoutMs: number | undefined): InspectLocksOptions {
   return {
     timeoutMs,
     onContender: ({ path, holder }) =>

@@ -1,9 +1,9 @@
 /** Routes that manage ZooKeeper sessions for HTTP clients, which need them for ephemeral nodes and locks. */
 
 import { z } from "zod";
+import { sessionExpired } from "../gateway-sessions.ts";
 import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
-import { sessionExpired } from "../sessions.ts";
 
 const address = "/v1/sessions";
 const Session = z.object({

@@ -20,7 +20,7 @@ export class DamageError extends BackupError {
 }
 
 /** A request to an object store failed. The backups in it may well be intact. */
-export class StoreError extends BackupError {}
+export class BackupStoreError extends BackupError {}
 
 /** Another run changed or deleted a backup while this run was continuing it. */
 export class ConflictError extends BackupError {

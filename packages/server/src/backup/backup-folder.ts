@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import type { Disk, DiskLock } from "@vivarium/core/runtime";
 import { Backup, type BackupLocation } from "./backup.ts";
-import { BackupError, DamageError, StoreError } from "./backup-error.ts";
+import { BackupError, BackupStoreError, DamageError } from "./backup-error.ts";
 import type { BackupKey } from "./backup-key.ts";
 import { type BackupDirectory, type BackupStore, MANIFEST_FILE } from "./backup-store.ts";
 import { DiskStore } from "./disk-store.ts";
@@ -59,7 +59,7 @@ export class BackupFolder {
         if (backup !== null) backups.push(backup);
       } catch (error) {
         // A store that cannot be reached says nothing about the backup, so an older one must not be used in its place.
-        if (!(error instanceof BackupError) || error instanceof StoreError) throw error;
+        if (!(error instanceof BackupError) || error instanceof BackupStoreError) throw error;
         onProblem(error, backups.length === 0);
       }
     }

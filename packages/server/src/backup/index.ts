@@ -1,9 +1,9 @@
 /** Full and incremental backups, continuous archiving, verification and point-in-time restore. */
 
-export { AdminServer, type AdminServerOptions } from "./admin-server.ts";
+export { AdminClient, type AdminClientOptions } from "./admin-client.ts";
 export { Archive, type ArchiveOptions } from "./archive.ts";
 export { Backup } from "./backup.ts";
-export { BackupError, ConflictError, DamageError, StoreError } from "./backup-error.ts";
+export { BackupError, BackupStoreError, ConflictError, DamageError } from "./backup-error.ts";
 export { BackupFolder } from "./backup-folder.ts";
 export { BackupKey } from "./backup-key.ts";
 export { type BackupDirectory, type BackupStore, MANIFEST_FILE } from "./backup-store.ts";

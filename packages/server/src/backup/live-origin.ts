@@ -13,7 +13,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { zxidCounter, zxidHex } from "@vivarium/core/protocol";
 import { type DiskFile, FileMode, NodeDisk, renameWithRetry } from "@vivarium/core/runtime";
 import { Compression } from "../storage/index.ts";
-import type { AdminServer } from "./admin-server.ts";
+import type { AdminClient } from "./admin-client.ts";
 import { BackupError } from "./backup-error.ts";
 import { type Origin, originOf } from "./origin.ts";
 import { ReadOnlyDisk, ReadOnlyFile } from "./read-only-disk.ts";
@@ -32,7 +32,7 @@ const DURABILITY_CHECKS = 50;
 const DURABILITY_CHECK_INTERVAL_MS = 100;
 
 /** Connects to a remote server. @throws BackupError */
-export async function liveOrigin(server: AdminServer): Promise<LiveOrigin> {
+export async function liveOrigin(server: AdminClient): Promise<LiveOrigin> {
   const listing = await server.list();
   if (listing === null) return downloadSnapshot(server);
   let latest = 0;
@@ -63,9 +63,9 @@ export async function liveOrigin(server: AdminServer): Promise<LiveOrigin> {
 
 /** The files of a remote server. Its snapshot and log directories appear as a single directory. */
 class RemoteDisk extends ReadOnlyDisk {
-  readonly #server: AdminServer;
+  readonly #server: AdminClient;
 
-  constructor(server: AdminServer) {
+  constructor(server: AdminClient) {
     super();
     this.#server = server;
   }
@@ -109,11 +109,11 @@ class FetchedFile extends ReadOnlyFile {
 
 class RemoteFile extends ReadOnlyFile {
   readonly path: string;
-  readonly #server: AdminServer;
+  readonly #server: AdminClient;
   readonly #name: string;
   #size = -1;
 
-  constructor(server: AdminServer, path: string, name: string) {
+  constructor(server: AdminClient, path: string, name: string) {
     super();
     this.path = path;
     this.#server = server;
@@ -146,7 +146,7 @@ class RemoteFile extends ReadOnlyFile {
 }
 
 /** Downloads a new snapshot to a temporary directory, and names it after the last transaction that it may contain. */
-async function downloadSnapshot(server: AdminServer): Promise<LiveOrigin> {
+async function downloadSnapshot(server: AdminClient): Promise<LiveOrigin> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
   const close = () => rm(directory, { recursive: true, force: true });
   try {

@@ -21,7 +21,7 @@ const BUDGET_SHARE = 1 / 8;
 const NOT_RECORDING = Number.POSITIVE_INFINITY;
 
 /** Consecutive records. It is never empty while it is in the history. */
-class Chunk {
+class EventChunk {
   readonly bytes: Uint8Array;
   readonly view: DataView;
   length = 0;
@@ -44,13 +44,13 @@ class Chunk {
   }
 }
 
-const NO_CHUNK = new Chunk(0);
+const NO_CHUNK = new EventChunk(0);
 
 interface RetainedAcl {
   readonly acl: readonly ACL[];
   readonly heapBytes: number;
   /** The newest chunk that uses the ACL. The ACL is dropped with it. */
-  chunk: Chunk;
+  chunk: EventChunk;
 }
 
 export interface EventHistoryOptions {
@@ -71,7 +71,7 @@ export interface EventHistoryOptions {
 export class EventHistory implements ChangeRecorder, ExactnessListener {
   readonly #options: EventHistoryOptions;
   /** Oldest first. */
-  readonly #chunks: Chunk[] = [];
+  readonly #chunks: EventChunk[] = [];
   readonly #acls = new Map<number, RetainedAcl>();
   #newest = NO_CHUNK;
   /** An ACL that the newest chunk is known to retain. Consecutive changes usually share one. */
@@ -144,7 +144,7 @@ export class EventHistory implements ChangeRecorder, ExactnessListener {
   }
 
   /** Starts a chunk for a record. Returns NO_CHUNK, with the history emptied, if the record alone exceeds the limit. */
-  #addChunk(zxid: Zxid, pathBytes: number): Chunk {
+  #addChunk(zxid: Zxid, pathBytes: number): EventChunk {
     const limitBytes = this.#limitBytes;
     const usualBytes = Math.min(MAX_CHUNK_BYTES, Math.floor(limitBytes / MIN_CHUNK_COUNT));
     const sizeBytes = Math.max(usualBytes, HEADER_BYTES + pathBytes);
@@ -155,7 +155,7 @@ export class EventHistory implements ChangeRecorder, ExactnessListener {
     const firstChange = this.#countChangesOf(zxid);
     let dropped = NO_CHUNK;
     while (this.#sizeBytes + sizeBytes > limitBytes) dropped = this.#dropOldest();
-    const chunk = dropped.bytes.length === sizeBytes ? dropped : new Chunk(sizeBytes);
+    const chunk = dropped.bytes.length === sizeBytes ? dropped : new EventChunk(sizeBytes);
     chunk.firstZxid = zxid;
     chunk.firstChange = firstChange;
     this.#chunks.push(chunk);
@@ -196,7 +196,7 @@ export class EventHistory implements ChangeRecorder, ExactnessListener {
   }
 
   /** Drops the oldest chunk, and returns it empty. */
-  #dropOldest(): Chunk {
+  #dropOldest(): EventChunk {
     const chunk = this.#chunks.shift();
     invariant(chunk !== undefined, "an event history without chunks uses no memory");
     this.#floorZxid = Math.max(this.#floorZxid, chunk.lastZxid);
@@ -235,13 +235,13 @@ export class HistoryCursor {
   zxid: Zxid = 0;
   /** The number of earlier records with the same zxid. */
   change = 0;
-  readonly #chunks: readonly Chunk[];
+  readonly #chunks: readonly EventChunk[];
   #nextChunk: number;
   #chunk = NO_CHUNK;
   #at = 0;
   #end = 0;
 
-  constructor(chunks: readonly Chunk[], firstChunk: number) {
+  constructor(chunks: readonly EventChunk[], firstChunk: number) {
     this.#chunks = chunks;
     this.#nextChunk = firstChunk;
   }

@@ -77,7 +77,7 @@ class PageScan {
   readonly #request: GetEventsRequest;
   readonly #authInfo: readonly Id[];
   readonly #filter: PathFilter;
-  readonly #watched: WatchedPaths;
+  readonly #watched: ReplayedPaths;
   readonly #events: ReplayedEvent[] = [];
   readonly #isReadable = new Map<readonly ACL[], boolean>();
   #replyBytes = EMPTY_REPLY_BYTES;
@@ -88,7 +88,7 @@ class PageScan {
     this.#request = request;
     this.#authInfo = authInfo;
     this.#filter = new PathFilter(request, options.tree.hashSeed);
-    this.#watched = new WatchedPaths(request, options.tree.hashSeed);
+    this.#watched = new ReplayedPaths(request, options.tree.hashSeed);
   }
 
   /** The work done so far. */
@@ -171,7 +171,7 @@ class PageScan {
 }
 
 /** The paths of a request. They match events as the watches in `WatchTable` do. */
-class WatchedPaths {
+class ReplayedPaths {
   readonly #persistent: SubtreeMap<true>;
   readonly #recursive: SubtreeMap<true>;
 

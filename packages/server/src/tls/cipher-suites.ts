@@ -2,7 +2,7 @@
  * Converts cipher suite names from Java, which uses the IANA names, to OpenSSL, which has different names for TLS 1.2.
  */
 import { createSecureContext, getCiphers } from "node:tls";
-import { StoreError } from "./store-error.ts";
+import { KeyStoreError } from "./key-store-error.ts";
 
 /**
  * The default cipher suites, in order of preference. All have forward secrecy and authenticated encryption. CBC suites
@@ -25,7 +25,7 @@ const RENEGOTIATION_SIGNAL = "TLS_EMPTY_RENEGOTIATION_INFO_SCSV";
  * Returns an OpenSSL cipher list, and the names that were skipped because OpenSSL has no such suite. Java knows more
  * suites, such as those with static ECDH or 3DES.
  *
- * @throws StoreError if no suite is left
+ * @throws KeyStoreError if no suite is left
  */
 export function opensslCiphers(names: readonly string[]): { ciphers: string; skipped: string[] } {
   const known = new Set(getCiphers());
@@ -33,7 +33,7 @@ export function opensslCiphers(names: readonly string[]): { ciphers: string; ski
   const usable = names.filter((name) => isSupported(opensslName(name)));
   if (usable.length === 0) {
     const hint = "Add a supported suite, such as TLS_AES_256_GCM_SHA384, or remove the setting.";
-    throw new StoreError(`"${names.join(",")}" is not a cipher suite that Node.js supports`, hint);
+    throw new KeyStoreError(`"${names.join(",")}" is not a cipher suite that Node.js supports`, hint);
   }
   const skipped = names.filter((name) => !usable.includes(name) && name !== RENEGOTIATION_SIGNAL);
   return { ciphers: usable.map(opensslName).join(":"), skipped };

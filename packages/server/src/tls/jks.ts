@@ -9,7 +9,7 @@
  */
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { decode, elementsOf, octetsOf } from "./asn1.ts";
-import { StoreError, WRONG_PASSWORD } from "./store-error.ts";
+import { KeyStoreError, WRONG_PASSWORD } from "./key-store-error.ts";
 import type { StoredEntries, StoredKey } from "./stored-entries.ts";
 
 export const JKS_MAGIC = 0xfeedfeed;
@@ -18,18 +18,18 @@ const CERTIFICATE = 2;
 const DIGEST_BYTES = 20;
 const PHRASE = "Mighty Aphrodite";
 
-/** @throws StoreError */
+/** @throws KeyStoreError */
 export function readJks(bytes: Buffer, password: string): StoredEntries {
   const secret = Buffer.from(password, "utf16le").swap16();
   const content = bytes.subarray(0, -DIGEST_BYTES);
   const checksum = sha1(secret, Buffer.from(PHRASE), content);
   // As in Java, the integrity check is skipped if there is no password.
-  if (password !== "" && !checksum.equals(bytes.subarray(-DIGEST_BYTES))) throw new StoreError(WRONG_PASSWORD);
+  if (password !== "" && !checksum.equals(bytes.subarray(-DIGEST_BYTES))) throw new KeyStoreError(WRONG_PASSWORD);
   try {
     return readEntries(content, secret);
   } catch (error) {
-    if (error instanceof StoreError) throw error;
-    throw new StoreError("it is damaged", "", error);
+    if (error instanceof KeyStoreError) throw error;
+    throw new KeyStoreError("it is damaged", "", error);
   }
 }
 
@@ -41,7 +41,7 @@ function readEntries(content: Buffer, secret: Buffer): StoredEntries {
   };
   const take = (size: number): Buffer => {
     offset += size;
-    if (offset > content.length) throw new StoreError("it is truncated");
+    if (offset > content.length) throw new KeyStoreError("it is truncated");
     return content.subarray(offset - size, offset);
   };
   const skipText = (): void => void take(content.readUInt16BE(offset) + 2);
@@ -60,7 +60,7 @@ function readEntries(content: Buffer, secret: Buffer): StoredEntries {
       trusted.push(certificate());
       continue;
     }
-    if (kind !== KEY) throw new StoreError(`it has an entry of unknown type ${kind}`);
+    if (kind !== KEY) throw new KeyStoreError(`it has an entry of unknown type ${kind}`);
     const key = decryptKey(octetsOf(elementsOf(decode(take(int())))[1]), secret);
     const certificates: X509Certificate[] = [];
     for (let chain = int(); chain > 0; chain--) certificates.push(certificate());
@@ -78,7 +78,7 @@ function decryptKey(encrypted: Uint8Array, secret: Buffer): KeyObject {
   }
   if (!sha1(secret, plain).equals(encrypted.subarray(-DIGEST_BYTES))) {
     const hint = "Set the key's password to that of the store with keytool -keypasswd.";
-    throw new StoreError("its key has a different password from the store", hint);
+    throw new KeyStoreError("its key has a different password from the store", hint);
   }
   return createPrivateKey({ key: plain, format: "der", type: "pkcs8" });
 }

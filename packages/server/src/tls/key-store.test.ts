@@ -129,7 +129,7 @@ const invalidStores: readonly (readonly [what: string, bytes: Buffer, password: 
 for (const [description, bytes, password, message] of invalidStores) {
   test(`${description} is refused with a message that contains no secret`, async () => {
     await assert.rejects(readIdentities(bytes, password), (error: Error) => {
-      assert.equal(error.name, "StoreError");
+      assert.equal(error.name, "KeyStoreError");
       assert.match(error.message, message);
       assert.doesNotMatch(error.message, /secret|changeit/);
       return true;
@@ -137,7 +137,7 @@ for (const [description, bytes, password, message] of invalidStores) {
   });
 }
 
-test("corrupting any byte of a store yields a StoreError or the same key", async () => {
+test("corrupting any byte of a store yields a KeyStoreError or the same key", async () => {
   for (const name of ["server.jks", "server.p12"]) {
     const original = file(name);
     for (let at = 0; at < original.length; at += 37) {
@@ -147,7 +147,7 @@ test("corrupting any byte of a store yields a StoreError or the same key", async
         ([identity]) => identity?.chain[0].subject,
         (error: Error) => error.name,
       );
-      assert.ok(outcome === "StoreError" || outcome === "O=Example\nCN=server", `${name}, byte ${at}: ${outcome}`);
+      assert.ok(outcome === "KeyStoreError" || outcome === "O=Example\nCN=server", `${name}, byte ${at}: ${outcome}`);
     }
   }
 });

@@ -4,7 +4,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { errorMessage } from "@vivarium/core/base";
 import { isSignedBy, isValidAt } from "./certificate-checks.ts";
 import { JKS_MAGIC, readJks } from "./jks.ts";
-import { StoreError } from "./store-error.ts";
+import { KeyStoreError } from "./key-store-error.ts";
 import type { StoredEntries, StoredKey } from "./stored-entries.ts";
 
 /** A private key and its certificate chain, from the leaf towards the root CA. */
@@ -23,12 +23,12 @@ const CONVERT =
  * Returns the keys of a store, each with its certificate chain. A key with several certificates, such as an expired one
  * and its renewal, is returned once for each. The result is never empty.
  *
- * @throws StoreError
+ * @throws KeyStoreError
  */
 export async function readIdentities(bytes: Buffer, password: string): Promise<Identity[]> {
   const { keys, trusted } = await readEntries(bytes, password);
   if (keys.length === 0)
-    throw new StoreError("it contains no private key", "Check that this is the key store and not the trust store.");
+    throw new KeyStoreError("it contains no private key", "Check that this is the key store and not the trust store.");
   const identities = keys.flatMap((entry) =>
     leafCertificates(entry).map((leaf) => ({
       key: entry.key,
@@ -36,7 +36,7 @@ export async function readIdentities(bytes: Buffer, password: string): Promise<I
     })),
   );
   if (identities.length === 0)
-    throw new StoreError("it has a key without its certificate", "Add the certificate to it.");
+    throw new KeyStoreError("it has a key without its certificate", "Add the certificate to it.");
   return identities;
 }
 
@@ -44,12 +44,12 @@ export async function readIdentities(bytes: Buffer, password: string): Promise<I
  * The trust anchors of a store; at least one. As in Java, these are its trusted-certificate entries and the certificate of
  * each key, but not the CA chain of a key.
  *
- * @throws StoreError
+ * @throws KeyStoreError
  */
 export async function readTrusted(bytes: Buffer, password: string): Promise<readonly X509Certificate[]> {
   const { keys, trusted } = await readEntries(bytes, password);
   const anchors = new Set([...trusted, ...keys.flatMap(leafCertificates)]);
-  if (anchors.size === 0) throw new StoreError("it contains no certificate", "Add the CA's certificate to it.");
+  if (anchors.size === 0) throw new KeyStoreError("it contains no certificate", "Add the CA's certificate to it.");
   return [...anchors];
 }
 
@@ -61,13 +61,13 @@ async function readEntries(bytes: Buffer, password: string): Promise<StoredEntri
   const magic = bytes.length < 4 ? 0 : bytes.readUInt32BE(0);
   if (magic === JKS_MAGIC) return readJks(bytes, password);
   if (bytes.includes("-----BEGIN ")) return readPem(bytes.toString("latin1"), password);
-  if (magic === JCEKS_MAGIC) throw new StoreError("it is a JCEKS store, which is not supported", CONVERT);
+  if (magic === JCEKS_MAGIC) throw new KeyStoreError("it is a JCEKS store, which is not supported", CONVERT);
   if (bytes[0] === ASN1_SEQUENCE) {
     const { isPkcs12, readPkcs12 } = await import("./pkcs12.ts");
     if (isPkcs12(bytes)) return readPkcs12(bytes, password);
-    throw new StoreError("it is a BCFKS store or a corrupt file", CONVERT);
+    throw new KeyStoreError("it is a BCFKS store or a corrupt file", CONVERT);
   }
-  throw new StoreError("it is not a key store", "Use a PEM, PKCS12 or JKS file.");
+  throw new KeyStoreError("it is not a key store", "Use a PEM, PKCS12 or JKS file.");
 }
 
 /**
@@ -83,7 +83,7 @@ function readPem(text: string, passphrase: string): StoredEntries {
     return { keys: keys.map((key) => ({ key, certificates })), trusted: certificates };
   } catch (error) {
     const problem = errorMessage(error);
-    throw new StoreError(`a key or certificate in it cannot be read: ${problem}`, "Check the password.", error);
+    throw new KeyStoreError(`a key or certificate in it cannot be read: ${problem}`, "Check the password.", error);
   }
 }
 

@@ -25,9 +25,9 @@ import {
   SafeContents,
 } from "pkijs";
 import { decode, elementsOf, octetsOf } from "./asn1.ts";
+import { KeyStoreError, WRONG_PASSWORD } from "./key-store-error.ts";
 import { Purpose, pkcs12Key } from "./pkcs12-kdf.ts";
 import { rc2Decrypt } from "./rc2.ts";
-import { StoreError, WRONG_PASSWORD } from "./store-error.ts";
 import type { StoredEntries } from "./stored-entries.ts";
 
 /** The bag attribute with which Java marks its trusted-certificate entries. */
@@ -75,7 +75,7 @@ export function isPkcs12(bytes: Uint8Array): boolean {
   }
 }
 
-/** @throws StoreError */
+/** @throws KeyStoreError */
 export async function readPkcs12(bytes: Uint8Array, password: string): Promise<StoredEntries> {
   try {
     const keys: KeyObject[] = [];
@@ -93,8 +93,8 @@ export async function readPkcs12(bytes: Uint8Array, password: string): Promise<S
     if (keys.length === 0 && marked.length === 0) return { keys: [], trusted: unmarked };
     return { keys: keys.map((key) => ({ key, certificates: unmarked })), trusted: marked };
   } catch (error) {
-    if (error instanceof StoreError) throw error;
-    throw new StoreError(`it is damaged: ${errorMessage(error)}`, "", error);
+    if (error instanceof KeyStoreError) throw error;
+    throw new KeyStoreError(`it is damaged: ${errorMessage(error)}`, "", error);
   }
 }
 
@@ -117,7 +117,7 @@ function readKey(pkcs8: ArrayBuffer, passphrase: string): KeyObject {
     return createPrivateKey({ key: Buffer.from(pkcs8), format: "der", type: "pkcs8", passphrase });
   } catch (error) {
     const message = "its key cannot be decrypted: it has a different password, or an unsupported legacy cipher";
-    throw new StoreError(message, CONVERT_HINT, error);
+    throw new KeyStoreError(message, CONVERT_HINT, error);
   }
 }
 
@@ -136,7 +136,7 @@ async function checkMac(
     purpose: Purpose.mac,
     size: expected.length,
   });
-  if (!createHmac(hash, key).update(content).digest().equals(expected)) throw new StoreError(WRONG_PASSWORD);
+  if (!createHmac(hash, key).update(content).digest().equals(expected)) throw new KeyStoreError(WRONG_PASSWORD);
 }
 
 /** Returns the contents of a safe, decrypted if necessary. */
@@ -151,7 +151,7 @@ async function openSafe({ contentType, content }: ContentInfo, password: string)
     const decipher = createDecipheriv(cipher, key, iv);
     return Buffer.concat([decipher.update(encrypted), decipher.final()]);
   } catch (error) {
-    throw new StoreError(WRONG_PASSWORD, "", error);
+    throw new KeyStoreError(WRONG_PASSWORD, "", error);
   }
 }
 
@@ -188,5 +188,5 @@ function checkedIterations(iterations: number): number {
 function lookUp<T>(table: Readonly<Record<string, T>>, oid: string): T {
   const entry = table[oid];
   if (entry !== undefined) return entry;
-  throw new StoreError(`it uses an unsupported algorithm (${oid})`, CONVERT_HINT);
+  throw new KeyStoreError(`it uses an unsupported algorithm (${oid})`, CONVERT_HINT);
 }

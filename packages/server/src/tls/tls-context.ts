@@ -7,8 +7,8 @@ import { weakHashOf } from "./certificate-checks.ts";
 import { namesakesIn } from "./certificate-path.ts";
 import { DEFAULT_CIPHER_SUITES, opensslCiphers } from "./cipher-suites.ts";
 import { chainOf, type Identity, readIdentities, readTrusted } from "./key-store.ts";
+import { KeyStoreError } from "./key-store-error.ts";
 import { nextSelectionChange, selectIdentities } from "./select-identities.ts";
-import { StoreError } from "./store-error.ts";
 
 export interface TlsFiles {
   readonly settings: TlsSettings;
@@ -99,7 +99,7 @@ function withIdentities({ options, trusted }: LoadedFiles, identities: readonly 
     const hash = certificate.checkIssued(certificate) ? undefined : weakHashOf(certificate);
     if (hash === undefined) continue;
     const message = `the certificate ${certificate.subject?.replaceAll("\n", ", ")} is signed with ${hash}, which is insecure`;
-    throw new StoreError(message, "Reissue it with SHA-256.");
+    throw new KeyStoreError(message, "Reissue it with SHA-256.");
   }
   return {
     ...options,
@@ -150,11 +150,11 @@ async function withSeparateKey(files: TlsFiles, store: Buffer): Promise<Buffer> 
   const path = files.settings.keyStoreKeyPath;
   if (path === undefined) return store;
   if (!store.includes("-----BEGIN "))
-    throw new StoreError("it is not a PEM file", `Use a PEM file, or remove ${files.prefix}keyStore.keyPath.`);
+    throw new KeyStoreError("it is not a PEM file", `Use a PEM file, or remove ${files.prefix}keyStore.keyPath.`);
   return forSetting(files, "keyStore.keyPath", path, async () => {
     const key = await readFile(path);
     if (!key.includes("PRIVATE KEY-----"))
-      throw new StoreError("it contains no private key in PEM format", "Convert a DER file with openssl pkey.");
+      throw new KeyStoreError("it contains no private key in PEM format", "Convert a DER file with openssl pkey.");
     return Buffer.concat([store, Buffer.from("\n"), key]);
   });
 }
@@ -183,7 +183,7 @@ async function passwordOf(files: TlsFiles, store: "keyStore" | "trustStore"): Pr
 async function readRevocationLists(path: string): Promise<string[]> {
   const lists = (await readFile(path, "latin1")).match(/-----BEGIN X509 CRL-----.*?-----END X509 CRL-----/gs);
   if (lists === null)
-    throw new StoreError(
+    throw new KeyStoreError(
       "it contains no revocation list in PEM format",
       "Convert a DER file with openssl crl -inform DER.",
     );
@@ -202,7 +202,7 @@ async function forSetting<T>(
   } catch (error) {
     if (!(error instanceof Error) || error instanceof ConfigError) throw error;
     const messagePrefix = path === undefined ? "" : `${path} cannot be used: `;
-    const hint = error instanceof StoreError ? error.hint : "";
+    const hint = error instanceof KeyStoreError ? error.hint : "";
     throw new ConfigError([
       { file, line: undefined, key: `${prefix}${name}`, message: `${messagePrefix}${error.message}`, hint },
     ]);

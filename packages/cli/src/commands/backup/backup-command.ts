@@ -10,6 +10,7 @@ import {
   applyRetention,
   BackupError,
   type BackupFolder,
+  BackupStoreError,
   DamageError,
   endOf,
   type LiveOrigin,
@@ -17,7 +18,6 @@ import {
   type Manifest,
   type Retention,
   rangeOf,
-  StoreError,
   type TakenBackup,
   takeBackup,
 } from "@vivarium/server/internal/backup";
@@ -186,7 +186,8 @@ async function takeFromBestCandidate(
       const origin = await open();
       return await takeFrom(origin, plan, folder, progress).finally(() => origin.close());
     } catch (error) {
-      if (error instanceof StoreError || !(error instanceof BackupError || error instanceof StorageError)) throw error;
+      if (error instanceof BackupStoreError || !(error instanceof BackupError || error instanceof StorageError))
+        throw error;
       failure = error;
     }
   }

@@ -5,8 +5,8 @@ import type { TlsOptions } from "@vivarium/client";
 import { redactUrl } from "@vivarium/core/base";
 import { NodeDisk } from "@vivarium/core/runtime";
 import {
-  AdminServer,
-  type AdminServerOptions,
+  AdminClient,
+  type AdminClientOptions,
   BackupError,
   type LiveOrigin,
   liveOrigin,
@@ -26,7 +26,7 @@ export interface BackupSource {
   record(wallMs: number): Promise<string[]>;
 }
 
-export interface SourceOptions extends AdminServerOptions {
+export interface SourceOptions extends AdminClientOptions {
   readonly auth: string | undefined;
   onNotice(message: string): void;
   /** Returns the TLS options for a server that has no plaintext port. */
@@ -48,7 +48,7 @@ async function remoteSource(
   const servers = from.split(",").map((url) => {
     if (!/^https?:\/\//.test(url) || !URL.canParse(url))
       throw new UsageError(`"${redactUrl(url)}": expected the URL of an admin server, such as http://zk1:8080.`);
-    return new AdminServer(url, auth === undefined ? null : `digest ${auth}`, options);
+    return new AdminClient(url, auth === undefined ? null : `digest ${auth}`, options);
   });
   const usable = servers.length === 1 ? servers : await usableMembers(servers, onNotice);
   return {
@@ -64,7 +64,7 @@ async function remoteSource(
 const Preference = { learner: 0, leader: 1, apache: 2 } as const;
 
 /** Returns the members that are in sync with their leader, the best one first. @throws BackupError if there is none */
-async function usableMembers(servers: readonly AdminServer[], onNotice: (message: string) => void) {
+async function usableMembers(servers: readonly AdminClient[], onNotice: (message: string) => void) {
   const members = await Promise.all(
     servers.map(async (server) => ({ server, result: await preferenceOf(server).catch(messageOf) })),
   );
@@ -80,7 +80,7 @@ async function usableMembers(servers: readonly AdminServer[], onNotice: (message
 }
 
 /** Returns the member's `Preference`, or the reason why it cannot be used. */
-async function preferenceOf(server: AdminServer): Promise<number | string> {
+async function preferenceOf(server: AdminClient): Promise<number | string> {
   if ((await server.list()) === null) return Preference.apache;
   const status = await server.status();
   if (status === null || status.latest === null) return `${server.url} could not sync with its leader.`;

@@ -1,7 +1,7 @@
 // The settings and error messages of an s3:// backup folder. This module does no I/O and does not load the AWS SDK.
 
 import { redactUrl } from "@vivarium/core/base";
-import { BackupError, StoreError } from "@vivarium/server/internal/backup";
+import { BackupError, BackupStoreError } from "@vivarium/server/internal/backup";
 
 export interface S3Settings {
   /** The folder's URL, without a final slash. */
@@ -63,10 +63,10 @@ export interface S3Failure {
 }
 
 /** Converts a failure to an error that says what to do. @param action such as "Cannot read s3://bucket/key" */
-export function s3Error(action: string, failure: S3Failure, settings: S3Settings): StoreError {
+export function s3Error(action: string, failure: S3Failure, settings: S3Settings): BackupStoreError {
   const { name, message, code = "" } = failure;
   const reason = [name === "Error" ? "" : name, message.split("\n", 1)[0]?.replace(/\.$/, "") || code];
-  return new StoreError(`${action}: ${reason.filter(Boolean).join(": ")}`, adviceFor(failure, settings), failure);
+  return new BackupStoreError(`${action}: ${reason.filter(Boolean).join(": ")}`, adviceFor(failure, settings), failure);
 }
 
 function adviceFor({ name, code = "", $metadata }: S3Failure, { bucket, region, endpoint }: S3Settings): string {

@@ -59,7 +59,7 @@ export async function openS3Store(url: string, signal = new AbortController().si
   return new S3Store(new BucketClient(client, settings, signal));
 }
 
-/** The requests to one bucket, with keys relative to the folder. A failure is thrown as a `StoreError`. */
+/** The requests to one bucket, with keys relative to the folder. A failure is thrown as a `BackupStoreError`. */
 class BucketClient {
   readonly settings: S3Settings;
   readonly #client: S3Client;

@@ -1,9 +1,9 @@
 /** Commands that control the shell: help, current node, connection and history. */
 
 import { ErrorCode, NoNodeError } from "@vivarium/client";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { tokenize } from "../language/tokens.ts";
 import { helpOf, summaryOf, usageOf } from "../language/usage.ts";
-import { UsageError } from "../language/usage-error.ts";
 import { value } from "../results/result.ts";
 import { type Command, command, topics } from "./command.ts";
 import { integer, optional, path, required, text } from "./parameters.ts";
@@ -156,9 +156,10 @@ const redo = command({
   example: "redo 3",
   async *run({ number }, shell) {
     const line = shell.history[number];
-    if (line === undefined || number >= shell.history.length - 1) throw new UsageError("Command index out of range");
+    if (line === undefined || number >= shell.history.length - 1)
+      throw new ShellUsageError("Command index out of range");
     const args = tokenize(line).map(({ text }) => text);
-    if (args[0] === "redo") throw new UsageError("No redoing redos");
+    if (args[0] === "redo") throw new ShellUsageError("No redoing redos");
     shell.history[shell.history.length - 1] = line;
     yield* shell.execute(args);
   },

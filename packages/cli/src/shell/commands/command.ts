@@ -40,19 +40,19 @@ export interface Shell extends PathResolver {
   /**
    * Asks the user for confirmation, unless --yes was given.
    *
-   * @throws UsageError if the user declines or the shell is not interactive
+   * @throws ShellUsageError if the user declines or the shell is not interactive
    */
   confirm(question: string): Promise<void>;
   /**
    * Looks up a command by name or alias.
    *
-   * @throws UsageError if the command does not exist
+   * @throws ShellUsageError if the command does not exist
    */
   find(name: string): Command;
   /**
    * Runs one command and yields its results.
    *
-   * @throws UsageError, RequestError, or any other error of the command
+   * @throws ShellUsageError, RequestError, or any other error of the command
    */
   execute(args: readonly string[]): AsyncGenerator<Result, void, undefined>;
 }

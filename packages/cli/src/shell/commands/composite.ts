@@ -1,6 +1,6 @@
 import { readInput } from "../language/read-input.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { tokenize } from "../language/tokens.ts";
-import { UsageError } from "../language/usage-error.ts";
 import { plain } from "../results/plain.ts";
 import { out, print } from "../results/printer.ts";
 import { type Result, value } from "../results/result.ts";
@@ -59,10 +59,10 @@ const txn = command({
       const [name = "", ...args] = splitArgs(line);
       const part = shell.commands.get(name);
       if (part?.addToTransaction === undefined)
-        throw new UsageError(`txn: ${name} is not allowed in a transaction; use create, set, delete or check.`);
+        throw new ShellUsageError(`txn: ${name} is not allowed in a transaction; use create, set, delete or check.`);
       const { values, unused } = readInput(part, args, shell);
       if (unused.length > 0)
-        throw new UsageError(
+        throw new ShellUsageError(
           `txn: unexpected arguments for ${name}: ${unused.join(" ")}. Put data that contains spaces in quotes.`,
         );
       part.addToTransaction(values, transaction);
@@ -186,7 +186,7 @@ const fill = command({
   writes: true,
   async run({ path, text, repeat }, { zk, signal }) {
     if (text.length * repeat > MAX_FILL_LENGTH)
-      throw new UsageError("The data would be too large for a node. Use a smaller repeat count.");
+      throw new ShellUsageError("The data would be too large for a node. Use a smaller repeat count.");
     await zk.setData(path, text.repeat(repeat), { signal });
   },
 });

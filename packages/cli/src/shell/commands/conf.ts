@@ -1,4 +1,4 @@
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { value } from "../results/result.ts";
 import { command } from "./command.ts";
 import { integer, oneOf, optional, required } from "./parameters.ts";
@@ -29,7 +29,9 @@ export const conf = command({
   async *run({ action, variable, number }, { variables }) {
     if (action === "set") {
       if (variable === undefined || number === undefined) {
-        throw new UsageError("conf set needs a variable and a number. For example: conf set chkzk_znode_delta 100");
+        throw new ShellUsageError(
+          "conf set needs a variable and a number. For example: conf set chkzk_znode_delta 100",
+        );
       }
       variables.set(variable, number);
       return;

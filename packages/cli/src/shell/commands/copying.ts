@@ -1,4 +1,4 @@
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { value } from "../results/result.ts";
 import { applyChanges, type Change, changesBetween } from "../tree-sync/changes.ts";
 import { type ServerFiles, serverFileFlags } from "../tree-sync/lifetimes.ts";
@@ -31,12 +31,12 @@ async function withLocations<T>(
 
 function rejectNested(shell: Shell, src: string, dst: string): void {
   if (/:\/\//.test(src + dst) || !isInside(shell.resolve(dst), shell.resolve(src))) return;
-  throw new UsageError(`${dst} is inside ${src}; a subtree cannot be copied into itself.`);
+  throw new ShellUsageError(`${dst} is inside ${src}; a subtree cannot be copied into itself.`);
 }
 
 async function readSource(from: Location, recursive: boolean, files: ServerFiles) {
   const entries = await from.read(recursive, files);
-  if (entries.size === 0) throw new UsageError(`Node does not exist: ${from.name}`);
+  if (entries.size === 0) throw new ShellUsageError(`Node does not exist: ${from.name}`);
   return entries;
 }
 
@@ -64,7 +64,7 @@ const cp = command({
       const all = await readSource(from, recursive, files);
       const entries = maxItems === 0 ? all : new Map([...all].slice(0, maxItems + 1));
       if (!overwrite && (await to.read(false)).size > 0 && !dst.startsWith("json:")) {
-        throw new UsageError(`Node already exists: ${to.name}. Use -o to overwrite it.`);
+        throw new ShellUsageError(`Node already exists: ${to.name}. Use -o to overwrite it.`);
       }
       return to.write(entries, { prune: false, maxSequenceSteps });
     });
@@ -119,7 +119,7 @@ const mv = command({
     rejectNested(shell, src, dst);
     await withLocations(shell, [src, dst], async (from, to) => {
       const entries = await readSource(from, true, files);
-      if ((await to.read(false)).size > 0) throw new UsageError(`Node already exists: ${dst}`);
+      if ((await to.read(false)).size > 0) throw new ShellUsageError(`Node already exists: ${dst}`);
       await to.write(entries, { prune: false, maxSequenceSteps });
       const paths = [...entries].sort(([a], [b]) => (a < b ? 1 : -1));
       const deletes = paths.map(([path, before]): Change => ({ what: "delete", path, before }));

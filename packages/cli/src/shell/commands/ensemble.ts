@@ -1,5 +1,5 @@
 /** Commands for dynamic reconfiguration. */
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { readText } from "../read-text.ts";
 import { value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
@@ -34,7 +34,7 @@ const version: ArgumentType<number> = {
   label: "version",
   read: (arg) => {
     if (/^[0-9a-f]+$/i.test(arg)) return Number.parseInt(arg, 16);
-    throw new UsageError(`Invalid version "${arg}": expected a hexadecimal number, as shown by config.`);
+    throw new ShellUsageError(`Invalid version "${arg}": expected a hexadecimal number, as shown by config.`);
   },
 };
 
@@ -63,7 +63,7 @@ const reconfig = command({
     const { add, remove, members, file, version = from, stat: withStat } = options;
     const replacesAll = members !== undefined || file !== undefined;
     if (replacesAll === (add !== undefined || remove !== undefined) || (members !== undefined && file !== undefined)) {
-      throw new UsageError(
+      throw new ShellUsageError(
         "reconfig: use exactly one of -members, -file, or -add and/or -remove. For example: reconfig -remove 3",
       );
     }

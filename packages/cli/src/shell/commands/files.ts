@@ -1,6 +1,6 @@
 /** Read-only commands for the data files of a Vivarium or Apache ZooKeeper server. The server need not be running. */
 import { NodeDisk } from "@vivarium/core/runtime";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
 import { booleanFlag, file, required, text, valueFlag } from "./parameters.ts";
@@ -57,7 +57,7 @@ const snapshot = command({
 });
 
 function rethrowAsUsageError(error: Error): never {
-  throw error.name === "StorageError" || "code" in error ? new UsageError(error.message) : error;
+  throw error.name === "StorageError" || "code" in error ? new ShellUsageError(error.message) : error;
 }
 
 export const files: readonly Command[] = [txnlog, snapshot];

@@ -2,7 +2,7 @@
 
 import { writeFile } from "node:fs/promises";
 import { FileMode } from "@vivarium/core/runtime";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { readText } from "../read-text.ts";
 import { notice, value } from "../results/result.ts";
 import { applyChanges, type Change, changesBetween, showChange } from "../tree-sync/changes.ts";
@@ -129,7 +129,7 @@ const importTree = command({
     const differing = all.filter(overwrites);
     if (conflict === "fail" && differing.length > 0) {
       for (const change of differing) yield showChange(root, change);
-      throw new UsageError(
+      throw new ShellUsageError(
         "Nothing was imported, because these nodes already exist and differ from the file. Use --conflict skip or --conflict overwrite.",
       );
     }

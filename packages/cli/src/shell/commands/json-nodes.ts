@@ -3,7 +3,7 @@
  * version, so they never overwrite a concurrent change.
  */
 import type { ZooKeeper } from "@vivarium/client";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { booleanFlag, oneOf, oneOrMore, optional, path, required, text } from "./parameters.ts";
@@ -16,7 +16,7 @@ const types = ["str", "int", "float", "bool", "json"] as const;
 /**
  * Converts an argument to a JSON value of the given type.
  *
- * @throws UsageError if the text is not valid for that type
+ * @throws ShellUsageError if the text is not valid for that type
  */
 function typedValue(text: string, type: string): Json {
   if (type === "str") return text;
@@ -27,19 +27,19 @@ function typedValue(text: string, type: string): Json {
   if (number) return Number(text);
   const parsed = type === "json" ? parse(text) : undefined;
   if (parsed === undefined)
-    throw new UsageError(`"${text}" is not a valid ${type} value. Supported types: ${types.join(", ")}.`);
+    throw new ShellUsageError(`"${text}" is not a valid ${type} value. Supported types: ${types.join(", ")}.`);
   return parsed;
 }
 
 /**
  * Rejects integers that would lose precision as JavaScript numbers, such as 64-bit IDs.
  *
- * @throws UsageError
+ * @throws ShellUsageError
  */
 function rejectUnsafeIntegers(json: string): void {
   for (const [token] of json.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[\d.eE]+/g)) {
     if (!/^\d{16,}$/.test(token) || String(Number(token)) === token) continue;
-    throw new UsageError(
+    throw new ShellUsageError(
       `The number ${token} would lose precision, so nothing was changed. Use edit or set for this node.`,
     );
   }
@@ -70,7 +70,7 @@ function updateAt(json: Json, keys: string, update: (before: Json | undefined) =
   for (const name of names) {
     const next = ownProperty(container, name) ?? {};
     if (typeof next !== "object" || next === null)
-      throw new UsageError(`Cannot set ${keys}: ${name} is not an object or array.`);
+      throw new ShellUsageError(`Cannot set ${keys}: ${name} is not an object or array.`);
     // defineProperty prevents prototype pollution through keys such as "__proto__".
     if (ownProperty(container, name) === undefined)
       Object.defineProperty(container, name, { value: next, enumerable: true, writable: true, configurable: true });
@@ -84,7 +84,7 @@ function updateAt(json: Json, keys: string, update: (before: Json | undefined) =
 async function readJson(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<{ json: Json; version: number }> {
   const { data, stat } = await zk.getData(path, { signal });
   const json = parse(data?.toString() ?? "");
-  if (json === undefined) throw new UsageError(`Path ${path} has bad JSON.`);
+  if (json === undefined) throw new ShellUsageError(`Path ${path} has bad JSON.`);
   rejectUnsafeIntegers(String(data));
   return { json, version: stat.version };
 }
@@ -96,7 +96,8 @@ async function edit(
 ): Promise<void> {
   const { zk, signal } = shell;
   const { json, version } = await readJson(zk, path, signal);
-  if (typeof json !== "object" || json === null) throw new UsageError(`The JSON in ${path} is not an object or array.`);
+  if (typeof json !== "object" || json === null)
+    throw new ShellUsageError(`The JSON in ${path} is not an object or array.`);
   const before = JSON.stringify(json);
   mutate(json);
   if (confirm === true) {
@@ -184,7 +185,7 @@ const get = command({
     for await (const { path: each, json } of readJsonNodes(shell, path, recursive)) {
       const keyValue = json === undefined ? undefined : valueAt(json, keys);
       const problem = json === undefined ? `Path ${each} has bad JSON.` : `Path ${each} has no key ${keys}.`;
-      if (keyValue === undefined && !recursive) throw new UsageError(problem);
+      if (keyValue === undefined && !recursive) throw new ShellUsageError(problem);
       if (keyValue === undefined) yield notice(problem);
       else
         yield value(
@@ -223,7 +224,7 @@ const setMany = command({
   writes: true,
   async run({ path, changes }, shell) {
     if (changes.length % 3 !== 0)
-      throw new UsageError("jsonSetMany: expected groups of three arguments: key, value and type.");
+      throw new ShellUsageError("jsonSetMany: expected groups of three arguments: key, value and type.");
     await edit(shell, { path }, (json) => {
       for (let from = 0; from < changes.length; from += 3) {
         const [keys = "", value = "", type = ""] = changes.slice(from, from + 3);
@@ -235,7 +236,7 @@ const setMany = command({
 
 function listOf(json: Json | undefined, keys: string): Json[] {
   if (Array.isArray(json)) return json;
-  throw new UsageError(`${keys} is not an array.`);
+  throw new ShellUsageError(`${keys} is not an array.`);
 }
 
 const append = command({

@@ -1,5 +1,5 @@
 import { type ACL, acl, digestAcl } from "@vivarium/client";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 
 /** Resolves relative node paths while arguments are parsed. */
 export interface PathResolver {
@@ -18,7 +18,7 @@ export interface ArgumentType<T> {
   /**
    * Parses the token.
    *
-   * @throws UsageError if it is invalid
+   * @throws ShellUsageError if it is invalid
    */
   readonly read: (token: string, resolver: PathResolver) => T;
 }
@@ -76,7 +76,8 @@ export const oneOf = <T extends string>(choices: readonly T[]): ArgumentType<T> 
   completes: choices,
   read: (token) => {
     const choice = choices.find((candidate) => candidate.toLowerCase() === token.toLowerCase());
-    if (choice === undefined) throw new UsageError(`Invalid value "${token}": expected one of ${choices.join(", ")}.`);
+    if (choice === undefined)
+      throw new ShellUsageError(`Invalid value "${token}": expected one of ${choices.join(", ")}.`);
     return choice;
   },
 });
@@ -90,9 +91,9 @@ export const integer = (
   accepts: (token) => /^-?\d+$/.test(token),
   read: (token) => {
     const value = /^[-+]?\d+$/.test(token) ? Number(token) : Number.NaN;
-    if (value > to) throw new UsageError(`${label}: ${token} exceeds the maximum of ${to}.`);
+    if (value > to) throw new ShellUsageError(`${label}: ${token} exceeds the maximum of ${to}.`);
     if (Number.isSafeInteger(value) && value >= from) return value;
-    throw new UsageError(
+    throw new ShellUsageError(
       `${label}: "${token}" is not an integer${from === Number.MIN_SAFE_INTEGER ? "" : ` of at least ${from}`}.`,
     );
   },
@@ -103,7 +104,7 @@ export const seconds: ArgumentType<number> = {
   read: (token) => {
     const value = Number(token);
     if (token.trim() !== "" && value >= 0 && value <= 2_000_000) return value;
-    throw new UsageError(`Invalid duration "${token}": expected a number of seconds from 0 to 2000000.`);
+    throw new ShellUsageError(`Invalid duration "${token}": expected a number of seconds from 0 to 2000000.`);
   },
 };
 
@@ -115,7 +116,7 @@ export const booleanValue: ArgumentType<boolean> = {
   accepts: (token) => SWITCH.test(token),
   read: (token) => {
     const match = SWITCH.exec(token);
-    if (match === null) throw new UsageError(`Invalid value "${token}": expected true or false.`);
+    if (match === null) throw new ShellUsageError(`Invalid value "${token}": expected true or false.`);
     return match[1] !== undefined;
   },
 };
@@ -141,7 +142,7 @@ export const accessList: ArgumentType<ACL[]> = {
 function readEntry(entry: string): ACL {
   const match = /^([^:]*):(.*):([cdrwa]*)$/s.exec(entry);
   if (match === null) {
-    throw new UsageError(
+    throw new ShellUsageError(
       `"${entry}" is not an ACL entry. Expected scheme:id:permissions, with permissions from cdrwa, such as world:anyone:r`,
     );
   }

@@ -1,5 +1,5 @@
 import type { LockHandle } from "@vivarium/recipes";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { runProgram } from "../programs/run-program.ts";
 import { notice, type Result, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
@@ -21,7 +21,9 @@ async function* whileHeld(
       shell.exitCode = await runProgram(shell, args, { environment, stop: handle.signal });
     }
     if (handle.signal.aborted)
-      throw new UsageError(`The ${resource} was lost, so the program was terminated. Another client may now hold it.`);
+      throw new ShellUsageError(
+        `The ${resource} was lost, so the program was terminated. Another client may now hold it.`,
+      );
   } finally {
     await handle.release();
   }
@@ -72,7 +74,8 @@ const elect = command({
       }
       return;
     }
-    if (shell.isReadOnly) throw new UsageError("elect modifies nodes, but this shell was started with --read-only.");
+    if (shell.isReadOnly)
+      throw new ShellUsageError("elect modifies nodes, but this shell was started with --read-only.");
     yield* whileHeld(await election.campaign({ signal: shell.signal }), shell, command, "leadership");
   },
 });

@@ -4,7 +4,7 @@
  */
 import { CreateMode, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } from "@vivarium/core/protocol";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
 import { booleanFlag, integer, path, required, valueFlag } from "./parameters.ts";
@@ -30,9 +30,9 @@ const setquota = command({
   async *run(input, { zk, signal, progress }) {
     const { path } = input;
     if (LIMITS.every((name) => input[name] === undefined))
-      throw new UsageError("setquota: specify at least one of -n, -b, -N and -B.");
-    if (path === "/" || path.startsWith(QUOTA_PATH)) throw new UsageError(`${path} cannot have a quota.`);
-    if ((await zk.exists(path, { signal })) === null) throw new UsageError(`${path} does not exist.`);
+      throw new ShellUsageError("setquota: specify at least one of -n, -b, -N and -B.");
+    if (path === "/" || path.startsWith(QUOTA_PATH)) throw new ShellUsageError(`${path} cannot have a quota.`);
+    if ((await zk.exists(path, { signal })) === null) throw new ShellUsageError(`${path} does not exist.`);
     await rejectNestedQuota(zk, path, { signal, progress });
     const limits = (await read(zk, quotaLimitsPath(path), signal)) ?? noLimits();
     for (const name of LIMITS) limits[name] = input[name] ?? limits[name];
@@ -70,20 +70,20 @@ function warnings(limits: StatsTrack, stats: StatsTrack): string[] {
 /**
  * Checks that the new quota would not be nested.
  *
- * @throws UsageError if an ancestor or descendant has a quota
+ * @throws ShellUsageError if an ancestor or descendant has a quota
  */
 async function rejectNestedQuota(zk: ZooKeeper, path: string, { signal, progress }: TaskContext): Promise<void> {
   const names = path.split("/").slice(1, -1);
   const ancestors = names.map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
   for (const ancestor of ancestors) {
     if ((await zk.exists(quotaLimitsPath(ancestor), { signal })) === null) continue;
-    throw new UsageError(`${path} has a parent ${ancestor} which has a quota`);
+    throw new ShellUsageError(`${path} has a parent ${ancestor} which has a quota`);
   }
   try {
     for await (const node of walk(zk, `${QUOTA_PATH}${path}`, { signal, progress })) {
       const limited = node.path.slice(QUOTA_PATH.length).replace(/\/zookeeper_limits$/, "");
       if (node.path !== quotaLimitsPath(limited) || limited === path) continue;
-      throw new UsageError(`${path} has a child ${limited} which has a quota`);
+      throw new ShellUsageError(`${path} has a child ${limited} which has a quota`);
     }
   } catch (error) {
     if (!(error instanceof NoNodeError)) throw error;

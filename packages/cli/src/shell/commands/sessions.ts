@@ -1,4 +1,4 @@
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { value } from "../results/result.ts";
 import { hex, sessionText } from "../results/stat-text.ts";
 import { type Command, command, type Shell } from "./command.ts";
@@ -35,8 +35,8 @@ async function endpoints(shell: Shell, hosts: string | undefined): Promise<Map<s
   for (const server of serversOf(shell, hosts)) {
     const response = await sendFourLetterWord(shell, server, "cons");
     if (/whitelist/.test(response))
-      throw new UsageError(`${server} does not allow cons. Add it to 4lw.commands.whitelist.`);
-    if (response.startsWith("cons is not executed")) throw new UsageError(`${server}: ${response.trim()}`);
+      throw new ShellUsageError(`${server} does not allow cons. Add it to 4lw.commands.whitelist.`);
+    if (response.startsWith("cons is not executed")) throw new ShellUsageError(`${server}: ${response.trim()}`);
     for (const [, address = "", id = ""] of response.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm))
       addressBySession.set(id, address);
   }
@@ -67,9 +67,9 @@ const sessionEndpoint = command({
   example: "sessionEndpoint 0x1000a3c5f2b0000",
   async *run({ session, hosts, reverse }, shell) {
     if (!/^(0x)?[0-9a-f]+$/i.test(session))
-      throw new UsageError(`Invalid session ID "${session}": expected a hexadecimal number.`);
+      throw new ShellUsageError(`Invalid session ID "${session}": expected a hexadecimal number.`);
     const address = (await endpoints(shell, hosts)).get(sessionText(BigInt(`0x${session.replace(/^0x/i, "")}`)));
-    if (address === undefined) throw new UsageError(`No session info for ${session}.`);
+    if (address === undefined) throw new ShellUsageError(`No session info for ${session}.`);
     yield value(reverse ? await withHostName(address) : address);
   },
 });
@@ -88,7 +88,7 @@ const ephemeralEndpoint = command({
     let addressCache: Map<string, string> | undefined;
     for await (const { path, stat } of readNodes(zk, root, { signal, progress, depth: recursive ? undefined : 0 })) {
       if (stat.ephemeralOwner === 0n && recursive) continue;
-      if (stat.ephemeralOwner === 0n) throw new UsageError(`${path} is not ephemeral.`);
+      if (stat.ephemeralOwner === 0n) throw new ShellUsageError(`${path} is not ephemeral.`);
       addressCache ??= await endpoints(shell, hosts);
       const session = sessionText(stat.ephemeralOwner);
       const ipAddress = addressCache.get(session) ?? "";

@@ -1,7 +1,7 @@
 /** Commands that traverse a subtree. They stream their results, so large trees need little memory. */
 
 import { childPath, NoNodeError } from "@vivarium/client";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { value } from "../results/result.ts";
 import { sessionText } from "../results/stat-text.ts";
 import { childrenTable } from "./children-table.ts";
@@ -128,13 +128,15 @@ const grepCommand = (name: string, ignoreCase: boolean): Command =>
 /**
  * Compiles a regular expression.
  *
- * @throws UsageError if it is invalid
+ * @throws ShellUsageError if it is invalid
  */
 function patternOf(text: string, flags = ""): RegExp {
   try {
     return new RegExp(text, flags);
   } catch (error) {
-    throw new UsageError(`${(error as Error).message}. To match a special character literally, escape it with \\.`);
+    throw new ShellUsageError(
+      `${(error as Error).message}. To match a special character literally, escape it with \\.`,
+    );
   }
 }
 

@@ -1,6 +1,6 @@
 import { type ACL, CreateMode, ErrorCode, NoNodeError } from "@vivarium/client";
 import { MAX_TTL_MS } from "@vivarium/core/protocol";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import {
   accessList,
@@ -38,7 +38,9 @@ const create = command({
   writes: true,
   addToTransaction(input, transaction) {
     if (input.recursive)
-      throw new UsageError("txn: create -p is not supported in a transaction. Add a create command for each parent.");
+      throw new ShellUsageError(
+        "txn: create -p is not supported in a transaction. Add a create command for each parent.",
+      );
     transaction.create(input.path, dataOf(input), createOptionsOf(input));
   },
   async *run(input, { zk, signal }) {
@@ -69,10 +71,12 @@ function createOptionsOf(input: CreateFlags & { readonly acl: ACL[] | undefined 
 
 function modeOf({ ephemeral, sequence, container, ttl }: CreateFlags): CreateMode {
   if (container && (ephemeral || sequence)) {
-    throw new UsageError("-c cannot be combined with -s or -e: a container is neither sequential nor ephemeral.");
+    throw new ShellUsageError("-c cannot be combined with -s or -e: a container is neither sequential nor ephemeral.");
   }
   if (ttl !== undefined && (ephemeral || container)) {
-    throw new UsageError("-t cannot be combined with -e or -c: an ephemeral node or a container has no time to live.");
+    throw new ShellUsageError(
+      "-t cannot be combined with -e or -c: an ephemeral node or a container has no time to live.",
+    );
   }
   if (container) return CreateMode.CONTAINER;
   if (ephemeral) return sequence ? CreateMode.EPHEMERAL_SEQUENTIAL : CreateMode.EPHEMERAL;

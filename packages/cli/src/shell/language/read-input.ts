@@ -1,8 +1,8 @@
 import { nearestName } from "@vivarium/core/base";
 import type { Command } from "../commands/command.ts";
 import { type Argument, booleanValue, type Flag, type PathResolver } from "../commands/parameters.ts";
+import { ShellUsageError } from "./shell-usage-error.ts";
 import { flagName, usageOf } from "./usage.ts";
-import { UsageError } from "./usage-error.ts";
 
 export interface ParsedInput {
   readonly values: Readonly<Record<string, unknown>>;
@@ -14,7 +14,7 @@ export interface ParsedInput {
  * Parses a command's arguments according to its definition. Flags can appear anywhere before `--`, in zkCli style (`-s
  * -w`, `-sw`, `-t 300`, `-t300`, `-add x`) or GNU style (`--ttl 300`, `--ttl=300`).
  *
- * @throws UsageError if the arguments are invalid
+ * @throws ShellUsageError if the arguments are invalid
  */
 export function readInput(command: Command, tokens: readonly string[], resolver: PathResolver): ParsedInput {
   const { values, rest } = readFlags(command, tokens, resolver);
@@ -129,8 +129,8 @@ function tokenCountFor({ count, kind }: Argument, remaining: readonly string[]):
   return token === undefined || kind.accepts?.(token) === false ? 0 : 1;
 }
 
-function usageError(command: Command, problem: string): UsageError {
-  return new UsageError(
+function usageError(command: Command, problem: string): ShellUsageError {
+  return new ShellUsageError(
     `${command.name}: ${problem}${problem.endsWith("?") ? "" : "."}\nusage: ${usageOf(command)}\nexample: ${command.example}`,
   );
 }

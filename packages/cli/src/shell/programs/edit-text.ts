@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FileMode } from "@vivarium/core/runtime";
 import type { Shell } from "../commands/command.ts";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { runProgram } from "./run-program.ts";
 
 export interface Edited {
@@ -17,7 +17,7 @@ export interface Edited {
  * Opens `data` in the user's editor, in a temporary file that only the user can read.
  *
  * @returns the edited data, or undefined if it is unchanged
- * @throws UsageError if the editor fails
+ * @throws ShellUsageError if the editor fails
  */
 export async function editText(shell: Shell, path: string, data: Uint8Array): Promise<Edited | undefined> {
   const editor = process.env["VISUAL"] ?? process.env["EDITOR"] ?? "vi";
@@ -34,7 +34,7 @@ export async function editText(shell: Shell, path: string, data: Uint8Array): Pr
   const edited = !hadNewline && written.at(-1) === NEWLINE ? written.subarray(0, -1) : written;
   if (code === 0 && Buffer.compare(edited, data) !== 0) return { data: edited, file, cleanUp };
   await cleanUp();
-  if (code !== 0) throw new UsageError(`${editor} exited with code ${code}, so nothing was changed.`);
+  if (code !== 0) throw new ShellUsageError(`${editor} exited with code ${code}, so nothing was changed.`);
   return undefined;
 }
 

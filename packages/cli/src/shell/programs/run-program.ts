@@ -1,6 +1,6 @@
 import { constants } from "node:os";
 import type { Shell } from "../commands/command.ts";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 
 export interface ProgramOptions {
   /** Variables to add to this process's environment. */
@@ -17,7 +17,7 @@ const GRACE_MS = 10_000;
  * signals sent to the shell are forwarded to it.
  *
  * @returns the exit code, or 128 plus the signal number if a signal terminated the program
- * @throws UsageError if the program cannot be started
+ * @throws ShellUsageError if the program cannot be started
  */
 export async function runProgram(
   shell: Shell,
@@ -40,7 +40,7 @@ export async function runProgram(
   shell.forwardSignal = (signal) => void (signal === "SIGINT" && process.stdin.isTTY ? false : program.kill(signal));
   try {
     return await new Promise<number>((resolve, reject) => {
-      child.on("error", (error) => reject(new UsageError(`Cannot run ${file}: ${error.message}`, 127)));
+      child.on("error", (error) => reject(new ShellUsageError(`Cannot run ${file}: ${error.message}`, 127)));
       child.on("close", (code, signal) => resolve(code ?? 128 + (signal === null ? 0 : constants.signals[signal])));
     });
   } finally {

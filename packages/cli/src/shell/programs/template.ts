@@ -2,7 +2,7 @@ import { NoNodeError, type ReadOptions } from "@vivarium/client";
 import { replaceFile } from "@vivarium/core/runtime";
 import { Eta } from "eta";
 import type { Shell } from "../commands/command.ts";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { readText } from "../read-text.ts";
 
 export interface Rendered {
@@ -24,7 +24,7 @@ export class Template {
   /**
    * Loads a template file.
    *
-   * @throws UsageError if the file cannot be read
+   * @throws ShellUsageError if the file cannot be read
    */
   static async read(file: string): Promise<Template> {
     return new Template(file, await readText(file));
@@ -33,7 +33,7 @@ export class Template {
   /**
    * Renders the template, and optionally watches the nodes that it reads.
    *
-   * @throws NoNodeError if a node does not exist; UsageError for any other failure
+   * @throws NoNodeError if a node does not exist; ShellUsageError for any other failure
    */
   async render({ zk, signal }: Shell, isWatched: boolean): Promise<Rendered> {
     let change = (): void => {};
@@ -54,7 +54,7 @@ export class Template {
       return { text: await eta.renderStringAsync(this.#text, nodes), changed };
     } catch (error) {
       if (error instanceof NoNodeError || !(error instanceof Error)) throw error;
-      throw new UsageError(`${this.#file}: ${error.message}`);
+      throw new ShellUsageError(`${this.#file}: ${error.message}`);
     }
   }
 

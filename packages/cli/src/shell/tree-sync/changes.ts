@@ -15,8 +15,8 @@ import {
 import { type BatchLimits, batches } from "@vivarium/core/base";
 import { Perms } from "@vivarium/core/protocol";
 import { mapPipelined } from "../commands/walk.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { escapeForTerminal, quoted } from "../language/tokens.ts";
-import { UsageError } from "../language/usage-error.ts";
 import { failureText } from "../results/failure-text.ts";
 import { aclEntry, dataFields } from "../results/json.ts";
 import { type Result, value } from "../results/result.ts";
@@ -159,7 +159,7 @@ function lifetimeText({ lifetime }: Entry): string {
  * Applies the changes under `root`. A counter that cannot be raised does not stop the other changes; it is reported at
  * the end.
  *
- * @throws UsageError with the number of applied changes and how to continue
+ * @throws ShellUsageError with the number of applied changes and how to continue
  */
 export async function applyChanges(
   zk: ZooKeeper,
@@ -182,7 +182,7 @@ export async function applyChanges(
   const problems: string[] = [];
   const raise = (path: string, sequence: number) =>
     raiseSequence(zk, path, sequence, context).catch((error: Error) => {
-      const isRejected = error instanceof UsageError || (error instanceof RequestError && !error.mayHaveHappened);
+      const isRejected = error instanceof ShellUsageError || (error instanceof RequestError && !error.mayHaveHappened);
       if (signal.aborted || !isRejected) throw error;
       problems.push(`The sequence counter of ${path} was not raised to ${sequence}: ${failureText(error)}`);
     });
@@ -202,12 +202,12 @@ export async function applyChanges(
   } catch (error) {
     if (total === 1 || !(error instanceof Error)) throw error;
     const hint = "Run the same command again to apply the remaining changes.";
-    throw new UsageError(
+    throw new ShellUsageError(
       `${signal.aborted ? "Interrupted." : failureText(error)}\nAt least ${done} of ${total} changes were applied. ${hint}`,
     );
   }
   if (problems.length === 0) return;
-  throw new UsageError(
+  throw new ShellUsageError(
     `${problems.join("\n")}\nThe nodes were written, but sequential creates there can reuse numbers or fail with NodeExists. Fix the cause and run the command again.`,
   );
 }

@@ -1,7 +1,7 @@
 import { parseConnectString } from "@vivarium/client";
 import { NodeDisk } from "@vivarium/core/runtime";
 import { file, valueFlag } from "../commands/parameters.ts";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import type { Lifetime } from "./live-tree.ts";
 import { lifetimeOf } from "./stored-tree.ts";
 
@@ -22,7 +22,7 @@ export interface ServerFiles {
  * server's data files, which is safe while the server runs.
  *
  * @returns lifetimes by path relative to `root`; empty if no data directory is given
- * @throws UsageError if the files do not contain `root`
+ * @throws ShellUsageError if the files do not contain `root`
  */
 export async function readLifetimes(
   { dataDir, logDir }: ServerFiles,
@@ -33,12 +33,13 @@ export async function readLifetimes(
   const { PastTree, versionDirectory, zxidAt } = await import("@vivarium/server/internal/data-files");
   const disk = new NodeDisk();
   const [snapshots, logs] = await Promise.all([dataDir, logDir ?? dataDir].map((path) => versionDirectory(disk, path)));
-  if (snapshots === undefined || logs === undefined) throw new UsageError("Expected a data directory, but got a file.");
+  if (snapshots === undefined || logs === undefined)
+    throw new ShellUsageError("Expected a data directory, but got a file.");
   const files = { disk, snapshots, logs };
   const prefix = `${parseConnectString(hosts).chroot}${root}`.replace(/\/$/, "");
   const nodes = (await PastTree.load(files, await zxidAt(files, Number.POSITIVE_INFINITY))).subtree(prefix || "/");
   if (nodes.size === 0)
-    throw new UsageError(
+    throw new ShellUsageError(
       `The files in ${dataDir} do not contain ${prefix}. Use the dataDir of one of these servers: ${hosts}.`,
     );
   for (const node of nodes.values()) {

@@ -9,7 +9,7 @@ import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
 import { FileMode } from "@vivarium/core/runtime";
 import type { Shell } from "../commands/command.ts";
 import { isInside, type TaskContext } from "../commands/walk.ts";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { applyChanges, type Change, changesBetween } from "./changes.ts";
 import { readLifetimes, type ServerFiles } from "./lifetimes.ts";
 import { collectTree, type Entry, type LiveEntry } from "./live-tree.ts";
@@ -40,7 +40,7 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
   if (scheme === "json")
     return treeFile(rest.slice(0, slash).replaceAll("!", "/"), rest.slice(slash).replace(/\/$/, ""));
   if (scheme !== "zk" && scheme !== "zks")
-    throw new UsageError(`Unsupported scheme in ${arg}: expected zk://, zks:// (TLS), json:// or file://.`);
+    throw new ShellUsageError(`Unsupported scheme in ${arg}: expected zk://, zks:// (TLS), json:// or file://.`);
   const [, authScheme, auth = "", hosts = ""] = /^(?:(\w+):(.*)@)?(.*)$/s.exec(rest.slice(0, slash)) ?? [];
   // Never send the shell's passwords or tokens to another ensemble. Presenting the client certificate reveals no
   // secret.
@@ -133,11 +133,11 @@ function treeFile(file: string, root: string): Location {
 
 /**
  * Reads a file. Returns undefined if the file does not exist.
- * @throws UsageError if it cannot be read
+ * @throws ShellUsageError if it cannot be read
  */
 function readFileIfExists(file: string): Promise<Buffer | undefined> {
   return readFile(file).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT") return undefined;
-    throw new UsageError(error.message);
+    throw new ShellUsageError(error.message);
   });
 }

@@ -9,7 +9,7 @@ import { childPath, type Stat, type ZooKeeper } from "@vivarium/client";
 import { raiseSequenceName } from "@vivarium/core/protocol";
 import { integer, valueFlag } from "../commands/parameters.ts";
 import type { TaskContext } from "../commands/walk.ts";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 
 const DEFAULT_MAX_STEPS = 1_000_000;
 /** Limits of one multi, which blocks the server while it is applied. */
@@ -48,7 +48,7 @@ export function impliedSequence(path: string): number {
  * Raises the counter of `path` to at least `sequence`, by creating and deleting a temporary child in one multi. Vivarium
  * recognizes the child's name and needs one step. Apache ZooKeeper counts it as one create, so it needs a step per number.
  *
- * @throws UsageError if that takes more than `maxSequenceSteps`; RequestError if the server refuses
+ * @throws ShellUsageError if that takes more than `maxSequenceSteps`; RequestError if the server refuses
  */
 export async function raiseSequence(
   zk: ZooKeeper,
@@ -68,7 +68,7 @@ export async function raiseSequence(
   await step(1);
   const reached = await read();
   if (sequence - reached > maxSequenceSteps) {
-    throw new UsageError(
+    throw new ShellUsageError(
       `it is ${reached}, and this server raises it by only one per create (it is not Vivarium, or ADMIN permission is missing). To run them all, add --max-sequence-steps ${sequence - reached}`,
     );
   }

@@ -1,7 +1,7 @@
 import { PROC_PATH } from "@vivarium/core/protocol";
 import type { NodeEntry } from "@vivarium/server/internal/data-files";
 import { isInside } from "../commands/walk.ts";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { type Entry, isOpenAcl, type Lifetime } from "./live-tree.ts";
 import { impliedSequence, mayBeSequential } from "./sequences.ts";
 import { writeEntries } from "./tree-file.ts";
@@ -19,7 +19,7 @@ type NodeBatches = AsyncIterable<readonly NodeEntry[]> | Iterable<readonly NodeE
  * /zookeeper.
  *
  * @param readNodes called twice, because a parent's entry depends on its children; parents come first
- * @throws UsageError if there is no node to write
+ * @throws ShellUsageError if there is no node to write
  */
 export async function* storedTreeText(
   readNodes: () => NodeBatches,
@@ -36,7 +36,7 @@ export async function* storedTreeText(
         yield [node.path === "/" ? "" : node.path.slice(prefix.length), entryOf(node, sequences.get(node.path))];
       }
     }
-    if (!hasNodes) throw new UsageError(`There is no node ${root}.`);
+    if (!hasNodes) throw new ShellUsageError(`There is no node ${root}.`);
   }
   yield* writeEntries(entries(), yaml);
 }

@@ -14,7 +14,7 @@ import type { ACL } from "@vivarium/client";
 import { escapeControlsInLines } from "@vivarium/core/base";
 import { MAX_SEQUENCE, MAX_TTL_MS } from "@vivarium/core/protocol";
 import { accessList } from "../commands/parameters.ts";
-import { UsageError } from "../language/usage-error.ts";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { aclEntry, dataFields } from "../results/json.ts";
 import { type Entry, isOpenAcl, type Lifetime } from "./live-tree.ts";
 
@@ -97,20 +97,20 @@ async function parseYaml(text: string): Promise<unknown> {
 /**
  * Parses a tree file into entries by path.
  *
- * @throws UsageError that names the invalid entry
+ * @throws ShellUsageError that names the invalid entry
  */
 export async function readEntries(text: string, file: string): Promise<Map<string, Entry>> {
   let all: unknown;
   try {
     all = isYaml(file) ? await parseYaml(text) : JSON.parse(text);
   } catch (error) {
-    throw new UsageError(`Cannot parse ${file}: ${(error as Error).message}`);
+    throw new ShellUsageError(`Cannot parse ${file}: ${(error as Error).message}`);
   }
   if (typeof all !== "object" || all === null || Array.isArray(all))
-    throw new UsageError(`${file} must contain a map from paths to data.`);
+    throw new ShellUsageError(`${file} must contain a map from paths to data.`);
   const entries = new Map<string, Entry>();
   for (const [path, serialized] of Object.entries(all)) {
-    if (!path.startsWith("/")) throw new UsageError(`${file}: "${path}" is not a path; paths must start with /.`);
+    if (!path.startsWith("/")) throw new ShellUsageError(`${file}: "${path}" is not a path; paths must start with /.`);
     entries.set(path === "/" ? "" : path, entryOf(serialized as SerializedEntry, `${file}: ${path}`));
   }
   return entries;
@@ -123,7 +123,7 @@ function entryOf(serialized: SerializedEntry, where: string): Entry {
   if (typeof serialized !== "object") return { data: Buffer.from(String(serialized)) };
   const unknown = Object.keys(serialized).find((field) => !FIELDS.has(field));
   if (unknown !== undefined || Array.isArray(serialized)) {
-    throw new UsageError(
+    throw new ShellUsageError(
       `${where}: unknown field ${unknown}; expected data, encoding, acl, container, ttl or sequence. To store JSON in a node, write it as a string.`,
     );
   }
@@ -144,7 +144,7 @@ function readSequence(sequence: unknown, where: string): number | undefined {
   if (typeof sequence === "number" && Number.isInteger(sequence) && sequence >= 0 && sequence <= MAX_SEQUENCE) {
     return sequence;
   }
-  throw new UsageError(
+  throw new ShellUsageError(
     `${where}: sequence must be an integer from 0 to ${MAX_SEQUENCE}, not ${JSON.stringify(sequence)}.`,
   );
 }
@@ -153,17 +153,17 @@ function readLifetime(
   { container = false, ttl }: { readonly [field: string]: unknown },
   where: string,
 ): Lifetime | undefined {
-  if (typeof container !== "boolean") throw new UsageError(`${where}: container must be true or false.`);
+  if (typeof container !== "boolean") throw new ShellUsageError(`${where}: container must be true or false.`);
   if (ttl === undefined) return container ? "container" : undefined;
-  if (container) throw new UsageError(`${where}: a container cannot have a ttl.`);
+  if (container) throw new ShellUsageError(`${where}: a container cannot have a ttl.`);
   if (typeof ttl !== "number" || !Number.isInteger(ttl) || ttl < 1 || ttl > MAX_TTL_MS) {
-    throw new UsageError(`${where}: ttl must be an integer number of milliseconds from 1 to ${MAX_TTL_MS}.`);
+    throw new ShellUsageError(`${where}: ttl must be an integer number of milliseconds from 1 to ${MAX_TTL_MS}.`);
   }
   return { ttlMs: ttl };
 }
 
 function readAcl(acl: unknown, where: string): ACL[] | undefined {
   if (acl === undefined) return undefined;
-  if (!Array.isArray(acl)) throw new UsageError(`${where}: acl must be a list, such as ["world:anyone:r"].`);
+  if (!Array.isArray(acl)) throw new ShellUsageError(`${where}: acl must be a list, such as ["world:anyone:r"].`);
   return acl.flatMap((entry) => accessList.read(String(entry), { resolve: (token) => token }));
 }

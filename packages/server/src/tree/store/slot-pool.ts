@@ -2,7 +2,7 @@ import { invariant } from "@vivarium/core/base";
 
 const NO_SLOT = -1;
 
-class Chunk {
+class SlotChunk {
   readonly number: number;
   /** The number of slots for which it has memory. */
   slots = 0;
@@ -11,7 +11,7 @@ class Chunk {
   firstUnusedIndex = 0;
   /** The head of the free list. */
   firstFree = NO_SLOT;
-  nextOpen: Chunk | undefined = undefined;
+  nextOpen: SlotChunk | undefined = undefined;
 
   constructor(number: number) {
     this.number = number;
@@ -35,9 +35,9 @@ export abstract class SlotPool {
   readonly mask: number;
   readonly #slotBytes: number;
   readonly #firstSlots: number;
-  readonly #chunks: Chunk[] = [];
-  #open: Chunk | undefined = undefined;
-  #keptEmpty: Chunk | undefined = undefined;
+  readonly #chunks: SlotChunk[] = [];
+  #open: SlotChunk | undefined = undefined;
+  #keptEmpty: SlotChunk | undefined = undefined;
   #usedSlots = 0;
   #slots = 0;
 
@@ -89,14 +89,14 @@ export abstract class SlotPool {
     return this.#slots * this.#slotBytes;
   }
 
-  #addChunk(): Chunk {
-    const chunk = new Chunk(this.#chunks.length);
+  #addChunk(): SlotChunk {
+    const chunk = new SlotChunk(this.#chunks.length);
     this.#chunks.push(chunk);
     this.#open = chunk;
     return chunk;
   }
 
-  #enlarge(chunk: Chunk): void {
+  #enlarge(chunk: SlotChunk): void {
     const full = this.mask + 1;
     const slots = chunk.number === 0 ? Math.min(full, Math.max(this.#firstSlots, 2 * chunk.slots)) : full;
     this.makeChunk(chunk.number, slots);
@@ -104,7 +104,7 @@ export abstract class SlotPool {
     chunk.slots = slots;
   }
 
-  #emptied(chunk: Chunk): void {
+  #emptied(chunk: SlotChunk): void {
     if (this.#usedSlots > 0 && this.#keptEmpty === undefined) {
       this.#keptEmpty = chunk;
       return;
@@ -116,7 +116,7 @@ export abstract class SlotPool {
   }
 
   /** Releases a chunk's memory, unless the chunk has not reached full size. */
-  #releaseChunk(chunk: Chunk): void {
+  #releaseChunk(chunk: SlotChunk): void {
     if (chunk.slots <= this.mask) return;
     this.dropChunk(chunk.number);
     this.#slots -= chunk.slots;

@@ -22,7 +22,7 @@ interface StoredEntry extends Entry {
 const ENTRY_OVERHEAD_BYTES = 400;
 const encoder = new TextEncoder();
 
-export interface JournalLimits {
+export interface EventBufferLimits {
   readonly entries: number;
   readonly characters: number;
 }
@@ -31,19 +31,19 @@ export interface JournalLimits {
  * A bounded buffer of recent events, shared by any number of readers. A reader holds only a position, so a slow reader
  * costs no memory; if its entry has been dropped, it gets a gap.
  *
- * A position counts the entries since the journal was created. An {@link EventId} is valid across journals and
+ * A position counts the entries since the buffer was created. An {@link EventId} is valid across buffers and
  * gateways.
  */
-export class Journal {
-  readonly #limits: JournalLimits;
+export class EventBuffer {
+  readonly #limits: EventBufferLimits;
   readonly #entries: StoredEntry[] = [];
   #characters = 0;
   #sizeBytes = 0;
   #first = 0;
-  /** The journal holds every event after this ID. */
+  /** The buffer holds every event after this ID. */
   #since: EventId;
 
-  constructor(zxid: number, limits: JournalLimits) {
+  constructor(zxid: number, limits: EventBufferLimits) {
     this.#since = endOfTransaction(zxid);
     this.#limits = limits;
   }

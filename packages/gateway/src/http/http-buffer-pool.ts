@@ -27,7 +27,7 @@ const SMALL_BYTES = 16 << 10;
  * budget. When the pool is full, it aborts the largest request of the client that holds the most memory. If that client
  * is the one allocating, the allocation fails.
  */
-export class BufferPool {
+export class HttpBufferPool {
   readonly #budget: MemoryBudget;
   readonly #clients = new Map<string, Client>();
   #freeBytes: number;

@@ -2,8 +2,8 @@
  * A key store, trust store or CRL file cannot be used. The message is a sentence without a final period, and never
  * contains a secret.
  */
-export class StoreError extends Error {
-  override readonly name = "StoreError";
+export class KeyStoreError extends Error {
+  override readonly name = "KeyStoreError";
   /** The fix, as a sentence with a final period, or empty. */
   readonly hint: string;
 

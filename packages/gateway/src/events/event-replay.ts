@@ -1,13 +1,13 @@
 import { RequestError, type ZooKeeper } from "@vivarium/client";
 import { Fifo } from "@vivarium/core/base";
 import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
+import { type Entry, type EventId, endOfTransaction, eventBytes, isAfter, lastCompleteZxid } from "./event-buffer.ts";
 import { bytesOfPending, MAX_PENDING, nodeStateOf, type Pending } from "./feed.ts";
-import { type Entry, type EventId, endOfTransaction, eventBytes, isAfter, lastCompleteZxid } from "./journal.ts";
 
 /** The limits on encoded events that wait for the reader. They are also the size of one long-polling response. */
 const BATCH = { entries: 1000, bytes: 1 << 20 };
 
-export interface ReplayOptions {
+export interface EventReplayOptions {
   readonly path: string;
   readonly recursive: boolean;
   /** The last event that the reader has seen. */
@@ -23,20 +23,20 @@ export interface ReplayOptions {
  *
  * The events' znodes are read in batches, as the reader consumes them.
  */
-export class Replay {
+export class EventReplay {
   /** The replay holds every event up to this ID. */
   until: EventId;
   /** Called when a batch is ready, or the replay has failed. */
   onProgress: () => void = () => undefined;
   readonly #zk: ZooKeeper;
-  readonly #options: ReplayOptions;
+  readonly #options: EventReplayOptions;
   readonly #account: MemoryAccount;
   readonly #closing = new AbortController();
   readonly #pending = new Fifo<Pending & { readonly id: EventId }>();
   readonly #batch = new Fifo<Entry>();
   #isReading = false;
 
-  constructor(zk: ZooKeeper, options: ReplayOptions) {
+  constructor(zk: ZooKeeper, options: EventReplayOptions) {
     const { budget, owner, since } = options;
     this.#zk = zk;
     this.#options = options;

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Problem } from "../problem.ts";
 import type { Reply, ReplyHeaders } from "../reply.ts";
-import type { BufferLease, BufferPool } from "./buffer-pool.ts";
+import type { BufferLease, HttpBufferPool } from "./http-buffer-pool.ts";
 
 /**
  * The default Content Security Policy. Znode data may be untrusted HTML, which a browser must never run in this origin.
@@ -19,11 +19,11 @@ const EMPTY = Buffer.alloc(0);
 /** The body size limit and the buffer pool, which all requests of a gateway share. */
 export interface BodyLimits {
   readonly maxBodyBytes: number;
-  readonly buffers: BufferPool;
+  readonly buffers: HttpBufferPool;
 }
 
 /** One request and its response. The memory of both is accounted for, so that slow clients cannot exhaust it. */
-export class Exchange {
+export class HttpExchange {
   /**
    * The client (its address or IPv6 network) to which the request's resources are charged. Set once the caller is
    * known.

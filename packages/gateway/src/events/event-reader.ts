@@ -1,15 +1,16 @@
 /** One subscriber's cursor in a feed. */
-import type { Feed } from "./feed.ts";
-import { type Entry, type EventId, eventBytes, isAfter } from "./journal.ts";
-import type { Replay } from "./replay.ts";
 
-export class Reader {
+import { type Entry, type EventId, eventBytes, isAfter } from "./event-buffer.ts";
+import type { EventReplay } from "./event-replay.ts";
+import type { Feed } from "./feed.ts";
+
+export class EventReader {
   readonly feed: Feed;
   readonly #path: string;
   #position: number;
   #hasMissed: boolean;
   /** The events to deliver before those of the feed. */
-  #replay: Replay | undefined;
+  #replay: EventReplay | undefined;
   /** The feed's events up to this ID are skipped. The reader has them from a replay or from another gateway. */
   #seenUntil: EventId | undefined;
   /** The ID of the last event that was taken. */
@@ -17,13 +18,13 @@ export class Reader {
 
   /** @param since the last event that the reader has seen, or undefined to receive only new events */
   constructor(feed: Feed, path: string, since: EventId | undefined) {
-    const { journal } = feed;
-    const position = since === undefined ? journal.end : journal.after(since);
+    const { eventBuffer } = feed;
+    const position = since === undefined ? eventBuffer.end : eventBuffer.after(since);
     this.feed = feed;
     this.#path = path;
     this.#hasMissed = position === undefined;
-    this.#position = position ?? journal.end;
-    this.id = since ?? journal.last;
+    this.#position = position ?? eventBuffer.end;
+    this.id = since ?? eventBuffer.last;
     if (!this.#hasMissed) this.#seenUntil = since;
   }
 
@@ -36,7 +37,7 @@ export class Reader {
   get hasNext(): boolean {
     this.#advance();
     if (this.#replay !== undefined) return this.#replay.hasNext;
-    return this.#hasMissed || this.#position < this.feed.journal.end;
+    return this.#hasMissed || this.#position < this.feed.eventBuffer.end;
   }
 
   /** Starts with a gap, because `since` does not belong to the server's history. */
@@ -50,7 +51,7 @@ export class Reader {
   }
 
   /** Delivers the events of `replay` instead of the pending gap. The replay must have started after this reader. */
-  fillGap(replay: Replay): void {
+  fillGap(replay: EventReplay): void {
     this.#hasMissed = false;
     this.#replay = replay;
   }
@@ -74,13 +75,13 @@ export class Reader {
   }
 
   #takeFromFeed(): Entry | undefined {
-    const { journal } = this.feed;
-    const entry = journal.at(this.#position);
+    const { eventBuffer } = this.feed;
+    const entry = eventBuffer.at(this.#position);
     if (this.#hasMissed || entry === "missed") {
       this.#hasMissed = false;
-      this.#position = journal.end;
+      this.#position = eventBuffer.end;
       const json = JSON.stringify({ type: "gap", path: this.#path });
-      return { id: journal.last, bytes: eventBytes(journal.last, json) };
+      return { id: eventBuffer.last, bytes: eventBytes(eventBuffer.last, json) };
     }
     if (entry !== undefined) this.#position++;
     return entry;
@@ -101,7 +102,7 @@ export class Reader {
       replay.close();
     }
     while (this.#seenUntil !== undefined) {
-      const entry = this.feed.journal.at(this.#position);
+      const entry = this.feed.eventBuffer.at(this.#position);
       if (entry === undefined) return;
       if (entry === "missed" || entry.isGap === true || isAfter(entry.id, this.#seenUntil)) {
         this.#seenUntil = undefined;

@@ -44,7 +44,7 @@ export function sessionExpired(): Problem {
   return new Problem(410, detail, { members: { code: "SESSIONEXPIRED" } });
 }
 
-export class Sessions {
+export class GatewaySessions {
   readonly #maxPerClient: number;
   readonly #maxSessions: number;
   readonly #pool = new FairPool<SessionEntry>();

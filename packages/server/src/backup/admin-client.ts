@@ -6,7 +6,7 @@ import type { Zxid } from "@vivarium/core/protocol";
 import { BackupError } from "./backup-error.ts";
 import type { OriginStatus } from "./origin.ts";
 
-export interface AdminServerOptions {
+export interface AdminClientOptions {
   /** PEM contents for an https URL. Without `ca`, the CA certificates of Node.js are trusted. */
   readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
   /** A request fails if the server sends nothing for this long. */
@@ -16,14 +16,14 @@ export interface AdminServerOptions {
 const DEFAULT_TIMEOUT_MS = 300_000;
 
 /** An HTTP client for the admin server, used by CLI commands. Failures are thrown as a `BackupError` with advice. */
-export class AdminServer {
+export class AdminClient {
   /** The URL without credentials, for use in messages. */
   readonly url: string;
   readonly #commands: string;
   readonly #headers: Record<string, string>;
-  readonly #options: AdminServerOptions;
+  readonly #options: AdminClientOptions;
 
-  constructor(url: string, authorization: string | null, options: AdminServerOptions = {}) {
+  constructor(url: string, authorization: string | null, options: AdminClientOptions = {}) {
     this.#options = options;
     this.url = redactUrl(url);
     const { origin, pathname } = new URL(url);

@@ -20,7 +20,7 @@ export interface Account {
  * An unknown user gets a dummy account with a random secret, so that neither responses nor timing reveal which users
  * exist.
  */
-export class Accounts {
+export class SaslAccounts {
   readonly #accounts = new Map<string, Account>();
   readonly #dummyPassword: string;
   readonly #dummySaltKey: Uint8Array;

@@ -1,6 +1,6 @@
 /** An error that the user can correct, such as invalid input. The shell prints its message without a stack trace. */
-export class UsageError extends Error {
-  override readonly name = "UsageError";
+export class ShellUsageError extends Error {
+  override readonly name = "ShellUsageError";
   /** The exit code of the command. As in POSIX shells, 127 means that the command was not found. */
   readonly exitCode: number;
 
