@@ -51,7 +51,7 @@ const RAW_MARKUP = {
   "a Markdown heading": /^#{1,6} \w/m,
   "a Markdown table": /\| ?:?-{3,}/,
   "a backtick": /`/,
-  "an alert marker": /\[!(NOTE|TIP|IMPORTANT|WARNING|CAUTION)\]/,
+  "an alert tag": /\[!(NOTE|TIP|IMPORTANT|WARNING|CAUTION)\]/,
 };
 
 /** @returns {string[]} The markup that a reader would see outside code, each with its page. */

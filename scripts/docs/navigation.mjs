@@ -6,9 +6,9 @@ import { read, targetOf } from "./pages.mjs";
 const CONTENTS = "docs/README.md";
 
 /** Splits Markdown at the headings of one level, and drops the text before the first. */
-const split = (markdown, marker) =>
+const split = (markdown, hashes) =>
   markdown
-    .split(new RegExp(`^${marker} `, "m"))
+    .split(new RegExp(`^${hashes} `, "m"))
     .slice(1)
     .map((body) => ({ text: body.split("\n")[0], body }));
 

@@ -37,7 +37,7 @@ export const withLinks = (text, change) =>
 
 const CODE_OR_COMMENT = new RegExp(`${FENCED.source}|\`[^\`\n]*\`|(?<comment><!--.*?-->)`, "gms");
 
-/** Removes the HTML comments outside code, such as the markers of generated sections. */
+/** Removes the HTML comments outside code, such as the delimiters of generated sections. */
 export const withoutComments = (text) =>
   text.replace(CODE_OR_COMMENT, (match, ...rest) => (rest.at(-1).comment === undefined ? match : ""));
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replaceBetweenMarks } from "./page.ts";
 
-test("only the text between the named markers is replaced", () => {
+test("only the text between the named comments is replaced", () => {
   const page = "a <!-- x:begin --> old <!-- x:end --> b <!-- bench:begin --> old <!-- bench:end --> c";
   assert.equal(
     replaceBetweenMarks(page, "new"),

@@ -4,7 +4,7 @@ const end = (name: string) => `<!-- ${name}:end -->`;
 /**
  * Replaces the generated section of a Markdown page, between `<!-- name:begin -->` and `<!-- name:end -->`.
  *
- * @throws Error if the markers are missing.
+ * @throws Error if the delimiting comments are missing.
  */
 export function replaceBetweenMarks(page: string, content: string, name = "bench"): string {
   const from = page.indexOf(begin(name));

@@ -88,10 +88,10 @@ export function protectedCreate<Options extends CallLimits>(
   const parent = path.slice(0, slash) || "/";
   const directory = parent === "/" ? "" : parent;
   const name = path.slice(slash + 1);
-  let marker = `_c_${zk.guid()}-`;
+  let prefix = `_c_${zk.guid()}-`;
   let session = zk.sessionId();
   return retryUntilDeadline(zk.client, { op: "create", path }, options, async (limits, isInDoubt) => {
-    const existingNode = isInDoubt ? await findMarked(zk, parent, marker, limits) : undefined;
+    const existingNode = isInDoubt ? await findProtected(zk, parent, prefix, limits) : undefined;
     if (existingNode !== undefined) {
       const { ephemeralOwner } = existingNode.stat;
       if (ephemeralOwner === 0n || ephemeralOwner === zk.sessionId()) return existingNode;
@@ -100,41 +100,41 @@ export function protectedCreate<Options extends CallLimits>(
     }
     if (session !== zk.sessionId()) {
       session = zk.sessionId();
-      marker = `_c_${zk.guid()}-`;
+      prefix = `_c_${zk.guid()}-`;
     }
-    return zk.create(`${directory}/${marker}${name}`, data, { ...options, ...limits });
+    return zk.create(`${directory}/${prefix}${name}`, data, { ...options, ...limits });
   }).catch((error: unknown) => {
     if (error instanceof RequestError && error.mayHaveHappened && !zk.isTerminated()) {
-      deleteInBackground(zk, `${directory}/${marker}${name}`, () => deleteMarked(zk, parent, marker, NO_TIMEOUT));
+      deleteInBackground(zk, `${directory}/${prefix}${name}`, () => deleteProtected(zk, parent, prefix, NO_TIMEOUT));
     }
     throw error;
   });
 }
 
-/** Finds the child whose name starts with `marker`, after syncing with the leader. */
-async function findMarked<Options extends CallLimits>(
+/** Finds the child whose name starts with the protection prefix, after syncing with the leader. */
+async function findProtected<Options extends CallLimits>(
   zk: SafeWriteClient<Options>,
   parent: string,
-  marker: string,
+  prefix: string,
   limits: CallLimits,
 ): Promise<CreateResult | undefined> {
   await zk.sync(parent, limits);
   const { children } = await zk.listChildren(parent, limits).all();
-  const name = children.find((child) => child.startsWith(marker));
+  const name = children.find((child) => child.startsWith(prefix));
   if (name === undefined) return undefined;
   const path = childPath(parent, name);
   const stat = await zk.exists(path, limits);
   return stat === null ? undefined : { path, stat };
 }
 
-async function deleteMarked<Options extends CallLimits>(
+async function deleteProtected<Options extends CallLimits>(
   zk: SafeWriteClient<Options>,
   parent: string,
-  marker: string,
+  prefix: string,
   limits: CallLimits,
 ): Promise<void> {
-  const markedNode = await findMarked(zk, parent, marker, limits);
-  if (markedNode !== undefined) await zk.delete(markedNode.path, limits);
+  const node = await findProtected(zk, parent, prefix, limits);
+  if (node !== undefined) await zk.delete(node.path, limits);
 }
 
 export function idempotentCreate<Options extends CallLimits>(

@@ -40,7 +40,7 @@ export class Terminal {
    */
   async run(command, { output = /^/, code = 0, timeoutMs = TIMEOUT_MS } = {}) {
     this.#text = "";
-    // The end marker is numbered, so that a late marker from a timed-out command is not mistaken for this one.
+    // The sentinel is numbered, so that a late sentinel from a timed-out command is not mistaken for this one.
     const mark = `␄${++this.#commandCount}:`;
     const end = new RegExp(`${mark}(\\d+)\n`);
     this.#bash.stdin.write(`{ ${command}\n} </dev/null 2>&1; echo "${mark}$?"\n`);

@@ -13,7 +13,7 @@ import { EnsembleScenario } from "./scenario.mjs";
  */
 const WITHOUT_QUORUM_MS = 5000;
 
-const markerOf = ({ dataDir }) => join(dataDir, "version-2", "repair");
+const stateFileOf = ({ dataDir }) => join(dataDir, "version-2", "repair");
 
 function corruptSnapshots({ dataDir }) {
   const directory = join(dataDir, "version-2");
@@ -27,7 +27,7 @@ function corruptSnapshots({ dataDir }) {
 async function expectRepaired(scenario, member, quarantines) {
   await member.serving();
   if ((await scenario.ensemble.leader()).kind !== "apache") throw new Error("expected an Apache leader");
-  if (existsSync(markerOf(member))) throw new Error("the member serves, but its repair marker still exists");
+  if (existsSync(stateFileOf(member))) throw new Error("the member serves, but its repair state file still exists");
   const quarantineCount = readdirSync(join(member.dataDir, "quarantine")).length;
   if (quarantineCount !== quarantines)
     throw new Error(`expected ${quarantines} quarantine directories, found ${quarantineCount}`);
@@ -85,7 +85,7 @@ const withoutQuorum = {
             await sleep(WITHOUT_QUORUM_MS);
             if ((await survivor.mode()) !== undefined) throw new Error("the remaining Apache server serves");
             if ((await member.mode()) !== undefined) throw new Error("the repair finished without a quorum");
-            if (existsSync(markerOf(member))) throw new Error("the repair began without a leader");
+            if (existsSync(stateFileOf(member))) throw new Error("the repair began without a leader");
             await scenario.start(stoppedMember);
             await expectRepaired(scenario, member, absent === "leader" ? 1 : 2);
           },

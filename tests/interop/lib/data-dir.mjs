@@ -64,7 +64,7 @@ export function snapshotDigest(file) {
   const raw = readFileSync(file);
   const bytes = file.endsWith(".gz") ? gunzipIfComplete(raw) : raw;
   const seal = 13;
-  // A seal (checksum and end marker) follows the tree. Then come the digest (20 bytes and a seal) and the last zxid
+  // A seal (checksum and terminator) follows the tree. Then come the digest (20 bytes and a seal) and the last zxid
   // (8 bytes and a seal).
   for (const fromEnd of [8 + seal + 20 + seal, 20 + seal]) {
     if (bytes.length < fromEnd) continue;

@@ -225,7 +225,7 @@ test("the NetworkPolicy opens each port only to its peers", () => {
   }
 });
 
-test("rendering is repeatable, and leaves the marker and the password to the pods", async () => {
+test("rendering is repeatable, and leaves the cluster ID and the password to the pods", async () => {
   assert.equal((await render({}, { args: ["--is-upgrade"] })).text, releases.defaults.text);
   assert.equal(releases.defaults.get("ConfigMap", "zk-state").data, undefined);
   assert.deepEqual(Object.keys(releases.defaults.get("Secret", "zk-auth")), ["apiVersion", "kind", "metadata", "type"]);

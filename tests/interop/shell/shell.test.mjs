@@ -14,7 +14,7 @@ import { runBothShells } from "./zk-shell.mjs";
 import { lines } from "./zkcli-lines.mjs";
 
 /**
- * Marker commands that are typed after each line. Their output shows where each line's result ends on stdout and
+ * Sentinel commands that are typed after each line. Their output shows where each line's result ends on stdout and
  * stderr.
  */
 const MARK = {

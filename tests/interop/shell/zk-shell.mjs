@@ -7,7 +7,7 @@ import { repoDir } from "../lib/paths.mjs";
 import { pipProgram } from "../lib/python.mjs";
 import { lines } from "./zk-shell-lines.mjs";
 
-/** A marker that is echoed after each command to separate the results. */
+/** A sentinel that is echoed after each command to separate the results. */
 const MARK = "next line";
 
 export const zkShellProgram = () => pipProgram("zk-shell", "1.3.4");

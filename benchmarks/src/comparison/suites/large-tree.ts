@@ -30,7 +30,7 @@ const PROGRESS_ZNODES = 10_000;
 const MEGABYTE = 2 ** 20;
 /**
  * The size of a create in the transaction log, without its path and data: checksum and length (12), header (32), the
- * lengths of path and data (8), the open ACL (27), ephemeral flag and parent version (5), digest (12), end marker (1).
+ * lengths of path and data (8), the open ACL (27), ephemeral flag and parent version (5), digest (12), terminator (1).
  */
 const CREATE_OVERHEAD_BYTES = 97;
 /** The size of the reply to a create, without its path: frame length (4), header (16), length of the path (4). */

@@ -88,15 +88,15 @@ for (const { name, example } of commands) {
         return () => {};
       },
     }).then((ended) => (code = ended));
-    const marker = RUNS_UNTIL_INTERRUPTED[name];
-    const sawMarker = async () => `${output.text}${await readFile("ran", "utf8")}`.includes(marker ?? "");
-    while (marker !== undefined && code === undefined) {
-      if (await sawMarker()) interrupt("SIGTERM");
+    const expected = RUNS_UNTIL_INTERRUPTED[name];
+    const sawExpected = async () => `${output.text}${await readFile("ran", "utf8")}`.includes(expected ?? "");
+    while (expected !== undefined && code === undefined) {
+      if (await sawExpected()) interrupt("SIGTERM");
       else await zk.setData("/app/config", CONFIG);
     }
     await running;
     assert.doesNotMatch(output.text, /unexpected arguments|usage:/i);
-    if (marker !== undefined) assert.ok(await sawMarker(), output.text);
+    if (expected !== undefined) assert.ok(await sawExpected(), output.text);
     else if (EXPECTED_ERRORS[name] !== undefined) assert.match(output.text, EXPECTED_ERRORS[name]);
     else assert.equal(code, 0, output.text);
   });

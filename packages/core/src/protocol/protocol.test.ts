@@ -42,7 +42,7 @@ test("a session ID has the server ID in its top byte and the time below it", () 
   assert.equal(id & 0xffffn, 0n);
   assert.equal(firstSessionId(3, 1_700_000_000_001) - id, 0x10000n);
   assert.ok(firstSessionId(200, 0) < 0n, "ids of servers above 127 are negative");
-  assert.equal(firstSessionId(128, 0), CONTAINER_OWNER + 1n, "a session ID never equals the container marker");
+  assert.equal(firstSessionId(128, 0), CONTAINER_OWNER + 1n, "a session ID never equals the container's type tag");
 });
 
 for (const [path, isValid] of [

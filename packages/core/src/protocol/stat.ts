@@ -51,7 +51,7 @@ export const StatPersisted = record({
   /** Counts creates of children only. Stat.cversion = 2 × this − numChildren. */
   cversion: int,
   aversion: int,
-  /** The session ID, or the marker of a container or TTL node (see ephemeral-owner.ts). */
+  /** The session ID, or the type tag of a container or TTL node (see ephemeral-owner.ts). */
   ephemeralOwner: long,
   pzxid: number,
 });

@@ -23,7 +23,7 @@ const generated: [NodeNameFormat, string][] = [
 for (const [format, expected] of generated) {
   test(`${format}: names are generated and parsed, before and after sequence overflow`, () => {
     const names = new NodeNames(LOCK, format);
-    const name = names.marker(random, 0xffff_ffff_ffff_fffen) + names.textOf("lock");
+    const name = names.protectionPrefix(random, 0xffff_ffff_ffff_fffen) + names.textOf("lock");
     assert.equal(name, expected);
     for (const [digits, sequence] of [
       ["0000000007", 7],

@@ -10,7 +10,7 @@ export type KindNames<Kind extends string> = Readonly<Record<Kind, string>>;
 export type RecipeNames<Kind extends string> = Readonly<{ curator: KindNames<Kind> }> &
   Readonly<Partial<Record<NodeNameFormat, KindNames<Kind>>>>;
 
-const MARKERS: Readonly<Record<NodeNameFormat, (guid: string, sessionId: bigint) => string>> = {
+const PROTECTION_PREFIXES: Readonly<Record<NodeNameFormat, (guid: string, sessionId: bigint) => string>> = {
   curator: (guid) => `_c_${guid.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-")}-`,
   kazoo: (guid) => guid,
   zookeeper: (guid, sessionId) => `x-${BigInt.asIntN(64, sessionId)}-${guid}`,
@@ -53,8 +53,8 @@ export function compareSequence(a: Member, b: Member): number {
 /**
  * Generates and parses the node names of a wait queue in the formats of several libraries, so that locks interoperate.
  *
- * A name such as `_c_6e3ac9b2-…-lock-0000000007` consists of a random marker, the kind, and the sequence number. The
- * marker identifies the node if the response to its create is lost.
+ * A name such as `_c_6e3ac9b2-…-lock-0000000007` consists of a random protection prefix, the kind, and the sequence
+ * number. The prefix identifies the node if the response to its create is lost.
  *
  * The sequence number is the parent's `cversion`, an int32 that overflows from 2147483647 to -2147483648. Numbers are
  * therefore compared by their difference, which is correct while they are less than 2^31 apart.
@@ -91,8 +91,8 @@ export class NodeNames<Kind extends string> {
   }
 
   /** Returns a unique prefix for the name of a new node. */
-  marker(random: Random, sessionId: bigint): string {
-    return MARKERS[this.format](Buffer.from(random.bytes(16)).toString("hex"), sessionId);
+  protectionPrefix(random: Random, sessionId: bigint): string {
+    return PROTECTION_PREFIXES[this.format](Buffer.from(random.bytes(16)).toString("hex"), sessionId);
   }
 
   /** Returns the part of a node name between the random prefix and the sequence number, such as "lock-". */

@@ -133,16 +133,16 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
   async #join(request: JoinRequest<Kind>, deadline: Deadline): Promise<Joined<Kind>> {
     for (let parentCreations = 0; ; ) {
       await deadline.untilConnected();
-      const marker = this.names.marker(this.zk.environment.random, this.zk.session.id);
+      const prefix = this.names.protectionPrefix(this.zk.environment.random, this.zk.session.id);
       try {
-        const joined = await this.#create(marker, request);
+        const joined = await this.#create(prefix, request);
         if (joined !== undefined) return joined;
       } catch (error) {
         if (error instanceof NoNodeError && parentCreations++ < MAX_PARENT_CREATIONS) {
           deadline.check();
           await createParent(this.zk, this.path, this.#parent);
         } else if (error instanceof ConnectionLossError) {
-          const result = await this.#find(marker, request);
+          const result = await this.#find(prefix, request);
           if (result !== undefined) return result;
         } else if (!isSessionReplaced(this.zk, error)) throw error;
       }
@@ -150,20 +150,20 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
   }
 
   /** Returns undefined if the nodes were deleted or their session was replaced before they could be read. */
-  async #create(marker: string, request: JoinRequest<Kind>): Promise<Joined<Kind> | undefined> {
+  async #create(prefix: string, request: JoinRequest<Kind>): Promise<Joined<Kind> | undefined> {
     const { kind, data, count = 1 } = request;
-    const prefix = this.pathOf({ name: marker + this.names.textOf(kind) });
+    const path = this.pathOf({ name: prefix + this.names.textOf(kind) });
     const options = { mode: CreateMode.EPHEMERAL_SEQUENTIAL, ...this.acl };
     if (count > 1) {
       const transaction = this.zk.multi();
-      for (let left = count; left > 0; left--) transaction.create(prefix, data, options);
+      for (let left = count; left > 0; left--) transaction.create(path, data, options);
       await transaction.commit(NO_TIMEOUT);
-      return this.#find(marker, request);
+      return this.#find(prefix, request);
     }
     // The two requests are pipelined on one connection, so the listing includes the new node and costs no extra round
     // trip.
     const [created, listed] = await Promise.allSettled([
-      this.zk.create(prefix, data, { ...options, ...NO_TIMEOUT }),
+      this.zk.create(path, data, { ...options, ...NO_TIMEOUT }),
       this.zk.getChildren(this.path, NO_TIMEOUT),
     ]);
     if (created.status === "rejected") throw created.reason;
@@ -178,13 +178,13 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
   }
 
   /**
-   * Finds the nodes of a create by their marker. After the sync, the create can no longer be in flight. There is no
-   * deadline, because giving up would leave a node that blocks the queue.
+   * Finds the nodes of a create by their protection prefix. After the sync, the create can no longer be in flight.
+   * There is no deadline, because giving up would leave a node that blocks the queue.
    */
-  async #find(marker: string, { kind, count = 1 }: JoinRequest<Kind>): Promise<Joined<Kind> | undefined> {
+  async #find(prefix: string, { kind, count = 1 }: JoinRequest<Kind>): Promise<Joined<Kind> | undefined> {
     const { zk } = this;
     const children = (await retry(zk, () => this.#childrenAfterSync()).catch(ignoring(NoNodeError))) ?? [];
-    const members = this.membersOf(children.filter((child) => child.startsWith(marker)));
+    const members = this.membersOf(children.filter((child) => child.startsWith(prefix)));
     const paths = members.sort(compareSequence).map((member) => this.pathOf(member));
     const path = paths.at(-1);
     if (path === undefined) return undefined;

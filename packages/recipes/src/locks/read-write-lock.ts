@@ -108,7 +108,8 @@ export class ReadWriteLock {
   #readerFor(writer: OwnNode): OwnNode {
     const { queue } = this.#internals;
     const { zk, names } = queue;
-    const name = names.marker(zk.environment.random, writer.sessionId) + names.textOf("read") + digitsOf(writer);
+    const name =
+      names.protectionPrefix(zk.environment.random, writer.sessionId) + names.textOf("read") + digitsOf(writer);
     return { ...writer, path: queue.pathOf({ name }), name, kind: "read" };
   }
 

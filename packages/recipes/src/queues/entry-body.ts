@@ -1,5 +1,5 @@
 /**
- * Curator's framing of queue entries: a version, length-prefixed items, and an end marker.
+ * Curator's framing of queue entries: a version, length-prefixed items, and a terminator.
  *
  * ```text
  * 00 01 00 01   01 00 00 00 02 68 69   02

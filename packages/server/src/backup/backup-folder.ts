@@ -8,8 +8,8 @@ import { DiskStore } from "./disk-store.ts";
 
 const NAME = /^\d{8}T\d{6}Z(-\d+)?$/;
 /**
- * Marker file in a backup that is being created or deleted. A directory with neither this marker nor a manifest is
- * treated as damaged, and is never cleaned up.
+ * The in-progress file of a backup that is being created or deleted. A directory with neither this file nor a manifest
+ * is treated as damaged, and is never cleaned up.
  */
 const UNFINISHED = "unfinished";
 
@@ -92,7 +92,7 @@ export class BackupFolder {
     return { directory, key: this.key };
   }
 
-  /** Removes the marker file. Call it after the new backup's manifest has been written. */
+  /** Removes the in-progress file. Call it after the new backup's manifest has been written. */
   async finish({ directory }: BackupLocation): Promise<void> {
     await directory.delete(UNFINISHED);
   }
@@ -127,7 +127,7 @@ function isUnfinished(files: readonly string[]): boolean {
   return files.length === 0 || (files.includes(UNFINISHED) && !files.includes(MANIFEST_FILE));
 }
 
-/** Deletes a directory: the manifest first, and the marker last. */
+/** Deletes a directory: the manifest first, and the in-progress file last. */
 async function clear(directory: BackupDirectory): Promise<void> {
   const rank = (file: string) => Number(file === UNFINISHED) - Number(file === MANIFEST_FILE);
   for (const file of (await directory.list()).sort((a, b) => rank(a) - rank(b))) await directory.delete(file);

@@ -231,7 +231,8 @@ async function startFullBackup(run: Run, before: Predecessor | undefined): Promi
       error,
     );
   });
-  // The backup is complete, and stays even if this fails. Without its marker, a partly deleted one would look damaged.
+  // The backup is complete, and stays even if this fails. Without its in-progress file, a partly deleted one would
+  // look damaged.
   await folder.finish(location);
   return result;
 }

@@ -131,7 +131,7 @@ for (const { name, request, answer, zxids = 0 } of [
     zxids: 1,
   },
   { name: "a read without a body", request: raw(OpCode.getData) },
-  { name: "a multi without an end marker", request: raw(OpCode.multi, Uint8Array.of(0, 0, 0, 13, 0)), zxids: 1 },
+  { name: "a multi without a terminator", request: raw(OpCode.multi, Uint8Array.of(0, 0, 0, 13, 0)), zxids: 1 },
   { name: "a vector of two billion elements", request: raw(OpCode.setWatches, new Uint8Array(12).fill(0x7f)) },
 ]) {
   test(`${name} gets the same reply and uses the same zxids as in Apache ZooKeeper, without affecting other clients`, async () => {

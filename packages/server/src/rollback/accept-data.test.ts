@@ -9,7 +9,7 @@ import {
   ensembleWithData,
   PATHS,
   putBack,
-  repairState,
+  repairStatus,
   VERSION_2,
   write,
 } from "../ensemble/testing/damaged-files.ts";
@@ -159,7 +159,7 @@ test("a member that was left out copies the accepted data", async () => {
   for (const member of ensemble.members) rollBack(member, older(isData));
   for (const member of ensemble.members.slice(1)) await accept(ensemble, member);
   for (const member of ensemble.members) await member.start();
-  assert.equal(repairState(ensemble.member(1)), "repairing");
+  assert.equal(repairStatus(ensemble.member(1)), "repairing");
   await ensemble.assertConverged({ allowErrorsFrom: ensemble.member(1) });
   await ensemble.end();
 });

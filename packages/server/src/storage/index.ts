@@ -81,13 +81,13 @@ export {
 export { checkDataDirectory, type Recovered, type StateBuilder } from "./recovery.ts";
 export type { RecoveryProgress } from "./recovery-progress.ts";
 export {
-  type RepairMarker,
-  readRepairMarker,
+  type RepairState,
+  readRepairState,
   refuseUnfinishedRepair,
-  removeRepairMarker,
-  repairMarkerPath,
-  writeRepairMarker,
-} from "./repair-marker.ts";
+  removeRepairState,
+  repairStatePath,
+  writeRepairState,
+} from "./repair-state-file.ts";
 export { SnapshotContentParser } from "./snapshot-content-parser.ts";
 export { writeContent } from "./snapshot-content-writer.ts";
 export { SnapshotParser } from "./snapshot-parser.ts";

@@ -5,7 +5,7 @@ import { describe, test } from "node:test";
 import { MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { DataDirectories } from "./data-directories.ts";
 import { listQuarantines, quarantineFiles, requestRepair, undoRepair } from "./quarantine.ts";
-import { readRepairMarker } from "./repair-marker.ts";
+import { readRepairState } from "./repair-state-file.ts";
 
 /** A disk on which no file can be renamed across one of `mounts`. */
 class MountedDisk extends MemoryDisk {
@@ -51,11 +51,11 @@ function setUp({ dataLogDir, mounts, hasOnlyEpochs }: Layout) {
   for (const path of [`${DATA}/snapshot.0`, `${directories.logs}/log.1`, `${directories.logs}/log.5`])
     disk.setContent(path, hasOnlyEpochs ? null : Buffer.alloc(FILE_BYTES, path));
   const active = () => new Map([...disk.contents()].filter(([path]) => [DATA, LOGS].includes(dirname(path))));
-  /** Performs the step that the marker calls for, if there is one. */
+  /** Performs the step that the repair state file calls for, if there is one. */
   const resume = async (goal: "repair" | "undo"): Promise<void> => {
-    const marker = await readRepairMarker(disk, directories);
-    if (marker !== null && goal === "undo") await undoRepair(disk, directories, marker, 0);
-    else if (marker?.step === "quarantine") await quarantineFiles(disk, directories, marker);
+    const state = await readRepairState(disk, directories);
+    if (state !== null && goal === "undo") await undoRepair(disk, directories, state, 0);
+    else if (state?.step === "quarantine") await quarantineFiles(disk, directories, state);
   };
   /** Runs a step with a crash at the Nth change, and then again. @returns whether it crashed */
   const runWithCrash = async (goal: "repair" | "undo", crashAt: number): Promise<boolean> => {

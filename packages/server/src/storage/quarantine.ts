@@ -1,13 +1,13 @@
 /**
  * Moves the files of a member that is being repaired out of `version-2`, and back again. Nothing is ever deleted.
  *
- *   marker (step "quarantine") ─► files move to quarantine/NAME/version-2 ─► marker (step "sync")
+ *   state file (step "quarantine") ─► files move to quarantine/NAME/version-2 ─► state file (step "sync")
  *
  * A quarantine directory has the layout of a data directory, so the file tools can read it. Files stay on their own file
  * system, so that moving them needs no free space: logs go to `dataLogDir/quarantine/NAME`. If `version-2` is itself a
  * mount point or a link to another file system, `quarantine` is inside it, where Apache ignores it because of its name.
  *
- * Every step can be repeated, so a crash at any point is resumed from the marker.
+ * Every step can be repeated, so after a crash the repair resumes from the step in the repair state file.
  * The caller must hold the locks of the directories and must have no log open.
  */
 import { dirname, join } from "node:path";
@@ -19,12 +19,12 @@ import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, resetDamagedEpochFiles } from 
 import { fileChunks } from "./file-chunks.ts";
 import { namesIn, VERSION_DIRECTORY } from "./file-names.ts";
 import {
-  REPAIR_MARKER_FILE,
-  type RepairMarker,
-  readRepairMarker,
-  removeRepairMarker,
-  writeRepairMarker,
-} from "./repair-marker.ts";
+  REPAIR_STATE_FILE,
+  type RepairState,
+  readRepairState,
+  removeRepairState,
+  writeRepairState,
+} from "./repair-state-file.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
 
 export const QUARANTINE_DIRECTORY = "quarantine";
@@ -104,7 +104,7 @@ export interface RepairRequest {
 }
 
 /**
- * Persists the marker that starts a repair, or that restarts an unfinished one. It moves no file: see
+ * Writes the repair state file to start a repair, or to restart an unfinished one. It moves no file: see
  * {@link quarantineFiles}.
  * @throws StorageError
  */
@@ -112,13 +112,13 @@ export async function requestRepair(
   disk: Disk,
   directories: DataDirectories,
   request: RepairRequest,
-): Promise<RepairMarker> {
-  const before = await readRepairMarker(disk, directories);
+): Promise<RepairState> {
+  const before = await readRepairState(disk, directories);
   // Files that belong together must not end up in two quarantine directories.
   const unfinished = before?.step === "quarantine" ? before.quarantine : null;
   const quarantine = unfinished ?? (await nextName(disk, directories, request.cause, request.wallMs));
   const clusterId = before === null ? request.clusterId : before.clusterId;
-  const marker: RepairMarker = {
+  const state: RepairState = {
     cause: request.cause === "operator" ? "operator" : (before?.cause ?? "damage"),
     reason: request.reason,
     step: "quarantine",
@@ -127,25 +127,25 @@ export async function requestRepair(
     epochsLost: request.epochsLost || (before?.epochsLost ?? false),
     ...(request.cause === "damage" && clusterId !== undefined && { clusterId }),
   };
-  await writeRepairMarker(disk, directories, marker);
-  return marker;
+  await writeRepairState(disk, directories, state);
+  return state;
 }
 
 /**
  * Carries out the step "quarantine": moves logs, snapshots and the files that describe them, such as the watermark and the
  * cluster ID. The epoch files stay, and the quarantine gets a copy of them.
- * @returns the marker of the next step, "sync"
+ * @returns the state for the next step, "sync"
  * @throws StorageError
  */
 export async function quarantineFiles(
   disk: Disk,
   directories: DataDirectories,
-  marker: RepairMarker,
-): Promise<RepairMarker> {
+  state: RepairState,
+): Promise<RepairState> {
   const target = await moveToQuarantine(
     disk,
     directories,
-    marker.quarantine ?? unreachable("a quarantine is named first"),
+    state.quarantine ?? unreachable("a quarantine is named first"),
   );
   for (const name of EPOCH_FILES) {
     const original = join(directories.snapshots, name);
@@ -153,43 +153,43 @@ export async function quarantineFiles(
     const bytes = await readSmallFile(disk, original);
     if (bytes !== null && !(await exists(disk, copy))) await writeFileAtomically(disk, copy, bytes, { like: original });
   }
-  if (marker.epochsLost) await resetDamagedEpochFiles(disk, directories.snapshots);
-  const next: RepairMarker = { ...marker, step: "sync" };
-  await writeRepairMarker(disk, directories, next);
+  if (state.epochsLost) await resetDamagedEpochFiles(disk, directories.snapshots);
+  const next: RepairState = { ...state, step: "sync" };
+  await writeRepairState(disk, directories, next);
   return next;
 }
 
 /**
- * Cancels an unfinished repair: moves the original files back to `version-2` and removes the marker. Files copied from
- * a leader in the meantime move to a separate quarantine. Running it again finishes an interrupted run.
- * @param marker must name an `original`
+ * Cancels an unfinished repair: moves the original files back to `version-2` and removes the state file. Files copied
+ * from a leader in the meantime move to a separate quarantine. Running it again finishes an interrupted run.
+ * @param state must name an `original`
  * @throws StorageError
  */
 export async function undoRepair(
   disk: Disk,
   directories: DataDirectories,
-  marker: RepairMarker,
+  state: RepairState,
   wallMs: number,
 ): Promise<void> {
-  const name = marker.original ?? unreachable("there are files to move back");
-  if (marker.step === "quarantine") await quarantineFiles(disk, directories, marker);
+  const name = state.original ?? unreachable("there are files to move back");
+  if (state.step === "quarantine") await quarantineFiles(disk, directories, state);
   const original = await locateQuarantine(disk, directories, name);
   for (const directory of [original.snapshots, original.logs]) {
     if (await exists(disk, directory)) continue;
     const advice = "Put that directory back, or let the member finish its repair. Nothing was changed.";
     throw new StorageError(directory, "the quarantine with the files from before the repair is missing", advice);
   }
-  if (marker.step !== "undo") {
+  if (state.step !== "undo") {
     // The epoch files stay until their copies replace them: a crash must not leave the directory without them.
     await moveToQuarantine(disk, directories, await nextName(disk, directories, "undo", wallMs));
-    await writeRepairMarker(disk, directories, { ...marker, step: "undo" });
+    await writeRepairState(disk, directories, { ...state, step: "undo" });
   }
   for (const directory of new Set([directories.snapshots, directories.logs])) {
     for (const place of Object.values(placesOf(directory, name))) {
       if (await exists(disk, place)) await moveDirectoryContent(disk, place, directory, { mayCopy: true });
     }
   }
-  await removeRepairMarker(disk, directories);
+  await removeRepairState(disk, directories);
 }
 
 /** Returns the name of the next quarantine directory. @throws StorageError */
@@ -204,9 +204,9 @@ export async function nextName(
   return `${sequence}-${time}-${kind}`;
 }
 
-/** Moves every file except the epoch files and the marker. @returns the directories that now hold the files */
+/** Moves every file except the epoch files and the state file. @returns the directories that now hold the files */
 async function moveToQuarantine(disk: Disk, directories: DataDirectories, name: string): Promise<DataDirectories> {
-  const except = [...EPOCH_FILES, REPAIR_MARKER_FILE, `${REPAIR_MARKER_FILE}.tmp`];
+  const except = [...EPOCH_FILES, REPAIR_STATE_FILE, `${REPAIR_STATE_FILE}.tmp`];
   for (const directory of new Set([directories.snapshots, directories.logs])) {
     const { beside, inside } = placesOf(directory, name);
     const moveTo = async (place: string): Promise<void> => {

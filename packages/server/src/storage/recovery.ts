@@ -28,7 +28,7 @@ import type { LogIndex } from "./log-index.ts";
 import { damageAtEnd, type TornTail, tailText } from "./log-tail.ts";
 import { makeDurable } from "./make-durable.ts";
 import type { OnRecoveryProgress } from "./recovery-progress.ts";
-import { refuseUnfinishedRepair } from "./repair-marker.ts";
+import { refuseUnfinishedRepair } from "./repair-state-file.ts";
 import { type DamagedSnapshot, loadNewestSnapshot } from "./snapshot-reader.ts";
 import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";

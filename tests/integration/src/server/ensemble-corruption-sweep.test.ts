@@ -11,7 +11,7 @@ import {
   assertQuarantined,
   assertServes,
   dataFiles,
-  repairState,
+  repairStatus,
   write,
 } from "../../../../packages/server/dist/ensemble/testing/damaged-files.js";
 import { Ensemble } from "../../../../packages/server/dist/ensemble/testing/ensemble.js";
@@ -72,7 +72,7 @@ test("one of three members serves every acknowledged write after any block or fi
     member.disk.setContent(path, content);
     const damaged = dataFiles(member);
     await member.start();
-    const isRepaired = repairState(member) === "repairing";
+    const isRepaired = repairStatus(member) === "repairing";
     if (isRepaired) {
       outcomes.repaired++;
       assert.deepEqual(dataFiles(member), damaged, title);

@@ -34,7 +34,7 @@ function* damagedVersions(path: string, intact: Uint8Array): Generator<Case> {
     yield { name: `${path}, cut at ${start}`, path, content: intact.slice(0, start) };
     yield withBitFlipped(start + (((start / BLOCK_BYTES) * 131 + 97) % (end - start)));
   }
-  // Also flip bits in the magic number, the first record's checksum and length, and the checksum or end marker at the
+  // Also flip bits in the magic number, the first record's checksum and length, and the checksum or terminator at the
   // end of the file.
   for (const at of [0, 23, 24, 26, 27, intact.length - 6, intact.length - 1])
     if (at < intact.length) yield withBitFlipped(at);

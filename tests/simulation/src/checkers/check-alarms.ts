@@ -50,10 +50,10 @@ export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], rep
     };
     let isRepairing = false;
     machine.disk.onPerformed = (operation, path) => {
-      if (operation === "unlink" && basename(path) === REPAIR_MARKER) isRepairing = false;
+      if (operation === "unlink" && basename(path) === REPAIR_STATE_FILE) isRepairing = false;
       if (operation !== "rename" || alarmCauses.has("standalone files")) return;
       const hasHadLeader = servers.some(({ ledUntilMs }) => ledUntilMs >= server.startedMs);
-      if (basename(path) === `${REPAIR_MARKER}.tmp`) isRepairing ||= hasHadLeader;
+      if (basename(path) === `${REPAIR_STATE_FILE}.tmp`) isRepairing ||= hasHadLeader;
       if (!DATA_FILE.test(path) || !(LOG.test(path) || SNAPSHOT.test(path))) return;
       if (!server.isDamaged) fail("no false alarms", `moves ${path} away`);
       else if (!isRepairing) fail("no file moves without a leader", `moves ${path} away`);
@@ -61,4 +61,4 @@ export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], rep
   }
 }
 
-const REPAIR_MARKER = "repair";
+const REPAIR_STATE_FILE = "repair";

@@ -62,7 +62,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the client does not look for its node after losing the reply to a create",
         file: "recipes/core/wait-queue.ts",
-        from: "const result = await this.#find(marker, request);",
+        from: "const result = await this.#find(prefix, request);",
         to: "const result = undefined;",
         fails: LEFT_BEHIND,
       },

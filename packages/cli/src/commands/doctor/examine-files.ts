@@ -15,7 +15,7 @@ import {
   readDigestAlarm,
   readEpochs,
   readRefusal,
-  readRepairMarker,
+  readRepairState,
   readWatermark,
   StorageError,
 } from "@vivarium/server/internal/storage";
@@ -108,14 +108,14 @@ const toDiagnosis = (...findings: Finding[]): Diagnosis => ({ findings, notes: [
 /** Checks whether the directories hold one server's complete data. If not, the other checks cannot run. */
 async function checkPreconditions(files: ExaminedFiles): Promise<Diagnosis> {
   const { snapshots, logs } = files;
-  const marker = await readRepairMarker(disk, files);
-  if (marker !== null) {
+  const repair = await readRepairState(disk, files);
+  if (repair !== null) {
     return toDiagnosis({
       kind: "out-of-service",
       severity: "error",
       where: snapshots,
       cause: "The data is incomplete, because this member has not finished copying it from a leader.",
-      evidence: [`${marker.reason}.`],
+      evidence: [`${repair.reason}.`],
       remedy: OUT_OF_SERVICE_ADVICE,
     });
   }
@@ -136,7 +136,7 @@ async function checkPreconditions(files: ExaminedFiles): Promise<Diagnosis> {
 }
 
 /**
- * Reports stored markers that make the data untrustworthy even if it loads: a digest alarm, or a rejection by the
+ * Reports stored findings that make the data untrustworthy even if it loads: a digest alarm, or a rejection by the
  * cluster.
  */
 export async function storedIntegrityFindings(snapshots: string, lastZxid: Zxid): Promise<readonly Finding[]> {

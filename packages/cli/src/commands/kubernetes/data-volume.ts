@@ -7,7 +7,7 @@ import {
   QUARANTINE_DIRECTORY,
   readClusterId,
   readEpochs,
-  readRepairMarker,
+  readRepairState,
   readSmallFile,
   writeFileAtomically,
 } from "@vivarium/server/internal/storage";
@@ -78,7 +78,7 @@ export class DataVolume {
   async inspect(): Promise<Volume> {
     const { id, dataDir, configFile } = this.#options;
     const { snapshots, logs } = this.#directories;
-    const isJoining = (await readRepairMarker(this.#disk, this.#directories))?.cause === "join";
+    const isJoining = (await readRepairState(this.#disk, this.#directories))?.cause === "join";
     if (isJoining) return { kind: "empty" };
     if ((await this.#namesIn(snapshots)).length === 0) {
       const path = await this.#findMisplacedData();

@@ -58,7 +58,7 @@ const cases: [string, Partial<Situation>, RegExp][] = [
   ["another pod never bootstraps", { id: 2, state: state(undefined, [1, 2, 3]) }, /^wait waiting for zk-0/],
   ["left-over logs prevent a bootstrap", { servers: 1, volume: { kind: "empty", hasLogs: true } }, /^wait .*datalog-zk-0/],
   ["left-over logs are not reported as empty", { id: 2, volume: { kind: "empty", hasLogs: true } }, /^wait/],
-  ["a ready pod proves a cluster whose marker is lost", { peer: ready(2) }, /^record unknown/],
+  ["a ready pod proves a cluster whose recorded ID is lost", { peer: ready(2) }, /^record unknown/],
   ["an open port does not prove a cluster", { peer: { id: 2, isReady: false } }, /^wait/],
   ["an empty pod needs the API server", { servers: 1, apiProblem }, /^wait .*no route/],
 
@@ -72,14 +72,14 @@ const cases: [string, Partial<Situation>, RegExp][] = [
 
   ["a restart", { volume: data(), state: state("A") }, /^start A/],
   ["a restart without the API server", { volume: data(), state: state("A", [1]), apiProblem }, /^start A/],
-  ["a restart without the API server or a marker", { volume: data(), apiProblem }, /^start A/],
+  ["a restart without the API server or a recorded ID", { volume: data(), apiProblem }, /^start A/],
   ["a restart during a repair", { volume: data({ clusterId: undefined }), state: state("A") }, /^start A/],
   ["a restart after the admin command restore", { volume: data({ clusterId: "B" }), state: state("A") }, /^start A/],
   ["a pod with data withdraws an old report", { volume: data(), state: state("A", [1]) }, /^report false/],
-  ["a lost marker is recorded again", { volume: data() }, /^record A/],
+  ["a lost cluster ID is recorded again", { volume: data() }, /^record A/],
   ["an unknown ID is completed", { volume: data(), state: state("unknown") }, /^record A/],
   ["a restore does not ignore existing data", { volume: data(), restore: "/b" }, /^refuse a restore from \/b/],
-  ["a restored release may lose its marker", { volume: restored("/b at 1"), restore: "/b at 1" }, /^record A {2}\/b at 1/],
+  ["a restored release may lose its recorded ID", { volume: restored("/b at 1"), restore: "/b at 1" }, /^record A {2}\/b at 1/],
   ["a reinstall with another restore point", { volume: restored("/b at 1"), restore: "/b at 2" }, /^refuse .*\/b at 2.*restored from \/b at 1/],
   ["a reinstall with the location that an older release restored", { volume: restoredByOlderRelease, restore: "/b at 1", restoreFrom: "/b" }, /^record A *$/],
   ["a reinstall with another location than an older release restored", { volume: restoredByOlderRelease, restore: "/c", restoreFrom: "/c" }, /^refuse .*\/c.*restored from \/b/],
@@ -113,7 +113,7 @@ const cases: [string, Partial<Situation>, RegExp][] = [
   ["Apache's data", { adoptServers: 1, volume: data({ myid: undefined, clusterId: undefined, record: undefined }), state: state("unknown") }, /^adopt unknown 1/],
   ["Apache's data in a release with a cluster", { adoptServers: 3, volume: data({ clusterId: undefined, record: undefined }), state: state("A") }, /^refuse .*another cluster/],
 
-  ["a recovery replaces the marker", { volume: recovered, state: state("A", [], ["Z"]) }, /^record B Z,A/],
+  ["a recovery replaces the recorded ID", { volume: recovered, state: state("A", [], ["Z"]) }, /^record B Z,A/],
   ["a recovery needs the API server", { volume: recovered, state: state("A"), apiProblem }, /^wait/],
   ["a recorded recovery is stored on the volume", { volume: recovered, state: afterRecovery("B") }, /^confirmRecovery/],
   ["a recovery is not recorded again after the operator's choice", { volume: recovered, state: afterRecovery("A") }, /^confirmRecovery/],
@@ -125,7 +125,7 @@ const cases: [string, Partial<Situation>, RegExp][] = [
   ["a recovered observer", { id: 101, volume: recoveredAs(101), state: state("A") }, /^refuse .*only a voter pod/],
   ["a recovered pod beyond servers", { id: 4, volume: recoveredAs(4), state: state("A") }, /^refuse .*servers=4/],
   ["a recovery on the last voter pod", { id: 3, volume: recoveredAs(3), state: state("A") }, /^record B A/],
-  ["a second recovered pod leaves the marker unchanged", { volume: recovered, state: state("C", [], ["A"]) }, /^record C A +B$/],
+  ["a second recovered pod leaves the recorded ID unchanged", { volume: recovered, state: state("C", [], ["A"]) }, /^record C A +B$/],
 ];
 
 for (const [description, changes, expected] of cases) {

@@ -26,7 +26,7 @@ const GUIDE = "docs/operations/kubernetes.md";
 
 /** The content of the release's state ConfigMap. */
 export interface ReleaseState {
-  /** The one-time marker: undefined until the release has a cluster. */
+  /** The recorded cluster ID: undefined until the release has a cluster. */
   readonly clusterId: string | undefined;
   /** The IDs that the cluster had before `vivarium recover`. */
   readonly replaces: readonly string[];

@@ -6,7 +6,7 @@ import {
   areEpochsLost,
   DataDirectories,
   QUARANTINE_DIRECTORY,
-  readRepairMarker,
+  readRepairState,
   requestRepair,
   undoRepair,
 } from "@vivarium/server/internal/storage";
@@ -35,7 +35,7 @@ interface RepairContext extends Plan {
  * `vivarium repair`: marks a stopped member so that, at its next start, it quarantines its files and copies the data
  * from the leader.
  *
- * The command only writes the repair marker. The server moves the files itself, so the quarantine belongs to the
+ * The command only writes the repair state file. The server moves the files itself, so the quarantine belongs to the
  * server's user even if root runs the command.
  */
 export async function repairCommand({ line, terminal }: Invocation): Promise<ExitCode> {
@@ -74,7 +74,7 @@ async function request(context: RepairContext): Promise<ExitCode> {
       "this server cannot be repaired from peers, because no quorum exists without it. Run `vivarium recover` on a member with intact files if there is one, or restore a backup into a new directory.",
     );
   }
-  if ((await readRepairMarker(disk, directories))?.step === "undo") {
+  if ((await readRepairState(disk, directories))?.step === "undo") {
     return refuse(context, `an earlier --undo was interrupted. Finish it first: vivarium repair ${file} --undo --yes.`);
   }
   const dataDirs = [...new Set([directories.dataDir, directories.dataLogDir])];
@@ -97,18 +97,18 @@ async function request(context: RepairContext): Promise<ExitCode> {
 
 async function undo(context: RepairContext): Promise<ExitCode> {
   const { config, disk, directories, terminal } = context;
-  const marker = await readRepairMarker(disk, directories);
-  if (marker === null) return refuse(context, `server ${config.id} has no unfinished repair.`);
-  if (marker.original === null) {
-    return refuse(context, `the marker names no files to move back, because ${marker.reason}.`);
+  const repair = await readRepairState(disk, directories);
+  if (repair === null) return refuse(context, `server ${config.id} has no unfinished repair.`);
+  if (repair.original === null) {
+    return refuse(context, `the repair state file names no files to move back, because ${repair.reason}.`);
   }
-  terminal.print(`This moves back the files that server ${config.id} had before the repair (${marker.reason}).
+  terminal.print(`This moves back the files that server ${config.id} had before the repair (${repair.reason}).
 
 - Damaged files are still damaged, and move to quarantine again once the member finds a leader, unless repair.automatic=false.
 - Do not let this member vote with files from which you have cut transactions: it may have acknowledged them.
 `);
   if (!context.isConfirmed) return askForConfirmation(context);
-  await undoRepair(disk, directories, marker, Date.now());
+  await undoRepair(disk, directories, repair, Date.now());
   terminal.print("\nDone. The files are back in version-2.\n");
   return ExitCode.ok;
 }

@@ -37,7 +37,7 @@ export interface VerifiedData {
 export async function verifyData(config: VerifyConfig, through: Zxid): Promise<VerifiedData> {
   const disk = new NodeDisk();
   const { snapshots, logs } = new DataDirectories(config);
-  // Apache ZooKeeper ignores the repair marker, and would vote with the incomplete data.
+  // Apache ZooKeeper ignores the repair state file, and would vote with the incomplete data.
   await refuseUnfinishedRepair(disk, { snapshots });
   const evidence = await readDigestEvidence(disk, { snapshots, logs });
   const treeOptions = {

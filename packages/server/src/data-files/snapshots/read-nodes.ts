@@ -107,7 +107,7 @@ export function isBadContent(error: unknown): error is Error {
 }
 
 /**
- * How to decode `ephemeralOwner`. TTL markers are always decoded, because in practice a session ID never looks like
+ * How to decode `ephemeralOwner`. The TTL type tag is always decoded, because in practice a session ID never looks like
  * one.
  */
 const RULES = { extendedTypes: true, emulate353Ttl: false };

@@ -11,7 +11,7 @@ import {
   PATHS,
   putBack,
   remove,
-  repairState,
+  repairStatus,
   restartDamaged,
   VERSION_2,
   write,
@@ -54,7 +54,7 @@ describe("members that are all damaged write nothing, and serve again once the c
       setFile(member, `${VERSION_2}/digestAlarm`, "state=disputed\nzxid=0x1\n");
       member.settings = { "digest.onMismatch": "log" };
     },
-    "a corrupt repair marker": (member) => setFile(member, `${VERSION_2}/repair`, "x"),
+    "a corrupt repair state file": (member) => setFile(member, `${VERSION_2}/repair`, "x"),
   };
   for (const [name, damage] of Object.entries(cases)) {
     test(name, async () => {
@@ -66,7 +66,7 @@ describe("members that are all damaged write nothing, and serve again once the c
       for (const member of ensemble.members) await member.start();
       await ensemble.run(LONG_MS);
       for (const member of ensemble.members) {
-        assert.equal(repairState(member), "repairing");
+        assert.equal(repairStatus(member), "repairing");
         assert.match(await ensemble.fourLetterWord(member, "srvr"), /Reason: .*has changed no file.*mounted/);
         await member.stop();
       }
@@ -181,7 +181,7 @@ test("a member that finds damage while it runs neither moves nor purges files un
   };
   damaged.logs.logger.info("healed");
   ensemble.heal();
-  await ensemble.until("the damage is found", () => repairState(damaged) === "repairing", 120_000);
+  await ensemble.until("the damage is found", () => repairStatus(damaged) === "repairing", 120_000);
   const files = dataFiles(damaged);
   const changes = watchChanges(damaged);
   await ensemble.run(HOUR_MS);
@@ -196,7 +196,7 @@ test("a member that finds damage while it runs neither moves nor purges files un
 test("a member that restarts during a repair does not build on the data of the interrupted attempt", async () => {
   const ensemble = await ensembleWithData({ servers: 5 });
   const [, member, absent] = roles(ensemble);
-  // Without an epoch file and with a voter absent, the marker stays for a while after the data has been copied.
+  // Without an epoch file and with a voter absent, the state file stays for a while after the data has been copied.
   await absent.kill();
   await member.stop();
   remove(member, /^currentEpoch$/);
@@ -206,7 +206,7 @@ test("a member that restarts during a repair does not build on the data of the i
   const snapshotCount = () => member.logged("info").filter((message) => message === "snapshot written").length;
   const before = snapshotCount();
   await member.start();
-  assert.equal(repairState(member), "repairing");
+  assert.equal(repairStatus(member), "repairing");
   await ensemble.assertConverged({ allowErrorsFrom: member });
   assert.ok(snapshotCount() > before, "the leader has sent a snapshot, not a DIFF");
   await ensemble.end();

@@ -6,18 +6,18 @@ import { describe, test } from "node:test";
 import { create, reconfig } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
 import { collectMetrics } from "../../service/index.ts";
-import { DataDirectories, readRepairMarker, requestRepair, undoRepair, writeDigestAlarm } from "../../storage/index.ts";
+import { DataDirectories, readRepairState, requestRepair, undoRepair, writeDigestAlarm } from "../../storage/index.ts";
 import {
   assertQuarantined,
   assertServes,
   corrupt,
   dataFiles,
   ensembleWithData,
-  MARKER,
   PATHS,
   quarantinedFiles,
+  REPAIR_STATE_FILE,
   remove,
-  repairState,
+  repairStatus,
   restartDamaged,
   VERSION_2,
   write,
@@ -72,11 +72,11 @@ describe("a damaged member keeps its files, copies the data and votes again", ()
       damage(member);
       const damaged = dataFiles(member);
       await member.start();
-      assert.equal(repairState(member), "repairing");
+      assert.equal(repairStatus(member), "repairing");
       await ensemble.assertConverged({ allowErrorsFrom: member });
       assertQuarantined(member, damaged);
       assert.deepEqual(member.peer.status().ensemble?.repair, { state: "none", recentAttempts: 1 });
-      assert.equal(await member.read(MARKER), null);
+      assert.equal(await member.read(REPAIR_STATE_FILE), null);
       assert.match(await ensemble.fourLetterWord(member, "mntr"), /^zk_repair_attempts\t1$/m);
 
       await ensemble.leader.kill();
@@ -138,7 +138,7 @@ test("a member under repair does not help an elected leader to establish its epo
   await ensemble.run(1000);
   assert.equal(leader.role, null);
   assert.ok(damaged.tree.nodes.findPath("/n9") >= 0, "the damaged member has acknowledged NEWLEADER");
-  assert.equal(repairState(damaged), "repairing");
+  assert.equal(repairStatus(damaged), "repairing");
   await ensemble.end();
 });
 
@@ -153,9 +153,9 @@ test("the repair does not finish until the other members commit every proposal t
   await ensemble.run(2000);
   assert.equal(leader.peer.status().ensemble?.leader?.syncedObservers, 1, "the damaged member has synced");
   assert.equal(client.replyTo(xid), undefined);
-  assert.equal(repairState(damaged), "repairing");
+  assert.equal(repairStatus(damaged), "repairing");
   leader.disk.syncDelayMs = slow.disk.syncDelayMs = 0;
-  await ensemble.until("the repair has finished", () => repairState(damaged) === "none");
+  await ensemble.until("the repair has finished", () => repairStatus(damaged) === "none");
   assert.ok(damaged.tree.nodes.findPath("/outstanding") >= 0);
   await ensemble.end();
 });
@@ -168,7 +168,7 @@ describe("epochs", () => {
     for (const name of ["acceptedEpoch", "currentEpoch"]) setFile(member, name, "5");
     await restartDamaged(member);
     await ensemble.run(LONG_MS);
-    assert.equal(repairState(member), "repairing");
+    assert.equal(repairStatus(member), "repairing");
     assert.equal(member.tree.lastProcessedZxid, 0);
     await ensemble.end();
   });
@@ -192,7 +192,7 @@ describe("epochs", () => {
     remove(member, /^currentEpoch$/);
     await member.start();
     await ensemble.run(2500);
-    assert.deepEqual([repairState(member), member.tree.nodes.size], ["repairing", ensemble.leader.tree.nodes.size]);
+    assert.deepEqual([repairStatus(member), member.tree.nodes.size], ["repairing", ensemble.leader.tree.nodes.size]);
     await ensemble.assertConverged({ allowErrorsFrom: member });
     await ensemble.end();
   });
@@ -216,7 +216,7 @@ test("the operator's repair replaces a fork whose epoch is higher than the ensem
   for (const [path, content] of forked) member.disk.setContent(path, content);
   await member.start();
   await ensemble.run(LONG_MS);
-  assert.deepEqual([member.role, repairState(member)], [null, "none"], "a fork is not repaired automatically");
+  assert.deepEqual([member.role, repairStatus(member)], [null, "none"], "a fork is not repaired automatically");
   await member.stop();
   const refused = dataFiles(member);
 
@@ -250,7 +250,7 @@ describe("a repair resumes after a crash at any disk operation", () => {
         let changes = 0;
         member.disk.fault = (operation) => (CHANGES.has(operation) && changes++ >= crashes ? "EIO" : null);
         await member.start().catch((error: Error) => assert.match(error.message, /EIO/));
-        const hasEnded = () => !member.isUp || changes > crashes || repairState(member) === "none";
+        const hasEnded = () => !member.isUp || changes > crashes || repairStatus(member) === "none";
         await ensemble.until("the member has failed or is repaired", hasEnded);
         isComplete = changes <= crashes;
         await member[crash]();
@@ -258,7 +258,7 @@ describe("a repair resumes after a crash at any disk operation", () => {
         member.disk.fault = () => null;
 
         await member.start();
-        assert.ok(repairState(member) === "repairing" || member.tree.nodes.findPath("/n9") >= 0, `crash ${crashes}`);
+        assert.ok(repairStatus(member) === "repairing" || member.tree.nodes.findPath("/n9") >= 0, `crash ${crashes}`);
         await ensemble.assertConverged({ allowErrorsFrom: member });
         assert.equal(member.peer.status().ensemble?.repair.recentAttempts, 1);
         // MemoryDisk, unlike a journaling file system, can lose both names of a file that moves between directories.
@@ -362,12 +362,12 @@ test("when all members are under repair they wait, and undoing the repair restor
     await member.start();
   }
   await ensemble.run(LONG_MS);
-  assert.deepEqual(ensemble.members.map(repairState), ["repairing", "repairing", "repairing"]);
+  assert.deepEqual(ensemble.members.map(repairStatus), ["repairing", "repairing", "repairing"]);
   for (const [index, member] of ensemble.members.entries()) {
     await member.stop();
-    const marker = await ensemble.clock.runUntil(readRepairMarker(member.disk, directories));
-    assert.ok(marker !== null);
-    await ensemble.clock.runUntil(undoRepair(member.disk, directories, marker, 0));
+    const state = await ensemble.clock.runUntil(readRepairState(member.disk, directories));
+    assert.ok(state !== null);
+    await ensemble.clock.runUntil(undoRepair(member.disk, directories, state, 0));
     assert.deepEqual(dataFiles(member), intact[index]);
   }
   for (const member of ensemble.members) await member.start();
@@ -376,7 +376,7 @@ test("when all members are under repair they wait, and undoing the repair restor
   await ensemble.end();
 });
 
-test("a member under repair does not vote even if its repair marker file is corrupt", async () => {
+test("a member under repair does not vote even if its repair state file is corrupt", async () => {
   const ensemble = await ensembleWithData();
   const [leader, damaged, other] = roles(ensemble);
   await leader.kill();
@@ -387,7 +387,7 @@ test("a member under repair does not vote even if its repair marker file is corr
   corrupt(damaged, /^repair$/);
   await damaged.start();
   await ensemble.run(LONG_MS);
-  assert.deepEqual([repairState(damaged), other.role], ["repairing", null]);
+  assert.deepEqual([repairStatus(damaged), other.role], ["repairing", null]);
   await leader.start();
   await ensemble.assertConverged({ allowErrorsFrom: damaged });
   await ensemble.end();
@@ -462,7 +462,7 @@ test("an automatic repair does not copy from another cluster until the operator 
   await ensemble.run(LONG_MS);
   await ensemble.restart(damaged);
   await ensemble.run(LONG_MS);
-  assert.deepEqual([damaged.role, repairState(damaged)], [null, "repairing"]);
+  assert.deepEqual([damaged.role, repairStatus(damaged)], [null, "repairing"]);
   assert.match(damaged.peer.status().outOfService ?? "", /had cluster ID \w+, but the leader's is/);
   assert.match(damaged.logged("error").join("\n"), /cannot repair: this server had cluster ID/);
   await damaged.stop();
@@ -483,7 +483,7 @@ describe("joinExistingCluster", () => {
     }
     for (const member of empty) await member.start();
     await ensemble.run(LONG_MS);
-    assert.deepEqual(empty.map(repairState), ["joining", "joining"]);
+    assert.deepEqual(empty.map(repairStatus), ["joining", "joining"]);
     await ensemble.end();
   });
 
@@ -515,7 +515,7 @@ describe("joinExistingCluster", () => {
       ensemble.members.map(({ role }) => role),
       [null, null, null],
     );
-    assert.deepEqual([repairState(first), repairState(second)], ["joining", "joining"]);
+    assert.deepEqual([repairStatus(first), repairStatus(second)], ["joining", "joining"]);
     assert.match(second.logged("warn").join("\n"), /cannot join yet/);
     await ensemble.end();
   });
@@ -527,7 +527,7 @@ describe("joinExistingCluster", () => {
     member.wipe();
     member.settings = { joinExistingCluster: true };
     await member.start();
-    assert.equal(repairState(member), "joining");
+    assert.equal(repairStatus(member), "joining");
     await ensemble.assertConverged();
     await leader.kill();
     await ensemble.restart(member);

@@ -18,19 +18,19 @@ import {
   locateQuarantine,
   type Quarantine,
   quarantineFiles,
-  type RepairMarker,
+  type RepairState,
   ROLLBACK_ADVICE,
   readClusterId,
   readDigestAlarm,
   readEpochs,
   readRefusal,
-  readRepairMarker,
+  readRepairState,
   readWatermark,
-  removeRepairMarker,
-  repairMarkerPath,
+  removeRepairState,
+  repairStatePath,
   requestRepair,
   StorageError,
-  writeRepairMarker,
+  writeRepairState,
 } from "../../storage/index.ts";
 import type { Membership } from "../../zab/index.ts";
 
@@ -52,8 +52,8 @@ export interface LoadedData {
   readonly needsSnapshot: boolean;
 }
 
-/** Damage that has been found, but not yet recorded in the marker. */
-interface PendingRepair extends Pick<RepairMarker, "reason" | "epochsLost"> {
+/** Damage that has been found, but not yet recorded in the repair state file. */
+interface PendingRepair extends Pick<RepairState, "reason" | "epochsLost"> {
   /** The confirmed cluster ID of the damaged files, if any. */
   readonly clusterId: string | undefined;
   readonly minLeaderEpoch: number;
@@ -74,9 +74,9 @@ export function canPeersRepair(membership: Membership): boolean {
 /**
  * Manages a member without complete data, which is either being repaired from its peers or joining an existing cluster.
  *
- *   damage found ─► wait for a leader ─► marker ─► files quarantined ─┐
- *   vivarium repair ───────────────────► marker ─► files quarantined ─┼─► sync under an alias ─► marker removed
- *   empty, joinExistingCluster ────────► marker ──────────────────────┘
+ *   damage found ─► wait for a leader ─► state file ─► files quarantined ─┐
+ *   vivarium repair ───────────────────► state file ─► files quarantined ─┼─► sync under an alias ─► state file removed
+ *   empty, joinExistingCluster ────────► state file ──────────────────────┘
  *
  * Invariants:
  * - From the first of these steps to the last, this member casts no vote, connects to no leader under its own ID, and
@@ -86,7 +86,7 @@ export function canPeersRepair(membership: Membership): boolean {
  */
 export class MemberRepair {
   readonly #options: MemberRepairOptions;
-  #marker: RepairMarker | null = null;
+  #storedState: RepairState | null = null;
   #pending: PendingRepair | null = null;
   /** Where the files from before this repair are, for the log. */
   #quarantineLogFields: { quarantine?: string } = {};
@@ -103,7 +103,7 @@ export class MemberRepair {
 
   /** Whether a repair or join is in progress, during which this member must not count towards any quorum. */
   get isActive(): boolean {
-    return this.#marker !== null || this.isWaiting;
+    return this.#storedState !== null || this.isWaiting;
   }
 
   /** Whether this member has found damage, and leaves its files unchanged until {@link start} is called. */
@@ -113,12 +113,12 @@ export class MemberRepair {
 
   /** How far this member's files reach while {@link isActive}; undefined if they are in quarantine. */
   get storedZxid(): Zxid | undefined {
-    if (this.#marker === null) return this.#pending?.lastZxid;
-    return this.#marker.cause === "join" ? 0 : undefined;
+    if (this.#storedState === null) return this.#pending?.lastZxid;
+    return this.#storedState.cause === "join" ? 0 : undefined;
   }
 
   get status(): RepairStatus {
-    const state = !this.isActive ? "none" : this.#marker?.cause === "join" ? "joining" : "repairing";
+    const state = !this.isActive ? "none" : this.#storedState?.cause === "join" ? "joining" : "repairing";
     return { state, recentAttempts: this.#recentAttempts };
   }
 
@@ -126,21 +126,21 @@ export class MemberRepair {
    * The reason why this member does not serve, without a final period; undefined if no repair or join is in progress.
    */
   get explanation(): string | undefined {
-    const marker = this.#marker;
+    const state = this.#storedState;
     if (this.#pending !== null) {
       const { reason, minLeaderEpoch } = this.#pending;
       const leader = `a leader of its cluster${minLeaderEpoch > 0 ? ` (epoch ${minLeaderEpoch} or later)` : ""}`;
       const progress = this.#conflict ?? `is waiting for ${leader} to copy from. ${ROLLBACK_ADVICE.slice(0, -1)}`;
       return `it is under repair (${reason}), has changed no file, and ${progress}`;
     }
-    if (marker === null) return undefined;
-    if (this.#conflict !== null) return `it is under repair (${marker.reason}) and ${this.#conflict}`;
+    if (state === null) return undefined;
+    if (this.#conflict !== null) return `it is under repair (${state.reason}) and ${this.#conflict}`;
     const progress = this.#options.hasLeader()
       ? "is copying the data from the leader"
       : "is waiting for a leader that a quorum of the other members follows";
-    return marker.cause === "join"
+    return state.cause === "join"
       ? `it is joining an existing cluster and ${progress}`
-      : `it is under repair (${marker.reason}) and ${progress}`;
+      : `it is under repair (${state.reason}) and ${progress}`;
   }
 
   /**
@@ -152,7 +152,7 @@ export class MemberRepair {
     const { config, environment, database } = this.#options;
     const { directories } = database.storage;
     this.#quarantines = await listQuarantines(environment.disk, directories);
-    await this.#resume(await readRepairMarker(environment.disk, directories));
+    await this.#resume(await readRepairState(environment.disk, directories));
     const loaded = await this.#loadOrWait(async () => {
       if (this.isWaiting) return NO_TRUSTED_DATA;
       await checkForMissingFiles(environment.disk, directories, { mayBeEmpty: await this.#mayBeEmpty() });
@@ -178,7 +178,7 @@ export class MemberRepair {
   }
 
   /**
-   * Writes the marker and moves the damaged files to quarantine. Call it once an established leader has passed
+   * Writes the state file and moves the damaged files to quarantine. Call it once an established leader has passed
    * {@link minLeaderEpoch} and {@link verifyCluster}.
    * @throws StorageError
    */
@@ -211,7 +211,7 @@ export class MemberRepair {
    * @returns the reason not to copy from that leader, worded to follow "this server"; null if the member may copy
    */
   verifyCluster(cluster: ClusterId | undefined): string | null {
-    const localClusterId = (this.#marker ?? this.#pending)?.clusterId;
+    const localClusterId = (this.#storedState ?? this.#pending)?.clusterId;
     // An unconfirmed ID is also compared if it has an origin, because its history then began elsewhere, for example in
     // a bootstrap that is still in progress.
     const isKnown = cluster !== undefined && (cluster.isConfirmed || cluster.origin !== null);
@@ -228,7 +228,7 @@ export class MemberRepair {
   isLeaderCurrent(leader: number, epoch: number): boolean {
     const { membership, database } = this.#options;
     if (this.#trustsEpochs || !membership.isVoter(membership.id) || this.#options.isUnanimous(leader)) return true;
-    return this.#marker?.epochsLost === false && database.storage.epochs.acceptedEpoch <= epoch;
+    return this.#storedState?.epochsLost === false && database.storage.epochs.acceptedEpoch <= epoch;
   }
 
   /**
@@ -238,12 +238,12 @@ export class MemberRepair {
   async finish(epoch: number): Promise<void> {
     const { environment, logger, database } = this.#options;
     const { epochs, directories } = database.storage;
-    const { cause } = this.#marker ?? unreachable("only a repair that has begun can finish");
+    const { cause } = this.#storedState ?? unreachable("only a repair that has begun can finish");
     await epochs.setCurrentEpoch(epoch);
     // Epochs from a fork or from damaged files were never acknowledged to this ensemble, so they may be lowered.
     if (!this.#trustsEpochs && epochs.acceptedEpoch > epoch) await epochs.setAcceptedEpoch(epoch);
-    await removeRepairMarker(environment.disk, directories);
-    this.#marker = null;
+    await removeRepairState(environment.disk, directories);
+    this.#storedState = null;
     this.#quarantineLogFields = {};
     this.#cancelReminder();
     const fields = { epoch, zxid: `0x${zxidHex(database.tree.lastProcessedZxid)}` };
@@ -272,33 +272,34 @@ export class MemberRepair {
   }
 
   get #trustsEpochs(): boolean {
-    return this.#marker?.cause === "damage" && !this.#marker.epochsLost;
+    return this.#storedState?.cause === "damage" && !this.#storedState.epochsLost;
   }
 
-  async #resume(marker: RepairMarker | null): Promise<void> {
-    if (marker === null) return;
+  async #resume(state: RepairState | null): Promise<void> {
+    if (state === null) return;
     const { config, environment, logger, database } = this.#options;
     const { directories } = database.storage;
-    if (marker.step === "undo") {
+    if (state.step === "undo") {
       const problem = "`vivarium repair --undo` was interrupted, and some files are still in quarantine";
-      throw new StorageError(repairMarkerPath(directories), problem, "Run that command again.");
+      throw new StorageError(repairStatePath(directories), problem, "Run that command again.");
     }
-    if (marker.cause === "join" && marker.step === "sync" && !config.joinExistingCluster) {
+    if (state.cause === "join" && state.step === "sync" && !config.joinExistingCluster) {
       logger.warn(
         "joinExistingCluster was turned off before this server had joined; it votes with the data that it has",
       );
-      return removeRepairMarker(environment.disk, directories);
+      return removeRepairState(environment.disk, directories);
     }
-    this.#marker = marker;
-    const epochsLost = marker.epochsLost || (await areEpochsLost(environment.disk, directories));
-    const { reason } = marker;
-    // Only an unreadable marker has this step without a name. Otherwise a leader or the operator has allowed the move.
-    if (marker.step === "quarantine" && marker.quarantine !== null) await this.#quarantine({ reason, epochsLost });
-    else if (marker.step === "quarantine" || epochsLost !== marker.epochsLost) return this.#wait(reason, epochsLost);
+    this.#storedState = state;
+    const epochsLost = state.epochsLost || (await areEpochsLost(environment.disk, directories));
+    const { reason } = state;
+    // Only an unreadable state file has this step without a name. Otherwise a leader or the operator has allowed the
+    // move.
+    if (state.step === "quarantine" && state.quarantine !== null) await this.#quarantine({ reason, epochsLost });
+    else if (state.step === "quarantine" || epochsLost !== state.epochsLost) return this.#wait(reason, epochsLost);
     else await this.#locateQuarantine();
-    if (marker.cause === "join") return;
+    if (state.cause === "join") return;
     logger.warn("this member is under repair, and neither votes nor serves until it has copied the data", {
-      reason: marker.reason,
+      reason: state.reason,
       ...this.#quarantineLogFields,
     });
   }
@@ -315,7 +316,7 @@ export class MemberRepair {
 
   async #join(): Promise<void> {
     const { environment, logger, database } = this.#options;
-    const marker: RepairMarker = {
+    const state: RepairState = {
       cause: "join",
       reason: "the server started without data and with joinExistingCluster=true",
       step: "sync",
@@ -324,8 +325,8 @@ export class MemberRepair {
       // The server may be an old member whose disk was replaced.
       epochsLost: true,
     };
-    await writeRepairMarker(environment.disk, database.storage.directories, marker);
-    this.#marker = marker;
+    await writeRepairState(environment.disk, database.storage.directories, state);
+    this.#storedState = state;
     logger.info("joining an existing cluster: this server does not vote until it has copied the data from a leader");
   }
 
@@ -371,7 +372,7 @@ export class MemberRepair {
     database.discardTree();
     const { currentEpoch } = await readEpochs(disk, directories.snapshots);
     const clusterId = clusterIdAt(await readClusterId(disk, directories.snapshots), currentEpoch);
-    const trustsEpochs = !epochsLost && (this.#marker === null || this.#trustsEpochs);
+    const trustsEpochs = !epochsLost && (this.#storedState === null || this.#trustsEpochs);
     this.#pending = {
       reason,
       epochsLost,
@@ -434,16 +435,16 @@ export class MemberRepair {
     const { disk, clock } = this.#options.environment;
     const { storage } = this.#options.database;
     const { directories } = storage;
-    const marker = await requestRepair(disk, directories, { ...damage, cause: "damage", wallMs: clock.wallMs() });
-    this.#marker = marker;
-    this.#marker = await storage.withFilesClosed(() => quarantineFiles(disk, directories, marker));
+    const state = await requestRepair(disk, directories, { ...damage, cause: "damage", wallMs: clock.wallMs() });
+    this.#storedState = state;
+    this.#storedState = await storage.withFilesClosed(() => quarantineFiles(disk, directories, state));
     this.#quarantines = await listQuarantines(disk, directories);
     await this.#locateQuarantine();
   }
 
   async #locateQuarantine(): Promise<void> {
     const { environment, database } = this.#options;
-    const name = this.#marker?.original ?? this.#marker?.quarantine ?? null;
+    const name = this.#storedState?.original ?? this.#storedState?.quarantine ?? null;
     if (name === null) return;
     const { dataDir, dataLogDir } = await locateQuarantine(environment.disk, database.storage.directories, name);
     this.#quarantineLogFields = { quarantine: [...new Set([dataDir, dataLogDir])].join(" and ") };
@@ -474,7 +475,7 @@ export class MemberRepair {
         { reason: this.#pending.reason },
       );
     }
-    if (this.#marker?.cause === "join") {
+    if (this.#storedState?.cause === "join") {
       return logger.warn(
         "cannot join yet: no quorum of the other members has a leader. Start them, and check the server.N lines. Only the first servers of a new cluster may run without joinExistingCluster",
       );

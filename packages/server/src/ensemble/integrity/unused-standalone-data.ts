@@ -2,10 +2,10 @@
  * Lets a server that ran standalone without storing anything start as an empty member. Its sessions and failed writes
  * are a history of their own, which every other such server would refuse. See docs/operations/cluster-identity.md.
  *
- *   marker ─► files quarantined ─► empty snapshot ─► marker removed
+ *   repair state file written ─► files quarantined ─► empty snapshot ─► state file removed
  *
- * This is no repair: it needs no leader, and the member votes afterwards. The marker only lets the next start finish the
- * steps after a crash.
+ * This is no repair: it needs no leader, and the member votes afterwards. The state file only lets the next start finish
+ * the steps after a crash.
  */
 import { isDeepStrictEqual } from "node:util";
 import { CONFIG_PATH, PROC_PATH, QUOTA_PATH, zxidHex } from "@vivarium/core/protocol";
@@ -15,12 +15,12 @@ import {
   clusterIdOf,
   nextQuarantineName,
   quarantineFiles,
-  type RepairMarker,
+  type RepairState,
   readClusterId,
-  readRepairMarker,
+  readRepairState,
   readWatermark,
-  removeRepairMarker,
-  writeRepairMarker,
+  removeRepairState,
+  writeRepairState,
 } from "../../storage/index.ts";
 import { DataTree, NONE } from "../../tree/index.ts";
 import type { LoadedData } from "./member-repair.ts";
@@ -43,12 +43,12 @@ export async function loadWithoutUnusedStandaloneData(
 ): Promise<LoadedData> {
   const { disk, clock } = options.environment;
   const { directories } = options.database.storage;
-  const unfinished = await readRepairMarker(disk, directories);
+  const unfinished = await readRepairState(disk, directories);
   if (unfinished?.cause === "standalone" && unfinished.step !== "undo") await setAside(options, unfinished);
   const loaded = await load();
   if (loaded.lastProcessedZxid <= 0 || !(await isUnused(options))) return loaded;
   const quarantine = await nextQuarantineName(disk, directories, "standalone", clock.wallMs());
-  const marker: RepairMarker = {
+  const state: RepairState = {
     cause: "standalone",
     reason: `it ran standalone up to zxid 0x${zxidHex(loaded.lastProcessedZxid)} without changing a znode`,
     step: "quarantine",
@@ -56,8 +56,8 @@ export async function loadWithoutUnusedStandaloneData(
     original: quarantine,
     epochsLost: false,
   };
-  await writeRepairMarker(disk, directories, marker);
-  await setAside(options, marker);
+  await writeRepairState(disk, directories, state);
+  await setAside(options, state);
   return load();
 }
 
@@ -87,18 +87,18 @@ function builtInNodes({ nodes, acls }: DataTree): unknown[] {
 
 async function setAside(
   { environment, logger, database }: UnusedStandaloneDataOptions,
-  marker: RepairMarker,
+  state: RepairState,
 ): Promise<void> {
   const { disk } = environment;
   const { storage } = database;
   const { directories } = storage;
-  if (marker.step === "quarantine") await storage.withFilesClosed(() => quarantineFiles(disk, directories, marker));
+  if (state.step === "quarantine") await storage.withFilesClosed(() => quarantineFiles(disk, directories, state));
   // With db.autocreate=false, a member without a snapshot would not vote.
   await database.load();
   await database.takeSnapshot();
-  await removeRepairMarker(disk, directories);
+  await removeRepairState(disk, directories);
   logger.info("this server has no data to keep, so it moved its files to quarantine and starts empty", {
-    reason: marker.reason,
-    quarantine: marker.quarantine,
+    reason: state.reason,
+    quarantine: state.quarantine,
   });
 }

@@ -6,7 +6,7 @@ import { Ensemble, type EnsembleOptions } from "./ensemble.ts";
 import type { Member } from "./member.ts";
 
 export const VERSION_2 = "/data/version-2";
-export const MARKER = `${VERSION_2}/repair`;
+export const REPAIR_STATE_FILE = `${VERSION_2}/repair`;
 
 /** Creates the znodes through the leader, and asserts that each write is acknowledged. */
 export async function write(ensemble: Ensemble, paths: readonly string[], via = ensemble.leader): Promise<void> {
@@ -79,6 +79,6 @@ export async function restartDamaged(member: Member): Promise<void> {
   await member.start();
 }
 
-export function repairState(member: Member): string | undefined {
+export function repairStatus(member: Member): string | undefined {
   return member.peer.status().ensemble?.repair.state;
 }

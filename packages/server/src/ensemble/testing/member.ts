@@ -57,7 +57,7 @@ export function secondHostOf(id: number): string {
   return `10.1.0.${id}`;
 }
 
-/** Overwrites the marker of Vivarium's extension in everything that is sent to a leader's quorum port. */
+/** Overwrites the magic number of Vivarium's extension in everything that is sent to a leader's quorum port. */
 function withoutLearnerExtension(network: Network): Network {
   return {
     listen: (options, onConnection) => network.listen(options, onConnection),

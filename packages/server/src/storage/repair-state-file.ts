@@ -1,6 +1,6 @@
 /**
- * The repair marker, `dataDir/version-2/repair`. While it exists, the data directory is incomplete and its server must not
- * vote. It is written before any file is moved and removed after the copy from the leader is durable.
+ * The repair state file, `dataDir/version-2/repair`. While it exists, the data directory is incomplete and its server
+ * must not vote. It is written before any file is moved and removed after the copy from the leader is durable.
  *
  * Format: one line of JSON, then one line with the Adler-32 checksum of the first.
  */
@@ -12,7 +12,7 @@ import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 
-export const REPAIR_MARKER_FILE = "repair";
+export const REPAIR_STATE_FILE = "repair";
 
 /**
  * Why a member has no complete data: its files were damaged, the operator ran `vivarium repair`, it is new, or it is
@@ -20,7 +20,7 @@ export const REPAIR_MARKER_FILE = "repair";
  */
 export type RepairCause = "damage" | "operator" | "join" | "standalone";
 
-export interface RepairMarker {
+export interface RepairState {
   readonly cause: RepairCause;
   /** What was wrong, for the operator. */
   readonly reason: string;
@@ -36,67 +36,66 @@ export interface RepairMarker {
   readonly clusterId?: string;
 }
 
-/** The value used for an unreadable marker. The data is still incomplete, so every field assumes the worst case. */
-const DAMAGED_MARKER: RepairMarker = {
+/** The state assumed for an unreadable file. The data is still incomplete, so every field is the worst case. */
+const UNKNOWN_STATE: RepairState = {
   cause: "damage",
-  reason: "an earlier repair is unfinished, and its marker is damaged",
+  reason: "an earlier repair is unfinished, and its state file is damaged",
   step: "quarantine",
   quarantine: null,
   original: null,
   epochsLost: true,
 };
 
-type MarkerLocation = Pick<DataDirectories, "snapshots">;
+type StateFileLocation = Pick<DataDirectories, "snapshots">;
 
-export function repairMarkerPath({ snapshots }: MarkerLocation): string {
-  return join(snapshots, REPAIR_MARKER_FILE);
+export function repairStatePath({ snapshots }: StateFileLocation): string {
+  return join(snapshots, REPAIR_STATE_FILE);
 }
 
 /**
- * Reads the marker without changing anything.
+ * Reads the repair state file without changing anything.
  * @returns null if the directory is not being repaired
  * @throws StorageError if the file cannot be read
  */
-export async function readRepairMarker(disk: Disk, directories: MarkerLocation): Promise<RepairMarker | null> {
-  const bytes = await readSmallFile(disk, repairMarkerPath(directories));
+export async function readRepairState(disk: Disk, directories: StateFileLocation): Promise<RepairState | null> {
+  const bytes = await readSmallFile(disk, repairStatePath(directories));
   if (bytes === null) return null;
   const [json = "", checksum] = bytes.split("\n");
-  if (checksum !== checksumOf(json)) return DAMAGED_MARKER;
-  return JSON.parse(Buffer.from(json, "latin1").toString()) as RepairMarker;
+  if (checksum !== checksumOf(json)) return UNKNOWN_STATE;
+  return JSON.parse(Buffer.from(json, "latin1").toString()) as RepairState;
 }
 
 /**
  * Rejects a directory whose repair is unfinished. Used by callers that need complete data, such as a backup or a
  * standalone server.
- * @throws DamagedDataError if the marker exists
+ * @throws DamagedDataError if the repair state file exists
  */
-export async function refuseUnfinishedRepair(disk: Disk, directories: MarkerLocation): Promise<void> {
-  const marker = await readRepairMarker(disk, directories);
-  if (marker === null) return;
-  const undo =
-    marker.original === null ? "" : " `vivarium repair --undo` brings back the files from before the repair.";
+export async function refuseUnfinishedRepair(disk: Disk, directories: StateFileLocation): Promise<void> {
+  const state = await readRepairState(disk, directories);
+  if (state === null) return;
+  const undo = state.original === null ? "" : " `vivarium repair --undo` brings back the files from before the repair.";
   throw new DamagedDataError(
     Damage.missing,
-    repairMarkerPath(directories),
-    `the data is incomplete, because this member has not finished copying it from a leader (${marker.reason})`,
+    repairStatePath(directories),
+    `the data is incomplete, because this member has not finished copying it from a leader (${state.reason})`,
     `Run it in its ensemble until it serves, or use another member.${undo} See docs/operations/repair.md.`,
   );
 }
 
 /** @throws StorageError */
-export async function writeRepairMarker(disk: Disk, directories: MarkerLocation, marker: RepairMarker): Promise<void> {
-  const json = Buffer.from(JSON.stringify(marker)).toString("latin1");
-  await writeFileAtomically(disk, repairMarkerPath(directories), `${json}\n${checksumOf(json)}\n`);
+export async function writeRepairState(disk: Disk, directories: StateFileLocation, state: RepairState): Promise<void> {
+  const json = Buffer.from(JSON.stringify(state)).toString("latin1");
+  await writeFileAtomically(disk, repairStatePath(directories), `${json}\n${checksumOf(json)}\n`);
 }
 
 /** @throws StorageError */
-export async function removeRepairMarker(disk: Disk, directories: MarkerLocation): Promise<void> {
-  const path = repairMarkerPath(directories);
+export async function removeRepairState(disk: Disk, directories: StateFileLocation): Promise<void> {
+  const path = repairStatePath(directories);
   try {
     await disk.unlink(path);
     await disk.syncDirectory(directories.snapshots);
   } catch (error) {
-    throw storageErrorFrom(error, path, "removing the repair marker");
+    throw storageErrorFrom(error, path, "removing the repair state file");
   }
 }
 
