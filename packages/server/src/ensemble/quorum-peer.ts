@@ -289,7 +289,7 @@ export class QuorumPeer implements RunningServer {
     await this.#port.close(async () => {
       await this.#files?.membershipApplier.drained();
       await this.#files?.database.storage.drained();
-      cycle?.term?.server?.applyAllCommitted();
+      cycle?.term?.server?.committer.flush();
     });
     await cycle?.end();
     this.#handshakes.close();

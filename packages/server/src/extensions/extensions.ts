@@ -1,17 +1,25 @@
 import { ProtocolError, type Reader, type Writer } from "@vivarium/core/jute";
-import { ErrorCode, ExtendedOp, Feature, OpCode } from "@vivarium/core/protocol";
+import { ErrorCode, ExtendedOp, Feature, OpCode, type Zxid } from "@vivarium/core/protocol";
 import type { ServerConfig } from "../config/index.ts";
-import type { AuthRegistry, DataTree, Reads } from "../tree/index.ts";
+import {
+  type AuthRegistry,
+  type DataTree,
+  type PrepareOptions,
+  type Reads,
+  type TxnResult,
+  writeResult,
+} from "../tree/index.ts";
 import { type DiscoverySource, type ExtendedCaller, readsExtensionsNode, readVirtualNode } from "./discovery.ts";
 import { EventHistory } from "./event-history.ts";
 import { KeeperChecks } from "./keeper-checks.ts";
 import { KeeperReads } from "./keeper-reads.ts";
+import { prepareKeeperWrite } from "./keeper-writes.ts";
 import type { OutcomeHistory } from "./outcome-history.ts";
 import { PagedChildren } from "./paged-children.ts";
 import { ReplayBudget } from "./replay-budget.ts";
 import { type ReplayStats, WatchReplay } from "./watch-replay.ts";
 import { planWrite, type WritePlan } from "./write-plan.ts";
-import { type ResolutionStats, WriteStreams } from "./write-streams.ts";
+import { type OwnedWrite, type ResolutionStats, type StreamCaller, WriteStreams } from "./write-streams.ts";
 
 /** What the rest of the ensemble supports during one term. */
 export interface TermSupport {
@@ -38,18 +46,29 @@ export interface ExtensionsOptions {
   readonly nowMs: () => number;
 }
 
+/** The fields of a pending write that the extensions use. */
+interface PendingWrite {
+  readonly xid: number;
+  readonly type: number;
+  readonly plan: WritePlan | null;
+}
+
 /**
- * The protocol extensions of one term, and the request path's only entry point to them. A server with
- * `extensionsEnabled=false` has no such object.
+ * The protocol extensions of one term, and the request path's only entry point to them. With
+ * `extensionsEnabled=false`, it passes reads and writes on unchanged.
  */
 export class Extensions implements DiscoverySource {
-  readonly hasCapableLeader: boolean;
+  readonly isEnabled: boolean;
+  /** The `extendedWrite` option of `Prepare`. */
+  readonly prepareWrite: PrepareOptions["extendedWrite"];
   readonly supportsTtlNodes: boolean;
   readonly announcesMultiRead: boolean;
   readonly maxRequestBytes: number;
   /** Null if `watchHistoryBytes` is 0, and in read-only mode, where the tree may hold uncommitted transactions. */
   readonly watchReplay: WatchReplay | null;
-  readonly streams: WriteStreams;
+  readonly #streams: WriteStreams;
+  readonly #tree: DataTree;
+  readonly #isReadOnly: boolean;
   readonly #reads: Reads;
   readonly #keeperChecks: KeeperChecks;
   readonly #keeperReads: KeeperReads;
@@ -58,16 +77,19 @@ export class Extensions implements DiscoverySource {
 
   constructor(options: ExtensionsOptions) {
     const { config, tree, auth, reads, replyLimits, support, isReadOnly, stats, outcomes } = options;
-    this.hasCapableLeader = support.hasCapableLeader;
+    this.isEnabled = config.extensionsEnabled;
+    this.prepareWrite = this.isEnabled ? (context, request) => prepareKeeperWrite(context, request, config) : undefined;
+    this.#tree = tree;
+    this.#isReadOnly = isReadOnly;
     this.supportsTtlNodes = config.extendedTypesEnabled;
-    this.announcesMultiRead = config.announceMultiRead;
+    this.announcesMultiRead = this.isEnabled && config.announceMultiRead;
     this.maxRequestBytes = options.maxRequestBytes;
     const history = tree.changeRecorder;
     const budget = new ReplayBudget(config.watchHistoryBytes, options.nowMs);
     this.watchReplay =
       history instanceof EventHistory && !isReadOnly ? new WatchReplay({ tree, auth, history, budget, stats }) : null;
     const { hasCapableLeader } = support;
-    this.streams = new WriteStreams({ hasCapableLeader, outcomes, maxReplyBytes: config.maxBufferBytes, stats });
+    this.#streams = new WriteStreams({ hasCapableLeader, outcomes, maxReplyBytes: config.maxBufferBytes, stats });
     this.#reads = reads;
     this.#keeperChecks = new KeeperChecks({ tree, auth });
     this.#keeperReads = new KeeperReads({ tree, auth, maxNodes: config.listMaxNodes, ...replyLimits });
@@ -78,9 +100,9 @@ export class Extensions implements DiscoverySource {
   /** The features that this connection can use. */
   features(caller: ExtendedCaller): Feature[] {
     const features: Feature[] = [Feature.pagedChildren, Feature.keeperReads];
-    if (this.hasCapableLeader) features.push(Feature.keeperWrites);
+    if (this.#support.hasCapableLeader) features.push(Feature.keeperWrites);
     if (this.watchReplay !== null) features.push(Feature.watchReplay);
-    if (this.streams.isOfferedTo(caller)) features.push(Feature.writeResolution);
+    if (this.#streams.isOfferedTo(caller)) features.push(Feature.writeResolution);
     return features;
   }
 
@@ -97,6 +119,7 @@ export class Extensions implements DiscoverySource {
    * request gives MARSHALLINGERROR.
    */
   read(type: number, caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+    if (!this.isEnabled) return this.#reads.execute(type, caller, reader, writer);
     const start = writer.length;
     try {
       const err = this.#dispatch(type, caller, reader, writer);
@@ -111,7 +134,38 @@ export class Extensions implements DiscoverySource {
 
   /** Returns the plan of a write that uses Keeper's operations, or null for any other write. */
   planWrite(type: number, caller: ExtendedCaller, reader: Reader): WritePlan | null {
-    return planWrite(type, caller.dialect, reader);
+    return this.isEnabled ? planWrite(type, caller.dialect, reader) : null;
+  }
+
+  /**
+   * Checks a client's write before it is submitted. Numbers it if its connection has a write stream, and wraps it if it has
+   * a plan.
+   * @returns OK, or the error with which to answer the request
+   */
+  acceptWrite(caller: StreamCaller, request: PendingWrite, write: OwnedWrite): number {
+    const { plan } = request;
+    // An Apache leader would never answer such a write. In read-only mode, the write path gives a more exact error.
+    if (plan !== null && !this.#support.hasCapableLeader && !this.#isReadOnly) return ErrorCode.UNIMPLEMENTED;
+    const err = this.#streams.accept(caller, request, write.reader);
+    if (err !== ErrorCode.OK) return err;
+    if (caller.stream !== null) write.stream = caller.stream.next(request);
+    if (plan !== null) {
+      write.type = ExtendedOp.extendedWrite;
+      write.reader = plan.wrap(write.reader);
+    }
+    return ErrorCode.OK;
+  }
+
+  /** Writes the body of the reply to any write, extended or not, and returns the ErrorCode for its header. */
+  writeReply(
+    caller: StreamCaller,
+    { type, plan }: PendingWrite,
+    zxid: Zxid,
+    result: TxnResult,
+    writer: Writer,
+  ): number {
+    if (type === ExtendedOp.openStream) return this.#streams.writeReply(caller, zxid, result.err, writer);
+    return writeResult(writer, this.#tree.nodes, type, plan === null ? result : plan.resultOf(result));
   }
 
   #dispatch(type: number, caller: ExtendedCaller, reader: Reader, writer: Writer): number {

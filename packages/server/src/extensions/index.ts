@@ -2,10 +2,9 @@
 export type { Dialect, ExtendedCaller } from "./discovery.ts";
 export { EventHistory } from "./event-history.ts";
 export { Extensions, type TermSupport } from "./extensions.ts";
-export { ForwardedStreams } from "./forwarded-streams.ts";
+export { FencedPath } from "./fenced-path.ts";
+export { ForwardedStreams, forwardedSize, readForwardedWrite, writeForwardedHeader } from "./forwarded-streams.ts";
 export { LONG_XID_VERSION, readKeeperHandshake } from "./keeper-handshake.ts";
-export { prepareKeeperWrite } from "./keeper-writes.ts";
 export { MAX_OUTCOMES, OutcomeHistory } from "./outcome-history.ts";
-export { StreamFence, type StreamPosition } from "./stream-fence.ts";
 export type { WritePlan } from "./write-plan.ts";
-export type { WriteStream } from "./write-streams.ts";
+export type { OwnedWrite, WriteStream } from "./write-streams.ts";

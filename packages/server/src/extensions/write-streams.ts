@@ -8,6 +8,7 @@ import {
   StreamMarker,
   type Zxid,
 } from "@vivarium/core/protocol";
+import type { WriteRequest } from "../tree/index.ts";
 import type { OutcomeHistory } from "./outcome-history.ts";
 import type { StreamPosition } from "./stream-fence.ts";
 
@@ -15,6 +16,16 @@ import type { StreamPosition } from "./stream-fence.ts";
 const EMPTY_REPLY_BYTES = REPLY_HEADER_BYTES + 5;
 /** The ID of a stream whose openStream request is not answered yet. */
 const OPENING = -1;
+
+/** A write request with the owner of its session. `Extensions.acceptWrite` sets the fields that are not read-only. */
+export interface OwnedWrite extends WriteRequest {
+  type: number;
+  reader: Reader;
+  /** The server that the client is connected to. Null for internal writes, which may act for any session. */
+  readonly owner: object | null;
+  /** Null unless the write belongs to a write stream. Borrowed for the call to which the write is passed. */
+  stream: StreamPosition | null;
+}
 
 /** The write stream of one connection. It is also the position of the write that was numbered last. */
 export class WriteStream implements StreamPosition {
@@ -100,21 +111,21 @@ export class WriteStreams {
 
   /**
    * Writes the body of the reply to openStream, and returns the ErrorCode for its header.
-   * @param applied the request's transaction, which is an OPEN marker unless the leader refused the request
+   * @param zxid that of the request's transaction, which is an OPEN marker unless the leader refused the request
    */
-  writeReply(caller: StreamCaller, applied: { zxid: Zxid; result: { err: number } }, writer: Writer): number {
+  writeReply(caller: StreamCaller, zxid: Zxid, err: number, writer: Writer): number {
     const { stream, session } = caller;
-    if (applied.result.err !== StreamMarker.open || stream === null || session === null) {
+    if (err !== StreamMarker.open || stream === null || session === null) {
       caller.stream = null;
-      return applied.result.err;
+      return err;
     }
-    stream.streamId = applied.zxid;
+    stream.streamId = zxid;
     const { outcomes, stats } = this.#options;
     const { anchorZxid, maxReplyBytes } = stream.request;
     const maxBytes = Math.min(maxReplyBytes, this.#options.maxReplyBytes) - EMPTY_REPLY_BYTES;
     const start = writer.length;
     writer.bool(true);
-    const query = { sessionId: session.id, anchorZxid, fenceZxid: applied.zxid, maxBytes };
+    const query = { sessionId: session.id, anchorZxid, fenceZxid: zxid, maxBytes };
     const count = outcomes?.writeOutcomes(writer, query) ?? -1;
     if (count === -1) {
       writer.truncate(start);

@@ -85,13 +85,13 @@ export const watchMetrics: readonly MetricDefinition[] = [
     "watch_history_bytes",
     "bytes",
     "Memory of the recent changes that are kept for watch replay.",
-    ({ server }) => server?.extensions?.watchReplay?.history.sizeBytes,
+    ({ server }) => server?.extensions.watchReplay?.history.sizeBytes,
   ),
   gauge(
     "watch_history_changes",
     "changes",
     "Creates, deletes and data changes that are kept for watch replay. Divide by the write rate for the longest disconnection without a gap.",
-    ({ server }) => server?.extensions?.watchReplay?.history.recordCount,
+    ({ server }) => server?.extensions.watchReplay?.history.recordCount,
   ),
   counter("watch_replay_event_count", "events", "Watch events replayed to clients.", "watchEventsReplayed"),
   counter(

@@ -36,7 +36,8 @@ for (const { name, checksum, logsMismatch } of [
         null,
         null,
       );
-      path.committed(zxid);
+      server.committer.commit(zxid);
+      server.committer.flush();
     }
     assert.equal(server.tree.nodes.size - before, WRITES);
     assert.equal(bed.logged("error").includes(MISMATCH_MESSAGE), logsMismatch);

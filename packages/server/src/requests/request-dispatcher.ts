@@ -29,8 +29,7 @@ export interface DispatcherHost extends AdmissionHost {
   sync(connection: ClientConnection, request: PendingRequest): boolean;
   readonly read: Read;
   readonly traffic: TrafficMonitor | undefined;
-  /** Null if the protocol extensions are disabled. */
-  readonly extensions: Extensions | null;
+  readonly extensions: Extensions;
   lastProcessedZxid(): number;
   /**
    * Records that a complete request arrived at `atMs`. Returns false if the session is closing and must not be served.
@@ -114,7 +113,7 @@ export class RequestDispatcher {
    */
   #nextFrame({ receiveBuffer: { frames }, sendBuffer }: ClientConnection): boolean {
     const { extensions, limits } = this.#host;
-    if (extensions?.announcesMultiRead !== true) return frames.next();
+    if (!extensions.announcesMultiRead) return frames.next();
     const size = frames.peekInt() ?? 0;
     if (size <= limits.maxBufferBytes) return frames.next();
     const type = frames.peekInt(sendBuffer.hasLongXids ? 12 : 8);
@@ -180,7 +179,7 @@ export class RequestDispatcher {
     const { sendBuffer } = connection;
     const xid = sendBuffer.hasLongXids ? readLongXid(reader, connection) : reader.int();
     const type = reader.int();
-    const route = this.#host.extensions === null ? standardRouteOf(type) : routeOf(type);
+    const route = this.#host.extensions.isEnabled ? routeOf(type) : standardRouteOf(type);
     const isImmediate = route === "read" && type !== OpCode.sync && connection.receiveBuffer.pending.length === 0;
     const request = isImmediate ? this.#immediate : newRequest();
     request.xid = xid;
@@ -189,7 +188,7 @@ export class RequestDispatcher {
     request.receivedMs = connection.receiveBuffer.arrivedMs;
     request.size = end - start;
     request.refusal = ErrorCode.OK;
-    if (route === "write") request.plan = this.#host.extensions?.planWrite(type, connection, reader) ?? null;
+    if (route === "write") request.plan = this.#host.extensions.planWrite(type, connection, reader);
     if (!isImmediate && this.admission.delays(connection, request, route, reader)) {
       connection.receiveBuffer.frames.putBack();
     } else if (this.#admits(connection, request, route, nowMs)) {

@@ -23,7 +23,7 @@ export { LIGHT_WRITE_BYTES } from "../requests/heavy-writes.ts";
 export { LeaderPath } from "../requests/leader-path.ts";
 export { writeLimitBytesOf } from "../requests/memory-limit.ts";
 export { ReadOnlyPath } from "../requests/read-only-path.ts";
-export { replyToWrite } from "../requests/reply-to-write.ts";
+export type { Requester } from "../requests/committer.ts";
 export { isWrite } from "../requests/routes.ts";
 export type { Read, TrafficHost, TrafficMonitor } from "../requests/traffic-monitor.ts";
 export type { OwnedWrite, WriteHost, WritePath } from "../requests/write-path.ts";

@@ -3,6 +3,7 @@ import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import { type Address, ClientPort } from "../connections/client-port.ts";
+import { FencedPath } from "../extensions/index.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { LeaderPath, type Replication } from "../requests/leader-path.ts";
 import { SessionExpiry } from "../sessions/session-expiry.ts";
@@ -52,7 +53,6 @@ export class StandaloneServer implements RunningServer {
   #sessionSecret: SessionSecret | null = null;
   #audit = NO_AUDIT;
   #server: ZooKeeperServer | null = null;
-  #path: LeaderPath | null = null;
   #expiry: SessionExpiry | null = null;
   #reaper: ContainerReaper | null = null;
   #hasServed = false;
@@ -121,7 +121,7 @@ export class StandaloneServer implements RunningServer {
     const database = await Database.open({
       ...this.#options,
       stats: this.#stats,
-      onFlushed: supervised((zxid) => this.#path?.committed(zxid), this.#termination.fault),
+      onFlushed: supervised((zxid) => this.#commit(zxid), this.#termination.fault),
       onFatal: (message, error) => this.#termination.fail(message, error),
       checkBeforePurge: async (_, { snapshots }) => void (await readClusterId(environment.disk, snapshots)),
     });
@@ -143,6 +143,12 @@ export class StandaloneServer implements RunningServer {
     database.resumeSnapshots();
     this.#hasServed = true;
     logger.info("serving clients", this.#port.logFields);
+  }
+
+  /** Commits the transactions up to this zxid, which are now on disk. */
+  #commit(zxid: Zxid): void {
+    this.#server?.committer.commit(zxid);
+    this.#server?.committer.applyCommitted();
   }
 
   /** Starts serving clients from the database's current tree. */
@@ -213,8 +219,8 @@ export class StandaloneServer implements RunningServer {
       // As in Apache ZooKeeper, localSessionsEnabled has no effect on a standalone server.
       sessions: new Sessions({ local: null, global: sessions, canUpgrade: false }),
     });
-    this.#path = new LeaderPath(server, { replication: standaloneReplication(database), sessions, crc32 });
-    server.path = this.#path;
+    const path = new LeaderPath(server, { replication: standaloneReplication(database), sessions, crc32 });
+    server.path = new FencedPath(path, { sessions, stats: this.#stats });
     this.#server = server;
     return server;
   }
@@ -229,7 +235,7 @@ export class StandaloneServer implements RunningServer {
     this.#reaper?.stop();
     await this.#port.close(async () => {
       await this.#database?.storage.drained();
-      this.#server?.applyAllCommitted();
+      this.#server?.committer.flush();
     });
     this.#options.environment.handshakes.close();
     if (!this.#termination.isSettled && this.#hasServed) await this.#database?.finishCatchUpSnapshot();

@@ -1,9 +1,8 @@
 import { unreachable } from "@vivarium/core/base";
-import { encode, int, Reader } from "@vivarium/core/jute";
+import { encode, int } from "@vivarium/core/jute";
 import {
   type ClusterId,
   ErrorCode,
-  ExtendedOp,
   type Id,
   OpCode,
   PathRequest,
@@ -27,7 +26,8 @@ import { PipelineMeter } from "../requests/pipeline-meter.ts";
 import { RequestDispatcher } from "../requests/request-dispatcher.ts";
 import { isWrite } from "../requests/routes.ts";
 import type { TrafficMonitor } from "../requests/traffic-monitor.ts";
-import type { WriteHost, WritePath } from "../requests/write-path.ts";
+import { Committer, type CommitterHost } from "../requests/committer.ts";
+import { internalWrite, type WriteHost, type WritePath } from "../requests/write-path.ts";
 import type { Scheduler } from "../scheduler/index.ts";
 import { LocalSessionPath } from "../sessions/local-session-path.ts";
 import type { Session } from "../sessions/session.ts";
@@ -83,14 +83,14 @@ export interface ZooKeeperServerOptions {
  * observer. The roles differ only in how they handle writes (`WritePath`) and track sessions (`SessionPolicy`), and
  * both are injected.
  *
- *   ClientListener ─► SessionEstablisher ─► WritePath (prepare here, or forward to the leader) ─► commit ─► tree
+ *   ClientListener ─► SessionEstablisher ─► WritePath (prepare here, or forward to the leader) ─► Committer ─► tree
  *                  └► RequestDispatcher ──┴► reads, directly from the tree
  *
  * This class does not deal with files, peers or processes.
  *
  * @see Apache's ZooKeeperServer and its subclasses
  */
-export class ZooKeeperServer implements ClientService, WriteHost {
+export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost {
   readonly config: ServerConfig;
   readonly tree: DataTree;
   readonly auth: AuthRegistry;
@@ -105,10 +105,10 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   readonly scheduler: Scheduler;
   readonly sessions: Sessions;
   readonly sessionCloser: SessionCloser = new SessionCloser(this, (id) =>
-    this.#submitInternal(id, OpCode.closeSession, new Uint8Array(0)),
+    this.#path.submit(internalWrite(id, OpCode.closeSession, new Uint8Array(0)), null, null),
   );
-  /** Null if `extensionsEnabled` is false. */
-  readonly extensions: Extensions | null;
+  readonly extensions: Extensions;
+  readonly committer: Committer;
   readonly dispatcher: RequestDispatcher;
   readonly connectionThrottle: ConnectionThrottle;
   readonly startedMs: number;
@@ -157,22 +157,21 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     const reads = new Reads({ tree, auth, ...limits, onTooLarge });
     const { support, stats, outcomes, isReadOnly = false } = options;
     const maxRequestBytes = multiReadRequestLimit(config, listener.memoryBudget.limitBytes);
-    this.extensions = config.extensionsEnabled
-      ? new Extensions({
-          config,
-          tree,
-          auth,
-          reads,
-          replyLimits: limits,
-          maxRequestBytes,
-          support,
-          isReadOnly,
-          stats,
-          outcomes,
-          nowMs: () => clock.monotonicMs(),
-        })
-      : null;
-    this.dispatcher = this.#createDispatcher(options, reads);
+    this.extensions = new Extensions({
+      config,
+      tree,
+      auth,
+      reads,
+      replyLimits: limits,
+      maxRequestBytes,
+      support,
+      isReadOnly,
+      stats,
+      outcomes,
+      nowMs: () => clock.monotonicMs(),
+    });
+    this.committer = new Committer(this, listener.scheduler);
+    this.dispatcher = this.#createDispatcher(options);
     const random = () => options.random.int(2 ** 32) / 2 ** 32;
     this.connectionThrottle = new ConnectionThrottle(throttleOptions(config), clock.monotonicMs(), random);
     this.#establisher = this.#createEstablisher(options);
@@ -219,17 +218,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   /** Deletes an empty container or an expired TTL node, unless it has changed in the meantime. */
   deleteContainer(path: string): void {
-    this.#submitInternal(0n, OpCode.deleteContainer, encode(PathRequest, { path }));
-  }
-
-  #submitInternal(
-    sessionId: bigint,
-    type: number,
-    record: Uint8Array,
-    connection: ClientConnection | null = null,
-  ): void {
-    const write = { sessionId, cxid: 0, type, owner: null, stream: null, authInfo: [], reader: new Reader(record) };
-    this.#path.submit(write, connection, null);
+    this.#path.submit(internalWrite(0n, OpCode.deleteContainer, encode(PathRequest, { path })), null, null);
   }
 
   connectionOf(sessionId: bigint): ClientConnection | undefined {
@@ -251,7 +240,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   }
 
   readHandshake(connection: ClientConnection): boolean {
-    if (this.extensions === null) return true;
+    if (!this.extensions.isEnabled) return true;
     const handshake = readKeeperHandshake(connection.receiveBuffer.frames);
     if (handshake.kind === "longXids") connection.sendBuffer.useLongXids();
     if (handshake.kind !== "unsupported") return handshake.kind !== "incomplete";
@@ -291,7 +280,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     return true;
   }
 
-  // Callbacks from the write path
+  // Callbacks from the committer and the write path
 
   /** Starts or ends sessions for an applied transaction, before any reply is sent. */
   applied(txn: Txn, connection: ClientConnection | null): void {
@@ -359,11 +348,6 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     scheduler.end();
   }
 
-  /** Applies and answers all committed transactions now, whatever the time budget. Called before a shutdown closes the clients. */
-  applyAllCommitted(): void {
-    while (this.#path.applyDeferred?.());
-  }
-
   /**
    * Resets the session and connection timeouts. Only complete requests count, at their arrival time; otherwise a client
    * that trickles bytes could hold its locks forever. Returns false for a closing session, because a reply would
@@ -378,14 +362,9 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // Construction of components
 
-  #createDispatcher(
-    { traffic, writeWindowBytes, isReadOnly }: ZooKeeperServerOptions,
-    reads: Reads,
-  ): RequestDispatcher {
+  #createDispatcher({ traffic, writeWindowBytes }: ZooKeeperServerOptions): RequestDispatcher {
     const { tree, extensions } = this;
     const { limitBytes } = this.listener.memoryBudget;
-    // An Apache leader would never answer such a write. In read-only mode, the write path gives a more exact error.
-    const refusesExtendedWrites = !extensions?.hasCapableLeader && !isReadOnly;
     return new RequestDispatcher({
       tree,
       clock: this.clock,
@@ -398,28 +377,15 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       submit: (connection, request, reader) => {
         const { session, authInfo } = connection;
         if (session === null) return;
-        const { plan } = request;
-        if (plan !== null && refusesExtendedWrites)
-          return this.dispatcher.answer(connection, request, ErrorCode.UNIMPLEMENTED);
-        const refusal = extensions === null ? ErrorCode.OK : extensions.streams.accept(connection, request, reader);
-        if (refusal !== ErrorCode.OK) return this.dispatcher.answer(connection, request, refusal);
-        const write = {
-          sessionId: session.id,
-          cxid: request.xid,
-          type: plan === null ? request.type : ExtendedOp.extendedWrite,
-          owner: OWN_CLIENTS,
-          stream: connection.stream === null ? null : connection.stream.next(request),
-          authInfo,
-          reader: plan === null ? reader : plan.wrap(reader),
-        };
         if (this.audit !== null) request.audited = this.audit.captureRequest(connection, request.type, reader);
+        const { xid: cxid, type } = request;
+        const write = { sessionId: session.id, cxid, type, owner: OWN_CLIENTS, stream: null, authInfo, reader };
+        const refusal = extensions.acceptWrite(connection, request, write);
+        if (refusal !== ErrorCode.OK) return this.dispatcher.answer(connection, request, refusal);
         this.#path.submit(write, connection, request);
       },
       sync: (connection, request) => this.#path.sync(connection, request),
-      read:
-        extensions === null
-          ? (connection, type, reader, out) => reads.execute(type, connection, reader, out)
-          : (connection, type, reader, out) => extensions.read(type, connection, reader, out),
+      read: (connection, type, reader, out) => extensions.read(type, connection, reader, out),
       lastProcessedZxid: () => tree.lastProcessedZxid,
       touchSession: (connection, atMs) => this.#touchSession(connection, atMs),
       isBudgetExhausted: () => this.listener.scheduler.isExhausted(),
@@ -479,7 +445,8 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       connectionOf: (sessionId) => this.#bySession.get(sessionId),
       attach: (connection, session) => this.#attach(connection, session),
       createSession: (connection, session) => {
-        this.#submitInternal(session.id, OpCode.createSession, encode(int, session.timeoutMs), connection);
+        const write = internalWrite(session.id, OpCode.createSession, encode(int, session.timeoutMs));
+        this.#path.submit(write, connection, null);
       },
       resume: (resumption, answer) => {
         this.stats.revalidations++;

@@ -1,8 +1,8 @@
-import { encode, int, Reader } from "@vivarium/core/jute";
+import { encode, int } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
-import type { OwnedWrite, WriteHost, WritePath } from "../requests/write-path.ts";
+import { internalWrite, type OwnedWrite, type WriteHost, type WritePath } from "../requests/write-path.ts";
 import { createsEphemeral } from "../tree/index.ts";
 import type { Session } from "./session.ts";
 import type { Sessions } from "./sessions.ts";
@@ -42,10 +42,6 @@ export class LocalSessionPath implements WritePath {
     return this.#path.sync(connection, request);
   }
 
-  applyDeferred(): boolean {
-    return this.#path.applyDeferred?.() ?? false;
-  }
-
   catchUp(done: () => void): void {
     this.#path.catchUp?.(done);
   }
@@ -72,16 +68,6 @@ export class LocalSessionPath implements WritePath {
 
   #upgrade(session: Session): void {
     this.#host.sessions.upgrade(session, this.#host.nowMs);
-    const reader = new Reader(encode(int, session.timeoutMs));
-    const write = {
-      sessionId: session.id,
-      cxid: 0,
-      type: OpCode.createSession,
-      owner: null,
-      stream: null,
-      authInfo: [],
-      reader,
-    };
-    this.#path.submit(write, null, null);
+    this.#path.submit(internalWrite(session.id, OpCode.createSession, encode(int, session.timeoutMs)), null, null);
   }
 }

@@ -18,14 +18,14 @@ const shortEpochs: Edit = {
 /** Makes a leader apply one transaction per event-loop turn, with a delay between turns. */
 const slowToApply: readonly Edit[] = [
   {
-    file: "requests/leader-path.ts",
-    from: "(applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && scheduler.isExhausted()",
-    to: "true",
+    file: "requests/committer.ts",
+    from: "mayBeSlow && this.#scheduler.isExhausted()",
+    to: "this.findRequester === null",
   },
   {
-    file: "requests/leader-path.ts",
-    from: "clock.defer(() => this.#applyLater())",
-    to: "clock.setTimer(50, () => this.#applyLater())",
+    file: "requests/committer.ts",
+    from: "this.#task.schedule();",
+    to: "this.#server.clock.setTimer(50, () => this.#task.schedule());",
   },
 ];
 
@@ -144,7 +144,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "it keeps applying transactions in its next role",
-        file: "requests/leader-path.ts",
+        file: "requests/committer.ts",
         from: "this.#isStopped = true;",
         to: "",
         fails: /transactions are applied once/,

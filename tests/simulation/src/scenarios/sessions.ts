@@ -114,14 +114,14 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "the connection stays open",
-        file: "requests/reply-to-write.ts",
+        file: "requests/committer.ts",
         from: 'if (request.type === OpCode.closeSession) connection.close("closed by its client");',
         to: "",
         fails: /the connection is closed: not within/,
       },
       {
         bug: "the connection is closed without a reply",
-        file: "requests/reply-to-write.ts",
+        file: "requests/committer.ts",
         from: "connection.sendBuffer.finishReply(at, request.xid, zxid, err, request.xidRest);",
         to: `if (request.type === OpCode.closeSession) connection.sendBuffer.out.truncate(at);
           else connection.sendBuffer.finishReply(at, request.xid, zxid, err, request.xidRest);`,

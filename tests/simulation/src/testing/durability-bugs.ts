@@ -150,6 +150,19 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     isSuitable: ({ apacheMember }) => apacheMember !== "none",
   },
   {
+    title: "an observer master holds the answer to a sync until it has applied the earlier commits",
+    edits: [
+      {
+        file: "ensemble/learner/learner-term.ts",
+        from: "done?.();",
+        to: "if (done) this.#server.committer.whenApplied(done);",
+      },
+    ],
+    from: 1,
+    fails: /an Apache member gets its answers in order/,
+    isSuitable: ({ apacheMember }) => apacheMember === "relayedObserver",
+  },
+  {
     title: "a leader assumes that an Apache learner discards history as Vivarium does",
     edits: [{ file: "zab/sync-decision.ts", from: "if (context.isApache)", to: "if (false)" }],
     from: 550,

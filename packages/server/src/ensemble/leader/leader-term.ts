@@ -9,20 +9,21 @@ import {
   formatClusterId,
   formatMembership,
   OpCode,
-  opName,
   type QuorumPacket,
   QuorumPacketType,
   ReconfigRequest,
   readSessionTouches,
-  StreamWriteHeader,
   sessionHex,
   type Txn,
   type Zxid,
   zxidEpoch,
 } from "@vivarium/core/protocol";
+import { FencedPath, readForwardedWrite } from "../../extensions/index.ts";
 import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
 import {
   type ClientListener,
+  type ClientConnection,
+  type PendingRequest,
   ContainerReaper,
   crc32,
   type DiskMonitor,
@@ -99,7 +100,7 @@ export interface LeaderTermOptions extends TermOptions {
  * clients.
  *
  *   learners ⇄ links ⇄ Leader machine ─► log, epochs
- *                          ▲    └─ commit ─► LeaderPath ─► tree, replies
+ *                          ▲    └─ commit ─► Committer ─► tree, replies
  *                          └─ propose ◄─ LeaderPath ◄─ local clients, forwarded requests
  */
 export class LeaderTerm implements Term {
@@ -132,7 +133,7 @@ export class LeaderTerm implements Term {
   #transfer: { onLeaving(successor: number | undefined): void; onEnded(): void } | null = null;
   #listener: QuorumListener | null = null;
   #server: ZooKeeperServer | null = null;
-  #path: LeaderPath | null = null;
+  #path: FencedPath<ClientConnection, PendingRequest> | null = null;
   #forwardedQueue: ForwardedQueue | null = null;
   #slice: TurnSlice | null = null;
   #expiry: SessionExpiry | null = null;
@@ -145,11 +146,6 @@ export class LeaderTerm implements Term {
   #namedLeader: number | undefined;
   /** The last zxid assigned to a transaction. */
   #zxid: Zxid = -1;
-  /**
-   * The last committed zxid that has not been passed to LeaderPath, or -1. All commits from one run of the state
-   * machine are applied as a batch.
-   */
-  #committedZxid: Zxid = -1;
 
   constructor(peer: LeaderTermOptions) {
     this.#peer = peer;
@@ -294,7 +290,7 @@ export class LeaderTerm implements Term {
     this.#driver.stop();
     this.#flow.stop();
     this.#digests.end();
-    this.#path?.stop();
+    this.#server?.committer.stop();
     this.#forwardedQueue?.stop();
     this.#expiry?.stop();
     this.#containerReaper?.stop();
@@ -304,18 +300,12 @@ export class LeaderTerm implements Term {
   }
 
   #onIdle(): void {
-    this.#applyCommitted();
+    this.#server?.committer.applyCommitted();
     this.#server?.endOfTurn();
     if (this.#leader.isLeaving) this.#transfer?.onLeaving(this.#leader.successor);
     if (this.#leader.isLeaving) this.#peer.listener.awaitSuccessor();
     else leaveIfDiskIsBehind(this.#peer);
     if (!this.#isEnded) this.#flow.check();
-  }
-
-  #applyCommitted(): void {
-    const zxid = this.#committedZxid;
-    this.#committedZxid = -1;
-    if (zxid !== -1) this.#path?.committed(zxid);
   }
 
   flushed(zxid: Zxid): void {
@@ -384,7 +374,7 @@ export class LeaderTerm implements Term {
         this.#times.proposed(output.zxid, this.#turnMs);
         return this.#peer.memberLog.append(output);
       case "commit":
-        this.#committedZxid = output.zxid;
+        this.#server?.committer.commit(output.zxid);
         return this.#times.committed(output.zxid, this.#turnMs);
       case "storeAcceptedEpoch":
       case "storeCurrentEpoch":
@@ -481,7 +471,7 @@ export class LeaderTerm implements Term {
       local === null
         ? ({ sessionId, owner }) => sessions.check(sessionId, owner)
         : leaderSessionCheck({ local, global: sessions, serverId: this.leaderId });
-    this.#path = new LeaderPath(server, {
+    const path = new LeaderPath(server, {
       crc32,
       sessions,
       checkSession: (write, isEphemeral) =>
@@ -493,8 +483,10 @@ export class LeaderTerm implements Term {
         sync: (done) => this.#sync(done),
         reconfig: (request, zxid) => this.#validateReconfig(request, zxid),
       },
-      applied: (zxid) => this.#driver.inputFirst({ type: "applied", zxid }),
     });
+    server.committer.onBatchApplied = (zxid) => this.#driver.inputFirst({ type: "applied", zxid });
+    // Not `checkSession`, which accepts a closed session of another server because it could be a local one.
+    this.#path = new FencedPath(path, { sessions, stats: server.stats });
     server.path = this.#path;
     this.#slice = new TurnSlice(server.clock, server.listener.turn);
     this.#forwardedQueue = new ForwardedQueue({
@@ -571,10 +563,8 @@ export class LeaderTerm implements Term {
     }
     const owner = this.#streams.get(link);
     const write = { sessionId, cxid, type, owner, stream: null, authInfo: packet.authinfo ?? [], reader };
-    if (this.#peer.config.extensionsEnabled) {
-      if (type === ExtendedOp.openStream) return this.#path?.submit(write, null, null);
-      if (type === ExtendedOp.streamWrite) return this.#submitForwarded(unwrapStreamWrite(write));
-    }
+    const streamWrite = this.#peer.config.extensionsEnabled ? readForwardedWrite(write, FORWARDED_TYPES) : null;
+    if (streamWrite !== null) return this.#submitForwarded(streamWrite);
     if (!FORWARDED_TYPES.has(type)) return this.#path?.refuse(write, ErrorCode.UNIMPLEMENTED);
     const refusal = this.#refusalOf(link, packet, write);
     if (refusal !== ErrorCode.OK) return this.#path?.refuse(write, refusal);
@@ -592,7 +582,7 @@ export class LeaderTerm implements Term {
     }
     if (packet.zxid !== RELAYED_FOR_APACHE && this.#leader.hasExtension(link)) return ErrorCode.OK;
     const load = {
-      inFlightBytes: this.#path?.inFlightBytes ?? 0,
+      inFlightBytes: this.#server?.committer.queuedBytes ?? 0,
       limitBytes: this.#peer.limits.inFlightBytes,
       isFromVoter: this.#leader.learnerOn(link)?.isVoter === true,
     };
@@ -657,21 +647,6 @@ export class LeaderTerm implements Term {
   #completeSync(id: number): void {
     const done = this.#syncs.get(id);
     this.#syncs.delete(id);
-    if (done === undefined) return;
-    this.#applyCommitted();
-    this.#path?.whenApplied(done);
+    if (done !== undefined) this.#server?.committer.whenApplied(done);
   }
-}
-
-/**
- * Returns the write that a forwarded streamWrite request contains, with the client's xid as its cxid.
- * @throws ProtocolError if that write cannot be part of a stream
- */
-function unwrapStreamWrite({ sessionId, cxid, owner, authInfo, reader }: OwnedWrite): OwnedWrite {
-  const { streamId, sequence, clientXid, type } = StreamWriteHeader.read(reader);
-  if (!FORWARDED_TYPES.has(type) || type === OpCode.createSession || type === OpCode.closeSession || clientXid <= 0) {
-    throw new ProtocolError(`a write stream cannot contain ${opName(type)} with xid ${clientXid}`);
-  }
-  const stream = { streamId, sequence, refusalCxid: cxid };
-  return { sessionId, cxid: clientXid, type, owner, stream, authInfo, reader };
 }

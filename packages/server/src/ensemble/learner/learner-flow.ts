@@ -18,38 +18,34 @@ export interface LearnerFlowOptions {
  */
 export class LearnerFlow {
   readonly #options: LearnerFlowOptions;
-  /** The size of the transactions that have been received but not applied. */
-  #unappliedBytes = 0;
+  /** The size of the transactions that have been received but not committed. */
+  #uncommittedBytes = 0;
   #isPaused = false;
 
   constructor(options: LearnerFlowOptions) {
     this.#options = options;
   }
 
-  get isPaused(): boolean {
-    return this.#isPaused;
-  }
-
   received(bytes: number): void {
-    this.#unappliedBytes += bytes;
+    this.#uncommittedBytes += bytes;
   }
 
-  applied(bytes: number): void {
-    this.#unappliedBytes = Math.max(0, this.#unappliedBytes - bytes);
+  committed(bytes: number): void {
+    this.#uncommittedBytes = Math.max(0, this.#uncommittedBytes - bytes);
   }
 
   /**
    * Call this once per turn of the event loop in which the learner had input.
    *
-   * @param observerBytes the bytes buffered on the connections of the observers that this follower serves
+   * @param otherBytes the bytes in the committer's queue and on the connections of the observers that this follower serves
    */
-  check(observerBytes: number): void {
+  check(otherBytes: number): void {
     const { limits, buffers, memberLog, machine, stream } = this.#options;
     const { diskBacklogBytes } = limits;
     buffers.set(
-      this.#unappliedBytes + stream.queuedBytes + stream.receivedBytes + observerBytes + memberLog.bufferedBytes,
+      this.#uncommittedBytes + stream.queuedBytes + stream.receivedBytes + otherBytes + memberLog.bufferedBytes,
     );
-    const isStoringSync = machine.hasWaitingPackets && this.#unappliedBytes > diskBacklogBytes / 2;
+    const isStoringSync = machine.hasWaitingPackets && this.#uncommittedBytes > diskBacklogBytes / 2;
     const isPaused = isStoringSync || (machine.isSynced && memberLog.unflushedBytes > diskBacklogBytes);
     if (isPaused === this.#isPaused) return;
     this.#isPaused = isPaused;

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setInternalSizes } from "@vivarium/core/base";
-import { Reader } from "@vivarium/core/jute";
-import { ErrorCode, ForwardedRequestHeader, OpCode } from "@vivarium/core/protocol";
+import { encode, Reader } from "@vivarium/core/jute";
+import { ErrorCode, ForwardedRequestHeader, OpCode, TxnHeader } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { setData } from "@vivarium/test-support";
 import { Ensemble } from "../testing/ensemble.ts";
@@ -30,7 +30,10 @@ test("writes that the leader skips close their connection and release their shar
   await ensemble.settle();
   for (const { sessionId, cxid } of forwarded.splice(0).filter((_, index) => index % 2 === 1)) {
     const header = { clientId: sessionId, cxid, zxid: server.lastZxid + 1, time: 0, type: OpCode.error };
-    path.committed({ header, body: { type: OpCode.error, err: ErrorCode.NONODE }, digest: null });
+    const txn = { header, body: { type: OpCode.error, err: ErrorCode.NONODE }, digest: null };
+    server.committer.add({ txn, entry: encode(TxnHeader, header), hints: undefined, connection: null, request: null });
+    server.committer.commit(header.zxid);
+    server.committer.flush();
   }
   second.sendBatch(...writes);
   await ensemble.settle();

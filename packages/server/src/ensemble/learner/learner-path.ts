@@ -1,23 +1,23 @@
 import { internalSizes } from "@vivarium/core/base";
 import { encode, Writer } from "@vivarium/core/jute";
 import {
-  ErrorCode,
-  ExtendedOp,
   ForwardedRequestHeader,
   type Id,
   OpCode,
-  STREAM_WRITE_HEADER_BYTES,
-  StreamMarker,
-  StreamWriteHeader,
   type Txn,
   type TxnHeader,
   txnTypeOf,
   type Zxid,
 } from "@vivarium/core/protocol";
-import { ForwardedStreams } from "../../extensions/index.ts";
-import type { ClientConnection, OwnedWrite, PendingRequest, WriteHost, WritePath } from "../../service/index.ts";
-import { replyToWrite } from "../../service/index.ts";
-import type { TxnResult } from "../../tree/index.ts";
+import { ForwardedStreams, forwardedSize, writeForwardedHeader } from "../../extensions/index.ts";
+import type {
+  ClientConnection,
+  OwnedWrite,
+  PendingRequest,
+  Requester,
+  WriteHost,
+  WritePath,
+} from "../../service/index.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 
 /** Sends a learner's requests to the leader. */
@@ -28,30 +28,25 @@ export interface Forwarding {
   request(data: Uint8Array, authinfo: readonly Id[], zxid?: Zxid): void;
   /**
    * Forwards a sync. Calls `done` once this learner has committed everything that the leader had committed when it
-   * received the sync, and before the next commit.
+   * received the sync, and before the next commit. Those transactions may not be applied yet.
    */
   sync(data: Uint8Array, authinfo: readonly Id[], done: () => void): void;
 }
 
-/** A forwarded request whose transaction has not been committed yet. */
-interface PendingForward {
+/** A forwarded request whose transaction has not been applied yet. */
+interface PendingForward extends Requester {
   readonly sessionId: bigint;
   /** The type of its transaction if it succeeds. */
   readonly type: number;
-  readonly connection: ClientConnection | null;
-  readonly request: PendingRequest | null;
 }
 
-/** The size of a forwarded request's header: session ID, cxid and request type. */
-const FORWARDED_HEADER_BYTES = 16;
 /** The fewest writes after which the map of pending requests is replaced. */
 const MIN_WRITES_PER_MAP = 4096;
 
 /**
  * The write path of a follower or observer. The learner forwards each write to the leader under a unique cxid (see
- * `ForwardedCxids`), and replies to the client when it commits the transaction with that cxid. It applies all other
- * transactions without a reply. The writes of a write stream are logged with their client's xid instead, which
- * `ForwardedStreams` translates back.
+ * `ForwardedCxids`), and tells the committer which client waits for the transaction with that cxid. The writes of a
+ * write stream are logged with their client's xid instead, which `ForwardedStreams` translates back.
  *
  * @see Apache's FollowerRequestProcessor and CommitProcessor
  */
@@ -68,14 +63,15 @@ export class LearnerPath implements WritePath {
     this.#server = server;
     this.#forwarding = forwarding;
     this.#cxids = cxids;
+    server.committer.findRequester = (txn) => this.#takeRequester(txn);
   }
 
   submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
-    const { sessionId, type, stream } = write;
+    const { sessionId, type } = write;
     const cxid = this.#cxids.next();
     this.#renewMapIfDue();
     this.#waiting.set(cxid, { sessionId, type: txnTypeOf(type), connection, request });
-    if (stream !== null) this.#streams.forwarded(write, stream, cxid);
+    this.#streams.forwarded(write, cxid);
     this.#forwarding.request(this.#forwardedRequest(write, cxid), write.authInfo);
   }
 
@@ -94,26 +90,22 @@ export class LearnerPath implements WritePath {
    * requests.
    */
   #forwardedRequest(write: OwnedWrite, cxid: number): Uint8Array {
-    const { sessionId, type, stream, reader: record } = write;
-    const size = FORWARDED_HEADER_BYTES + (stream === null ? 0 : STREAM_WRITE_HEADER_BYTES) + record.remaining;
+    const record = write.reader;
+    const size = forwardedSize(write);
     if (this.#forwarding.consumesImmediately) this.#requests.reset();
     if (this.#requests.bytes.length - this.#requests.length < size) {
       this.#requests = new Writer(Math.max(size, internalSizes.forwardChunkBytes));
     }
     const writer = this.#requests;
     const start = writer.length;
-    ForwardedRequestHeader.write(writer, { sessionId, cxid, type: stream === null ? type : ExtendedOp.streamWrite });
-    if (stream !== null) {
-      const { streamId, sequence } = stream;
-      StreamWriteHeader.write(writer, { streamId, sequence, clientXid: write.cxid, type });
-    }
+    writeForwardedHeader(writer, write, cxid);
     writer.raw(record.bytes.subarray(record.offset, record.end));
     return writer.bytes.subarray(start, writer.length);
   }
 
   sync(connection: ClientConnection, request: PendingRequest): boolean {
     const header = { sessionId: connection.sessionId, cxid: request.xid, type: OpCode.sync };
-    this.#forwarding.sync(encode(ForwardedRequestHeader, header), connection.authInfo, () => {
+    this.#sync(encode(ForwardedRequestHeader, header), connection.authInfo, () => {
       if (connection.state === "open") this.#server.dispatcher.synced(connection, request);
       this.#server.endOfTurn();
     });
@@ -122,31 +114,24 @@ export class LearnerPath implements WritePath {
 
   catchUp(done: () => void): void {
     // The leader responds to a sync even if it does not know the session.
-    this.#forwarding.sync(encode(ForwardedRequestHeader, { sessionId: 0n, cxid: 0, type: OpCode.sync }), [], done);
+    this.#sync(encode(ForwardedRequestHeader, { sessionId: 0n, cxid: 0, type: OpCode.sync }), [], done);
   }
 
-  /** Applies a committed transaction, and replies to the client if the request came from this server. */
-  committed(txn: Txn): void {
-    const { tree, meter } = this.#server;
-    meter.beginBatch(1);
-    meter.beginApply();
-    const result = tree.apply(txn);
-    meter.endApply();
-    this.#reply(txn, result);
-    meter.endBatch();
+  /** Forwards a sync, and calls `done` once the transactions that precede its answer are applied. */
+  #sync(data: Uint8Array, authinfo: readonly Id[], done: () => void): void {
+    this.#forwarding.sync(data, authinfo, () => this.#server.committer.whenApplied(done));
   }
 
-  #reply(txn: Txn, result: TxnResult): void {
+  /** Removes and returns the forwarded request that a transaction answers, if it came from this server. */
+  #takeRequester(txn: Txn): Requester | undefined {
     const { header } = txn;
     const forwardedCxid = this.#streams.committed(txn);
     const waiting = this.#waitingFor(header, forwardedCxid);
-    this.#server.applied(txn, waiting?.connection ?? null);
-    if (waiting === undefined) return;
+    if (waiting === undefined) return undefined;
     this.#closeIfSkipped(waiting);
     this.#waiting.delete(forwardedCxid);
-    if (result.err === StreamMarker.open) this.#streams.opened(header.clientId, header.zxid);
-    const isLocal = waiting.connection?.session?.isLocal === true;
-    replyToWrite(this.#server, waiting, { zxid: header.zxid, result: isLocal ? toLocalSession(result) : result });
+    this.#streams.matched(txn);
+    return waiting;
   }
 
   /**
@@ -176,14 +161,4 @@ export class LearnerPath implements WritePath {
     if (type !== waiting.type && type !== OpCode.error) return undefined;
     return waiting;
   }
-}
-
-/**
- * Replaces SESSIONEXPIRED with EPHEMERALONLOCALSESSION. The leader does not know a local session, so it rejects its
- * ephemeral creates as expired, and the client would wrongly give up the session.
- */
-function toLocalSession(result: TxnResult): TxnResult {
-  const { results } = result;
-  const err = result.err === ErrorCode.SESSIONEXPIRED ? ErrorCode.EPHEMERALONLOCALSESSION : result.err;
-  return { ...result, err, ...(results === undefined ? {} : { results: results.map(toLocalSession) }) };
 }

@@ -1,4 +1,4 @@
-import { Fifo } from "@vivarium/core/base";
+import { Fifo, internalSizes } from "@vivarium/core/base";
 import { encode, ProtocolError, Reader, vector } from "@vivarium/core/jute";
 import {
   Capability,
@@ -49,7 +49,6 @@ import { NOTHING_RELEASED, releaseWatermark } from "../term/release-watermark.ts
 import type { Term, TermOptions } from "../term/term.ts";
 import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
 import { TermWork } from "../term/term-work.ts";
-import { TurnSlice } from "../term/turn-slice.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 import { Lag } from "./lag.ts";
 import { LearnerFlow } from "./learner-flow.ts";
@@ -93,10 +92,6 @@ export class LearnerTerm implements Term {
   /** Set only on a follower that serves observers. */
   #observerPort: ObserverPort | null = null;
   #server: ZooKeeperServer | null = null;
-  #path: LearnerPath | null = null;
-  /** Null until this learner serves clients. */
-  #slice: TurnSlice | null = null;
-  #isYielding = false;
   #digests: LearnerDigests | null = null;
   #sessions: LearnerSessions | null = null;
   #expiry: SessionExpiry | null = null;
@@ -165,8 +160,10 @@ export class LearnerTerm implements Term {
   }
 
   #onIdle(): void {
+    this.#server?.committer.applyCommitted();
     const isForwardingBehind = (this.#stream?.queuedBytes ?? 0) > this.#peer.limits.outstandingBytes;
-    this.#flow?.check(this.#observerPort?.limitBuffers(isForwardingBehind) ?? 0);
+    const observerBytes = this.#observerPort?.limitBuffers(isForwardingBehind) ?? 0;
+    this.#flow?.check(observerBytes + (this.#server?.committer.queuedBytes ?? 0));
     if (this.#server === null || this.#isEnded) return;
     this.#markExactIfDue();
     this.#server.endOfTurn();
@@ -275,6 +272,8 @@ export class LearnerTerm implements Term {
     this.#isEnded = true;
     this.#dialling.abort();
     this.#driver.stop();
+    this.#server?.committer.flush();
+    this.#server?.committer.stop();
     this.#incomingSync?.stop();
     this.#digests?.end();
     this.#digests = null;
@@ -374,6 +373,8 @@ export class LearnerTerm implements Term {
       case "synced":
         return this.#completeSync(output.id);
       case "stepDown":
+        // Clients get the replies to all committed writes before they are disconnected.
+        this.#server?.committer.flush();
         return this.#peer.endTerm(output);
     }
   }
@@ -384,31 +385,13 @@ export class LearnerTerm implements Term {
    */
   #handleEntry(output: CommittedEntry | (LearnerOutput & { type: "append" })): void {
     try {
-      this.#slice?.begin();
       if (output.type === "append") this.#append(output);
       else this.#commit(output);
       this.#incomingSync?.onTxnStep();
-      if (this.#slice?.isExhaustedAfter(output.entry.length)) this.#yieldToClients();
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#peer.endTerm({ reason: error.message, reload: this.#hasUnstoredSnapshot });
     }
-  }
-
-  /**
-   * Stops reading from the leader for one event-loop turn, so that clients are served. The pause does not count towards
-   * the leader's timeout.
-   */
-  #yieldToClients(): void {
-    if (this.#isYielding) return;
-    this.#isYielding = true;
-    this.#stream?.pause();
-    this.#driver.input({ type: "alive" });
-    this.#peer.environment.clock.defer(() => {
-      this.#isYielding = false;
-      this.#driver.input({ type: "alive" });
-      if (this.#flow?.isPaused !== true) this.#stream?.resume();
-    });
   }
 
   #append(entry: LogEntry): void {
@@ -425,14 +408,14 @@ export class LearnerTerm implements Term {
     const { zxid, entry } = committed;
     const { stats } = this.#peer;
     stats.commitsReceived++;
-    this.#flow?.applied(entry.length);
+    this.#flow?.committed(entry.length);
     const logged = this.#uncommittedTxns.peek()?.header.zxid === zxid ? this.#uncommittedTxns.shift() : undefined;
     const txn = logged ?? this.#txnOf(zxid, entry);
     this.#measureAge(txn, stats.commitLatency);
     // Until UPTODATE, the leader may not be established, and then its COMMIT is not final.
     if (this.#epoch === 0) this.#peer.database.applyUncommitted(txn);
-    else if (this.#path === null) this.#peer.database.tree.apply(txn);
-    else this.#path.committed(txn);
+    else if (this.#server === null) this.#peer.database.tree.apply(txn);
+    else this.#queueCommitted(this.#server, txn, entry);
     if (this.#observerPort !== null) {
       this.#relayTimer.begin();
       this.#observerPort.committed(committed);
@@ -441,8 +424,20 @@ export class LearnerTerm implements Term {
     this.#activateMembership(committed);
   }
 
+  /**
+   * Passes a transaction to the committer. The learner keeps reading from the leader while the committer is behind, in
+   * order to answer its pings and acknowledge its proposals. If the queue grows too large, it applies transactions first.
+   */
+  #queueCommitted({ committer, tree }: ZooKeeperServer, txn: Txn, entry: Uint8Array): void {
+    committer.add({ txn, entry, hints: undefined, connection: null, request: null });
+    committer.commit(txn.header.zxid);
+    // No client may read a tree that still lacks transactions of which its fuzzy snapshot has parts.
+    if (this.#isExactDue || tree.exactness.isLoading) committer.flush();
+    else committer.flush(Math.min(internalSizes.heavyWriteWindowBytes, this.#peer.limits.outstandingBytes));
+  }
+
   #completeRevalidation({ sessionId, valid }: { sessionId: bigint; valid: boolean }): void {
-    this.#sessions?.revalidated(sessionId, valid);
+    this.#server?.committer.whenApplied(() => this.#sessions?.revalidated(sessionId, valid));
     this.#server?.endOfTurn();
   }
 
@@ -582,6 +577,8 @@ export class LearnerTerm implements Term {
   /** Activates a committed reconfig. Ends the term immediately if this server's role or the leader has changed. */
   #activateMembership({ zxid, designatedLeader }: CommittedEntry): void {
     if (designatedLeader === undefined) return;
+    // The client that requested the change gets its reply before the term can end.
+    this.#server?.committer.flush();
     const { membership, role } = this.#peer;
     membership.commit(zxid);
     this.#peer.membershipApplier.apply();
@@ -625,9 +622,8 @@ export class LearnerTerm implements Term {
         driver.input({ type: "sync", id, data, authinfo });
       },
     };
-    this.#path = new LearnerPath(server, forwarding, this.#peer.cxids);
-    server.path = this.#path;
-    this.#slice = new TurnSlice(server.clock, server.listener.turn);
+    const path = new LearnerPath(server, forwarding, this.#peer.cxids);
+    server.path = path;
     this.#sessions = sessions;
     if (server.sessions.local !== null) {
       this.#expiry = new SessionExpiry(server);
@@ -642,7 +638,7 @@ export class LearnerTerm implements Term {
       relay: (packet) => this.#observerPort?.relayDigest(packet),
     });
     this.#server = server;
-    this.#awaitExactTree(this.#path);
+    this.#awaitExactTree(path);
     const { stats, environment } = this.#peer;
     const syncMs = environment.clock.monotonicMs() - this.#connectedMs;
     (this.name === "observer" ? stats.observerSync : stats.followerSync).add(syncMs);
@@ -689,6 +685,7 @@ export class LearnerTerm implements Term {
       clock: environment.clock,
       marks: this.#marks,
       work: this.#work,
+      applyCommitted: () => this.#server?.committer.flush(),
       digestReceived: (packet) => this.#digests?.fromObserver(packet),
     });
     this.#observerPort.open().catch(termination.fault);

@@ -29,6 +29,8 @@ import type { Forwarding } from "./learner-path.ts";
 import type { LearnerSessions } from "./learner-sessions.ts";
 
 export interface ObserverPortOptions extends LearnerStreamsOptions {
+  /** Applies the committed transactions that wait in the committer's queue. */
+  applyCommitted(): void;
   readonly membership: Membership;
   readonly identity: MemberIdentity;
   readonly sessionSecret: SessionSecret;
@@ -157,7 +159,7 @@ export class ObserverPort {
     return streams?.bufferedBytes ?? 0;
   }
 
-  /** Passes a transaction to the observers once it is committed. */
+  /** Passes a transaction to the observers once it is committed. This follower may not have applied it yet. */
   committed({ zxid, entry, designatedLeader }: CommittedEntry): void {
     const leaderChange = designatedLeader === undefined ? {} : { designatedLeader };
     this.#service?.driver.input({ type: "committed", zxid, entry, ...leaderChange });
@@ -212,6 +214,10 @@ export class ObserverPort {
           this.#respond({ type: "revalidated", link, sessionId, valid }),
         );
       }
+      case "sendSnapshot":
+        // The snapshot must contain every transaction that has been passed to the observers.
+        this.#options.applyCommitted();
+        return this.#service?.streams.perform(output);
       default:
         return this.#service?.streams.perform(output);
     }
@@ -247,6 +253,7 @@ export class ObserverPort {
     this.#reader.resetTo(request);
     const header = ForwardedRequestHeader.read(this.#reader);
     if (header.type === OpCode.sync) {
+      // The answer must not wait for this server's tree, because later commits are passed on without waiting.
       return forwarding.sync(request, authinfo ?? [], () => this.#respond({ type: "synced", link }));
     }
     if (authinfo === SKIPPED_IDENTITIES && canRefuse(header.type)) {

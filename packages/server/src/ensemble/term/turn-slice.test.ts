@@ -18,7 +18,6 @@ const SETTINGS = { tickTime: 20_000 };
 
 const cases = [
   { role: "leader", action: "proposes", progress: (member: Member) => member.peer.status().stats.proposals },
-  { role: "follower", action: "logs", progress: (member: Member) => member.peer.status().stats.proposalsReceived },
   { role: "follower", action: "applies", progress: (member: Member) => member.tree.lastProcessedZxid },
 ];
 

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encode } from "@vivarium/core/jute";
+import { ErrorCode, OpCode, TxnHeader } from "@vivarium/core/protocol";
+import { TestBed } from "../service/testing/test-bed.ts";
+
+const QUEUED = 100;
+
+/** Returns the committer of a server without time to spare, with transactions 1 to `QUEUED` added and not committed. */
+async function start() {
+  const bed = await TestBed.start();
+  const { committer, tree } = bed.server;
+  for (let zxid = 1; zxid <= QUEUED; zxid++) {
+    const header = { clientId: 1n, cxid: zxid, zxid, time: 0, type: OpCode.error };
+    const txn = { header, body: { type: OpCode.error, err: ErrorCode.NONODE }, digest: null };
+    committer.add({ txn, entry: encode(TxnHeader, header), hints: undefined, connection: null, request: null });
+  }
+  bed.slowDown(5);
+  return { bed, committer, tree };
+}
+
+test("a batch that exceeds the time budget is continued in later turns, up to the last commit", async () => {
+  const { bed, committer, tree } = await start();
+  committer.commit(90);
+  committer.applyCommitted();
+  assert.ok(tree.lastProcessedZxid > 0 && tree.lastProcessedZxid < 90);
+  await bed.clock.run(1);
+  assert.equal(tree.lastProcessedZxid, 90);
+  bed.kill();
+});
+
+test("a callback runs after the commits before it, and before those after it", async () => {
+  const { bed, committer, tree } = await start();
+  const seen: number[] = [];
+  for (const zxid of [0, 3, 3, 40, 41]) {
+    committer.commit(zxid);
+    committer.whenApplied(() => seen.push(tree.lastProcessedZxid));
+  }
+  committer.commit(QUEUED);
+  committer.applyCommitted();
+  await bed.clock.run(1);
+  assert.deepEqual(seen, [0, 3, 3, 40, 41]);
+  bed.kill();
+});
+
+test("flush ignores the time budget, and can leave a part of the queue for later turns", async () => {
+  const { bed, committer, tree } = await start();
+  committer.commit(QUEUED);
+  committer.flush(1000);
+  assert.equal(committer.length, 3);
+  await bed.clock.run(1);
+  assert.equal(tree.lastProcessedZxid, QUEUED);
+  bed.kill();
+});
+
+test("a stopped committer applies nothing more", async () => {
+  const { bed, committer, tree } = await start();
+  committer.commit(QUEUED);
+  committer.applyCommitted();
+  const applied = tree.lastProcessedZxid;
+  committer.stop();
+  await bed.clock.run(1);
+  committer.flush();
+  assert.equal(tree.lastProcessedZxid, applied);
+  bed.kill();
+});
