@@ -4,7 +4,7 @@ import { ProtocolError } from "@vivarium/core/jute";
 import { Role, type Txn, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { isDiskFull, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import { EventHistory, OutcomeHistory } from "../extensions/index.ts";
+import { attachHistories, type OutcomeHistory } from "../extensions/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import {
   type DataDirectories,
@@ -239,25 +239,10 @@ export class Database {
 
   /** Attaches the histories that the protocol extensions record while the tree is exact, and the traffic monitor. */
   #withHistories(tree: DataTree): DataTree {
-    const { config, environment } = this.#options;
-    if (config.extensionsEnabled && config.watchHistoryBytes > 0) {
-      const { budget } = environment;
-      const events = new EventHistory({ acls: tree.acls, limitBytes: config.watchHistoryBytes, budget });
-      tree.changeRecorder = events;
-      tree.exactness.listen(events);
-    }
-    tree.writeMonitor = environment.traffic ?? null;
-    this.#outcomes = this.#newOutcomeHistory(tree);
-    return tree;
-  }
-
-  #newOutcomeHistory(tree: DataTree): OutcomeHistory | null {
     const { config, environment, stats } = this.#options;
-    if (!config.extensionsEnabled || config.writeHistoryBytes === 0) return null;
-    const onFilled = (tookMs: number): void => {
-      stats.writeHistoryRetentionMs = tookMs;
-    };
-    return new OutcomeHistory({ tree, limitBytes: config.writeHistoryBytes, budget: environment.budget, onFilled });
+    this.#outcomes = attachHistories(tree, { config, budget: environment.budget, stats });
+    tree.writeMonitor = environment.traffic ?? null;
+    return tree;
   }
 
   /** Whether the tree was discarded and not replaced, so that it must be loaded before it is used. */

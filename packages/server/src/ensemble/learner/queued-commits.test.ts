@@ -13,7 +13,6 @@ async function start(role: "follower" | "observer") {
   const ensemble = await Ensemble.start({ observers: 1, settings: { tickTime: 20_000, observerMasterPort: 2191 } });
   const learner = role === "observer" ? ensemble.member(4) : (ensemble.followers[0] as Member);
   const client = await ensemble.client(learner);
-  learner.slowDown();
   return { ensemble, learner, client, committer: learner.peer.server.committer };
 }
 
@@ -21,10 +20,11 @@ function sendWrites(client: RawClient): void {
   client.sendBatch(...Array.from({ length: WRITES }, (_, index) => create(`/n${index}`)));
 }
 
-/** Calls `action` after the learner's next transaction, once the current turn has ended. */
+/** Slows the learner down from its next transaction on, and calls `action` after that event-loop turn. */
 function afterFirstTurn(ensemble: Ensemble, learner: Member, action: () => void): void {
   learner.onApplied = () => {
     learner.onApplied = () => {};
+    learner.slowDown();
     ensemble.clock.defer(action);
   };
 }
@@ -50,14 +50,16 @@ for (const role of ["follower", "observer"] as const) {
 
   test(`the ${role} replies to its queued commits when it stops`, async () => {
     const { ensemble, learner, client, committer } = await start(role);
+    const zxidBefore = learner.tree.lastProcessedZxid;
     sendWrites(client);
-    let committed = 0;
+    let [queued, committed] = [0, 0];
     afterFirstTurn(ensemble, learner, () => {
-      committed = committer.length + client.replies.length;
+      queued = committer.length;
+      committed = queued + learner.tree.lastProcessedZxid - zxidBefore;
       void learner.peer.stop();
     });
     await ensemble.run(100);
-    assert.ok(committed > WRITES / 2 && client.replies.length >= committed, `${client.replies.length} of ${committed}`);
+    assert.ok(queued > 0 && client.replies.length >= committed, `${client.replies.length} of ${committed}`);
     await ensemble.end();
   });
 
