@@ -82,11 +82,6 @@ export class Scheduler {
     return nowMs < this.#deadlineMs;
   }
 
-  /** Starts a time slice for deferred work that is not a task yet. */
-  beginSlice(nowMs: number): void {
-    this.#deadlineMs = nowMs + DEFERRED_WORK_MS / 2;
-  }
-
   /** Whether the current work, new or deferred, has used up its time. */
   isExhausted(): boolean {
     return this.#clock.monotonicMs() >= this.#deadlineMs;
