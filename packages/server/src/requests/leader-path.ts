@@ -1,4 +1,4 @@
-import { type MemoryBudget } from "@vivarium/core/base";
+import type { MemoryBudget } from "@vivarium/core/base";
 import { ErrorCode, OpCode, sessionHex, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";

@@ -14,8 +14,11 @@ const APPLY_MS = 20;
 /** Makes a leader apply committed transactions after a delay. */
 const slowToApply: Edit = {
   file: "ensemble/leader/leader-term.ts",
-  from: "if (zxid !== -1) this.#path?.committed(zxid);",
-  to: `if (zxid !== -1) this.#peer.environment.clock.setTimer(${APPLY_MS}, () => this.#path?.committed(zxid));`,
+  from: "this.#server?.committer.commit(output.zxid);",
+  to: `this.#peer.environment.clock.setTimer(${APPLY_MS}, () => {
+    this.#server?.committer.commit(output.zxid);
+    this.#server?.committer.applyCommitted();
+  });`,
 };
 
 export const scenarios: readonly Scenario[] = [

@@ -150,12 +150,12 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     isSuitable: ({ apacheMember }) => apacheMember !== "none",
   },
   {
-    title: "an observer master holds the answer to a sync until it has applied the earlier commits",
+    title: "an observer master holds the answer to a sync while it slowly applies the earlier commits",
     edits: [
       {
         file: "ensemble/learner/learner-term.ts",
         from: "done?.();",
-        to: "if (done) this.#server.committer.whenApplied(done);",
+        to: "if (done) this.#peer.environment.clock.setTimer(20, () => this.#server.committer.whenApplied(done));",
       },
     ],
     from: 1,

@@ -21,9 +21,8 @@ import {
 import { FencedPath, readForwardedWrite } from "../../extensions/index.ts";
 import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
 import {
-  type ClientListener,
   type ClientConnection,
-  type PendingRequest,
+  type ClientListener,
   ContainerReaper,
   crc32,
   type DiskMonitor,
@@ -32,6 +31,7 @@ import {
   leaderSessionCheck,
   type ObserverLink,
   type OwnedWrite,
+  type PendingRequest,
   type Session,
   SessionExpiry,
   SessionTracker,
