@@ -158,7 +158,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
         to: "if (done) this.#peer.environment.clock.setTimer(20, () => this.#server.committer.whenApplied(done));",
       },
     ],
-    from: 1,
+    from: 5,
     fails: /an Apache member gets its answers in order/,
     isSuitable: ({ apacheMember }) => apacheMember === "relayedObserver",
   },
