@@ -27,7 +27,7 @@ const REPLY_HEADER_BYTES = 16;
 const TXN_HEADER_BYTES = 32;
 const OPEN_STREAM = 601;
 /** The error codes of the transactions that delimit write streams in the log. */
-const MARKERS = { open: -4, continue: -7, end: -113 };
+const BOUNDARIES = { open: -4, continue: -7, end: -113 };
 const SESSION_TIMEOUT_MS = 40_000;
 /** The defaults of `recursiveDeleteMaxNodes` and `jute.maxbuffer`. */
 const MAX_DELETED_NODES = 2048;
@@ -266,8 +266,8 @@ test("the protocol extensions in a mixed ensemble", async (t) => {
     assertNoProblems(Object.values(comparison.problems).flat());
     const errors = readLogs(apache.dataDir).filter(({ type }) => type === ERROR_TXN);
     const codes = new Set(errors.map(({ entry }) => entry.readInt32BE(TXN_HEADER_BYTES)));
-    for (const [name, code] of Object.entries(MARKERS))
-      assert.ok(codes.has(code), `Apache has logged the ${name} marker`);
+    for (const [name, code] of Object.entries(BOUNDARIES))
+      assert.ok(codes.has(code), `Apache has logged the ${name} boundary`);
     tree = comparison.tree;
   });
   await step(t, "Apache loads the leader's data directory with the same digest", () => apacheLoads(t, leader, tree));

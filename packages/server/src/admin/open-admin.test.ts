@@ -170,7 +170,7 @@ test("restoring a downloaded snapshot discards later writes", async (t) => {
   const fixture = await start(t, { ...superUser, "admin.rateLimiterIntervalInMS": "0" });
   const zk = await connect(`127.0.0.1:${fixture.server.address.port}`);
   t.after(() => zk.close());
-  // The log holds the session, the marker of its write stream, and this write.
+  // The log holds the session, the boundary that opens its write stream, and this write.
   await zk.create("/kept", "x");
   const taken = await fixture.request("/commands/snapshot", { headers: asSuperuser });
   const snapshot = new Uint8Array(await taken.arrayBuffer());

@@ -8,8 +8,8 @@ import {
   Feature,
   OPEN_ACL_UNSAFE,
   OpCode,
-  StreamMarker,
-  streamMarkerOf,
+  StreamBoundary,
+  streamBoundaryOf,
   VirtualPath,
 } from "@vivarium/core/protocol";
 import {
@@ -49,13 +49,13 @@ async function isOffered(client: RawClient): Promise<boolean> {
   return dataOf(await client.call(getData(VirtualPath.extensions))).includes(Feature.writeResolution);
 }
 
-function markersOn(member: Member): number[] {
-  const markers: number[] = [];
+function boundariesOn(member: Member): number[] {
+  const boundaries: number[] = [];
   member.onApplied = ({ body }) => {
-    const marker = streamMarkerOf(body);
-    if (marker !== undefined) markers.push(marker);
+    const boundary = streamBoundaryOf(body);
+    if (boundary !== undefined) boundaries.push(boundary);
   };
-  return markers;
+  return boundaries;
 }
 
 for (const settings of [{}, { observerMasterPort: 2191 }]) {
@@ -115,7 +115,7 @@ test("a write of another client of the session is neither a reply nor an outcome
   const ensemble = await Ensemble.start();
   const { leader } = ensemble;
   const follower = ensemble.followers[0] as Member;
-  const markers = markersOn(leader);
+  const boundaries = boundariesOn(leader);
   const ours = await connect(ensemble, follower);
   ensemble.network.cut(follower.host, leader.host);
   ours.client.send(create("/ours"), 2);
@@ -125,7 +125,7 @@ test("a write of another client of the session is neither a reply nor an outcome
   await ensemble.settle();
   assert.deepEqual([ours.client.replies, ours.client.isClosed], [[], true]);
   assert.deepEqual((await connect(ensemble, leader, ours)).outcomes, []);
-  assert.deepEqual(markers, [StreamMarker.open, StreamMarker.end, StreamMarker.open]);
+  assert.deepEqual(boundaries, [StreamBoundary.open, StreamBoundary.end, StreamBoundary.open]);
   await ensemble.end();
 });
 

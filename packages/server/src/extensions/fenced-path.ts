@@ -1,6 +1,13 @@
 import { invariant } from "@vivarium/core/base";
 import { copyOf, Reader } from "@vivarium/core/jute";
-import { ErrorCode, ExtendedOp, isStreamMarker, MARKER_CXID, StreamMarker, type Zxid } from "@vivarium/core/protocol";
+import {
+  BOUNDARY_CXID,
+  ErrorCode,
+  ExtendedOp,
+  isStreamBoundary,
+  StreamBoundary,
+  type Zxid,
+} from "@vivarium/core/protocol";
 import type { Prepared, WriteRequest } from "../tree/index.ts";
 import { StreamFence } from "./stream-fence.ts";
 import type { OwnedWrite } from "./write-streams.ts";
@@ -24,9 +31,9 @@ export interface FencedPathOptions {
 /**
  * Wraps the write path of a leader or standalone server, and applies the rules of write streams exactly once per write.
  *
- *   openStream                       ─► an OPEN marker
+ *   openStream                       ─► an OPEN boundary
  *   a write that the fence refuses   ─► an error transaction
- *   everything else                  ─► a CONTINUE or END marker if one is due, then the wrapped path
+ *   everything else                  ─► a CONTINUE or END boundary if one is due, then the wrapped path
  *
  * @see docs/internals/write-resolution.md
  */
@@ -46,7 +53,7 @@ export class FencedPath<Connection, Request> {
     const write = this.#passFence(submitted, connection, request);
     if (write === null) return;
     const err = this.#path.submit(write, connection, request);
-    invariant(!isStreamMarker(err), "no write fails with the error code of a marker");
+    invariant(!isStreamBoundary(err), "no write fails with the error code of a stream boundary");
   }
 
   /** Refuses a write with an error transaction. That is the only way to answer a server that has forwarded the write. */
@@ -68,10 +75,10 @@ export class FencedPath<Connection, Request> {
     this.#fence.learnerJoined();
   }
 
-  /** Logs the OPEN marker that starts a write stream and fences the session's previous one. */
+  /** Logs the OPEN boundary that starts a write stream and fences the session's previous one. */
   #openStream(write: OwnedWrite, connection: Connection | null, request: Request | null): void {
     const err = this.#options.sessions.check(write.sessionId, write.owner);
-    const prepared = this.#path.prepareError(write, err === ErrorCode.OK ? StreamMarker.open : err);
+    const prepared = this.#path.prepareError(write, err === ErrorCode.OK ? StreamBoundary.open : err);
     if (err === ErrorCode.OK) this.#fence.open(write.sessionId, prepared.txn.header.zxid);
     this.#path.propose(prepared, connection, request);
   }
@@ -79,10 +86,11 @@ export class FencedPath<Connection, Request> {
   /** Returns the write to prepare, or null if an error transaction was proposed for it. */
   #passFence(submitted: OwnedWrite, connection: Connection | null, request: Request | null): OwnedWrite | null {
     const path = this.#path;
-    const marker = this.#fence.markerBefore(submitted);
-    // Proposing the marker can close the client's connection, which frees the buffer that holds the record.
-    const write = marker === undefined ? submitted : withCopiedRecord(submitted);
-    if (marker !== undefined) path.propose(path.prepareError({ ...write, cxid: MARKER_CXID }, marker), null, null);
+    const boundary = this.#fence.boundaryBefore(submitted);
+    // Proposing the boundary can close the client's connection, which frees the buffer that holds the record.
+    const write = boundary === undefined ? submitted : withCopiedRecord(submitted);
+    if (boundary !== undefined)
+      path.propose(path.prepareError({ ...write, cxid: BOUNDARY_CXID }, boundary), null, null);
     if (write.stream === null) return write;
     const err = this.#fence.admit(write, path.proposedZxid + 1);
     if (err === ErrorCode.OK) return write;

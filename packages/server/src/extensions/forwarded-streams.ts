@@ -6,9 +6,9 @@ import {
   OpCode,
   opName,
   STREAM_WRITE_HEADER_BYTES,
-  StreamMarker,
+  StreamBoundary,
   StreamWriteHeader,
-  streamMarkerOf,
+  streamBoundaryOf,
   type Txn,
   type Zxid,
 } from "@vivarium/core/protocol";
@@ -30,14 +30,14 @@ interface Stream {
 /**
  * Matches a learner's forwarded stream writes to their transactions. The leader logs such a write under the client's
  * xid, which another connection of the session may use as well. A transaction therefore matches only while the session's
- * current stream, according to the markers committed so far, is one that this learner opened.
+ * current stream, according to the stream boundaries committed so far, is one that this learner opened.
  */
 export class ForwardedStreams {
   readonly #streams = new Map<bigint, Stream>();
 
   /** Records that a transaction belongs to a request of this learner, which may open a stream. Call it after `committed`. */
   matched({ header, body }: Txn): void {
-    if (streamMarkerOf(body) !== StreamMarker.open) return;
+    if (streamBoundaryOf(body) !== StreamBoundary.open) return;
     this.#streams.set(header.clientId, { id: header.zxid, writes: new Fifo() });
   }
 
@@ -58,10 +58,11 @@ export class ForwardedStreams {
       const stream = this.#streams.size === 0 ? undefined : this.#streams.get(header.clientId);
       return stream === undefined ? header.cxid : takeCxid(stream, header.cxid);
     }
-    const marker = streamMarkerOf(body);
-    const endsStream = marker === StreamMarker.open || marker === StreamMarker.end || body.type === OpCode.closeSession;
+    const boundary = streamBoundaryOf(body);
+    const endsStream =
+      boundary === StreamBoundary.open || boundary === StreamBoundary.end || body.type === OpCode.closeSession;
     if (endsStream) this.#streams.delete(header.clientId);
-    return marker === undefined || marker === StreamMarker.open ? header.cxid : NO_REQUEST;
+    return boundary === undefined || boundary === StreamBoundary.open ? header.cxid : NO_REQUEST;
   }
 }
 

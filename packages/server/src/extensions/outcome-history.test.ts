@@ -8,7 +8,7 @@ import {
   makeZxid,
   OPEN_ACL_UNSAFE,
   OpCode,
-  StreamMarker,
+  StreamBoundary,
   type TxnBody,
   type TxnDigest,
   WriteOutcome,
@@ -50,7 +50,7 @@ class Server {
   }
 
   open(sessionId = SESSION): number {
-    return this.error(StreamMarker.open, sessionId);
+    return this.error(StreamBoundary.open, sessionId);
   }
 
   write(path: string, sessionId = SESSION, digest: TxnDigest | null = null): number {
@@ -77,7 +77,7 @@ const cases: Record<string, { run(server: Server, streamId: number): number; pat
       server.error(ErrorCode.SESSIONEXPIRED);
       server.apply({ type: OpCode.createSession, timeOut: 1 });
       server.write("/a");
-      server.error(StreamMarker.continue);
+      server.error(StreamBoundary.continue);
       server.write("/b");
       return streamId;
     },
@@ -86,7 +86,7 @@ const cases: Record<string, { run(server: Server, streamId: number): number; pat
   "a write after END belongs to another connection": {
     run(server, streamId) {
       server.write("/a");
-      server.error(StreamMarker.end);
+      server.error(StreamBoundary.end);
       server.write("/b");
       return streamId;
     },
@@ -150,12 +150,12 @@ for (const [title, { run, paths }] of Object.entries(cases)) {
   });
 }
 
-test("a tree records nothing until it is exact, and covers an older stream from its CONTINUE marker", () => {
+test("a tree records nothing until it is exact, and covers an older stream from its CONTINUE boundary", () => {
   const server = new Server({ isExact: false });
   const streamId = server.open();
   const early = server.write("/a");
   server.tree.markExact();
-  server.error(StreamMarker.continue);
+  server.error(StreamBoundary.continue);
   const late = server.write("/b");
   server.write("/c");
   assert.deepEqual(

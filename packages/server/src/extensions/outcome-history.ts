@@ -3,8 +3,8 @@ import { copyBytes, Writer } from "@vivarium/core/jute";
 import {
   makeZxid,
   OpCode,
-  StreamMarker,
-  streamMarkerOf,
+  StreamBoundary,
+  streamBoundaryOf,
   type Txn,
   type TxnHeader,
   type Zxid,
@@ -43,9 +43,9 @@ const MAX_ENCODER_BYTES = 64 << 10;
 
 /** The part of one stream that this server has recorded. */
 interface Segment {
-  /** The zxid of the marker that started the recording. */
+  /** The zxid of the boundary that started the recording. */
   readonly startZxid: Zxid;
-  /** No write of the stream has this zxid or a higher one. Until a marker ends the stream, it is the next epoch's start. */
+  /** No write of the stream has this zxid or a higher one. Until a boundary ends the stream, it is the next epoch's start. */
   endZxid: Zxid;
   /** The zxid of the last write, or `startZxid`. */
   lastZxid: Zxid;
@@ -102,8 +102,8 @@ export class OutcomeHistory {
       if (segment !== undefined && header.zxid < segment.endZxid) this.#append(segment, header, result);
       return;
     }
-    const marker = streamMarkerOf(body);
-    if (marker !== undefined) this.#applyMarker(marker, header);
+    const boundary = streamBoundaryOf(body);
+    if (boundary !== undefined) this.#applyBoundary(boundary, header);
     else if (body.type === OpCode.closeSession) this.#forget(header.clientId);
     this.#charge();
   }
@@ -111,7 +111,7 @@ export class OutcomeHistory {
   /**
    * Writes the outcomes of the writes that follow the anchor in its stream, as a vector of WriteOutcome.
    *
-   * @param query.fenceZxid the zxid of an OPEN marker of the session that has been applied
+   * @param query.fenceZxid the zxid of an OPEN boundary of the session that has been applied
    * @param query.maxBytes the limit on the size of the outcomes
    * @returns the number of outcomes, or -1 if they are not all known or too large, in which case nothing is written
    */
@@ -188,13 +188,13 @@ export class OutcomeHistory {
     this.#filled = { nextPosition: (previous?.nextPosition ?? 0) + this.#ring.capacityBytes, atMs: timeMs };
   }
 
-  #applyMarker(marker: StreamMarker, { clientId, zxid }: TxnHeader): void {
+  #applyBoundary(boundary: StreamBoundary, { clientId, zxid }: TxnHeader): void {
     const newest = this.#segments.get(clientId) ?? null;
     if (newest !== null && zxid < newest.endZxid) {
-      if (marker === StreamMarker.continue) return;
+      if (boundary === StreamBoundary.continue) return;
       newest.endZxid = zxid;
     }
-    if (marker === StreamMarker.end) return;
+    if (boundary === StreamBoundary.end) return;
     const endZxid = makeZxid(zxidEpoch(zxid) + 1, 0);
     const segment = { startZxid: zxid, endZxid, lastZxid: zxid, lastPosition: LOST, previous: newest };
     this.#segments.delete(clientId);
@@ -204,7 +204,7 @@ export class OutcomeHistory {
     this.#limitSegments();
   }
 
-  /** Forgets the sessions with the oldest markers while the segments take too much memory. */
+  /** Forgets the sessions with the oldest boundaries while the segments take too much memory. */
   #limitSegments(): void {
     const limitBytes = Math.max(this.#ring.capacityBytes, MIN_SEGMENT_LIMIT_BYTES);
     while (this.#segmentCount * SEGMENT_BYTES > limitBytes) this.#forget(this.#segments.keys().next().value as bigint);

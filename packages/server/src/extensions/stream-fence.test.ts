@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ErrorCode, errorName, makeZxid, OpCode, StreamMarker } from "@vivarium/core/protocol";
+import { ErrorCode, errorName, makeZxid, OpCode, StreamBoundary } from "@vivarium/core/protocol";
 import { StreamFence } from "./stream-fence.ts";
 
 const SESSION = 7n;
 const [FIRST, SECOND] = [makeZxid(1, 10), makeZxid(1, 20)];
-const MARKER_NAMES = { [StreamMarker.open]: "OPEN", [StreamMarker.continue]: "CONTINUE", [StreamMarker.end]: "END" };
+const BOUNDARY_NAMES = {
+  [StreamBoundary.open]: "OPEN",
+  [StreamBoundary.continue]: "CONTINUE",
+  [StreamBoundary.end]: "END",
+};
 
 /** A fence on which the session has opened the stream FIRST, and the names of what the leader would log. */
 class Leader {
@@ -28,8 +32,8 @@ class Leader {
 
   #submit(fields: Omit<Parameters<StreamFence["admit"]>[0], "owner">): void {
     const write = { ...fields, owner: null };
-    const marker = this.fence.markerBefore(write);
-    if (marker !== undefined) this.log.push(MARKER_NAMES[marker]);
+    const boundary = this.fence.boundaryBefore(write);
+    if (boundary !== undefined) this.log.push(BOUNDARY_NAMES[boundary]);
     this.log.push(errorName(this.fence.admit(write, this.nextZxid)));
   }
 }
@@ -67,7 +71,7 @@ const cases: Record<string, { run(leader: Leader): void; log: string }> = {
     },
     log: "END OK OK SESSIONMOVED",
   },
-  "a broken stream still gets its END marker": {
+  "a broken stream still gets its END boundary": {
     run(leader) {
       leader.write(FIRST, 1);
       leader.plain(OpCode.setData);
@@ -82,7 +86,7 @@ const cases: Record<string, { run(leader: Leader): void; log: string }> = {
     },
     log: "OK OK OK",
   },
-  "closeSession ends the stream without a marker": {
+  "closeSession ends the stream without a boundary": {
     run(leader) {
       leader.plain(OpCode.closeSession);
       leader.sessionError = ErrorCode.SESSIONEXPIRED;

@@ -1,4 +1,4 @@
-import { ErrorCode, OpCode, StreamMarker, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
+import { ErrorCode, OpCode, StreamBoundary, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
 
 /** The place of a write in its stream. */
 export interface StreamPosition {
@@ -23,15 +23,15 @@ interface Stream {
   nextSequence: number;
   /** Set once a write was refused. A later write must not apply, because the client may resend the refused one. */
   isBroken: boolean;
-  /** The value of `StreamFence.#joinCount` at the stream's last marker. */
+  /** The value of `StreamFence.#joinCount` at the stream's last boundary. */
   joinCount: number;
 }
 
 /**
  * Decides, on the leader, which writes of a session may be logged. It keeps the current stream of each session for one
- * term. The caller logs the marker that `markerBefore` returns, and then calls `admit`, once for each write.
+ * term. The caller logs the boundary that `boundaryBefore` returns, and then calls `admit`, once for each write.
  *
- * Invariant: from a stream's OPEN marker to the session's next OPEN or END marker, or to the end of the epoch, the
+ * Invariant: from a stream's OPEN boundary to the session's next OPEN or END boundary, or to the end of the epoch, the
  * session's logged writes are a prefix of that stream. No write of the stream is logged later.
  *
  * @see docs/internals/write-resolution.md
@@ -46,27 +46,27 @@ export class StreamFence {
     this.#checkSession = checkSession;
   }
 
-  /** Makes `id`, the zxid of an OPEN marker, the session's current stream. This fences the previous one. */
+  /** Makes `id`, the zxid of an OPEN boundary, the session's current stream. This fences the previous one. */
   open(sessionId: bigint, id: Zxid): void {
     this.#streams.set(sessionId, { id, nextSequence: 0, isBroken: false, joinCount: this.#joinCount });
   }
 
-  /** Records that a learner has started serving. It may have missed the OPEN markers of the current streams. */
+  /** Records that a learner has started serving. It may have missed the OPEN boundaries of the current streams. */
   learnerJoined(): void {
     this.#joinCount++;
   }
 
-  /** Returns the marker that must be logged directly before this write, if any, and assumes that it will be. */
-  markerBefore({ sessionId, type, stream: position }: FencedWrite): StreamMarker | undefined {
+  /** Returns the boundary that must be logged directly before this write, if any, and assumes that it will be. */
+  boundaryBefore({ sessionId, type, stream: position }: FencedWrite): StreamBoundary | undefined {
     const stream = this.#streams.size === 0 ? undefined : this.#streams.get(sessionId);
     if (stream === undefined || type === OpCode.createSession) return undefined;
     if (position === null) {
       this.#streams.delete(sessionId);
-      return type === OpCode.closeSession ? undefined : StreamMarker.end;
+      return type === OpCode.closeSession ? undefined : StreamBoundary.end;
     }
     if (stream.joinCount === this.#joinCount) return undefined;
     stream.joinCount = this.#joinCount;
-    return StreamMarker.continue;
+    return StreamBoundary.continue;
   }
 
   /**

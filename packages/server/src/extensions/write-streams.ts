@@ -5,7 +5,7 @@ import {
   OpCode,
   OpenStreamRequest,
   REPLY_HEADER_BYTES,
-  StreamMarker,
+  StreamBoundary,
   type Zxid,
 } from "@vivarium/core/protocol";
 import type { WriteRequest } from "../tree/index.ts";
@@ -111,11 +111,11 @@ export class WriteStreams {
 
   /**
    * Writes the body of the reply to openStream, and returns the ErrorCode for its header.
-   * @param zxid that of the request's transaction, which is an OPEN marker unless the leader refused the request
+   * @param zxid that of the request's transaction, which is an OPEN boundary unless the leader refused the request
    */
   writeReply(caller: StreamCaller, zxid: Zxid, err: number, writer: Writer): number {
     const { stream, session } = caller;
-    if (err !== StreamMarker.open || stream === null || session === null) {
+    if (err !== StreamBoundary.open || stream === null || session === null) {
       caller.stream = null;
       return err;
     }

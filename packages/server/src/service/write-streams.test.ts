@@ -6,7 +6,7 @@ import { create, multi, openStream, outcomesOf, setData } from "@vivarium/test-s
 import { MAX_OUTCOMES } from "../extensions/index.ts";
 import { TestBed } from "./testing/test-bed.ts";
 
-test("a standalone server resolves writes until it restarts, and a marker changes no digest", async () => {
+test("a standalone server resolves writes until it restarts, and a stream boundary changes no digest", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   const digest = bed.server.tree.digest();

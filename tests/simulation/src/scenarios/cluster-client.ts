@@ -29,7 +29,8 @@ export class ClusterClient {
     this.zk = new ZooKeeper(connectString, {
       sessionTimeoutMs: renewedSessionTimeoutMs ?? SESSION_TIMEOUT_MS,
       renewSession: renewedSessionTimeoutMs !== undefined,
-      // Scenarios decide which transactions exist. Write resolution would add markers and resend interrupted writes.
+      // Scenarios decide which transactions exist. Write resolution would add stream boundaries and resend interrupted
+      // writes.
       resolveWrites: false,
       readOnly,
       backoff: { maxMs: 20 },

@@ -16,7 +16,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     title: "the memory of log entries is reused while they still wait for a reconfig to be stored",
     edits: [
       {
-        file: "ensemble/term/release-watermark.ts",
+        file: "ensemble/term/reusable-through-zxid.ts",
         from: "return Math.min(logged, applied, committedLog.before);",
         to: "return committedLog.before;",
       },

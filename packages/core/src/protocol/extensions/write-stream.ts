@@ -30,10 +30,10 @@ export const OpenStreamResponse = record({
 export type OpenStreamResponse = Infer<typeof OpenStreamResponse>;
 
 /**
- * The error codes of markers: error transactions that delimit a session's streams in the log. Apache defines these
- * codes for use inside clients, so no write fails with one.
+ * The error codes of stream boundaries: error transactions that delimit a session's streams in the log. Apache defines
+ * these codes for use inside clients, so no write fails with one.
  */
-export const StreamMarker = {
+export const StreamBoundary = {
   /** Starts a stream, and ends the session's previous one. */
   open: ErrorCode.CONNECTIONLOSS,
   /** Tells servers that joined after `open` that the session has a stream. */
@@ -41,20 +41,20 @@ export const StreamMarker = {
   /** Ends a stream, because a write of the session from another connection follows. */
   end: ErrorCode.INVALIDCALLBACK,
 } as const;
-export type StreamMarker = (typeof StreamMarker)[keyof typeof StreamMarker];
+export type StreamBoundary = (typeof StreamBoundary)[keyof typeof StreamBoundary];
 
-/** Whether an error transaction with this code is a marker rather than a failed write. */
-export function isStreamMarker(err: number): err is StreamMarker {
-  return err === StreamMarker.open || err === StreamMarker.continue || err === StreamMarker.end;
+/** Whether an error transaction with this code is a stream boundary rather than a failed write. */
+export function isStreamBoundary(err: number): err is StreamBoundary {
+  return err === StreamBoundary.open || err === StreamBoundary.continue || err === StreamBoundary.end;
 }
 
-/** The marker that a transaction is, or undefined for any other transaction. */
-export function streamMarkerOf(body: TxnBody): StreamMarker | undefined {
-  return body.type === OpCode.error && isStreamMarker(body.err) ? body.err : undefined;
+/** Returns the kind of stream boundary that a transaction is, or undefined if it is not a boundary. */
+export function streamBoundaryOf(body: TxnBody): StreamBoundary | undefined {
+  return body.type === OpCode.error && isStreamBoundary(body.err) ? body.err : undefined;
 }
 
-/** The cxid of the markers that answer no request: `continue` and `end`. */
-export const MARKER_CXID = -1;
+/** The cxid of the boundaries that answer no request: `continue` and `end`. */
+export const BOUNDARY_CXID = -1;
 
 /** Precedes the client's record in a forwarded streamWrite request. */
 export const StreamWriteHeader = handWritten(

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode, Reader } from "@vivarium/core/jute";
-import { ErrorCode, OpCode, pathList, StreamMarker, type Txn } from "@vivarium/core/protocol";
+import { ErrorCode, OpCode, pathList, StreamBoundary, type Txn } from "@vivarium/core/protocol";
 import { isSelected } from "./selection.ts";
 import { txnFields, txnText } from "./txn-text.ts";
 
 for (const [err, op, detail] of [
-  [StreamMarker.open, "marker", "openStream"],
-  [StreamMarker.continue, "marker", "continueStream"],
-  [StreamMarker.end, "marker", "endStream"],
+  [StreamBoundary.open, "boundary", "openStream"],
+  [StreamBoundary.continue, "boundary", "continueStream"],
+  [StreamBoundary.end, "boundary", "endStream"],
   [ErrorCode.NONODE, "error", "NONODE"],
 ] as const) {
   test(`an error transaction with code ${err} is shown and selected as "${op} ${detail}"`, () => {
@@ -17,7 +17,7 @@ for (const [err, op, detail] of [
     assert.equal(txnText(txn).split("zxid 0x3 ")[1], `${op} ${detail}`);
     assert.deepEqual([txnFields(txn).op, txnFields(txn)[op]], [op, detail]);
     assert.deepEqual(
-      ["marker", "error"].filter((name) => isSelected(txn, { op: name })),
+      ["boundary", "error"].filter((name) => isSelected(txn, { op: name })),
       [op],
     );
   });

@@ -4,8 +4,8 @@ import {
   errorName,
   OPEN_ACL_UNSAFE,
   opName,
-  StreamMarker,
-  streamMarkerOf,
+  StreamBoundary,
+  streamBoundaryOf,
   type Txn,
   type TxnBody,
   type TxnHeader,
@@ -35,21 +35,21 @@ export function timeText(ms: number): string {
   return `${lastSecond.text}${String(ms - secondMs).padStart(3, "0")}Z`;
 }
 
-const MARKER_NAMES = {
-  [StreamMarker.open]: "openStream",
-  [StreamMarker.continue]: "continueStream",
-  [StreamMarker.end]: "endStream",
+const BOUNDARY_NAMES = {
+  [StreamBoundary.open]: "openStream",
+  [StreamBoundary.continue]: "continueStream",
+  [StreamBoundary.end]: "endStream",
 };
 
-/** The name of a transaction's operation. A marker of write resolution is logged as an error, but is not a failed write. */
+/** The name of a transaction's operation. A stream boundary is logged as an error, but is not a failed write. */
 export function txnName(body: TxnBody): string {
-  return streamMarkerOf(body) === undefined ? opName(body.type) : "marker";
+  return streamBoundaryOf(body) === undefined ? opName(body.type) : "boundary";
 }
 
 function bodyText(body: TxnBody): string {
   const name = txnName(body);
-  const marker = streamMarkerOf(body);
-  if (marker !== undefined) return `${name} ${MARKER_NAMES[marker]}`;
+  const boundary = streamBoundaryOf(body);
+  if (boundary !== undefined) return `${name} ${BOUNDARY_NAMES[boundary]}`;
   if ("txns" in body) return `${name} [${body.txns.map(bodyText).join("; ")}]`;
   if ("err" in body) return `${name} ${errorName(body.err)}`;
   if ("timeOut" in body) return `${name} ${body.timeOut} ms`;
@@ -82,8 +82,8 @@ const digestText = ({ high, low }: { high: number; low: number }): string =>
 
 function bodyFields(body: TxnBody): TxnFields {
   const op = txnName(body);
-  const marker = streamMarkerOf(body);
-  if (marker !== undefined) return { op, marker: MARKER_NAMES[marker] };
+  const boundary = streamBoundaryOf(body);
+  if (boundary !== undefined) return { op, boundary: BOUNDARY_NAMES[boundary] };
   if ("txns" in body) return { op, txns: body.txns.map(bodyFields) };
   if ("err" in body) return { op, error: errorName(body.err) };
   if ("paths2Delete" in body) return { op, paths2Delete: [...body.paths2Delete] };

@@ -54,7 +54,7 @@ import { proposedMembership } from "../membership/membership-applier.ts";
 import { HeartbeatSchedule } from "../term/heartbeat-schedule.ts";
 import { machineOptions, storeEpoch } from "../term/machine-epochs.ts";
 import { FlushTimes, ProposalSizes, ProposalTimes } from "../term/proposal-metrics.ts";
-import { releaseWatermark } from "../term/release-watermark.ts";
+import { reusableThroughZxid } from "../term/reusable-through-zxid.ts";
 import type { Term, TermOptions } from "../term/term.ts";
 import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
 import { TermWork } from "../term/term-work.ts";
@@ -476,7 +476,7 @@ export class LeaderTerm implements Term {
         this.#digests.isUnconfirmed ? ErrorCode.THROTTLEDOP : checkSession(write, isEphemeral),
       replication: {
         nextZxid: () => ++this.#zxid,
-        released: () => releaseWatermark(database, memberLog.committed),
+        released: () => reusableThroughZxid(database, memberLog.committed),
         propose: (entry, txn) => this.#propose(entry, txn),
         sync: (done) => this.#sync(done),
         reconfig: (request, zxid) => this.#validateReconfig(request, zxid),

@@ -45,7 +45,7 @@ import { assertDurableBeforeSent } from "../term/durable-before-sent.ts";
 import { HeartbeatSchedule } from "../term/heartbeat-schedule.ts";
 import { machineOptions, storeEpoch } from "../term/machine-epochs.ts";
 import { FlushTimes } from "../term/proposal-metrics.ts";
-import { NOTHING_RELEASED, releaseWatermark } from "../term/release-watermark.ts";
+import { NOTHING_REUSABLE, reusableThroughZxid } from "../term/reusable-through-zxid.ts";
 import type { Term, TermOptions } from "../term/term.ts";
 import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
 import { TermWork } from "../term/term-work.ts";
@@ -132,7 +132,7 @@ export class LearnerTerm implements Term {
     this.leaderId = vote.leader;
     this.#marks = new HistoryMarks(peer.environment.disk, database.storage, memberLog.committed);
     this.#entries = new EntryMemory(() =>
-      this.#machine.isSynced ? releaseWatermark(database, memberLog.committed) : NOTHING_RELEASED,
+      this.#machine.isSynced ? reusableThroughZxid(database, memberLog.committed) : NOTHING_REUSABLE,
     );
     this.name = peer.role === Role.observer ? "observer" : "follower";
     this.#heartbeats = new HeartbeatSchedule(peer.config.tickTimeMs);

@@ -64,7 +64,7 @@ export class MembershipApplier {
   #writing: Promise<void> = Promise.resolve();
   /**
    * Log entries that wait for a membership to be stored. They need no copy, because their memory is not reused until
-   * they are logged: see `releaseWatermark`.
+   * they are logged: see `reusableThroughZxid`.
    */
   readonly #delayedEntries = new Fifo<LogEntry>();
   #heldBytes = 0;

@@ -71,15 +71,15 @@ export const MUTANTS: readonly Mutant[] = [
     fails: WRONG_OUTCOME,
   },
   {
-    bug: "the leader admits the writes of a stream after its END marker",
+    bug: "the leader admits the writes of a stream after its END boundary",
     mutations: [{ file: FENCE, before: "if (stream === undefined) return ", from: "refusal", to: "ErrorCode.OK" }],
     servers: 3,
     plan: only(["duplicateSession"], OBSERVER_MASTERS),
     fails: WRONG_OUTCOME,
   },
   {
-    bug: "the leader logs no END marker before another connection's write",
-    mutations: [{ file: FENCE, from: "StreamMarker.end", to: "undefined" }],
+    bug: "the leader logs no END boundary before another connection's write",
+    mutations: [{ file: FENCE, from: "StreamBoundary.end", to: "undefined" }],
     servers: 1,
     plan: only(["duplicateSession"]),
     fails: WRONG_OUTCOME,
