@@ -1,4 +1,3 @@
-/** Creates a span for each call with the application's tracer, without depending on OpenTelemetry. */
 import type { Writer } from "@vivarium/core/jute";
 import { TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
 import { bindToCaller } from "./caller-context.ts";
@@ -24,6 +23,7 @@ const CLIENT = 2;
 const ERROR = 2;
 const SAMPLED = 1;
 
+/** Creates a span for each call with the application's tracer, without depending on OpenTelemetry. */
 export function beginSpan(request: Request, tracer: ClientTracer): void {
   const { operation, path, onOutcome } = request;
   const attributes = { "db.system.name": "zookeeper", "db.operation.name": operation.name, "zookeeper.path": path };

@@ -1,8 +1,8 @@
-/** Signs in with a ZooKeeper identity: a user and password for the `digest` scheme, or a token. */
 import { useState } from "preact/hooks";
 import { Dialog } from "./components/dialog.tsx";
 import { signIn } from "./gateway/sign-in.ts";
 
+/** Signs in with a ZooKeeper identity: a user and password for the `digest` scheme, or a token. */
 export function SignInDialog() {
   const [user, setUser] = useState("");
   const [password, setPassword] = useState("");

@@ -1,11 +1,10 @@
-/** An entry in the console's ensemble selector. */
-
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { getMimeType } from "hono/utils/mime";
 import type { RequestHandler } from "./http/middleware.ts";
 import { Problem } from "./problem.ts";
 
+/** An entry in the console's ensemble selector. */
 export interface NamedEnsemble {
   readonly name: string;
   /** The URL of the ensemble's gateway, or null for this gateway. */

@@ -1,13 +1,13 @@
-/**
- * A ZooKeeper session that the gateway holds for an HTTP client. It is closed after `timeoutMs` without a heartbeat.
- * Its ID is a bearer secret.
- */
 import { randomUUID } from "node:crypto";
 import { FairPool, type Timer } from "@vivarium/core/runtime";
 import type { LockHandle } from "@vivarium/recipes";
 import { type Account, checkAdmitted } from "./accounts.ts";
 import { Problem } from "./problem.ts";
 
+/**
+ * A ZooKeeper session that the gateway holds for an HTTP client. It is closed after `timeoutMs` without a heartbeat.
+ * Its ID is a bearer secret.
+ */
 export interface GatewaySession {
   readonly id: string;
   readonly account: Account;

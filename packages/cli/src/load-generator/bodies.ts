@@ -1,4 +1,3 @@
-/** Returns a function that encodes a request body, so that it can be encoded once and sent many times. */
 import { type Codec, encode } from "@vivarium/core/jute";
 import {
   CreateMode,
@@ -10,6 +9,7 @@ import {
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
 
+/** Returns a function that encodes a request body, so that it can be encoded once and sent many times. */
 const bodyEncoder =
   <T, A extends unknown[]>(codec: Codec<T>, value: (...args: A) => T) =>
   (...args: A): Uint8Array =>

@@ -1,4 +1,3 @@
-/** Maximum number of requests in flight during setup and cleanup, which are not measured. */
 import type { Writer } from "@vivarium/core/jute";
 import {
   CreateRequest,
@@ -12,6 +11,7 @@ import type { Network } from "@vivarium/core/runtime";
 import { createValue, fillerData } from "./bodies.ts";
 import { type Address, LoadSession, ServerError, type SessionOptions } from "./session.ts";
 
+/** Maximum number of requests in flight during setup and cleanup, which are not measured. */
 const WINDOW = 1000;
 /** Maximum number of data bytes in flight. */
 const WINDOW_BYTES = 4_000_000;

@@ -1,7 +1,3 @@
-/**
- * The parsed arguments of `vivarium shell`. They use the same grammar as shell commands, and include zkCli's options.
- */
-
 import type { ClientOptions } from "@vivarium/client";
 import { type Command, command } from "./commands/command.ts";
 import { booleanFlag, integer, seconds, text, valueFlag, verbatim } from "./commands/parameters.ts";
@@ -10,6 +6,9 @@ import { readInput } from "./language/read-input.ts";
 import { tokenize } from "./language/tokens.ts";
 import { helpOf } from "./language/usage.ts";
 
+/**
+ * The parsed arguments of `vivarium shell`. They use the same grammar as shell commands, and include zkCli's options.
+ */
 export interface Invocation {
   readonly hosts: string;
   /** The command to run. If it is empty, commands are read from standard input. */

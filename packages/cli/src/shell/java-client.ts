@@ -1,4 +1,3 @@
-/** Converts the properties of Apache's Java client to client options. Import this file lazily: it loads the settings table. */
 import type { ClientOptions, SaslOptions } from "@vivarium/client";
 import {
   type ClientConfig,
@@ -32,7 +31,10 @@ interface JavaClientOptions extends JavaClient {
 const TLS_RESTRICTIONS = /^zookeeper\.ssl\.(?:crl|ocsp|protocol|enabledProtocols|ciphersuites)$/;
 const TRUST_STORES = /^(?:zookeeper\.ssl\.trustStore\.location|javax\.net\.ssl\.trustStore)$/;
 
-/** @throws ShellUsageError if a property is invalid, or a store cannot be used */
+/**
+ * Converts the properties of Apache's Java client to client options. Import it lazily: it loads the settings table.
+ * @throws ShellUsageError if a property is invalid, or a store cannot be used
+ */
 export async function javaClientOptions(options: JavaClientOptions): Promise<ClientOptions> {
   const { serverNames: otherNames, onWarning } = options;
   try {

@@ -1,11 +1,11 @@
+import { readFile } from "node:fs/promises";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
+
 /**
  * Reads a text file that the user specified.
  *
  * @throws ShellUsageError if it cannot be read
  */
-import { readFile } from "node:fs/promises";
-import { ShellUsageError } from "./language/shell-usage-error.ts";
-
 export async function readText(file: string): Promise<string> {
   try {
     return await readFile(file, "utf8");

@@ -1,6 +1,6 @@
-/** A disk with slow fsyncs. */
 import { type DiskFile, NodeDisk, type OpenMode } from "@vivarium/core/runtime";
 
+/** A disk with slow fsyncs. */
 export class SlowDisk extends NodeDisk {
   syncDelayMs = 0;
   /** Durable writes complete only after this has resolved. */

@@ -1,4 +1,3 @@
-/** Client contract tests for nodes, errors, transactions and access control. See contract.ts. */
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import {
@@ -28,6 +27,7 @@ import {
 } from "../index.ts";
 import type { ContractCase } from "./contract.ts";
 
+/** Client contract tests for nodes, errors, transactions and access control. See contract.ts. */
 export const dataCases: ContractCase[] = [
   {
     name: "nodes are created, read, changed and deleted",

@@ -1,4 +1,3 @@
-/** Client contract tests that check that the programs under examples/ work as described. See contract.ts. */
 import assert from "node:assert/strict";
 import type { ZooKeeper } from "../index.ts";
 import type { ContractCase } from "./contract.ts";
@@ -80,4 +79,5 @@ const runCases: ContractCase[] = examples.map(({ file, name, result }) => ({
   },
 }));
 
+/** Client contract tests that check that the programs under examples/ work as described. See contract.ts. */
 export const exampleCases: ContractCase[] = [...runCases, ...raceCases];

@@ -1,4 +1,3 @@
-/** Client contract tests for ordering, watches, connection loss and session expiry. See contract.ts. */
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import {
@@ -20,6 +19,7 @@ const formatEvent = (event: AnyEvent): string => `${event.type} ${event.path}`;
 /** Resolves once all earlier responses and watch events have arrived. */
 const roundTrip = (zk: ZooKeeper): Promise<unknown> => zk.exists("/");
 
+/** Client contract tests for ordering, watches, connection loss and session expiry. See contract.ts. */
 export const sessionCases: ContractCase[] = [
   {
     name: "calls take effect in call order for any maxInFlight",

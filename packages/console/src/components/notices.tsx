@@ -1,7 +1,7 @@
-/** A toast notification. It disappears automatically; errors stay longer. */
 import { signal } from "@preact/signals";
 import { X } from "lucide-preact";
 
+/** A toast notification. It disappears automatically; errors stay longer. */
 interface Notice {
   readonly id: number;
   readonly text: string;

@@ -1,7 +1,7 @@
-/** The state of a polled resource. */
 import { useEffect, useState } from "preact/hooks";
 import { wasAborted } from "../gateway/request.ts";
 
+/** The state of a polled resource. */
 export interface Polled<T> {
   /** The latest value, or undefined before the first response. */
   readonly value: T | undefined;

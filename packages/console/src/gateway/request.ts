@@ -1,7 +1,7 @@
-/** Options of a request to the gateway. */
 import { signal } from "@preact/signals";
 import { adviceFor } from "@vivarium/core/base";
 
+/** Options of a request to the gateway. */
 export interface RequestOptions {
   readonly query?: Readonly<Record<string, string | number | boolean>>;
   readonly headers?: Readonly<Record<string, string>>;

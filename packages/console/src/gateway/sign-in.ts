@@ -1,7 +1,7 @@
-/** The current user and the gateway's status, from `GET /v1/sign-in`. */
 import { computed, effect, signal } from "@preact/signals";
 import { isReachable, request } from "./request.ts";
 
+/** The current user and the gateway's status, from `GET /v1/sign-in`. */
 export interface SignInStatus {
   /** Null if no user is signed in. */
   readonly user: string | null;

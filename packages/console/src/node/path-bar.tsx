@@ -1,7 +1,7 @@
-/** Breadcrumbs for a znode's path. Clicking beside them opens a field for typing a path. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { goToNode, linkToNode } from "../router.ts";
 
+/** Breadcrumbs for a znode's path. Clicking beside them opens a field for typing a path. */
 export function PathBar({ path }: { readonly path: string }) {
   const [typed, setTyped] = useState<string>();
   const input = useRef<HTMLInputElement>(null);

@@ -1,8 +1,8 @@
-/** The badge of a tree row: an icon for an ephemeral znode, and the number of children or the data size. */
 import { Zap } from "lucide-preact";
 import { formatSize } from "../components/format.ts";
 import type { Stat } from "../gateway/nodes.ts";
 
+/** The badge of a tree row: an icon for an ephemeral znode, and the number of children or the data size. */
 export function NodeBadge({ stat }: { stat: Stat }) {
   const { numChildren, dataLength, ephemeralOwner } = stat;
   return (

@@ -1,11 +1,10 @@
-/** The toolbar for the znodes selected in the tree. */
-
 import { openDialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { DeleteDialog } from "../node/change-dialogs.tsx";
 import { selection } from "./tree-view.tsx";
 
+/** The toolbar for the znodes selected in the tree. */
 export function SelectionBar() {
   const paths = [...selection.value];
   if (paths.length === 0) return null;

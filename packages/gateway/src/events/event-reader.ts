@@ -1,9 +1,8 @@
-/** One subscriber's cursor in a feed. */
-
 import { type Entry, type EventId, eventBytes, isAfter } from "./event-buffer.ts";
 import type { EventReplay } from "./event-replay.ts";
 import type { Feed } from "./feed.ts";
 
+/** One subscriber's cursor in a feed. */
 export class EventReader {
   readonly feed: Feed;
   readonly #path: string;

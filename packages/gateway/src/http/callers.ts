@@ -1,12 +1,12 @@
-/**
- * The sender of a request. `X-Forwarded-For` can be forged, so it is read from right to left and only through trusted
- * proxies. For "forged, client, proxy1" on a connection from proxy2, the caller is "client".
- */
 import type { IncomingHttpHeaders } from "node:http";
 import { BlockList, isIP, type Socket } from "node:net";
 import type { CallerOrigin, Security } from "@vivarium/core/runtime";
 import { Problem } from "../problem.ts";
 
+/**
+ * The sender of a request. `X-Forwarded-For` can be forged, so it is read from right to left and only through trusted
+ * proxies. For "forged, client, proxy1" on a connection from proxy2, the caller is "client".
+ */
 export interface Caller extends CallerOrigin {
   /** Whether the caller uses HTTPS, to the gateway or to a trusted proxy. */
   readonly isSecure: boolean;

@@ -1,5 +1,3 @@
-/** Routes that read and replace the ACL of a znode. */
-
 import { type ACL, acl } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
@@ -67,4 +65,5 @@ function lettersOf(perms: number): string {
   return [...LETTERS].filter((_, bit) => (perms & (1 << bit)) !== 0).join("");
 }
 
+/** Routes that read and replace the ACL of a znode. */
 export const aclRoutes = [read, write];

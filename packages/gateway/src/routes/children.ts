@@ -1,5 +1,3 @@
-/** The route that lists children or descendants, with pagination. */
-
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { Feature } from "@vivarium/core/protocol";
 import { z } from "zod";
@@ -215,4 +213,5 @@ async function readChild(
   }
 }
 
+/** The route that lists children or descendants, with pagination. */
 export const childRoutes = [list];

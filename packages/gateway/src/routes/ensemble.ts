@@ -1,5 +1,3 @@
-/** Routes that report on the servers and their clients, for the console and for monitoring scripts. */
-
 import { z } from "zod";
 import { originOf } from "../http/callers.ts";
 import { Problem } from "../problem.ts";
@@ -181,4 +179,5 @@ const closeSession = route({
   },
 });
 
+/** Routes that report on the servers and their clients, for the console and for monitoring scripts. */
 export const ensembleRoutes = [view, metrics, clients, client, closeSession];

@@ -1,5 +1,3 @@
-/** Routes that report changes, as server-sent events or by long polling. */
-
 import { NoAuthError, RequestError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import {
@@ -174,4 +172,5 @@ const eventsOfMany = route({
   },
 });
 
+/** Routes that report changes, as server-sent events or by long polling. */
 export const eventRoutes = [events, eventsOfMany];

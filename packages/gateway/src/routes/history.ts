@@ -1,4 +1,3 @@
-/** The route that returns the change history of a znode from a server's transaction logs. */
 import { NoNodeError } from "@vivarium/client";
 import { z } from "zod";
 import { originOf } from "../http/callers.ts";
@@ -47,4 +46,5 @@ const history = route({
   },
 });
 
+/** The route that returns the change history of a znode from a server's transaction logs. */
 export const historyRoutes = [history];

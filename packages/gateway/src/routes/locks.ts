@@ -1,5 +1,3 @@
-/** Routes that acquire, release and inspect distributed locks, with deadlock detection. */
-
 import { RequestError, RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
 import { pathProblem } from "@vivarium/core/protocol";
 import {
@@ -261,4 +259,5 @@ function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof Repo
   };
 }
 
+/** Routes that acquire, release and inspect distributed locks, with deadlock detection. */
 export const lockRoutes = [read, acquire, release];

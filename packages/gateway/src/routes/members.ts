@@ -1,5 +1,3 @@
-/** The route for dynamic reconfiguration. The leader validates and authorizes it like any other `reconfig`. */
-
 import { BadArgumentsError, ConnectionLossError, UnimplementedError } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
@@ -64,4 +62,5 @@ const change = route({
   },
 });
 
+/** The route for dynamic reconfiguration. The leader validates and authorizes it like any other `reconfig`. */
 export const memberRoutes = [change];

@@ -1,5 +1,3 @@
-/** The route for atomic multi-operation transactions. */
-
 import type { CreateResult, Stat, Transaction } from "@vivarium/client";
 import { z } from "zod";
 import { dataOf, dataShape, StatSchema, statJson } from "../node-json.ts";
@@ -96,4 +94,5 @@ function resultJson(result: unknown, requestedPath: string) {
   return { path: created, stat: statJson(stat) };
 }
 
+/** The route for atomic multi-operation transactions. */
 export const multiRoutes = [run];

@@ -1,8 +1,8 @@
-/** The type of a new znode, shared by query parameters and multi operations. */
 import { CreateMode } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
 
+/** The type of a new znode, shared by query parameters and multi operations. */
 export const kind = z
   .enum(["persistent", "ephemeral", "container"])
   .default("persistent")

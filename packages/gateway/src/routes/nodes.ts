@@ -1,5 +1,3 @@
-/** Routes that read, write, create and delete a znode. The HTTP body is the znode's data. */
-
 import { type CreateResult, NoNodeError } from "@vivarium/client";
 import { z } from "zod";
 import { ifAbsent, ifMatches, isCreateOnly, matchesEtag } from "../conditions.ts";
@@ -148,4 +146,5 @@ function createdReply({ path, stat }: CreateResult): Reply {
   return { status: 201, headers: { location: nodeUrl(address, path), ...statHeaders(stat) } };
 }
 
+/** Routes that read, write, create and delete a znode. The HTTP body is the znode's data. */
 export const nodeRoutes = [read, write, append, remove];

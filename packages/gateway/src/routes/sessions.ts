@@ -1,5 +1,3 @@
-/** Routes that manage ZooKeeper sessions for HTTP clients, which need them for ephemeral nodes and locks. */
-
 import { z } from "zod";
 import { sessionExpired } from "../gateway-sessions.ts";
 import { jsonReply } from "../reply.ts";
@@ -56,4 +54,5 @@ const close = route({
   },
 });
 
+/** Routes that manage ZooKeeper sessions for HTTP clients, which need them for ephemeral nodes and locks. */
 export const sessionRoutes = [open, heartbeat, close];

@@ -1,4 +1,3 @@
-/** Cookie-based sign-in for the console. Other clients send `Authorization` instead. */
 import type { ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
@@ -83,4 +82,5 @@ const signOut = route({
   },
 });
 
+/** Cookie-based sign-in for the console. Other clients send `Authorization` instead. */
 export const signInRoutes = [getStatus, signIn, signOut];

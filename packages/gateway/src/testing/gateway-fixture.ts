@@ -1,9 +1,9 @@
-/** A test fixture: an in-memory server behind a gateway that listens on a real port. */
 import type { TestContext } from "node:test";
 import { collectLogs } from "@vivarium/core/runtime";
 import { TestServer, type TestServerOptions } from "@vivarium/testkit";
 import { type Gateway, type GatewayOptions, openGateway } from "../index.ts";
 
+/** A test fixture: an in-memory server behind a gateway that listens on a real port. */
 export interface GatewayFixture {
   readonly server: TestServer;
   readonly gateway: Gateway;

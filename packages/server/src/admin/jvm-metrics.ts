@@ -1,8 +1,3 @@
-/**
- * The `jvm_` metrics of Apache ZooKeeper's Prometheus endpoint that have an equivalent in a Node.js process.
- * docs/operations/monitoring.md explains the mapping.
- */
-
 import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
 import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
@@ -10,7 +5,11 @@ import type { Histogram, Registry } from "prom-client";
 import { type ServerStatus, writeLimitBytesOf } from "../service/index.ts";
 import { labeledGauge, type MetricFamily } from "./metric-family.ts";
 
-/** @param nodeMetrics a registry with the default metrics of `prom-client` */
+/**
+ * The `jvm_` metrics of Apache ZooKeeper's Prometheus endpoint that have an equivalent in a Node.js process.
+ * docs/operations/monitoring.md explains the mapping.
+ * @param nodeMetrics a registry with the default metrics of `prom-client`
+ */
 export async function jvmMetrics(status: ServerStatus, nodeMetrics: Registry): Promise<MetricFamily[]> {
   return [...heap(status), ...pools(status), ...threads(), await garbageCollections(nodeMetrics)];
 }

@@ -45,7 +45,10 @@ const MAX_ENCODER_BYTES = 64 << 10;
 interface Segment {
   /** The zxid of the boundary that started the recording. */
   readonly startZxid: Zxid;
-  /** No write of the stream has this zxid or a higher one. Until a boundary ends the stream, it is the next epoch's start. */
+  /**
+   * No write of the stream has this zxid or a higher one. Until a boundary ends the stream, it is the next epoch's
+   * start.
+   */
   endZxid: Zxid;
   /** The zxid of the last write, or `startZxid`. */
   lastZxid: Zxid;

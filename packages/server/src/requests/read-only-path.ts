@@ -1,11 +1,11 @@
-/**
- * The write path of a server without a quorum: it refuses every write with NOTREADONLY. @see ReadOnlyRequestProcessor
- */
 import { ErrorCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 
+/**
+ * The write path of a server without a quorum: it refuses every write with NOTREADONLY. @see ReadOnlyRequestProcessor
+ */
 export class ReadOnlyPath implements WritePath {
   readonly #host: Pick<WriteHost, "dispatcher">;
 

@@ -1,6 +1,6 @@
-/** How the dispatcher handles a request type. */
 import { ExtendedOp, OpCode } from "@vivarium/core/protocol";
 
+/** How the dispatcher handles a request type. */
 export type Route = "read" | "write" | "auth" | "sasl" | "unimplemented";
 
 const LOWEST_TYPE = OpCode.closeSession;

@@ -1,9 +1,3 @@
-/**
- * Writes the response to an applied write. It must be written before the next transaction is applied, because outside a
- * multi the Stat is read from the current node.
- *
- * @see FinalRequestProcessor
- */
 import { unreachable } from "@vivarium/core/base";
 import type { Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, MultiHeader, OpCode } from "@vivarium/core/protocol";
@@ -24,8 +18,12 @@ export interface AppliedTxn {
 }
 
 /**
- * Appends the response body and returns the ErrorCode for its header. There is a body only for OK. For SESSIONMOVED,
- * the caller must close the connection instead of responding.
+ * Appends the body of the response to an applied write, and returns the ErrorCode for its header. There is a body only
+ * for OK. For SESSIONMOVED, the caller must close the connection instead of responding.
+ *
+ * Call it before the next transaction is applied, because outside a multi the Stat is read from the current node.
+ *
+ * @see FinalRequestProcessor
  */
 export function writeResult(writer: Writer, nodes: NodeStore, requestType: number, result: AppliedTxn): number {
   if (requestType === OpCode.multi && result.results !== undefined) return writeMulti(writer, nodes, result.results);

@@ -1,7 +1,3 @@
-/**
- * A backup folder in S3-compatible storage. Each file is one object, which appears only when its upload is complete.
- * The AWS SDK finds the credentials; docs/operations/backup.md lists the environment variables.
- */
 import { readFile } from "node:fs/promises";
 import { Readable } from "node:stream";
 import {
@@ -32,6 +28,8 @@ const IDLE_MS = 24 * 60 * 60 * 1000;
 const DOWNLOAD_ATTEMPTS = 3;
 
 /**
+ * Opens a backup folder in S3-compatible storage. Each file is one object, which appears only when its upload is
+ * complete. The AWS SDK finds the credentials; docs/operations/backup.md lists the environment variables.
  * @param signal aborts the requests in flight, and fails all later ones
  * @throws BackupError if the URL or the environment is invalid
  */

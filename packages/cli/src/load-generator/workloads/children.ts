@@ -1,4 +1,3 @@
-/** Measures how getChildren latency scales with the number of children. */
 import { OpCode } from "@vivarium/core/protocol";
 import { bodies, childPaths, fillerData } from "../bodies.ts";
 import { createEmptyNode, createMany } from "../bulk.ts";
@@ -6,6 +5,7 @@ import { repeated } from "../traffic.ts";
 import { type BenchmarkResult, microseconds, p50, type Workload } from "../workload.ts";
 import { measureLoad } from "./traffic.ts";
 
+/** Measures how getChildren latency scales with the number of children. */
 export const children: Workload = {
   name: "children",
   description: "getChildren latency for 10 or more children, with one request in flight",

@@ -1,4 +1,3 @@
-/** All workloads, in the order in which they run. */
 import type { Workload } from "../workload.ts";
 import { children } from "./children.ts";
 import { expiry } from "./expiry.ts";
@@ -9,6 +8,7 @@ import { sequential, throughputWorkloads } from "./traffic.ts";
 import { watches } from "./watches.ts";
 import { ephemeral, multi, replicas } from "./writes.ts";
 
+/** All workloads, in the order in which they run. */
 export const workloads: readonly Workload[] = [
   ...throughputWorkloads,
   sequential,

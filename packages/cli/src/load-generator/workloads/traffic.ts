@@ -1,4 +1,3 @@
-/** Number of nodes that the read and write workloads use. */
 import { errorName } from "@vivarium/core/protocol";
 import { childPaths, fillerData } from "../bodies.ts";
 import { createMany, withSessions } from "../bulk.ts";
@@ -14,6 +13,7 @@ import {
   type WorkloadContext,
 } from "../workload.ts";
 
+/** Number of nodes that the read and write workloads use. */
 const KEYS = 1000;
 /** Above this CPU utilization, the load generator may be the bottleneck. */
 const CPU_BOUND_THRESHOLD = 0.95;

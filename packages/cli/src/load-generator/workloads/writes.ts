@@ -1,10 +1,10 @@
-/** Number of nodes that the multi workload updates. */
 import { fillerData } from "../bodies.ts";
 import { createMany } from "../bulk.ts";
 import { clickHouse, clickHouseNodes, ephemerals, multis } from "../traffic.ts";
 import { microseconds, opsPerSecond, p99, type Workload } from "../workload.ts";
 import { createKeys, measureLoad } from "./traffic.ts";
 
+/** Number of nodes that the multi workload updates. */
 const KEYS = 1000;
 const VALUE_BYTES = 100;
 

@@ -1,5 +1,3 @@
-/** Commands for ACLs and authentication. */
-
 import { aclEntry } from "../results/json.ts";
 import { value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
@@ -119,4 +117,5 @@ const whoami = command({
   },
 });
 
+/** Commands for ACLs and authentication. */
 export const access: readonly Command[] = [getAcl, getAcls, setAcl, addauth, whoami];

@@ -1,5 +1,3 @@
-/** Commands that control the shell: help, current node, connection and history. */
-
 import { ErrorCode, NoNodeError } from "@vivarium/client";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { tokenize } from "../language/tokens.ts";
@@ -165,4 +163,5 @@ const redo = command({
   },
 });
 
+/** Commands that control the shell: help, current node, connection and history. */
 export const builtins: readonly Command[] = [help, cd, pwd, connect, reconnect, close, history, redo, version, quit];

@@ -1,4 +1,3 @@
-/** Commands for dynamic reconfiguration. */
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { readText } from "../read-text.ts";
 import { value } from "../results/result.ts";
@@ -82,4 +81,5 @@ const reconfig = command({
 
 const membersOf = (text: string): string => (text.match(/^(server|group|weight)\.\d+\s*=.*$/gm) ?? []).join("\n");
 
+/** Commands for dynamic reconfiguration. */
 export const ensemble: readonly Command[] = [config, reconfig];

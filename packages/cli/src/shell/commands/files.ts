@@ -1,4 +1,3 @@
-/** Read-only commands for the data files of a Vivarium or Apache ZooKeeper server. The server need not be running. */
 import { NodeDisk } from "@vivarium/core/runtime";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { notice, value } from "../results/result.ts";
@@ -60,4 +59,5 @@ function rethrowAsUsageError(error: Error): never {
   throw error.name === "StorageError" || "code" in error ? new ShellUsageError(error.message) : error;
 }
 
+/** Read-only commands for the data files of a Vivarium or Apache ZooKeeper server. The server need not be running. */
 export const files: readonly Command[] = [txnlog, snapshot];

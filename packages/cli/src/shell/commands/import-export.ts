@@ -1,5 +1,3 @@
-/** Commands that export a subtree to a JSON or YAML file, compare it with such a file, or apply the file. */
-
 import { writeFile } from "node:fs/promises";
 import { FileMode } from "@vivarium/core/runtime";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
@@ -143,4 +141,5 @@ const importTree = command({
   },
 });
 
+/** Commands that export a subtree to a JSON or YAML file, compare it with such a file, or apply the file. */
 export const importExport: readonly Command[] = [exportTree, importTree, plan, apply];

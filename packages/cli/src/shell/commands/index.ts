@@ -1,5 +1,3 @@
-/** All commands, in the order in which the help lists them. */
-
 import { access } from "./access.ts";
 import { builtins } from "./builtins.ts";
 import type { Command } from "./command.ts";
@@ -20,6 +18,7 @@ import { trees } from "./trees.ts";
 import { watching } from "./watching.ts";
 import { writing } from "./writing.ts";
 
+/** All commands, in the order in which the help lists them. */
 export const commands: readonly Command[] = [
   ...reading,
   ...writing,

@@ -1,4 +1,3 @@
-/** Commands that compare the value of one JSON key across many nodes. */
 import { notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { formatJsonValue, readJsonNodes, valueAt } from "./json-nodes.ts";
@@ -79,4 +78,5 @@ const dupes = command({
   },
 });
 
+/** Commands that compare the value of one JSON key across many nodes. */
 export const jsonReports: readonly Command[] = [countValues, dupes];

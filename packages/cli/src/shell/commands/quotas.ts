@@ -1,7 +1,3 @@
-/**
- * Quota commands. Two nodes under /zookeeper/quota hold the limits and the current usage of a subtree. The client
- * creates both; the servers update the usage and enforce hard limits if configured to. Quotas cannot be nested.
- */
 import { CreateMode, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } from "@vivarium/core/protocol";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
@@ -161,4 +157,8 @@ async function deleteEmpty(zk: ZooKeeper, path: string, signal: AbortSignal): Pr
   }
 }
 
+/**
+ * Quota commands. Two nodes under /zookeeper/quota hold the limits and the current usage of a subtree. The client
+ * creates both; the servers update the usage and enforce hard limits if configured to. Quotas cannot be nested.
+ */
 export const quotas: readonly Command[] = [setquota, listquota, delquota];

@@ -1,5 +1,3 @@
-/** Commands that traverse a subtree. They stream their results, so large trees need little memory. */
-
 import { childPath, NoNodeError } from "@vivarium/client";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { value } from "../results/result.ts";
@@ -221,6 +219,7 @@ const big = command({
   },
 });
 
+/** Commands that traverse a subtree. They stream their results, so large trees need little memory. */
 export const trees: readonly Command[] = [
   tree,
   findCommand("find", false),

@@ -1,4 +1,3 @@
-/** Watch commands. Events are printed as they arrive, even while the user is typing. */
 import { ClosedError } from "@vivarium/client";
 import { failureText } from "../results/failure-text.ts";
 import { notice, type Result, value } from "../results/result.ts";
@@ -100,4 +99,5 @@ function childrenReport(path: string, children: string[], before: string[] | und
   return value({ path, children }, `\n${path}:\n${lines.join("\n")}`);
 }
 
+/** Watch commands. Events are printed as they arrive, even while the user is typing. */
 export const watching: readonly Command[] = [addWatch, removewatches, printwatches, childWatch];

@@ -1,4 +1,3 @@
-/** zkCli's error messages. They are reproduced exactly, because scripts match on them. */
 import { ErrorCode, RequestError } from "@vivarium/client";
 import { adviceFor } from "@vivarium/core/base";
 
@@ -15,6 +14,7 @@ const ZKCLI_PREFIXES = new Map<number, string>([
   [ErrorCode.NOWATCHER, "KeeperErrorCode = No such watcher for "],
 ]);
 
+/** zkCli's error messages. They are reproduced exactly, because scripts match on them. */
 export function failureText(error: Error): string {
   const message = adviceFor("shell", error.message);
   if (!(error instanceof RequestError)) return message;

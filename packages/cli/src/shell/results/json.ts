@@ -1,12 +1,12 @@
-/**
- * Prints one JSON value per line. Field names follow the ZooKeeper protocol. Values that do not fit in a JavaScript
- * number, such as session IDs, are hexadecimal strings.
- */
 import type { ACL, Stat } from "@vivarium/client";
 import { permsText } from "@vivarium/core/protocol";
 import { err, out, type Printed, type Printer } from "./printer.ts";
 import { hex, sessionText } from "./stat-text.ts";
 
+/**
+ * Prints one JSON value per line. Field names follow the ZooKeeper protocol. Values that do not fit in a JavaScript
+ * number, such as session IDs, are hexadecimal strings.
+ */
 export const json: Printer = {
   value: ({ value }) => line(value ?? null),
   node: ({ path, data, stat }) => line({ path, ...dataFields(data), ...statFields(stat) }),

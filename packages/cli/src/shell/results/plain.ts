@@ -1,13 +1,13 @@
-/**
- * The printer for pipes and scripts. It uses the same formats and streams as zkCli. Results that zkCli does not have
- * are printed one per line, with tab-separated columns.
- */
 import { permsText } from "@vivarium/core/protocol";
 import { hexDump } from "./hex-dump.ts";
 import { err, out, type Printer } from "./printer.ts";
 import type { DataForm, RemovedEvent, Result } from "./result.ts";
 import { statText } from "./stat-text.ts";
 
+/**
+ * The printer for pipes and scripts. It uses the same formats and streams as zkCli. Results that zkCli does not have
+ * are printed one per line, with tab-separated columns.
+ */
 export const plain: Printer = {
   value: ({ value, text }) => out(`${text ?? valueText(value)}\n`),
   node: ({ data, form, stat }) => {

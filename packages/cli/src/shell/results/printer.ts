@@ -1,6 +1,6 @@
-/** A formatted result and the stream to write it to. */
 import type { Result } from "./result.ts";
 
+/** A formatted result and the stream to write it to. */
 export interface Printed {
   /** The output, including any trailing newline. */
   readonly content: string | Uint8Array;

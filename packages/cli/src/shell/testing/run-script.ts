@@ -1,8 +1,8 @@
-/** The exit code and the captured output of a shell run. */
 import { Readable, Writable } from "node:stream";
 import type { TestServer } from "@vivarium/testkit";
 import { runShell } from "../run-shell.ts";
 
+/** The exit code and the captured output of a shell run. */
 export interface Outcome {
   readonly code: number;
   readonly out: string;

@@ -1,9 +1,3 @@
-/**
- * One step of a plan that makes a subtree match another. The steps are ordered so that an interrupted run can be
- * repeated safely. Data updates and deletes are conditional on the node's version, so they never overwrite a concurrent
- * change.
- */
-
 import {
   type ACL,
   CreateMode,
@@ -23,6 +17,11 @@ import { type Result, value } from "../results/result.ts";
 import type { Entry, LiveEntry } from "./live-tree.ts";
 import { impliedSequence, raiseSequence, type SequenceContext } from "./sequences.ts";
 
+/**
+ * One step of a plan that makes a subtree match another. The steps are ordered so that an interrupted run can be
+ * repeated safely. Data updates and deletes are conditional on the node's version, so they never overwrite a concurrent
+ * change.
+ */
 export type Change = NodeChange | SequenceChange;
 
 /** Raises the sequence counter of a node. */

@@ -1,9 +1,3 @@
-/**
- * The source or destination of a copy: a node of this ensemble (`/app`), a node of another ensemble
- * (`zk://host:2181/app`), a file with one node's data (`file:///etc/hosts`), or a tree file (`backup.yaml`, or
- * `json://!tmp!backup.json/app` in zk-shell's syntax).
- */
-
 import { readFile, writeFile } from "node:fs/promises";
 import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
 import { FileMode } from "@vivarium/core/runtime";
@@ -15,6 +9,11 @@ import { readLifetimes, type ServerFiles } from "./lifetimes.ts";
 import { collectTree, type Entry, type LiveEntry } from "./live-tree.ts";
 import { isYaml, readEntries, writeEntries } from "./tree-file.ts";
 
+/**
+ * The source or destination of a copy: a node of this ensemble (`/app`), a node of another ensemble
+ * (`zk://host:2181/app`), a file with one node's data (`file:///etc/hosts`), or a tree file (`backup.yaml`, or
+ * `json://!tmp!backup.json/app` in zk-shell's syntax).
+ */
 export interface Location {
   /** The name to show in messages. */
   readonly name: string;

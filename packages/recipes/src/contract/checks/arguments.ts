@@ -1,4 +1,3 @@
-/** Checks for invalid arguments and for callbacks that throw. */
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { type AnyEntry, type CallbackTrigger, methodsOf } from "../entry.ts";
@@ -8,6 +7,7 @@ import { type Check, Outcome, PATH, RECOVERY_MS, type Scenario } from "../scenar
 const ENGINE_MESSAGE = /is not a function$|is not iterable|^Cannot (read|destructure|use 'in'|convert)/;
 const CALLBACK_TIME_MS = 5000;
 
+/** Checks for invalid arguments and for callbacks that throw. */
 export function argumentChecks(entry: AnyEntry): Check[] {
   const callbacks = [
     ...Object.entries(entry.callbacks ?? {}).map(([name, trigger]) => ({ name, trigger, mayReject: true })),

@@ -1,4 +1,3 @@
-/** Checks that nothing accumulates over many uses. */
 import assert from "node:assert/strict";
 import { getHeapSpaceStatistics, queryObjects } from "node:v8";
 import { collectGarbage } from "../../testing/collect-garbage.ts";
@@ -15,7 +14,10 @@ const SPARE_OBJECTS = 400;
 /** Strings and numbers are not objects, so the heap size is limited too. Only growth in every batch is a leak. */
 const MAX_BYTES_PER_BATCH = 128 * 1024;
 
-/** @param uses A multiple of 500. */
+/**
+ * Checks that nothing accumulates over many uses.
+ * @param uses A multiple of 500.
+ */
 export function leakCheck(uses: number): Check {
   return {
     id: "leaks",

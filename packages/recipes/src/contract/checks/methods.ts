@@ -1,5 +1,3 @@
-/** The checks that run for each public asynchronous method. */
-
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { AbortError, RequestError, RequestTimeoutError, SessionExpiredError } from "@vivarium/client";
@@ -40,6 +38,7 @@ const INVALID_OPTIONS = [
   { signal: new AbortController() },
 ];
 
+/** The checks that run for each public asynchronous method. */
 export function methodChecks(entry: AnyEntry): Check[] {
   return methodsOf(entry).flatMap(([name, method]) => {
     const check = (id: string, title: string, run: Check["run"]): Check => ({ id: `${id}: ${name}`, title, run });

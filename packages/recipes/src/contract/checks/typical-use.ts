@@ -1,4 +1,3 @@
-/** The checks that run an entry's typical use under faults and restrictions. */
 import assert from "node:assert/strict";
 import { type ClientOptions, digestAcl, NoAuthError, OPEN_ACL_UNSAFE, worldAcl } from "@vivarium/client";
 import { type Check, Outcome, PARENT, PATH, RECOVERY_MS, type Scenario, SESSION_TIMEOUT_MS } from "../scenario.ts";
@@ -6,6 +5,7 @@ import { MAX_REQUESTS_BEFORE_ERROR } from "./methods.ts";
 
 const LONG_OUTAGE_MS = 2 * SESSION_TIMEOUT_MS;
 
+/** The checks that run an entry's typical use under faults and restrictions. */
 export const TYPICAL_USE_CHECKS: readonly Check[] = [
   { id: "use", title: "works repeatedly and leaves nothing behind", run: checkRepeatedUse },
   {

@@ -1,4 +1,3 @@
-/** The temporary parent of the servers' data directories. It is removed after the tests. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -11,6 +10,7 @@ import { startServer } from "../../startup/index.ts";
 import type { Traffic } from "../../traffic/index.ts";
 import { type Admin, openAdmin } from "../open-admin.ts";
 
+/** The temporary parent of the servers' data directories. It is removed after the tests. */
 export const directory = await mkdtemp(join(tmpdir(), "vivarium-admin-"));
 after(() => rm(directory, { recursive: true, force: true }));
 let servers = 0;

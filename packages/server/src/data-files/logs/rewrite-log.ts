@@ -1,7 +1,3 @@
-/**
- * Writes a truncated copy of a log file, or a copy with corrected checksums, and syncs it. The input file is never
- * modified.
- */
 import { ProtocolError, Reader, Writer } from "@vivarium/core/jute";
 import { readTxn, type Zxid } from "@vivarium/core/protocol";
 import type { Disk, DiskFile } from "@vivarium/core/runtime";
@@ -33,7 +29,11 @@ export interface RewriteResult {
 const HEADER_BYTES = 12;
 const MAX_ENTRY_BYTES = 256 * 1024 * 1024;
 
-/** @throws StorageError if `to` exists or `from` is not a log */
+/**
+ * Writes a truncated copy of a log file, or a copy with corrected checksums, and syncs it. The input file is never
+ * modified.
+ * @throws StorageError if `to` exists or `from` is not a log
+ */
 export async function rewriteLog({ disk, from, to, through, ignoreChecksums }: RewriteOptions): Promise<RewriteResult> {
   if (to !== undefined && (await disk.stat(to)) !== null) {
     throw new StorageError(to, "it already exists", "Move it away, or specify another file with --out.");

@@ -1,10 +1,10 @@
-/** The path of a sample data directory written by Apache ZooKeeper. */
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
+/** The path of a sample data directory written by Apache ZooKeeper. */
 export const apacheSampleDirectory = (name: string): string =>
   fileURLToPath(new URL(`../../../src/storage/testdata/apache-3.9.5/${name}/version-2`, import.meta.url));
 

@@ -4,8 +4,8 @@
  *
  *   repair state file written ─► files quarantined ─► empty snapshot ─► state file removed
  *
- * This is no repair: it needs no leader, and the member votes afterwards. The state file only lets the next start finish
- * the steps after a crash.
+ * This is no repair: it needs no leader, and the member votes afterwards. The state file only lets the next start
+ * finish the steps after a crash.
  */
 import { isDeepStrictEqual } from "node:util";
 import { CONFIG_PATH, PROC_PATH, QUOTA_PATH, zxidHex } from "@vivarium/core/protocol";

@@ -1,9 +1,9 @@
+import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/core/runtime";
+
 /**
  * The network of one server process. `end` simulates a kill: it closes all listeners and connections without calling
  * the server's callbacks.
  */
-import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/core/runtime";
-
 export class KillableNetwork implements Network {
   readonly #network: Network;
   readonly #resolve: (host: string) => string;

@@ -1,4 +1,3 @@
-/** Transactions that Apache ZooKeeper's members can log with different bytes. */
 import { Writer } from "@vivarium/core/jute";
 import { ErrorCode, OPEN_ACL_UNSAFE, OpCode, type TxnBody, writeTxnBody } from "@vivarium/core/protocol";
 
@@ -42,6 +41,7 @@ const oldCreate = encoded({ ...CREATE, parentCVersion: -1 });
 
 export const FAILED_MULTI = failedMulti();
 
+/** Transactions that Apache ZooKeeper's members can log with different bytes. */
 export const TXN_FORMS: Record<string, TxnForms> = {
   "a failed multi": FAILED_MULTI,
   "a create of ZooKeeper 3.3": { type: OpCode.create, bodies: [oldCreate.subarray(0, -4), oldCreate] },

@@ -1,7 +1,3 @@
-/**
- * An OCSP responder for tests. It signs with the key in `testdata/ocsp/ca.pem`, and reports `bad.pem` as revoked and
- * all other certificates as good.
- */
 import { createPrivateKey, type KeyObject, sign, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type Server, type ServerResponse } from "node:http";
@@ -55,6 +51,10 @@ export function responseFor(ocspRequest: Uint8Array, options: ResponseOptions = 
   );
 }
 
+/**
+ * An OCSP responder for tests. It signs with the key in `testdata/ocsp/ca.pem`, and reports `bad.pem` as revoked and
+ * all other certificates as good.
+ */
 export class OcspResponder {
   requestCount = 0;
   onRequest: () => void = () => {};
