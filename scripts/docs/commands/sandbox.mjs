@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import process from "node:process";
-import { freePorts } from "../../../packages/cli/dist/testing/member-processes.js";
+import { freePorts } from "../../../tests/support/dist/processes/index.js";
 import { root } from "../../setup.mjs";
 import { Terminal } from "./terminal.mjs";
 

@@ -7,7 +7,7 @@ import process from "node:process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { freePort, ServerProcess } from "./support/server-process.ts";
+import { freePort, ServerProcess } from "@vivarium/test-support/processes";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const examples = [

@@ -6,8 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CreateMode, CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
-import { CheckingClient } from "../support/checking-client.ts";
-import { freePort, ServerProcess } from "../support/server-process.ts";
+import { CheckingClient, freePort, ServerProcess } from "@vivarium/test-support/processes";
 import { IdleConnection } from "./idle-connection.ts";
 
 /**

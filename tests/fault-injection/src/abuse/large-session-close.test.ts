@@ -6,9 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CreateMode, ErrorCode, MultiRequest, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/core/protocol";
-import { CheckingClient } from "../support/checking-client.ts";
-import { EnsembleProcesses } from "../support/ensemble-processes.ts";
-import { fourLetterWord } from "../support/four-letter-word.ts";
+import { CheckingClient, fourLetterWord } from "@vivarium/test-support/processes";
+import { createEnsemble } from "../support/create-ensemble.ts";
 
 const EPHEMERALS = 100_000;
 const BATCH_SIZE = 2000;
@@ -19,9 +18,9 @@ test("closing a session with 100,000 ephemeral znodes does not trigger a leader 
   timeout: 240_000,
 }, async () => {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-session-end-"));
-  const ensemble = await EnsembleProcesses.create(directory);
+  const ensemble = await createEnsemble(directory);
   try {
-    for (const member of ensemble.members) ensemble.start(member, SETTINGS);
+    for (const member of ensemble.members) ensemble.start(member.id, { settings: SETTINGS });
     for (const { process } of ensemble.members) await process?.waitUntilServing();
     const leader = await ensemble.leader();
     const [follower, other] = ensemble.members.filter((member) => member !== leader);
@@ -49,7 +48,7 @@ test("closing a session with 100,000 ephemeral znodes does not trigger a leader 
     console.error(ensemble.logTail);
     throw error;
   } finally {
-    for (const member of ensemble.running) await ensemble.kill(member);
+    await ensemble.killAll();
     rmSync(directory, { recursive: true, force: true });
   }
 });

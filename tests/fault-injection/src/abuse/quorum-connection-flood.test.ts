@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CreateMode, CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
-import { CheckingClient } from "../support/checking-client.ts";
-import { EnsembleProcesses, type Member } from "../support/ensemble-processes.ts";
+import { CheckingClient, type EnsembleMember } from "@vivarium/test-support/processes";
+import { createEnsemble } from "../support/create-ensemble.ts";
 import { IdleConnection } from "./idle-connection.ts";
 
 const OPEN_FILES = 100;
@@ -30,19 +30,21 @@ test("idle connections to the quorum and election ports do not block writes, ele
   timeout: 240_000,
 }, async () => {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-connection-flood-"));
-  const ensemble = await EnsembleProcesses.create(directory);
+  const ensemble = await createEnsemble(directory);
   const idleConnections: IdleConnection[] = [];
-  const start = (member: Member) => ensemble.start(member, SETTINGS, { openFiles: OPEN_FILES });
+  const start = (member: EnsembleMember) => ensemble.start(member.id, { settings: SETTINGS, openFiles: OPEN_FILES });
   try {
     for (const member of ensemble.members) start(member);
     for (const { process } of ensemble.members) await process?.waitUntilServing();
-    for (const { quorumPort, electionPort } of ensemble.members) {
+    for (const {
+      portSets: [{ quorum: quorumPort, election: electionPort }],
+    } of ensemble.members) {
       for (let i = 0; i < IDLE_CONNECTIONS; i++)
         idleConnections.push(new IdleConnection(quorumPort), new IdleConnection(electionPort));
     }
     const first = await ensemble.leader();
     await write(first.port, "before", 60);
-    await ensemble.kill(first);
+    await ensemble.kill(first.id);
     const second = await ensemble.leader();
     await write(second.port, "between", 60);
     start(first);
@@ -57,7 +59,7 @@ test("idle connections to the quorum and election ports do not block writes, ele
     throw error;
   } finally {
     for (const idle of idleConnections) idle.close();
-    for (const member of ensemble.running) await ensemble.kill(member);
+    await ensemble.killAll();
     rmSync(directory, { recursive: true, force: true });
   }
 });

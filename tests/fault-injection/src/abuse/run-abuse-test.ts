@@ -5,10 +5,14 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { auth, create, getData, type Request, setData } from "@vivarium/test-support";
-import { CheckingClient } from "../support/checking-client.ts";
-import { EnsembleProcesses } from "../support/ensemble-processes.ts";
-import { fourLetterWord } from "../support/four-letter-word.ts";
-import { freePort, ServerProcess } from "../support/server-process.ts";
+import {
+  CheckingClient,
+  fourLetterWord,
+  freePort,
+  ServerProcess,
+  type Settings,
+} from "@vivarium/test-support/processes";
+import { createEnsemble } from "../support/create-ensemble.ts";
 import {
   type Attack,
   Attacker,
@@ -86,8 +90,11 @@ export async function runAbuseTest(options: AbuseOptions): Promise<AbuseReport> 
 async function startCluster(directory: string, options: AbuseOptions, started: ServerProcess[]): Promise<Cluster> {
   const targets = new Map<ServerProcess, Target>();
   const dataDirs: string[] = [];
-  const start = async (location: { port: number; dataDir: string; configFile?: string }) => {
-    const target = { port: location.port, adminPort: await freePort(), gatewayPort: await freePort() };
+  const start = async (
+    { port, dataDir }: { port: number; dataDir: string },
+    launch: (settings: Settings) => ServerProcess,
+  ) => {
+    const target = { port, adminPort: await freePort(), gatewayPort: await freePort() };
     const settings = {
       memoryLimit: options.limitBytes,
       "4lw.commands.whitelist": "*",
@@ -98,21 +105,23 @@ async function startCluster(directory: string, options: AbuseOptions, started: S
       "gateway.console": "write",
       snapSizeLimitInKb: 512 << 10,
     };
-    const server = new ServerProcess({ ...location, settings });
+    const server = launch(settings);
     started.push(server);
-    dataDirs.push(location.dataDir);
+    dataDirs.push(dataDir);
     targets.set(server, target);
     return server;
   };
   let leaderPort: number;
   if (options.isEnsemble) {
-    const ensemble = await EnsembleProcesses.create(directory);
-    for (const member of ensemble.members) member.process = await start(member);
+    const ensemble = await createEnsemble(directory);
+    for (const member of ensemble.members) await start(member, (settings) => ensemble.start(member.id, { settings }));
     for (const server of started) await server.waitUntilServing();
     leaderPort = (await ensemble.leader()).port;
   } else {
     leaderPort = await freePort();
-    await (await start({ port: leaderPort, dataDir: directory })).waitUntilServing();
+    const location = { port: leaderPort, dataDir: directory };
+    const server = await start(location, (settings) => new ServerProcess({ ...location, settings }));
+    await server.waitUntilServing();
   }
   for (const [server, target] of targets) {
     if (server.port !== leaderPort) continue;

@@ -17,8 +17,8 @@ import {
   OpCode,
 } from "@vivarium/core/protocol";
 import type { Reply } from "@vivarium/test-support";
-import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
-import { EnsembleProcesses } from "../support/ensemble-processes.ts";
+import { CheckingClient, ConnectionLost } from "@vivarium/test-support/processes";
+import { createEnsemble } from "../support/create-ensemble.ts";
 
 /** The number of attempts. The bug that this test guards against crashed a server in about one round in ten. */
 const ROUNDS = 20;
@@ -44,9 +44,9 @@ test("a session connected to two servers with the same xids never receives the w
   timeout: 240_000,
 }, async () => {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-doubled-session-"));
-  const ensemble = await EnsembleProcesses.create(directory);
+  const ensemble = await createEnsemble(directory);
   try {
-    for (const member of ensemble.members) ensemble.start(member, SETTINGS);
+    for (const member of ensemble.members) ensemble.start(member.id, { settings: SETTINGS });
     const leader = await ensemble.leader();
     for (const { process } of ensemble.members) await process?.waitUntilServing();
     const [one, two] = ensemble.members.filter((member) => member !== leader).map(({ port }) => port) as [
@@ -88,7 +88,7 @@ test("a session connected to two servers with the same xids never receives the w
     console.error(ensemble.logTail);
     throw error;
   } finally {
-    for (const member of ensemble.running) await ensemble.kill(member);
+    await ensemble.killAll();
     rmSync(directory, { recursive: true, force: true });
   }
 });

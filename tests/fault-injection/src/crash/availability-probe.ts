@@ -7,8 +7,8 @@ import {
   SetDataRequest,
   StatResponse,
 } from "@vivarium/core/protocol";
+import { CheckingClient, ConnectionLost, type Session } from "@vivarium/test-support/processes";
 import { InvariantViolation } from "../crash/reconcile.ts";
-import { CheckingClient, ConnectionLost, type Session } from "../support/checking-client.ts";
 
 const PATH = "/pulse";
 const SESSION_TIMEOUT_MS = 40_000;

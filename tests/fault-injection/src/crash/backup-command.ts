@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { COMMAND } from "../support/server-process.ts";
+import { COMMAND } from "@vivarium/test-support/processes";
 
 export interface Run {
   readonly child: ChildProcess;

@@ -2,6 +2,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "@vivarium/core/runtime";
+import { CheckingClient, freePort, ServerProcess } from "@vivarium/test-support/processes";
 import {
   type BaseReport,
   type CrashOptions,
@@ -13,8 +14,6 @@ import {
 } from "../crash/harness.ts";
 import { observe } from "../crash/observation.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
-import { CheckingClient } from "../support/checking-client.ts";
-import { freePort, ServerProcess } from "../support/server-process.ts";
 import { type BackupGuarantees, isInterrupted, newestBackup, runVivarium } from "./backup-command.ts";
 import { History } from "./history.ts";
 

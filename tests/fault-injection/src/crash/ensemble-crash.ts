@@ -1,8 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "@vivarium/core/runtime";
+import type { EnsembleMember, ProcessEnsemble } from "@vivarium/test-support/processes";
 import { type BaseReport, type CrashOptions, type CrashTest, pickOne, runInTempDirectory } from "../crash/harness.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
-import { EnsembleProcesses, type Member } from "../support/ensemble-processes.ts";
+import { createEnsemble } from "../support/create-ensemble.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
 
 export interface EnsembleCrashReport extends BaseReport {
@@ -30,13 +31,13 @@ type Role = "leader" | "follower";
 export function runEnsembleCrashTest(options: CrashOptions<EnsembleCrashReport>): Promise<EnsembleCrashReport> {
   return runInTempDirectory(
     { name: "ensemble-crash", seed: options.seed },
-    async (directory) => new EnsembleCrashTest(options, await EnsembleProcesses.create(directory)),
+    async (directory) => new EnsembleCrashTest(options, await createEnsemble(directory)),
   );
 }
 
 class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
   readonly #options: CrashOptions<EnsembleCrashReport>;
-  readonly #ensemble: EnsembleProcesses;
+  readonly #ensemble: ProcessEnsemble;
   readonly #random: SeededRandom;
   readonly #load: EnsembleLoad;
   readonly report: EnsembleCrashReport = {
@@ -49,7 +50,7 @@ class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
     rejoinMs: [],
   };
 
-  constructor(options: CrashOptions<EnsembleCrashReport>, ensemble: EnsembleProcesses) {
+  constructor(options: CrashOptions<EnsembleCrashReport>, ensemble: ProcessEnsemble) {
     this.#options = options;
     this.#ensemble = ensemble;
     this.#random = new SeededRandom(options.seed);
@@ -61,7 +62,7 @@ class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
   }
 
   async run(): Promise<void> {
-    for (const member of this.#ensemble.members) this.#ensemble.start(member, this.#settings());
+    for (const member of this.#ensemble.members) this.#ensemble.start(member.id, { settings: this.#settings() });
     await Promise.all(this.#ensemble.members.map(({ process }) => process?.waitUntilServing()));
     await this.#load.prepare(this.#random);
     // A violation in the workload fails the test immediately, even in the middle of a round.
@@ -71,7 +72,7 @@ class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
 
   async end(): Promise<void> {
     this.#load.end();
-    await Promise.all(this.#ensemble.members.map((member) => this.#ensemble.kill(member)));
+    await this.#ensemble.killAll();
   }
 
   async #rounds(): Promise<void> {
@@ -89,12 +90,12 @@ class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
     const leader = await this.#ensemble.leader();
     const others = this.#ensemble.running.filter((member) => member !== leader);
     const role: Role = this.#random.int(2) === 0 ? "leader" : "follower";
-    const victim = role === "leader" ? leader : (others[this.#random.int(others.length)] as Member);
-    await this.#ensemble.kill(victim);
+    const victim = role === "leader" ? leader : (others[this.#random.int(others.length)] as EnsembleMember);
+    await this.#ensemble.kill(victim.id);
     const beforeMs = this.#load.lastAckMs;
     this.report.gapsMs[role].push((await this.#load.waitForNextAck(`the ${role} was killed`)) - beforeMs);
     await delay(this.#random.int(200));
-    this.#ensemble.start(victim, this.#settings());
+    this.#ensemble.start(victim.id, { settings: this.#settings() });
     this.report.rejoinMs.push((await victim.process?.waitUntilServing()) ?? 0);
     for (const { process, id } of this.#ensemble.members) {
       if (process?.ended === true) throw new InvariantViolation(`server ${id} exited unexpectedly`);

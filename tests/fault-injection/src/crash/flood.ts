@@ -7,9 +7,9 @@ import {
   SetDataRequest,
   StatResponse,
 } from "@vivarium/core/protocol";
+import { type CheckingClient, ConnectionLost } from "@vivarium/test-support/processes";
 import type { Observation } from "../crash/observation.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
-import { type CheckingClient, ConnectionLost } from "../support/checking-client.ts";
 
 /** The znode that the full-speed writer updates. */
 export const FLOOD_PATH = "/flood";

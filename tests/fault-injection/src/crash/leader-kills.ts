@@ -1,6 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { EnsembleProcesses } from "../support/ensemble-processes.ts";
+import type { ProcessEnsemble } from "@vivarium/test-support/processes";
+import { createEnsemble } from "../support/create-ensemble.ts";
 import { type BaseReport, type CrashOptions, type CrashTest, runInTempDirectory } from "./harness.ts";
 import { InvariantViolation } from "./reconcile.ts";
 import { ResolvingWriter } from "./resolving-writer.ts";
@@ -27,19 +28,19 @@ const PROGRESS_DEADLINE_MS = 60_000;
 export function runLeaderKillTest(options: CrashOptions<LeaderKillReport>): Promise<LeaderKillReport> {
   return runInTempDirectory(
     { name: "leader-kills", seed: options.seed },
-    async (directory) => new LeaderKillTest(options, await EnsembleProcesses.create(directory)),
+    async (directory) => new LeaderKillTest(options, await createEnsemble(directory)),
   );
 }
 
 class LeaderKillTest implements CrashTest<LeaderKillReport> {
   readonly report: LeaderKillReport = { rounds: 0, acknowledged: 0, inDoubt: 0, applied: 0, unknown: 0, notApplied: 0 };
   readonly #options: CrashOptions<LeaderKillReport>;
-  readonly #ensemble: EnsembleProcesses;
+  readonly #ensemble: ProcessEnsemble;
   readonly #random: SeededRandom;
   readonly #writers: ResolvingWriter[] = [];
   #hasEnded = false;
 
-  constructor(options: CrashOptions<LeaderKillReport>, ensemble: EnsembleProcesses) {
+  constructor(options: CrashOptions<LeaderKillReport>, ensemble: ProcessEnsemble) {
     this.#options = options;
     this.#ensemble = ensemble;
     this.#random = new SeededRandom(options.seed);
@@ -51,7 +52,7 @@ class LeaderKillTest implements CrashTest<LeaderKillReport> {
 
   async run(): Promise<void> {
     const { members } = this.#ensemble;
-    for (const member of members) this.#ensemble.start(member, {});
+    for (const member of members) this.#ensemble.start(member.id);
     await Promise.all(members.map(({ process }) => process?.waitUntilServing()));
     const connectString = members.map(({ port }) => `127.0.0.1:${port}`).join(",");
     for (let index = 0; index < WRITERS; index++)
@@ -68,7 +69,7 @@ class LeaderKillTest implements CrashTest<LeaderKillReport> {
   async end(): Promise<void> {
     this.#hasEnded = true;
     await Promise.all(this.#writers.map((writer) => writer.close()));
-    await Promise.all(this.#ensemble.members.map((member) => this.#ensemble.kill(member)));
+    await this.#ensemble.killAll();
   }
 
   async #rounds(): Promise<void> {
@@ -86,11 +87,11 @@ class LeaderKillTest implements CrashTest<LeaderKillReport> {
     for (const writer of this.#writers) writer.isAtFullSpeed = true;
     await this.#waitForWrites();
     await delay(this.#random.int(this.#options.secondsPerRound * 1000));
-    await this.#ensemble.kill(leader);
+    await this.#ensemble.kill(leader.id);
     for (const writer of this.#writers) writer.isAtFullSpeed = false;
     // A failed test has already killed the servers, and must not leave a new one behind.
     if (this.#hasEnded) return;
-    this.#ensemble.start(leader, {});
+    this.#ensemble.start(leader.id);
     await leader.process?.waitUntilServing();
     for (const { process, id } of this.#ensemble.members) {
       if (process?.ended === true) throw new InvariantViolation(`server ${id} exited unexpectedly`);

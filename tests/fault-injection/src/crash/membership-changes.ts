@@ -6,7 +6,8 @@ import {
   type VersionedMembership,
 } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { memberEntryOf, type ReconfigurableServer } from "./reconfigurable-ensemble.ts";
+import type { EnsembleMember } from "@vivarium/test-support/processes";
+import { memberEntryOf } from "./reconfigurable-ensemble.ts";
 
 export interface Change {
   readonly kind: ChangeKind;
@@ -19,7 +20,7 @@ export interface EnsembleState {
   readonly membership: VersionedMembership;
   readonly leaderId: number;
   /** All running servers, including non-members. */
-  readonly servers: readonly ReconfigurableServer[];
+  readonly servers: readonly EnsembleMember[];
 }
 
 type ChangeGenerator = (
@@ -44,7 +45,7 @@ const nonMembersOf = ({ membership, servers }: EnsembleState) =>
   servers.filter(({ id }) => !membership.members.some((member) => member.id === id));
 
 /** Returns the servers that the quorum does not need: writes still commit if any one of them stops logging. */
-export function nonEssentialServers(state: EnsembleState): ReconfigurableServer[] {
+export function nonEssentialServers(state: EnsembleState): EnsembleMember[] {
   const voters = votersOf(state).map(({ id }) => id);
   return state.servers.filter(({ id }) => voters.length > 2 || !voters.includes(id));
 }

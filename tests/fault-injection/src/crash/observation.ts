@@ -8,7 +8,7 @@ import {
   type Stat,
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
-import type { CheckingClient } from "../support/checking-client.ts";
+import type { CheckingClient } from "@vivarium/test-support/processes";
 import { type InferredZxids, type Model, statDifference } from "./model.ts";
 
 export interface ObservedNode {

@@ -13,13 +13,18 @@ import {
 } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import type { Reply } from "@vivarium/test-support";
+import {
+  CheckingClient,
+  ConnectionLost,
+  type EnsembleMember,
+  fourLetterWord,
+  type ProcessEnsemble,
+} from "@vivarium/test-support/processes";
 import { type BaseReport, type CrashOptions, type CrashTest, runInTempDirectory } from "../crash/harness.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
-import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
-import { fourLetterWord } from "../support/four-letter-word.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
 import { type Change, type EnsembleState, NO_CHANGE, nonEssentialServers, randomChange } from "./membership-changes.ts";
-import { clientPorts, ReconfigurableEnsemble, type ReconfigurableServer } from "./reconfigurable-ensemble.ts";
+import { clientPorts, createReconfigurableEnsemble, STALL_MODULE, stall, wipe } from "./reconfigurable-ensemble.ts";
 import { verifyLogs } from "./standalone-recovery.ts";
 
 export interface ReconfigCrashReport extends BaseReport {
@@ -64,13 +69,13 @@ const REJECTIONS: readonly number[] = [ErrorCode.NEWCONFIGNOQUORUM, ErrorCode.RE
 export function runReconfigCrashTest(options: CrashOptions<ReconfigCrashReport>): Promise<ReconfigCrashReport> {
   return runInTempDirectory(
     { name: "reconfig-crash", seed: options.seed },
-    async (directory) => new ReconfigCrashTest(options, await ReconfigurableEnsemble.create(directory)),
+    async (directory) => new ReconfigCrashTest(options, await createReconfigurableEnsemble(directory)),
   );
 }
 
 class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
   readonly #options: CrashOptions<ReconfigCrashReport>;
-  readonly members: ReconfigurableEnsemble;
+  readonly ensemble: ProcessEnsemble;
   readonly #random: SeededRandom;
   readonly #load: EnsembleLoad;
   /** Describes the latest round, for failure messages. */
@@ -88,20 +93,20 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
     gapsMs: [],
   };
 
-  constructor(options: CrashOptions<ReconfigCrashReport>, members: ReconfigurableEnsemble) {
+  constructor(options: CrashOptions<ReconfigCrashReport>, ensemble: ProcessEnsemble) {
     this.#options = options;
     this.#random = new SeededRandom(options.seed);
-    this.members = members;
-    this.#load = new EnsembleLoad(() => members.clientPorts);
+    this.ensemble = ensemble;
+    this.#load = new EnsembleLoad(() => ensemble.members.flatMap(clientPorts));
   }
 
   get diagnostics(): string {
-    return `last round: ${this.description}\n${this.members.logTail}`;
+    return `last round: ${this.description}\n${this.ensemble.logTail}`;
   }
 
   async run(): Promise<void> {
     const { rounds, secondsPerRound, onRound } = this.#options;
-    for (const member of this.members.all) this.#start(member);
+    for (const member of this.ensemble.members) this.#start(member);
     await this.#waitUntilServing();
     await this.#load.prepare(this.#random);
     const runRounds = async (): Promise<void> => {
@@ -116,38 +121,38 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
     };
     await Promise.all([runRounds(), this.#load.run()]);
     const ports = await this.#waitUntilServing();
-    const servers = this.members.running.map((member, index) => ({ ...member, port: ports[index] ?? 0 }));
+    const servers = this.ensemble.running.map((member, index) => ({ ...member, port: ports[index] ?? 0 }));
     this.report.znodes = await this.#load.finish(servers);
   }
 
   async end(): Promise<void> {
     this.#load.end();
-    await Promise.all(this.members.all.map((member) => this.members.kill(member)));
+    await this.ensemble.killAll();
   }
 
-  #start(member: ReconfigurableServer): void {
+  #start(member: EnsembleMember): void {
     const snapCount = [60, 1000, 100_000][this.#random.int(3)] ?? 0;
-    this.members.start(member, { snapCount, preAllocSize: 64 });
+    this.ensemble.start(member.id, { settings: { snapCount, preAllocSize: 64 }, preload: STALL_MODULE });
   }
 
   async #round(): Promise<void> {
     const random = this.#random;
     const state = await this.#readState();
     const change = randomChange(state, random);
-    const { running } = this.members;
+    const { running } = this.ensemble;
     const isAll = random.int(KILL_ALL_ONE_IN) === 0;
     const victims = isAll ? running : [this.#victim(state, change)];
     const delayMs = random.int(MAX_KILL_DELAYS_MS[random.int(MAX_KILL_DELAYS_MS.length)] ?? 0);
     const names = isAll ? "all" : victims.map(({ id }) => `server ${id}`).join();
     this.description = `${change.kind} server ${change.id}, led by ${state.leaderId}, ${names} killed after ${delayMs} ms`;
     const flood = await this.#beginFlood(state);
-    const acknowledgedVersion = this.#request(change, running[random.int(running.length)] as ReconfigurableServer);
+    const acknowledgedVersion = this.#request(change, running[random.int(running.length)] as EnsembleMember);
     // Prevent an unhandled rejection. The promise is awaited at the end of the round.
     acknowledgedVersion.catch(() => {});
     await delay(delayMs);
     const beforeMs = this.#load.lastAckMs;
     this.#checkOutput();
-    await Promise.all(victims.map((victim) => this.members.kill(victim)));
+    await Promise.all(victims.map((victim) => this.ensemble.kill(victim.id)));
     await flood.end();
     const nextAck = this.#load.waitForNextAck(this.description);
     nextAck.catch(() => {});
@@ -166,11 +171,11 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
    */
   async #beginFlood(state: EnsembleState): Promise<{ end(): Promise<void> }> {
     const { flood } = this.#load;
-    const leader = this.members.serverById(state.leaderId);
+    const leader = this.ensemble.member(state.leaderId);
     const { client } = await this.#until("the leader accepts a session", () => connect(leader));
     const dispensable = nonEssentialServers(state);
     const stalledServer = dispensable[this.#random.int(Math.max(1, dispensable.length))];
-    const endStall = stalledServer && this.members.stall(stalledServer);
+    const endStall = stalledServer && stall(stalledServer);
     let isDone = false;
     const reconfig = client.request(OpCode.reconfig, ReconfigRequest, NO_CHANGE).then(
       ({ err }) => err,
@@ -200,26 +205,25 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
 
   /** @throws InvariantViolation if a running server has logged an error. */
   #checkOutput(): void {
-    for (const { id, process } of this.members.all) {
+    for (const { id, process } of this.ensemble.members) {
       const errorLine = / ERROR .*/.exec(process?.output ?? "");
       if (errorLine !== null) throw new InvariantViolation(`server ${id} logged an error: ${errorLine[0]}`);
     }
   }
 
   /** Picks the server to kill: the leader, the server affected by the change, or a random one. */
-  #victim({ leaderId }: EnsembleState, { id }: Change): ReconfigurableServer {
-    const { running } = this.members;
-    const randomServer = running[this.#random.int(running.length)] as ReconfigurableServer;
+  #victim({ leaderId }: EnsembleState, { id }: Change): EnsembleMember {
+    const { running } = this.ensemble;
+    const randomServer = running[this.#random.int(running.length)] as EnsembleMember;
     return (
-      [this.members.serverById(leaderId), this.members.serverById(id), randomServer][this.#random.int(3)] ??
-      randomServer
+      [this.ensemble.member(leaderId), this.ensemble.member(id), randomServer][this.#random.int(3)] ?? randomServer
     );
   }
 
   /**
    * Requests the change. Returns the acknowledged config version, or null if the change was rejected or is in doubt.
    */
-  async #request({ request }: Change, server: ReconfigurableServer): Promise<number | null> {
+  async #request({ request }: Change, server: EnsembleMember): Promise<number | null> {
     const { outcomes } = this.report;
     let client: CheckingClient | undefined;
     try {
@@ -250,18 +254,18 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
       throw new InvariantViolation(`the membership was rolled back to version ${membership.version.toString(16)}`);
     }
     const isMember = (id: number, { members }: VersionedMembership) => members.some((member) => member.id === id);
-    for (const member of this.members.all) {
+    for (const member of this.ensemble.members) {
       if (!isMember(member.id, before) || isMember(member.id, membership)) continue;
       this.#checkOutput();
-      await this.members.kill(member);
+      await this.ensemble.kill(member.id);
       await verifyLogs(`server ${member.id}`, member.dataDir);
-      this.members.wipeDataDir(member, membership.members);
+      wipe(this.ensemble, member, membership.members);
       this.#start(member);
     }
     await this.#waitUntilServing();
     await this.#until("all servers agree on the membership", async () => {
       const versions = await Promise.all(
-        this.members.running.map(async (member) => (await readMembership(member)).version),
+        this.ensemble.running.map(async (member) => (await readMembership(member)).version),
       );
       return new Set(versions).size === 1 ? true : undefined;
     });
@@ -271,7 +275,7 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
   /** Waits until all running servers serve clients, and returns their current client ports. */
   async #waitUntilServing(): Promise<number[]> {
     return Promise.all(
-      this.members.running.map((member) =>
+      this.ensemble.running.map((member) =>
         this.#until(`server ${member.id} serves clients`, async () => {
           if (member.process?.ended === true) throw new InvariantViolation(`server ${member.id} exited unexpectedly`);
           return await servingPort(member);
@@ -282,7 +286,7 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
 
   async #readState(): Promise<EnsembleState> {
     return this.#until("a leader reports the membership", async () => {
-      const { running } = this.members;
+      const { running } = this.ensemble;
       const leading = await Promise.all(running.map((member) => isLeader(member).catch(() => false)));
       const leader = running[leading.indexOf(true)];
       return leader && { membership: await readMembership(leader), leaderId: leader.id, servers: running };
@@ -312,23 +316,23 @@ const connectAt = async (port: number) => ({ port, client: await CheckingClient.
  *
  * @throws ConnectionLost
  */
-async function connect(member: ReconfigurableServer): Promise<{ port: number; client: CheckingClient }> {
+async function connect(member: EnsembleMember): Promise<{ port: number; client: CheckingClient }> {
   const [first = 0, second = 0] = clientPorts(member);
   return connectAt(first).catch(() => connectAt(second));
 }
 
-async function servingPort(member: ReconfigurableServer): Promise<number> {
+async function servingPort(member: EnsembleMember): Promise<number> {
   const { client, port } = await connect(member);
   client.destroy();
   return port;
 }
 
-async function isLeader(member: ReconfigurableServer): Promise<boolean> {
+async function isLeader(member: EnsembleMember): Promise<boolean> {
   return (await fourLetterWord(await servingPort(member), "srvr")).includes("Mode: leader");
 }
 
 /** Reads the membership from a server, after a sync. */
-async function readMembership(member: ReconfigurableServer): Promise<VersionedMembership> {
+async function readMembership(member: EnsembleMember): Promise<VersionedMembership> {
   const { client } = await connect(member);
   try {
     await client.request(OpCode.sync, PathRequest, { path: "/" });

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { freePort } from "../support/server-process.ts";
+import { freePort } from "@vivarium/test-support/processes";
 import {
   type BaseReport,
   type CrashOptions,

@@ -4,7 +4,7 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort, ServerProcess } from "../support/server-process.ts";
+import { freePort, ServerProcess } from "@vivarium/test-support/processes";
 import { runVivarium } from "./backup-command.ts";
 import { InvariantViolation } from "./reconcile.ts";
 

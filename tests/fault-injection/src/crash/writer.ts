@@ -1,7 +1,7 @@
 import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import type { Reply } from "@vivarium/test-support";
-import { CheckingClient, ConnectionLost, type Session, SessionExpired } from "../support/checking-client.ts";
+import { CheckingClient, ConnectionLost, type Session, SessionExpired } from "@vivarium/test-support/processes";
 import { checkReply } from "./check-reply.ts";
 import { Generator } from "./generator.ts";
 import { Model } from "./model.ts";

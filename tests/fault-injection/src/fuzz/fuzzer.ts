@@ -2,7 +2,7 @@ import { FrameBuffer, Reader } from "@vivarium/core/jute";
 import { ConnectResponse } from "@vivarium/core/protocol";
 import { type Connection, NodeNetwork, type SeededRandom } from "@vivarium/core/runtime";
 import { framed } from "@vivarium/test-support";
-import type { Session } from "../support/checking-client.ts";
+import type { Session } from "@vivarium/test-support/processes";
 import { type Malformed, malformed } from "./malformed.ts";
 import { connectRequest } from "./valid-requests.ts";
 

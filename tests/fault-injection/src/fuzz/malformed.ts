@@ -6,7 +6,7 @@
 import { OpCode } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { framed } from "@vivarium/test-support";
-import type { Session } from "../support/checking-client.ts";
+import type { Session } from "@vivarium/test-support/processes";
 import { malformedHellos } from "./malformed-hellos.ts";
 import { extended, flipBits, join, type MalformedInputKind, pick, truncated } from "./mutations.ts";
 import { BAD_ROOT, connectRequest, validRequest } from "./valid-requests.ts";

@@ -2,7 +2,7 @@ import { decode } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, SaslToken } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { DigestMd5Client, type SaslClient, SaslError, ScramClient } from "@vivarium/core/sasl";
-import { CheckingClient, ConnectionLost, type Session, SessionExpired } from "../support/checking-client.ts";
+import { CheckingClient, ConnectionLost, type Session, SessionExpired } from "@vivarium/test-support/processes";
 import type { Fuzzer, Target } from "./fuzzer.ts";
 import { extended, flipBits, pick, truncated } from "./mutations.ts";
 

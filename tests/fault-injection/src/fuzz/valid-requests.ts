@@ -23,7 +23,7 @@ import {
   WatcherRequest,
 } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
-import type { Session } from "../support/checking-client.ts";
+import type { Session } from "@vivarium/test-support/processes";
 
 export const BAD_ROOT = "/bad";
 const XIDS = 1000;

@@ -11,7 +11,7 @@ import {
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
 import type { Reply } from "@vivarium/test-support";
-import { CheckingClient, type CheckingClientOptions } from "../support/checking-client.ts";
+import { CheckingClient, type CheckingClientOptions } from "@vivarium/test-support/processes";
 
 export class WellBehavedClient {
   readonly #client: CheckingClient;

@@ -1,9 +1,9 @@
 /** Draws the configuration of an ensemble for one run of the life-cycle fuzzer. */
 import type { SeededRandom } from "@vivarium/core/runtime";
+import type { Settings } from "@vivarium/test-support/processes";
 import { stores } from "../fuzz/certificates.ts";
 import { pick } from "../fuzz/mutations.ts";
 import { USER } from "../fuzz/sasl-fuzzer.ts";
-import type { Settings } from "../support/ensemble-processes.ts";
 
 /** What a port accepts: only plaintext, only TLS, or both (port unification). */
 export type Transport = "plain" | "tls" | "unified";

@@ -3,13 +3,19 @@ import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { handshakeExceptions, SeededRandom } from "@vivarium/core/runtime";
+import {
+  CheckingClient,
+  ConnectionLost,
+  type EnsembleMember,
+  fourLetterWord,
+  freePorts,
+  type ProcessEnsemble,
+  type ServerProcess,
+} from "@vivarium/test-support/processes";
 import { certificates } from "../fuzz/certificates.ts";
 import { join, pick } from "../fuzz/mutations.ts";
 import { WellBehavedClient } from "../fuzz/well-behaved.ts";
-import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
-import { EnsembleProcesses, type Member } from "../support/ensemble-processes.ts";
-import { fourLetterWord } from "../support/four-letter-word.ts";
-import { freePort, type ServerProcess } from "../support/server-process.ts";
+import { createEnsemble } from "../support/create-ensemble.ts";
 import { type Configuration, drawConfiguration, JAAS, settingsOf } from "./configuration.ts";
 import { ConnectionFuzzer, type Port } from "./connection-fuzzer.ts";
 import {
@@ -65,7 +71,7 @@ export async function runLifeCycleTest(options: LifeCycleOptions): Promise<LifeC
   const random = new SeededRandom(options.seed);
   const configuration = drawConfiguration(options.seed, random);
   const directory = mkdtempSync(joinPath(tmpdir(), "vivarium-life-cycle-"));
-  const ensemble = await EnsembleProcesses.create(directory);
+  const ensemble = await createEnsemble(directory);
   const run = new LifeCycleRun({ ensemble, configuration, random });
   try {
     await run.start(joinPath(directory, "jaas.conf"));
@@ -75,19 +81,19 @@ export async function runLifeCycleTest(options: LifeCycleOptions): Promise<LifeC
     throw new Error(`${(error as Error).message}\n${context}\n${ensemble.logTail}`, { cause: error });
   } finally {
     run.close();
-    for (const member of ensemble.running) await ensemble.kill(member);
+    await ensemble.killAll();
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
 interface LifeCycleRunOptions {
-  readonly ensemble: EnsembleProcesses;
+  readonly ensemble: ProcessEnsemble;
   readonly configuration: Configuration;
   readonly random: SeededRandom;
 }
 
 interface Server {
-  readonly member: Member;
+  readonly member: EnsembleMember;
   readonly process: ServerProcess;
   readonly ports: Readonly<Record<"secure" | "observer" | "admin" | "metrics" | "gateway", number>>;
 }
@@ -108,19 +114,9 @@ class LifeCycleRun {
   async start(jaasFile: string): Promise<void> {
     const { ensemble, configuration } = this.#options;
     writeFileSync(jaasFile, JAAS);
-    const used = new Set(
-      ensemble.members.flatMap(({ port, quorumPort, electionPort }) => [port, quorumPort, electionPort]),
-    );
-    const unusedPort = async (): Promise<number> => {
-      const port = await freePort();
-      return used.size < used.add(port).size ? port : unusedPort();
-    };
-    const allPorts = new Map<Member, Server["ports"]>();
     for (const member of ensemble.members) {
-      const [secure, observer, admin] = [await unusedPort(), await unusedPort(), await unusedPort()];
-      allPorts.set(member, { secure, observer, admin, metrics: await unusedPort(), gateway: await unusedPort() });
-    }
-    for (const [member, ports] of allPorts) {
+      const [secure = 0, observer = 0, admin = 0, metrics = 0, gateway = 0] = await freePorts(5);
+      const ports = { secure, observer, admin, metrics, gateway };
       const settings = {
         ...settingsOf(configuration),
         "java.security.auth.login.config": jaasFile,
@@ -131,7 +127,7 @@ class LifeCycleRun {
         "gateway.port": ports.gateway,
       };
       const preload = new URL("./report-heap.js", import.meta.url);
-      const process = ensemble.start(member, settings, { openFiles: configuration.openFiles, preload });
+      const process = ensemble.start(member.id, { settings, openFiles: configuration.openFiles, preload });
       this.#servers.push({ member, process, ports });
     }
     for (const { process } of this.#servers) {
@@ -167,7 +163,7 @@ class LifeCycleRun {
     }
     this.#checkRunning();
     // The election connections are idle while there is a leader. Only an election shows that they still work.
-    await ensemble.kill(leader);
+    await ensemble.kill(leader.id);
     await ensemble.leader();
     for (const { id, process } of ensemble.running) {
       const status = await process?.stop();
@@ -308,9 +304,9 @@ function portsOf({ member, ports }: Server, isLeader: boolean, configuration: Co
   const zookeeperPorts: Port[] = [
     { name: "client", number: member.port, transport: clients, ...client },
     { name: "secure client", number: ports.secure, transport: "tls", ...client },
-    { name: "election", number: member.electionPort, conversation: electionConversation(logsIn), ...peer },
+    { name: "election", number: member.portSets[0].election, conversation: electionConversation(logsIn), ...peer },
     isLeader
-      ? { name: "quorum", number: member.quorumPort, ...observer }
+      ? { name: "quorum", number: member.portSets[0].quorum, ...observer }
       : { name: "observer", number: ports.observer, ...observer },
   ];
   // Node.js implements most of an HTTP port, so those get fewer connections.

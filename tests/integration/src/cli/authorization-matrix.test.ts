@@ -16,9 +16,9 @@ import { silentLogger } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
 import { allCommands } from "@vivarium/server/internal/admin";
 import { loadConfig } from "@vivarium/server/internal/startup";
+import { freePorts } from "@vivarium/test-support/processes";
 import { startFullServer } from "../../../../packages/cli/dist/commands/server/start-full-server.js";
 import { consoleOptionsFor } from "../../../../packages/cli/dist/console-files.js";
-import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const DATA = "classified-data";
 const CHILD = "classified-name";

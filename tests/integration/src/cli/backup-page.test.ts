@@ -9,11 +9,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect, type ZooKeeper } from "@vivarium/client";
-import {
-  vivarium as command,
-  freePorts,
-  MemberProcesses,
-} from "../../../../packages/cli/dist/testing/member-processes.js";
+import { vivarium as command, freePorts, ProcessEnsemble } from "@vivarium/test-support/processes";
 
 const page = await readFile(new URL("../../../../docs/operations/backup.md", import.meta.url), "utf8");
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
@@ -35,23 +31,23 @@ test("the commands in docs/operations/backup.md work", {
 }, async (t) => {
   const [adminPort = 0] = await freePorts(1);
   const secret = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
-  const servers = await MemberProcesses.prepare(t, [1, 2, 3], [secret, "admin.serverAddress=127.0.0.1"]);
+  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3], [secret, "admin.serverAddress=127.0.0.1"]);
   const { directory } = servers;
   const members = { 1: "participant", 2: "participant", 3: "participant" };
-  for (const id of [1, 2, 3]) await servers.configure(id, members);
-  const first = servers.configFile(1);
+  for (const id of [1, 2, 3]) servers.configure(id, members);
+  const first = servers.member(1).configFile;
   const archive = /^```properties\n(.*?)^```/ms.exec(page)?.[1]?.replace("/backups", join(directory, "backups"));
   const settings = `admin.enableServer=true\nadmin.serverPort=${adminPort}\narchive.interval=50\n${archive}`;
   await writeFile(first, `${await readFile(first, "utf8")}${settings}`);
   await writeFile(join(directory, "super.txt"), "super:secret\n");
   const replacementsFor = (id: number) => ({
-    "/etc/zookeeper/zoo.cfg": servers.configFile(id),
-    "/var/lib/zookeeper": servers.dataDirectory(id),
+    "/etc/zookeeper/zoo.cfg": servers.member(id).configFile,
+    "/var/lib/zookeeper": servers.member(id).dataDir,
     "/backups": join(directory, "backups"),
     "http://zk1:8080": `http://127.0.0.1:${adminPort}`,
     "zk1:2181": servers.hosts(id),
   });
-  const startAll = () => Promise.all([1, 2, 3].map((id) => servers.start(id)));
+  const startAll = () => Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
 
   const withClient = async <T>(work: (zk: ZooKeeper) => Promise<T>): Promise<T> => {
     const zk = await connect(servers.hosts(1, 2, 3));

@@ -8,12 +8,12 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { freePorts } from "@vivarium/test-support/processes";
 import { examineConfig } from "../../../../packages/cli/dist/commands/doctor/examine-config.js";
 import { evaluateEnvironmentFiles } from "../../../../packages/cli/dist/commands/environment/environment-files.js";
 import { type Environment, systemPropertiesIn } from "../../../../packages/cli/dist/commands/environment/jvm-flags.js";
 import { loadServerConfig } from "../../../../packages/cli/dist/commands/environment/load-server-config.js";
 import { blockersFromCommand } from "../../../../packages/cli/dist/commands/migration/lost-properties.js";
-import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));

@@ -14,7 +14,7 @@ import { type ClientOptions, connect, fourLetterWord } from "@vivarium/client";
 import { canSharePort, collectLogs, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, type StartServerOptions, startServer } from "@vivarium/server";
 import { create, getData, RawClient } from "@vivarium/test-support";
-import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
+import { freePorts } from "@vivarium/test-support/processes";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 type Settings = Readonly<Record<string, string | number | boolean>>;

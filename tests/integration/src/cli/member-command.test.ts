@@ -5,11 +5,11 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { ProcessEnsemble, vivarium } from "@vivarium/test-support/processes";
 import type { Diagnosis } from "../../../../packages/cli/dist/commands/doctor/finding.js";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
-import { MemberProcesses, vivarium } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const doctorCommand = cliCommand("doctor");
 const memberCommand = cliCommand("member");
@@ -34,9 +34,9 @@ async function list(hosts: string): Promise<MemberList & { code: number }> {
 }
 
 test("list shows each member's state, even if one or most members are down", { timeout: 60_000 }, async (t) => {
-  const servers = await MemberProcesses.prepare(t, [1, 2, 3]);
-  for (const id of [1, 2, 3]) await servers.configure(id, voters);
-  await Promise.all([1, 2, 3].map((id) => servers.start(id)));
+  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3]);
+  for (const id of [1, 2, 3]) servers.configure(id, voters);
+  await Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
 
   const all = await list(servers.hosts(2));
   assert.equal(all.code, 0);
@@ -75,10 +75,10 @@ test("members are added, removed, promoted, demoted and made leader, and a risky
   timeout: 120_000,
 }, async (t) => {
   const superDigest = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
-  const servers = await MemberProcesses.prepare(t, [1, 2, 3, 4], ["reconfigEnabled=true", superDigest]);
-  for (const id of [1, 2, 3]) await servers.configure(id, voters);
-  await servers.configure(4, { ...voters, 4: "observer" });
-  await Promise.all([1, 2, 3].map((id) => servers.start(id)));
+  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3, 4], ["reconfigEnabled=true", superDigest]);
+  for (const id of [1, 2, 3]) servers.configure(id, voters);
+  servers.configure(4, { ...voters, 4: "observer" });
+  await Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
   const authFile = join(servers.directory, "auth");
   await writeFile(authFile, "super:secret\n");
   const change = (...args: string[]) =>
@@ -100,7 +100,7 @@ test("members are added, removed, promoted, demoted and made leader, and a risky
   assert.match(late.err, /Server 4 has not caught up within 1 s\. Nothing was changed/);
   assert.match(late.err, /joinExistingCluster=true\n {2}server\.1=.*server\.4=\S+:observer;/s);
   const joined = change("add", `4=${servers.line(4)}`, "--when-ready");
-  await servers.start(4);
+  await servers.start(4).waitForRole();
   assert.match((await joined).out, /^Done\. Voters: 1, 2, 3, 4; version /);
   assert.match(await expectChange("demote", "4"), /Voters: 1, 2, 3; observers: 4; version /);
   assert.match(await expectChange("promote", "4"), /Voters: 1, 2, 3, 4;/);
@@ -124,10 +124,10 @@ test("members are added, removed, promoted, demoted and made leader, and a risky
 test("members on one machine are distinguished even if their server lines have no client port", {
   timeout: 60_000,
 }, async (t) => {
-  const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true", "skipACL=yes"]);
+  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3], ["reconfigEnabled=true", "skipACL=yes"]);
   const all = { 1: "participant", 2: "participant", 3: "participant" };
-  for (const id of [1, 2, 3]) await servers.configure(id, all, false);
-  await Promise.all([1, 2, 3].map((id) => servers.start(id)));
+  for (const id of [1, 2, 3]) servers.configure(id, all, false);
+  await Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
   const { members, problems } = await list(servers.hosts(3, 1, 2));
   assert.deepEqual(problems, []);
   assert.deepEqual(

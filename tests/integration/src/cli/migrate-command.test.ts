@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { LOCK_FILE } from "@vivarium/core/runtime";
+import { ProcessEnsemble, vivarium } from "@vivarium/test-support/processes";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
-import { MemberProcesses, vivarium } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const migrateCommand = cliCommand("migrate");
 
@@ -24,12 +24,12 @@ test("a server is migrated if all checks pass, and rolled back on failure", {
     const pid = /\d+/.exec(await readFile(lock, "utf8").catch(() => ""))?.[0];
     if (pid !== undefined) process.kill(Number(pid), "SIGKILL");
   });
-  const servers = await MemberProcesses.prepare(t, [1, 2, 3]);
-  lock = join(servers.dataDirectory(1), LOCK_FILE);
+  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3]);
+  lock = join(servers.member(1).dataDir, LOCK_FILE);
   const all = { 1: "participant", 2: "participant", 3: "participant" };
-  for (const id of [1, 2, 3]) await servers.configure(id, all);
-  await Promise.all([1, 2, 3].map((id) => servers.start(id)));
-  const migrate = (...args: string[]) => vivarium("migrate", servers.configFile(1), ...args);
+  for (const id of [1, 2, 3]) servers.configure(id, all);
+  await Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
+  const migrate = (...args: string[]) => vivarium("migrate", servers.member(1).configFile, ...args);
 
   const checked = await migrate("--back", "--check");
   assert.deepEqual([checked.code, checked.err], [0, ""]);
@@ -46,8 +46,8 @@ test("a server is migrated if all checks pass, and rolled back on failure", {
   assert.match(rolledBack.err, /Rolling back: "false start" exited with 1\.\n.*The old server is running\./s);
 
   const script = join(servers.directory, "apache.sh");
-  const pidFile = join(servers.dataDirectory(1), "zookeeper_server.pid");
-  const start = `nohup "${process.execPath}" "${bin}" server "${servers.configFile(1)}" </dev/null >/dev/null 2>&1 &`;
+  const pidFile = join(servers.member(1).dataDir, "zookeeper_server.pid");
+  const start = `nohup "${process.execPath}" "${bin}" server "${servers.member(1).configFile}" </dev/null >/dev/null 2>&1 &`;
   await writeFile(script, `case $1 in start) ${start} echo $! >"${pidFile}";; stop) kill $(cat "${pidFile}");; esac\n`);
   const done = await migrate("--back", "--apache", `sh ${script} {}`);
   assert.equal(done.code, 0, done.err);
@@ -68,7 +68,7 @@ test("a server is migrated if all checks pass, and rolled back on failure", {
     new URL("../../../../packages/server/src/tls/testdata/elsewhere.pem", import.meta.url),
   );
   const tls = ["--set", "sslQuorum=true", "--set", `ssl.quorum.keyStore.location=${keyStore}`];
-  const otherHost = await vivarium("migrate", servers.configFile(3), "--check", ...tls);
+  const otherHost = await vivarium("migrate", servers.member(3).configFile, "--check", ...tls);
   assert.equal(otherHost.code, 1);
   assert.match(otherHost.err, /The certificate of server 3 .* is not for 127\.0\.0\.1/);
 });

@@ -6,10 +6,10 @@ import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { loadConfig } from "@vivarium/server/internal/startup";
 import { DataDirectories } from "@vivarium/server/internal/storage";
+import { ProcessEnsemble } from "@vivarium/test-support/processes";
 import { hasSessionSecret } from "../../../../packages/cli/dist/commands/doctor/session-passwords.js";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
-import { MemberProcesses } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const recoverCommand = cliCommand("recover");
 
@@ -20,14 +20,14 @@ async function recover(...args: string[]): Promise<{ code: number; out: string; 
 }
 
 test("the only survivor of three servers starts a new ensemble with its data", { timeout: 240_000 }, async (t) => {
-  const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true", "session.generateSecret=true"]);
+  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3], ["reconfigEnabled=true", "session.generateSecret=true"]);
   const members = { 1: "participant", 2: "participant", 3: "participant" };
-  for (const id of [1, 2, 3]) await servers.configure(id, members);
-  await Promise.all([1, 2, 3].map((id) => servers.start(id)));
+  for (const id of [1, 2, 3]) servers.configure(id, members);
+  await Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
   const before = await connect(servers.hosts(3));
   await before.create("/kept", "all of it");
   await before.close();
-  const file = servers.configFile(3);
+  const file = servers.member(3).configFile;
 
   const whileRunning = await recover(file, "--yes");
   assert.equal(whileRunning.code, 3, "the server is still running");
@@ -48,7 +48,7 @@ test("the only survivor of three servers starts a new ensemble with its data", {
   assert.equal(done.code, 0, done.err);
   assert.equal(await hasSessionSecret(snapshots), true, "the session secret stays in use");
   assert.equal(await readFile(`${file}.before-recovery`, "utf8"), text);
-  assert.equal(await servers.start(3), "leader");
+  assert.equal(await servers.start(3).waitForRole(), "leader");
   const after = await connect(servers.hosts(3));
   assert.equal((await after.getData("/kept")).data?.toString(), "all of it");
   await after.create("/new", "written without the others");

@@ -7,10 +7,10 @@ import { type TestContext, test } from "node:test";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, recoverMember, startServer } from "@vivarium/server/internal/startup";
 import { listLogs, listSnapshots } from "@vivarium/server/internal/storage";
+import { ProcessEnsemble } from "@vivarium/test-support/processes";
 import { verifyData } from "../../../../packages/cli/dist/commands/migration/verify-data.js";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
-import { MemberProcesses } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const repairCommand = cliCommand("repair");
 
@@ -25,12 +25,12 @@ async function repair(...args: string[]): Promise<{ code: number; output: string
 /** Prepares the files of server 1 in an ensemble with `voters` voters. No server is started. */
 async function stoppedMember(t: TestContext, voters: number) {
   const ids = Array.from({ length: voters }, (_, index) => index + 1);
-  const servers = await MemberProcesses.prepare(t, ids);
-  await servers.configure(1, Object.fromEntries(ids.map((id) => [id, "participant"])));
-  const dataDir = servers.dataDirectory(1);
+  const servers = await ProcessEnsemble.forTest(t, ids);
+  servers.configure(1, Object.fromEntries(ids.map((id) => [id, "participant"])));
+  const dataDir = servers.member(1).dataDir;
   const directory = join(dataDir, "version-2");
   await cp(DATA, directory, { recursive: true });
-  const file = servers.configFile(1);
+  const file = servers.member(1).configFile;
   const { config } = await loadConfig({ file });
   const files = async () => {
     const names = (await readdir(directory)).filter((name) => /^(log\.|snapshot\.|repair$)/.test(name));

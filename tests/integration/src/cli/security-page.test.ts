@@ -20,9 +20,9 @@ import { sessionPassword } from "@vivarium/core/protocol";
 import { silentLogger } from "@vivarium/core/runtime";
 import { ConfigError } from "@vivarium/server/internal/config";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
+import { freePorts } from "@vivarium/test-support/processes";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
-import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const aclCommand = cliCommand("acl");

@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { ProcessEnsemble } from "@vivarium/test-support/processes";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
-import { MemberProcesses } from "../../../../packages/cli/dist/testing/member-processes.js";
 import { noPseudoTerminal, PseudoTerminal } from "../../../../packages/cli/dist/testing/pseudo-terminal.js";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
@@ -118,9 +118,9 @@ test("--tunnel connects through ssh -W", async (t) => {
 });
 
 test("reconfig changes the membership with both zk-shell's and zkCli's syntax", async (t) => {
-  const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true", "skipACL=yes"]);
-  for (const id of [1, 2]) await servers.configure(id, { 1: "participant", 2: "participant" });
-  await Promise.all([1, 2].map((id) => servers.start(id)));
+  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3], ["reconfigEnabled=true", "skipACL=yes"]);
+  for (const id of [1, 2]) servers.configure(id, { 1: "participant", 2: "participant" });
+  await Promise.all([1, 2].map((id) => servers.start(id).waitForRole()));
   const add = `reconfig add server.3=${servers.line(3, "observer")}`;
   const out = await script([servers.hosts(1, 2)], [add, "reconfig remove 3", add, "reconfig -remove 3"]);
   assert.equal(out.match(/(?<=^server\.)\d|^Committed/gm)?.join(" "), "1 2 3 1 2 1 2 3 Committed 1 2");

@@ -9,9 +9,9 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { freePorts } from "@vivarium/test-support/processes";
 import { serverPidFor } from "../../../../packages/cli/dist/commands/service/server-process.js";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
-import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 import { noPseudoTerminal, PseudoTerminal } from "../../../../packages/cli/dist/testing/pseudo-terminal.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));

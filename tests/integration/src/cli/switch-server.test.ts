@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { CreateMode, fourLetterWord, ZooKeeper } from "@vivarium/client";
+import { ProcessEnsemble, vivarium } from "@vivarium/test-support/processes";
 import { serverPidFor } from "../../../../packages/cli/dist/commands/service/server-process.js";
-import { MemberProcesses, vivarium } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 const OPTIONS = { timeout: 120_000, skip: process.platform === "win32" };
@@ -21,10 +21,10 @@ async function oneServer(t: TestContext, settings: readonly string[] = []) {
     const pid = await serverPidFor(dataDir);
     if (pid !== undefined) process.kill(pid, "SIGKILL");
   });
-  const servers = await MemberProcesses.prepare(t, [1], ["session.passwords=computed", ...settings]);
-  dataDir = servers.dataDirectory(1);
-  await servers.configure(1, {}, false);
-  const config = servers.configFile(1);
+  const servers = await ProcessEnsemble.forTest(t, [1], ["session.passwords=computed", ...settings]);
+  dataDir = servers.member(1).dataDir;
+  servers.configure(1, {}, false);
+  const config = servers.member(1).configFile;
   const pidFile = join(servers.directory, "server.pid");
   const start = `"${process.execPath}" "${bin}" server "${config}" </dev/null >/dev/null 2>&1 & echo $! >"${pidFile}"`;
   /** Writes a command that starts and stops the server, and runs `after` at the end of each action. */

@@ -10,11 +10,11 @@ import { connect, fourLetterWord } from "@vivarium/client";
 import { parseServerLine } from "@vivarium/core/protocol";
 import { NodeClock, silentLogger } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
+import { freePorts, ProcessEnsemble, vivarium } from "@vivarium/test-support/processes";
 import type { Diagnosis } from "../../../../packages/cli/dist/commands/doctor/finding.js";
 import { EnsembleAccess } from "../../../../packages/cli/dist/commands/kubernetes/scale/ensemble-access.js";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
-import { freePorts, MemberProcesses, vivarium } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const options = { skip: process.platform !== "linux" && "needs several loopback addresses", timeout: 600_000 };
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
@@ -46,7 +46,7 @@ async function doctor(...args: string[]): Promise<string[]> {
 
 /** Prepares servers 1 to 4. Server N listens on 127.0.0.N, and all use the same ports, as on separate machines. */
 async function prepare(t: TestContext) {
-  const servers = await MemberProcesses.prepare(t, [1, 2, 3, 4]);
+  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3, 4]);
   const path = (name: string) => join(servers.directory, name);
   const [cert, key] = [path("cert.pem"), path("key.pem")];
   const names = [1, 2, 3, 4].map((id) => `IP:127.0.0.${id}`).join();
@@ -61,10 +61,10 @@ async function prepare(t: TestContext) {
   const line = (id: number) => `127.0.0.${id}:${quorumPort}:${electionPort}`;
   const hosts = (...ids: number[]) => ids.map((id) => `127.0.0.${id}:${port}`).join();
   const configure = async (id: number, voters: readonly number[], ...extra: string[]) => {
-    await mkdir(servers.dataDirectory(id), { recursive: true });
-    await writeFile(join(servers.dataDirectory(id), "myid"), `${id}\n`);
+    await mkdir(servers.member(id).dataDir, { recursive: true });
+    await writeFile(join(servers.member(id).dataDir, "myid"), `${id}\n`);
     const settings = [
-      `dataDir=${servers.dataDirectory(id)}`,
+      `dataDir=${servers.member(id).dataDir}`,
       ..."tickTime=1000 initLimit=30 syncLimit=15 preAllocSize=0 4lw.commands.whitelist=*".split(" "),
       "leaderTransferTimeoutMs=10000",
       "session.passwords=computed",
@@ -87,8 +87,8 @@ async function prepare(t: TestContext) {
     ];
     // Apache ZooKeeper needs the property, so `migrate --back` asks for it. `doctor` reads only zoo.cfg.
     const flags = `SERVER_JVMFLAGS=-Djava.security.auth.login.config=${path("jaas.conf")}\n`;
-    await writeFile(join(servers.configFile(id), "..", "java.env"), flags);
-    await writeFile(servers.configFile(id), `${settings.join("\n")}\n`);
+    await writeFile(join(servers.member(id).configFile, "..", "java.env"), flags);
+    await writeFile(servers.member(id).configFile, `${settings.join("\n")}\n`);
   };
   const tls = ["--ca", cert, "--cert", cert, "--key", key];
   const identity = [...tls, "--user", "admin", "--password-file", path("password")];
@@ -98,9 +98,9 @@ async function prepare(t: TestContext) {
 
 test("operator commands on a TLS-only ensemble with required SASL", options, async (t) => {
   const { servers, path, port, adminPort, line, hosts, configure, tls, identity, client } = await prepare(t);
-  const file = (id: number) => servers.configFile(id);
+  const file = (id: number) => servers.member(id).configFile;
   for (const id of [1, 2, 3]) await configure(id, [1, 2, 3]);
-  await Promise.all([1, 2, 3].map((id) => servers.start(id)));
+  await Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
   const one = ["--server", hosts(1), ...identity];
   const superuser = ["--auth-file", path("super")];
   const admin = `https://127.0.0.1:${adminPort}`;
@@ -142,7 +142,7 @@ test("operator commands on a TLS-only ensemble with required SASL", options, asy
   await t.test("log undo and restore --subtree", async () => {
     const to = ["--to", `0x${(mzxid - 1).toString(16)}`];
     for (const args of [
-      ["log", "undo", "/app", servers.dataDirectory(1), ...to],
+      ["log", "undo", "/app", servers.member(1).dataDir, ...to],
       ["restore", path("backups"), "--subtree", "/app"],
     ]) {
       const { code, err } = await vivarium(...args, ...one, "--yes");
@@ -173,7 +173,7 @@ test("operator commands on a TLS-only ensemble with required SASL", options, asy
 
   await t.test("member add, promote, move-leader and demote", async () => {
     await configure(4, [1, 2, 3], "joinExistingCluster=true", `server.4=${line(4)}:observer`);
-    await servers.start(4);
+    await servers.start(4).waitForRole();
     const change = (pattern: RegExp, ...args: string[]) => expect(0, pattern, "member", ...args, ...one, ...superuser);
     await change(/observers: 4/, "add", `4=${line(4)}`, "--observer", "--when-ready");
     await change(/Voters: 1, 2, 3, 4;/, "promote", "4");
@@ -219,7 +219,7 @@ test("operator commands on a TLS-only ensemble with required SASL", options, asy
   });
 
   await t.test("repair --accept-data refuses while a member has later data", async () => {
-    const version2 = join(servers.dataDirectory(3), "version-2");
+    const version2 = join(servers.member(3).dataDir, "version-2");
     await cp(version2, path("saved"), { recursive: true });
     for (const name of await readdir(version2)) if (/^(log|snapshot)\./.test(name)) await rm(join(version2, name));
     await expect(1, /Server 1 has later data.*refused/s, "repair", file(3), "--accept-data", "--yes");
@@ -229,7 +229,7 @@ test("operator commands on a TLS-only ensemble with required SASL", options, asy
   await t.test("doctor finds the split brain when the old members return after recover", async () => {
     await Promise.all([servers.kill(1), servers.kill(2)]);
     await expect(0, /Done/, "recover", file(3), "--yes");
-    await Promise.all([1, 2, 3].map((id) => servers.start(id)));
+    await Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
     assert.match(await fourLetterWord(hosts(3), "srvr", { tls: client.tls }), /Mode: leader/);
     for (const list of [hosts(1), hosts(1, 2, 3), hosts(3, 1)])
       assert.ok((await doctor(list, ...identity)).includes("split-brain"), list);
@@ -240,6 +240,6 @@ test("operator commands on a TLS-only ensemble with required SASL", options, asy
 test("doctor finds a split brain of two single-server ensembles over TLS", options, async (t) => {
   const { servers, hosts, configure, identity } = await prepare(t);
   for (const id of [1, 2]) await configure(id, [id]);
-  await Promise.all([1, 2].map((id) => servers.start(id)));
+  await Promise.all([1, 2].map((id) => servers.start(id).waitForRole()));
   assert.ok((await doctor(hosts(1, 2), ...identity)).includes("split-brain"));
 });

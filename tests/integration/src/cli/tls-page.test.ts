@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
 import { collectLogs } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
-import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
+import { freePorts } from "@vivarium/test-support/processes";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const page = await readFile(new URL("../../../../docs/operations/tls.md", import.meta.url), "utf8");

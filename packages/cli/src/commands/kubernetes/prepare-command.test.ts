@@ -10,9 +10,9 @@ import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
+import { freePorts } from "@vivarium/test-support/processes";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { freePorts } from "../../testing/member-processes.ts";
 import { removeAtExit } from "../../testing/remove-at-exit.ts";
 
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));

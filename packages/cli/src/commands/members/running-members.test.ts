@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { Role } from "@vivarium/core/protocol";
-import { freePorts } from "../../testing/member-processes.ts";
+import { freePorts } from "@vivarium/test-support/processes";
 import { findRunningMembers } from "./running-members.ts";
 
 test("a member without a plaintext client port counts as running if its election port stays open", async (t) => {

@@ -1,10 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemberProcesses } from "../../testing/member-processes.ts";
+import { ProcessEnsemble } from "@vivarium/test-support/processes";
+import { requestStop } from "../../stop-requests.ts";
 
 test("SIGTERM makes a leader look for a successor before it stops", async (t) => {
-  const members = await MemberProcesses.prepare(t, [1], ["standaloneEnabled=false"]);
-  await members.configure(1, { 1: "participant" });
-  assert.equal(await members.start(1), "leader");
-  assert.match(await members.stop(1), /no follower can take over as leader.*stopped/s);
+  const members = await ProcessEnsemble.forTest(t, [1], ["standaloneEnabled=false"]);
+  members.configure(1, { 1: "participant" });
+  const server = members.start(1);
+  assert.equal(await server.waitForRole(), "leader");
+  const outputBefore = server.output.length;
+  await server.stop(requestStop);
+  assert.match(server.output.slice(outputBefore), /no follower can take over as leader.*stopped/s);
 });

@@ -11,7 +11,7 @@ import { type RunningServer, startServer } from "@vivarium/server";
 import { type Admin, openAdmin } from "@vivarium/server/internal/admin";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { auth, getData, RawClient, type Request } from "@vivarium/test-support";
-import { freePorts } from "../../../../../packages/cli/dist/testing/member-processes.js";
+import { freePorts } from "@vivarium/test-support/processes";
 
 /** A raised `jute.maxbuffer`. A regular expression needs several megabytes to overflow the stack of V8. */
 const MAX_BUFFER_BYTES = 16 << 20;

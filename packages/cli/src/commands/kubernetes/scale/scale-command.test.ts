@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
+import { freePorts } from "@vivarium/test-support/processes";
 import { cliCommand } from "../../../testing/cli-command.ts";
 import { FakeTerminal } from "../../../testing/fake-terminal.ts";
-import { freePorts } from "../../../testing/member-processes.ts";
 
 interface Cluster {
   /** Undefined if the release has no objects yet. */

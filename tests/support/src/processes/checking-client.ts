@@ -2,7 +2,8 @@ import { connect as connectTls, type SecureContextOptions } from "node:tls";
 import { type Codec, encode } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import { type Connection, NodeNetwork, startTls } from "@vivarium/core/runtime";
-import { type Packet, RawClient, type Reply, type Request, requestFrame } from "@vivarium/test-support";
+import { type Packet, RawClient, type Reply, requestFrame } from "../raw-client.ts";
+import type { Request } from "../requests.ts";
 
 const network = new NodeNetwork();
 

@@ -1,9 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer } from "node:net";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { checkServerOutput, TEST_IO_THREADS } from "@vivarium/test-support";
+import { checkServerOutput } from "../handshake-exceptions.ts";
+import { TEST_IO_THREADS } from "../io-threads.ts";
 import { CheckingClient } from "./checking-client.ts";
 
 /** The entry point of the `vivarium` command. */
@@ -11,14 +12,17 @@ export const COMMAND = fileURLToPath(new URL("../../../../packages/cli/bin/vivar
 const KEPT_OUTPUT = 100_000;
 const START_DEADLINE_MS = 30_000;
 
+/** zoo.cfg settings and zookeeper.* properties, by name. */
+export type Settings = Readonly<Record<string, string | number>>;
+
 export interface ServerOptions {
   /** The data directory. If omitted, it and the port come from `configFile`. */
   readonly dataDir?: string;
   readonly port: number;
   /** A zoo.cfg. The other options override it. */
   readonly configFile?: string;
-  /** zoo.cfg settings and zookeeper.* properties, passed with `--set`. */
-  readonly settings?: Readonly<Record<string, string | number>>;
+  /** Passed with `--set`. */
+  readonly settings?: Settings;
   /** The file descriptor limit (`ulimit -n`). Default: inherited from this process. */
   readonly openFiles?: number | undefined;
   /** A module that is loaded into the process before the server. */
@@ -92,6 +96,16 @@ export class ServerProcess {
     }
   }
 
+  /** Waits until the server logs that it serves clients, and returns its role. This opens no session. */
+  async waitForRole(): Promise<string> {
+    for (;;) {
+      const role = / serving clients {2}role=(\w+)\s/.exec(this.#output)?.[1];
+      if (role !== undefined) return role;
+      if (this.#ended) throw new Error(`the server exited before it was serving:\n${this.#output}`);
+      await new Promise((resolve) => setTimeout(resolve, 5));
+    }
+  }
+
   get ended(): boolean {
     return this.#ended;
   }
@@ -137,21 +151,24 @@ export class ServerProcess {
     await this.#exit;
   }
 
-  /** Sends SIGTERM and returns the exit status, such as "exit code 0" or a signal name. */
-  async stop(): Promise<string> {
-    this.#child.kill("SIGTERM");
+  /**
+   * Asks the server to shut down, and returns the exit status, such as "exit code 0" or a signal name.
+   *
+   * @param request makes the request. Default: sends SIGTERM
+   */
+  async stop(request = (child: ChildProcess): unknown => child.kill("SIGTERM")): Promise<string> {
+    await request(this.#child);
     return this.#exit;
   }
 }
 
-/** Returns a TCP port that is currently free on 127.0.0.1. */
-export function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.on("error", reject);
-    server.listen(0, "127.0.0.1", () => {
-      const address = server.address();
-      server.close(() => resolve(typeof address === "object" && address !== null ? address.port : 0));
-    });
-  });
+/** Runs `vivarium` in a child process, and returns its exit code and output. */
+export async function vivarium(...args: readonly string[]): Promise<{ code: number | null; out: string; err: string }> {
+  const child = spawn(process.execPath, [COMMAND, ...args], { stdio: ["ignore", "pipe", "pipe"] });
+  let out = "";
+  let err = "";
+  child.stdout.setEncoding("utf8").on("data", (text: string) => (out += text));
+  child.stderr.setEncoding("utf8").on("data", (text: string) => (err += text));
+  const [code] = (await once(child, "close")) as [number | null];
+  return { code, out, err };
 }
