@@ -7,7 +7,6 @@ export const PauseReason = {
   auth: 4,
   rate: 8,
   closing: 16,
-  barrier: 32,
 } as const;
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
 
@@ -49,7 +48,7 @@ export class ReadControl {
   }
 
   get waitsForCapacity(): boolean {
-    return (this.#reasons & (PauseReason.admission | PauseReason.closing | PauseReason.barrier)) !== 0;
+    return (this.#reasons & (PauseReason.admission | PauseReason.closing)) !== 0;
   }
 
   /**

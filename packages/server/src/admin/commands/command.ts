@@ -1,10 +1,9 @@
-/** The request and the server state that an admin command runs with. */
-
 import type { Id } from "@vivarium/core/protocol";
 import type { RunningServer, ServerInService, ServerStatus } from "../../service/index.ts";
 import type { Traffic } from "../../traffic/index.ts";
 import type { RateLimit } from "../rate-limit.ts";
 
+/** The request and the server state that an admin command runs with. */
 export interface CommandContext {
   readonly caller: Authorized;
   readonly status: ServerStatus;
@@ -81,8 +80,6 @@ interface CommandDescription {
   readonly names: readonly [string, ...string[]];
   readonly method?: "GET" | "POST";
   readonly access: Access;
-  /** The command reads no znode, and is answered even while a large transaction is being applied. */
-  readonly isHealthCheck?: true;
 }
 
 /** A command that requires the server to be serving requests. */
