@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startApache } from "./lib/apache.mjs";
 import { needPrograms, run } from "./lib/command.mjs";
+import { IndependentClient } from "./lib/independent-client.mjs";
 import { freePort } from "./lib/net.mjs";
-import { RawClient } from "./lib/raw-client.mjs";
 import { assertNoProblems } from "./lib/suite.mjs";
 import { startVivarium } from "./lib/vivarium.mjs";
 import { storeSettings, testdata } from "./tls/stores.mjs";
@@ -55,7 +55,7 @@ const deterministicPaths = [
 ].flatMap((line) => line.split(" "));
 
 async function prepare(port) {
-  const client = await RawClient.connect({ port, timeOut: 40_000 });
+  const client = await IndependentClient.connect({ port, timeOut: 40_000 });
   await client.request("create", { path: "/a", data: "x" });
   await client.request("create", { path: "/e", data: "x", flags: 1 });
   await client.request("exists", { path: "/a", watch: true });
@@ -159,7 +159,7 @@ async function withSnapshot(start, path) {
     config,
     properties: { "zookeeper.DigestAuthenticationProvider.superDigest": superDigest },
   });
-  const client = await RawClient.connect({ port: server.port, timeOut: 10_000 });
+  const client = await IndependentClient.connect({ port: server.port, timeOut: 10_000 });
   await client.call("create", { path, data: path });
   client.destroy();
   const commands = `http://127.0.0.1:${adminPort}/commands`;
@@ -178,7 +178,7 @@ async function exchangeSnapshots() {
       const { last_zxid: zxid } = await response.json();
       if (response.status !== 200 || zxid !== 2)
         problems.push(`into ${to.server.name}: ${response.status}, zxid ${zxid}`);
-      const client = await RawClient.connect({ port: to.server.port, timeOut: 10_000 });
+      const client = await IndependentClient.connect({ port: to.server.port, timeOut: 10_000 });
       const restoredNode = await client.call("exists", { path: from.path, watch: false });
       const replacedNode = await client.call("exists", { path: to.path, watch: false });
       client.destroy();

@@ -9,9 +9,9 @@ import { test } from "node:test";
 import { startApache } from "./lib/apache.mjs";
 import { run } from "./lib/command.mjs";
 import { compareTrees, dumpTree, superProperties, superUser } from "./lib/dump-tree.mjs";
+import { IndependentClient } from "./lib/independent-client.mjs";
 import { freePort } from "./lib/net.mjs";
 import { repoDir } from "./lib/paths.mjs";
-import { RawClient } from "./lib/raw-client.mjs";
 import { assertNoProblems, temporaryDir } from "./lib/suite.mjs";
 import { startVivarium } from "./lib/vivarium.mjs";
 import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
@@ -22,7 +22,7 @@ const program = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 /** Writes every transaction type, then closes the sessions so that no expiry changes the tree between two dumps. */
 async function writeAll(server, options) {
   const { sessions } = await writeEverything(server, options);
-  for (const session of sessions) await (await RawClient.connect({ port: server.port, ...session })).close();
+  for (const session of sessions) await (await IndependentClient.connect({ port: server.port, ...session })).close();
 }
 
 test("a backup of Apache is restored into Vivarium, and a backup of Vivarium into Apache", async (t) => {

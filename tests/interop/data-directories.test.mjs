@@ -9,8 +9,8 @@ import { basename, join } from "node:path";
 import { test } from "node:test";
 import { filesOf, readLog, readLogs, snapshotDigest } from "./lib/data-dir.mjs";
 import { compareTrees, dumpTree, superProperties, superUser } from "./lib/dump-tree.mjs";
+import { IndependentClient } from "./lib/independent-client.mjs";
 import { until } from "./lib/net.mjs";
-import { RawClient } from "./lib/raw-client.mjs";
 import { against, assertNoProblems, servers, verbose } from "./lib/suite.mjs";
 import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
 
@@ -102,7 +102,9 @@ class SharedDirectory {
 /** Pipelines writes from three sessions, so that snapshots are taken while the tree changes. */
 async function load({ server, turns }) {
   const root = `/turn-${turns}/load`;
-  const clients = await Promise.all([1, 2, 3].map(() => RawClient.connect({ port: server.port, timeOut: 20_000 })));
+  const clients = await Promise.all(
+    [1, 2, 3].map(() => IndependentClient.connect({ port: server.port, timeOut: 20_000 })),
+  );
   await clients[0].request("create", { path: root });
   const writes = clients.flatMap((client, clientIndex) =>
     Array.from({ length: 400 }, (_, i) => {
@@ -121,14 +123,14 @@ async function load({ server, turns }) {
  * Creates state that the next server must take over: a session to resume, and nodes that are not yet due for deletion.
  */
 async function leavePendingState(directory) {
-  const client = await RawClient.connect({ port: directory.server.port, timeOut: 20_000 });
+  const client = await IndependentClient.connect({ port: directory.server.port, timeOut: 20_000 });
   const root = `/moving-${directory.turns}`;
   await client.request("create", { path: root });
   await client.request("create", { path: `${root}/resumed`, flags: 1 });
   await client.request("createContainer", { path: `${root}/container`, flags: 4 });
   await client.request("create", { path: `${root}/container/child` });
   await client.request("createTTL", { path: `${root}/ttl`, flags: 5, ttl: 1200n });
-  const shortSession = await RawClient.connect({ port: directory.server.port, timeOut: 1500 });
+  const shortSession = await IndependentClient.connect({ port: directory.server.port, timeOut: 1500 });
   await shortSession.request("create", { path: `${root}/brief`, flags: 1 });
   shortSession.destroy();
   client.destroy();
@@ -142,7 +144,7 @@ async function leavePendingState(directory) {
 async function checkPendingState(directory, { root, sessionId, passwd }) {
   const { port } = directory.server;
   const problems = [];
-  const client = await RawClient.connect({ port, sessionId, passwd, timeOut: 20_000 });
+  const client = await IndependentClient.connect({ port, sessionId, passwd, timeOut: 20_000 });
   if (client.sessionId !== sessionId) problems.push(`session 0x${sessionId.toString(16)} was not resumed`);
   else {
     client.keepAlive(500);
@@ -158,7 +160,7 @@ async function checkPendingState(directory, { root, sessionId, passwd }) {
     }
     await client.close();
   }
-  const after = await RawClient.connect({ port });
+  const after = await IndependentClient.connect({ port });
   const existsReply = await after.call("exists", { path: `${root}/resumed` });
   if (existsReply.err !== -101) problems.push(`${root}/resumed outlived its session`);
   await after.close();
@@ -203,7 +205,7 @@ async function runTorn(directory, names) {
   await directory.start(name);
   await writeEverything(directory.server, { withDeletions: false });
   for (const [about, corrupt] of Object.entries(corruptions)) {
-    const client = await RawClient.connect({ port: directory.server.port, timeOut: 20_000 });
+    const client = await IndependentClient.connect({ port: directory.server.port, timeOut: 20_000 });
     await client.request("auth", { scheme: "digest", auth: superUser });
     const before = await directory.dump();
     await client.request("create", { path: "/tail", data: "x".repeat(100) });

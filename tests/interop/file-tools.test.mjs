@@ -8,8 +8,8 @@ import { test } from "node:test";
 import { javaArgs } from "./lib/apache.mjs";
 import { must, run } from "./lib/command.mjs";
 import { superProperties } from "./lib/dump-tree.mjs";
+import { IndependentClient } from "./lib/independent-client.mjs";
 import { repoDir } from "./lib/paths.mjs";
-import { RawClient } from "./lib/raw-client.mjs";
 import { against, servers } from "./lib/suite.mjs";
 import { everythingProperties, writeEverything } from "./lib/write-everything.mjs";
 
@@ -120,7 +120,7 @@ function filesOf({ dataDir }, kind) {
  * recount quota usage when they load a snapshot, so they disagree with one that was taken while the usage changed.
  */
 async function snapshotAfterWrites(server) {
-  const client = await RawClient.connect({ port: server.port, timeOut: 30_000 });
+  const client = await IndependentClient.connect({ port: server.port, timeOut: 30_000 });
   const { stat } = await client.request("create2", { path: "/padding", data: "x" });
   while (zxidOf(filesOf(server, "snapshot").at(-1)) < stat.czxid) {
     await client.request("setData", { path: "/padding", data: "x" });

@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { unsupportedMetrics } from "../../packages/server/dist/metrics/unsupported-metrics.js";
+import { IndependentClient } from "./lib/independent-client.mjs";
 import { fourLetterWord, sleep } from "./lib/net.mjs";
-import { RawClient } from "./lib/raw-client.mjs";
 import { assertNoProblems, servers } from "./lib/suite.mjs";
 
 const allWords = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
@@ -72,7 +72,7 @@ const unsupported = new RegExp(
 
 /** Creates some nodes and watches. */
 async function prepare(server) {
-  const client = await RawClient.connect({ port: server.port, timeOut: 10_000 });
+  const client = await IndependentClient.connect({ port: server.port, timeOut: 10_000 });
   // Trigger every kind of watch event. One event matches two watches of the same client, which count as one.
   await client.request("addWatch", { path: "/watched", mode: 0 });
   await client.call("exists", { path: "/watched", watch: true });

@@ -9,9 +9,9 @@ import { basename, join } from "node:path";
 import { must } from "../lib/command.mjs";
 import { filesOf, readLog, snapshotDigest } from "../lib/data-dir.mjs";
 import { dumpTree, superProperties, superUser } from "../lib/dump-tree.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { freePort } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { everythingProperties, writeEverything } from "../lib/write-everything.mjs";
 import { javaArgs, startApache } from "./recorded-release.mjs";
 
@@ -152,7 +152,7 @@ async function ensemble() {
   const member = `127.0.0.1:${quorumPort}:${electionPort}:participant;127.0.0.1:${port}`;
   const config = { standaloneEnabled: false, reconfigEnabled: true, initLimit: 5, syncLimit: 5, "server.1": member };
   const server = await startApache({ dataDir, port, config, properties });
-  const client = await RawClient.connect({ port, timeOut: 20_000 });
+  const client = await IndependentClient.connect({ port, timeOut: 20_000 });
   await client.request("auth", { scheme: "digest", auth: superUser });
   await client.request("create", { path: "/in-ensemble", data: "x" });
   await client.request("reconfig", { joining: "server.2=127.0.0.1:40002:40003:observer;127.0.0.1:40004" });

@@ -3,9 +3,9 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { freePort } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { className, metricsOf } from "../operations/metrics.mjs";
 import { startApacheEnsemble } from "./recorded-release.mjs";
 
@@ -13,7 +13,7 @@ const target = join(repoDir, "packages", "server", "src", "service", "testdata",
 
 /** Sends requests that create the per-namespace and quota metrics. */
 async function sendRequests(port) {
-  const client = await RawClient.connect({ port, timeOut: 10_000 });
+  const client = await IndependentClient.connect({ port, timeOut: 10_000 });
   await client.call("create", { path: "/a", data: "x" });
   await client.call("create", { path: "/zookeeper/quota/a", data: "" });
   await client.call("create", {

@@ -5,11 +5,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { Links } from "../lib/links.mjs";
 import { sleep, until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { DirectionDecoder } from "../lib/quorum-decoder.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { startEnsemble } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "quorum-3.9.5.json");
@@ -78,7 +78,7 @@ function toJson(connections) {
   return `[\n${texts.join(",\n")}\n]\n`;
 }
 
-const session = (member, more = {}) => RawClient.connect({ port: member.port, timeOut: 20_000, ...more });
+const session = (member, more = {}) => IndependentClient.connect({ port: member.port, timeOut: 20_000, ...more });
 
 async function writes(ensemble, recorder) {
   const leader = await ensemble.leader();

@@ -5,9 +5,9 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { freePort } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { openAcl } from "../lib/records.mjs";
 import { startApache } from "./recorded-release.mjs";
 
@@ -184,7 +184,7 @@ async function watches(client, other) {
 }
 
 async function auth(port) {
-  const client = await step("connect for auth", () => RawClient.connect({ port, onFrame }));
+  const client = await step("connect for auth", () => IndependentClient.connect({ port, onFrame }));
   await calls(client, [
     ["auth digest", "auth", { scheme: "digest", auth: "alice:secret" }],
     ["whoAmI with digest", "whoAmI", {}],
@@ -197,23 +197,23 @@ async function auth(port) {
 
 async function connects(port) {
   const old = await step("old connect without the read-only byte", () =>
-    RawClient.connect({ port, onFrame, readOnly: "absent" }),
+    IndependentClient.connect({ port, onFrame, readOnly: "absent" }),
   );
   old.destroy();
   const { sessionId, passwd } = old;
   const again = await step("connect resumed", () =>
-    RawClient.connect({ port, onFrame, sessionId, passwd, timeOut: 9000 }),
+    IndependentClient.connect({ port, onFrame, sessionId, passwd, timeOut: 9000 }),
   );
   again.destroy();
   await step("connect with a wrong password", async () => {
-    const client = await RawClient.connect({ port, onFrame, sessionId, passwd: Buffer.alloc(16, 1) });
+    const client = await IndependentClient.connect({ port, onFrame, sessionId, passwd: Buffer.alloc(16, 1) });
     await client.whenClosed;
   });
   await step("old connect to an unknown session", async () => {
-    const client = await RawClient.connect({ port, onFrame, sessionId: 77n, passwd, readOnly: "absent" });
+    const client = await IndependentClient.connect({ port, onFrame, sessionId: 77n, passwd, readOnly: "absent" });
     await client.whenClosed;
   });
-  const top = await step("connect for refusals", () => RawClient.connect({ port, onFrame, readOnly: true }));
+  const top = await step("connect for refusals", () => IndependentClient.connect({ port, onFrame, readOnly: true }));
   await step("check at top level is UNIMPLEMENTED", () => top.call("check", { path: "/a" }));
   await top.whenClosed;
 }
@@ -232,7 +232,7 @@ async function reconfig() {
     properties: { "zookeeper.skipACL": "yes" },
     inConfig: false,
   });
-  const client = await step("connect to an ensemble", () => RawClient.connect({ port, onFrame }));
+  const client = await step("connect to an ensemble", () => IndependentClient.connect({ port, onFrame }));
   await calls(client, [
     ["getData of the configuration", "getData", { path: "/zookeeper/config" }],
     ["reconfig", "reconfig", { joining: "server.2=127.0.0.1:40002:40003:observer;127.0.0.1:40004" }],
@@ -245,8 +245,8 @@ async function reconfig() {
 
 const server = await startApache({ properties: { "zookeeper.extendedTypesEnabled": "true" } });
 const { port } = server;
-const client = await step("connect", () => RawClient.connect({ port, onFrame }));
-const other = await RawClient.connect({ port });
+const client = await step("connect", () => IndependentClient.connect({ port, onFrame }));
+const other = await IndependentClient.connect({ port });
 for (const list of [creates, reads, writes, multis]) await calls(client, list);
 await watches(client, other);
 await auth(port);

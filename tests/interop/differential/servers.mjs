@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApache } from "../lib/apache.mjs";
 import { superProperties } from "../lib/dump-tree.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { freePort } from "../lib/net.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
 
 const starters = { apache: startApache, vivarium: startVivarium };
@@ -43,7 +43,7 @@ async function knownData() {
 
 async function makeKnownData() {
   const { server, parent } = await launch("apache", {});
-  const client = await RawClient.connect({ port: server.port, timeOut: 60_000 });
+  const client = await IndependentClient.connect({ port: server.port, timeOut: 60_000 });
   for (const path of ["/known", "/known/child"]) await client.request("create", { path, data: Buffer.from(path) });
   await client.close();
   await server.stop();

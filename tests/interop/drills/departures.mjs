@@ -8,9 +8,9 @@ import { get } from "node:http";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { superUser } from "../lib/dump-tree.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { freePort, until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { CertificateAuthority } from "../tls/certificate-authority.mjs";
 import { probe as probeTls } from "../tls/openssl-probes.mjs";
 import { NETTY } from "../tls/stores.mjs";
@@ -131,12 +131,12 @@ const securityDrills = [
     async run(site) {
       const [host] = site.hosts;
       const survivesOnApache = async () => {
-        const client = await RawClient.connect({ port: host.port, timeOut: 60_000 });
+        const client = await IndependentClient.connect({ port: host.port, timeOut: 60_000 });
         client.destroy();
         host.kind = "apache";
         await site.restart();
         const { sessionId, passwd } = client;
-        const resumed = await RawClient.connect({ port: host.port, timeOut: 60_000, sessionId, passwd });
+        const resumed = await IndependentClient.connect({ port: host.port, timeOut: 60_000, sessionId, passwd });
         resumed.destroy();
         host.kind = site.kind;
         return resumed.sessionId === sessionId;
@@ -343,7 +343,7 @@ const limitDrills = [
       await site.start();
       const [{ port }] = site.hosts;
       const open = (options) =>
-        until("a session", () => RawClient.connect({ port, timeOut: 60_000, ...options }), DEADLINE);
+        until("a session", () => IndependentClient.connect({ port, timeOut: 60_000, ...options }), DEADLINE);
       const clients = [await open(), await open(), await open(), await open()];
       const socket = connect({ port, host: "127.0.0.1", localAddress: "127.0.0.2" });
       socket.write("ruok");

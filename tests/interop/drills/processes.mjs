@@ -1,7 +1,7 @@
 // Drills with signals, restarts and health checks.
 
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { until } from "../lib/net.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { Host } from "./host.mjs";
 import { DEADLINE } from "./site.mjs";
 
@@ -60,12 +60,12 @@ export const processDrills = [
     async run(site) {
       const { port } = site.hosts[0];
       await site.start();
-      const before = await RawClient.connect({ port, timeOut: 60_000 });
+      const before = await IndependentClient.connect({ port, timeOut: 60_000 });
       await before.request("create", { path: "/ephemeral", flags: 1 });
       await site.kill();
       await site.start();
       const { sessionId, passwd, lastZxid: lastZxidSeen } = before;
-      const after = await RawClient.connect({ port, timeOut: 60_000, sessionId, passwd, lastZxidSeen });
+      const after = await IndependentClient.connect({ port, timeOut: 60_000, sessionId, passwd, lastZxidSeen });
       site.observe("the session is resumed", after.sessionId === sessionId);
       site.observe("the result of exists", (await after.call("exists", { path: "/ephemeral" })).err);
       await after.close();

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { dumpTree } from "../lib/dump-tree.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { freePort, sleep, until } from "../lib/net.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { temporaryDir } from "../lib/suite.mjs";
 import { Host } from "./host.mjs";
 
@@ -197,11 +197,11 @@ export class Site {
   /**
    * Calls `action` with a new session, which it closes afterwards.
    * @template T
-   * @param {(client: RawClient) => Promise<T>} action
+   * @param {(client: IndependentClient) => Promise<T>} action
    * @param {Host} [host] defaults to the first running one
    */
   async session(action, host = this.#running[0]) {
-    const connect = () => RawClient.connect({ port: host.port, timeOut: 60_000 });
+    const connect = () => IndependentClient.connect({ port: host.port, timeOut: 60_000 });
     const client = await until(`a session on server ${host.id}`, connect, DEADLINE);
     try {
       return await action(client);

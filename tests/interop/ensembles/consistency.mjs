@@ -1,8 +1,8 @@
 // Checks that all members of an idle ensemble have the same tree, Stats, digests, sessions and ephemeral nodes.
 
 import { compareTrees, dumpTree } from "../lib/dump-tree.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { until } from "../lib/net.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 
 const DIGEST_INTERVAL = 128;
 
@@ -14,7 +14,7 @@ const configPath = "/zookeeper/config";
 
 /** Resolves when all members have caught up with the server at `port`. */
 async function waitForCatchUp(members, port) {
-  const client = await RawClient.connect({ port, timeOut: 10_000 });
+  const client = await IndependentClient.connect({ port, timeOut: 10_000 });
   // Servers record a digest every 128 zxids, so this many writes make every member record a new one.
   const writes = Array.from({ length: DIGEST_INTERVAL + 1 }, () =>
     client.request("setData", { path: "/", data: "settled" }),

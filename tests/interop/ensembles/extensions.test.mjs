@@ -14,10 +14,10 @@ import { startApache } from "../lib/apache.mjs";
 import { readLogs } from "../lib/data-dir.mjs";
 import { compareTrees, dumpTree, superProperties } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { In, Out } from "../lib/jute.mjs";
 import { until } from "../lib/net.mjs";
 import { startProxy } from "../lib/proxy.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { assertNoProblems, step, temporaryDir } from "../lib/suite.mjs";
 import { compareMembers, digestsOf } from "./consistency.mjs";
 
@@ -58,7 +58,7 @@ async function send(client, [op, raw]) {
 
 /** Opens a raw connection that has opted in to the extensions. */
 async function rawClient(t, { port }) {
-  const client = await RawClient.connect({ port, timeOut: SESSION_TIMEOUT_MS });
+  const client = await IndependentClient.connect({ port, timeOut: SESSION_TIMEOUT_MS });
   t.after(() => client.destroy());
   client.keepAlive();
   await client.call("getData", { path: "/zookeeper/extensions" });
@@ -235,7 +235,12 @@ test("the protocol extensions in a mixed ensemble", async (t) => {
     await stream.request("create", { path: "/continued" });
     await until("Apache to catch up", async () => (await apache.zxid()) >= stream.lastZxid);
     const { sessionId, passwd } = stream;
-    const moved = await RawClient.connect({ port: apache.port, sessionId, passwd, timeOut: SESSION_TIMEOUT_MS });
+    const moved = await IndependentClient.connect({
+      port: apache.port,
+      sessionId,
+      passwd,
+      timeOut: SESSION_TIMEOUT_MS,
+    });
     await moved.request("create", { path: "/ended" });
     await moved.close();
   });

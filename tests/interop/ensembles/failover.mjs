@@ -7,8 +7,8 @@ import { rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { javaClasspath } from "../lib/apache.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { sleep } from "../lib/net.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 
 const config = { tickTime: 2000, initLimit: 10, syncLimit: 5, maxClientCnxns: 0 };
 const RETRY_MS = 2;
@@ -33,7 +33,7 @@ class Writer {
     for (let turn = 0; !this.#stopped; turn++) {
       const { running } = ensemble;
       try {
-        const client = await RawClient.connect({
+        const client = await IndependentClient.connect({
           port: running[turn % running.length].port,
           timeOut: 40_000,
           ...session,

@@ -1,11 +1,11 @@
-import { RawClient } from "../lib/raw-client.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 
 const CHILDREN = 1000;
 const WINDOW = 2000;
 
 /** Creates a tree of `znodes` nodes, with 1,000 children per parent and 100 bytes per node. */
 export async function fillTree(port, znodes) {
-  const client = await RawClient.connect({ port, timeOut: 30_000 });
+  const client = await IndependentClient.connect({ port, timeOut: 30_000 });
   const paths = ["/tree"];
   for (let folder = 0; paths.length < znodes; folder++) {
     paths.push(`/tree/d${folder}`);

@@ -1,8 +1,8 @@
 import { rmSync } from "node:fs";
 import { superProperties } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { sleep, until } from "../lib/net.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { assertNoProblems, step } from "../lib/suite.mjs";
 import { compareMembers } from "./consistency.mjs";
 import { Load } from "./load.mjs";
@@ -197,7 +197,7 @@ export class EnsembleScenario {
   async leaveBehind(member, writes = 800) {
     await member.kill();
     const { port } = await this.ensemble.leader();
-    const client = await RawClient.connect({ port, timeOut: 20_000 });
+    const client = await IndependentClient.connect({ port, timeOut: 20_000 });
     const root = "/behind";
     await client.call("create", { path: root });
     const each = (i) => client.request("setData", { path: root, data: "x".repeat(100 + (i % 50)) });
@@ -214,7 +214,7 @@ export class EnsembleScenario {
     await this.load.pause();
     const leader = await this.ensemble.leader();
     const others = this.ensemble.members.filter((member) => member !== leader);
-    const client = await RawClient.connect({ port: leader.port, timeOut: 20_000 });
+    const client = await IndependentClient.connect({ port: leader.port, timeOut: 20_000 });
     await client.request("create", { path: `/tail-${leader.sid}` });
     await Promise.all(others.map((member) => member.freeze()));
     for (let i = 0; i < 20; i++) client.call("create", { path: `/tail-${leader.sid}/lost-${i}` }).catch(() => {});
@@ -233,7 +233,7 @@ export class EnsembleScenario {
   async #childrenEverywhere(path) {
     return Promise.all(
       this.ensemble.running.map(async ({ port }) => {
-        const client = await RawClient.connect({ port, timeOut: 10_000 });
+        const client = await IndependentClient.connect({ port, timeOut: 10_000 });
         await client.request("sync", { path });
         const { children } = await client.request("getChildren", { path });
         await client.close();
@@ -245,12 +245,12 @@ export class EnsembleScenario {
   /** Moves a session across all servers. It must keep its ephemeral node until it is closed. */
   async moveSession() {
     const path = `/moving-${this.#ephemeralChecks++}`;
-    let client = await RawClient.connect({ port: this.ensemble.members[0].port, timeOut: 8000 });
+    let client = await IndependentClient.connect({ port: this.ensemble.members[0].port, timeOut: 8000 });
     const { sessionId, passwd } = client;
     await client.request("create", { path, flags: 1 });
     for (const { port, sid } of [...this.ensemble.running, this.ensemble.members[0]]) {
       client.destroy();
-      client = await RawClient.connect({ port, sessionId, passwd, timeOut: 8000 });
+      client = await IndependentClient.connect({ port, sessionId, passwd, timeOut: 8000 });
       if (client.sessionId !== sessionId) throw new Error(`member ${sid} does not know the session`);
       await client.request("sync", { path });
       const { stat } = await client.request("exists", { path });
@@ -264,7 +264,7 @@ export class EnsembleScenario {
   /** Lets a session expire. Its ephemeral node must be deleted on all members. */
   async expireSession(member) {
     const path = `/expiring-${this.#ephemeralChecks++}`;
-    const client = await RawClient.connect({ port: member.port, timeOut: 1500 });
+    const client = await IndependentClient.connect({ port: member.port, timeOut: 1500 });
     await client.request("create", { path, flags: 1 });
     client.destroy();
     await this.waitUntilDeleted(path, "the session's timeout");
@@ -272,7 +272,7 @@ export class EnsembleScenario {
 
   async waitUntilDeleted(path, cause) {
     for (const { port, sid } of this.ensemble.running) {
-      const client = await RawClient.connect({ port, timeOut: 10_000 });
+      const client = await IndependentClient.connect({ port, timeOut: 10_000 });
       client.keepAlive(1000);
       const isGone = async () => (await client.call("exists", { path })).err === -101;
       await until(`${path} to be deleted on member ${sid} after ${cause}`, isGone, { timeoutMs: 10_000 });

@@ -6,9 +6,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { startEnsemble } from "../lib/ensemble.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { includeSlow, temporaryDir } from "../lib/suite.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
 import { ClickHouse, installClickHouse, sectionFor, startBucket } from "./clickhouse.mjs";
@@ -87,7 +87,7 @@ function scenarios(root) {
 async function runStep(clickHouse, port, step) {
   if (typeof step === "string") return void (await clickHouse.query(step));
   if (Array.isArray(step)) return assert.equal(await clickHouse.query(step[0]), step[1], step[0]);
-  const client = await RawClient.connect({ port, timeOut: 20_000 });
+  const client = await IndependentClient.connect({ port, timeOut: 20_000 });
   const { err } = await client.call("exists", { path: step.deleted });
   await client.close();
   assert.equal(err, NONODE, `${step.deleted} is deleted`);
@@ -150,7 +150,7 @@ test("the example configuration works, and is the one in the guide", async (t) =
   t.after(() => clickHouse.kill());
   const { port } = await ensemble.leader();
   for (const step of scenarios("/example").KeeperMap) await runStep(clickHouse, port, step);
-  const client = await RawClient.connect({ port, timeOut: 20_000 });
+  const client = await IndependentClient.connect({ port, timeOut: 20_000 });
   t.after(() => client.close());
   await client.request("sync", { path: "/" });
   assert.equal((await client.call("getChildren", { path: "/example" })).err, NOAUTH, "the identity protects the nodes");

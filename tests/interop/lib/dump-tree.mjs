@@ -1,7 +1,7 @@
 // Reads the data, ACL and Stat of every node through the client port, as the superuser.
 
 import { createHash } from "node:crypto";
-import { RawClient } from "./raw-client.mjs";
+import { IndependentClient } from "./independent-client.mjs";
 
 /** Returns the `digest` scheme's ID for "user:password". */
 export const digestId = (userAndPassword) => {
@@ -28,7 +28,7 @@ const plainStat = (stat) => Object.fromEntries(Object.entries(stat).map(([key, v
  *   the nodes, sorted by path, with data in hex and 64-bit numbers as decimal strings
  */
 export async function dumpTree(port, { skip = () => false, readOnly = false } = {}) {
-  const client = await RawClient.connect({ port, timeOut: 30_000, readOnly });
+  const client = await IndependentClient.connect({ port, timeOut: 30_000, readOnly });
   try {
     await client.request("auth", { scheme: "digest", auth: superUser });
     const nodes = {};

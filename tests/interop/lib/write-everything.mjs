@@ -1,8 +1,8 @@
 // Writes every transaction type through the client port. The disk fixtures and the data directory tests use it.
 
 import { superUser } from "./dump-tree.mjs";
+import { IndependentClient } from "./independent-client.mjs";
 import { until } from "./net.mjs";
-import { RawClient } from "./raw-client.mjs";
 import { openAcl } from "./records.mjs";
 
 /** Server properties that enable all transaction types and make container deletion fast. */
@@ -33,9 +33,9 @@ export function compressibleData(sizeBytes) {
  *   without a connection
  */
 export async function writeEverything({ port }, { root = "/all", withDeletions = true, bigDataBytes = 0 } = {}) {
-  const writer = await RawClient.connect({ port, timeOut: 30_000 });
-  const closing = await RawClient.connect({ port, timeOut: 8000 });
-  const empty = await RawClient.connect({ port, timeOut: 40_000 });
+  const writer = await IndependentClient.connect({ port, timeOut: 30_000 });
+  const closing = await IndependentClient.connect({ port, timeOut: 8000 });
+  const empty = await IndependentClient.connect({ port, timeOut: 40_000 });
   await writer.request("auth", { scheme: "digest", auth: superUser });
 
   await writer.request("create", { path: root, data: "everything" });

@@ -8,9 +8,9 @@ import { Load } from "../ensembles/load.mjs";
 import { must } from "../lib/command.mjs";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { assertNoProblems, step } from "../lib/suite.mjs";
 import { tools } from "./tools.mjs";
 
@@ -18,7 +18,7 @@ const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 const config = { reconfigEnabled: true, standaloneEnabled: false, maxClientCnxns: 0, maxSessionTimeout: 40_000 };
 
 const configOf = async ({ port }) => {
-  const client = await RawClient.connect({ port, timeOut: 10_000 });
+  const client = await IndependentClient.connect({ port, timeOut: 10_000 });
   const { data } = await client.request("getData", { path: "/zookeeper/config" });
   await client.close();
   return data.toString();

@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { superProperties, superUser } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { until } from "../lib/net.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 
 const server = (sid, rest = "") => `server.${sid}=10.1.1.${sid}:2888:3888${rest}`;
 
@@ -72,7 +72,7 @@ async function errorCodesOf(kind, { servers, standaloneEnabled }) {
     ]) {
       for (const request of list) {
         // Retry the connection, because the previous reconfig may have triggered an election.
-        const client = await until("a session", () => RawClient.connect({ port, timeOut: 10_000 }));
+        const client = await until("a session", () => IndependentClient.connect({ port, timeOut: 10_000 }));
         if (user) await client.request("auth", { scheme: "digest", auth: user });
         const reply = await client.call("reconfig", request).catch(() => ({ err: "a closed connection" }));
         errorCodes.set(`${user ? "super" : "anonymous"} ${text(request)}`, reply.err);

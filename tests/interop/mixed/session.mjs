@@ -1,7 +1,7 @@
 // A client's session, which moves between members and checks what ZooKeeper guarantees for every response.
 
 import { encodeCall } from "../differential/requests.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { decodeResponse, op } from "../lib/records.mjs";
 import { LONG_SESSION_MS } from "./settings.mjs";
 
@@ -27,7 +27,7 @@ const isEphemeral = ({ name, fields }) => (name === "create" || name === "create
 export class Session {
   /** The member of the last connection. */
   member;
-  /** @type {RawClient | undefined} */
+  /** @type {IndependentClient | undefined} */
   #client;
   #observer;
   #timeOut;
@@ -55,7 +55,7 @@ export class Session {
       if (name.startsWith("unmatched"))
         this.#observer.fail(`${describeMember(member)} sent a response with an ${name}`);
     };
-    const client = new RawClient({ port: member.port, onFrame });
+    const client = new IndependentClient({ port: member.port, onFrame });
     const request = { ...this.#credentials, lastZxidSeen: this.#lastZxid, timeOut: this.#timeOut };
     const response = await this.#inTime(member, client, "connect", client.establish(request));
     if (response === undefined) return false;
@@ -94,7 +94,7 @@ export class Session {
   /**
    * Pipelines requests. Resolves with their replies, which are undefined from where the connection closed.
    * @param {import("../differential/requests.mjs").Call[]} calls
-   * @returns {Promise<(import("../lib/raw-client.mjs").Reply | undefined)[]>}
+   * @returns {Promise<(import("../lib/independent-client.mjs").Reply | undefined)[]>}
    */
   async send(calls, { mayClose = false } = {}) {
     const [client, member] = [this.#client, this.member];

@@ -8,9 +8,9 @@ import { connect } from "../../../packages/client/dist/index.js";
 import { unsupportedMetrics } from "../../../packages/server/dist/metrics/unsupported-metrics.js";
 import { startApache } from "../lib/apache.mjs";
 import { aptSource, must, needPrograms, run } from "../lib/command.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { freePort } from "../lib/net.mjs";
 import { cached } from "../lib/paths.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
 
 export const className = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
@@ -119,7 +119,7 @@ export async function checkZooKeeper(dataDir) {
   const nagios = ([key, warning, critical]) => runScript("-o", "nagios", "-k", key, "-w", warning, "-c", critical);
   try {
     for (const check of checks) assert.match(await nagios(check), /^0 Ok /);
-    const client = await RawClient.connect({ port: server.port, timeOut: 30_000 });
+    const client = await IndependentClient.connect({ port: server.port, timeOut: 30_000 });
     for (let at = 0; at < 100; at++) await client.call("exists", { path: `/${at}`, watch: true });
     assert.match(await nagios(["zk_watch_count", "100", "500"]), /^1 Warning /);
     client.destroy();

@@ -7,9 +7,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { needPrograms } from "../lib/command.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { freePort, until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { className } from "./metrics.mjs";
 
 export const rules = join(repoDir, "examples", "monitoring", "alerts.yml");
@@ -76,7 +76,7 @@ export function scraping(dir) {
 }
 
 async function write({ port }) {
-  const client = await RawClient.connect({ port, timeOut: 10_000 });
+  const client = await IndependentClient.connect({ port, timeOut: 10_000 });
   await client.call("create", { path: '/a "name" \\ to be escaped', data: "x" });
   client.destroy();
 }

@@ -11,9 +11,9 @@ import { test } from "node:test";
 import { clients } from "../clients.mjs";
 import { javaArgs } from "../lib/apache.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { until } from "../lib/net.mjs";
 import { cached, interopDir } from "../lib/paths.mjs";
-import { RawClient } from "../lib/raw-client.mjs";
 import { against } from "../lib/suite.mjs";
 
 const programs = {
@@ -60,7 +60,7 @@ async function testReaders(t, kind) {
   const readers = [];
   try {
     const [survivor, ...others] = ensemble.members;
-    const writer = await RawClient.connect({ port: survivor.port, timeOut: 10_000 });
+    const writer = await IndependentClient.connect({ port: survivor.port, timeOut: 10_000 });
     await writer.request("create", { path: "/r", data: Buffer.from("known") });
     await writer.close();
     await Promise.all(others.map((member) => member.kill()));

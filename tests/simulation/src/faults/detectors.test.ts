@@ -7,14 +7,14 @@ import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
 import { Machine } from "../environment/machine.ts";
 import { failureReport, replayCommand } from "../failure-report.ts";
 import { runSeed } from "../run-seed.ts";
-import { TestCluster } from "../scenarios/test-cluster.ts";
+import { SimulatedCluster } from "../scenarios/simulated-cluster.ts";
 
 /**
  * Starts a cluster and runs it for 2 s, so that the failure detectors collect samples. Servers ping each other every
  * 100 ms, and syncLimit is one second.
  */
-async function openWarmedUpCluster(setting: string): Promise<TestCluster> {
-  const cluster = await TestCluster.open({
+async function openWarmedUpCluster(setting: string): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.open({
     config: () => ["tickTime=200", "maxSessionTimeout=12000", setting],
   });
   await cluster.advance(2000);
@@ -22,7 +22,7 @@ async function openWarmedUpCluster(setting: string): Promise<TestCluster> {
 }
 
 async function happensWithin(
-  cluster: TestCluster,
+  cluster: SimulatedCluster,
   [fromMs, toMs]: readonly [number, number],
   condition: () => boolean,
 ) {
@@ -33,7 +33,7 @@ async function happensWithin(
 }
 
 /** Connects a client with a 9 s timeout to a follower, and partitions it from the follower right after a reply. */
-async function partitionedClient(cluster: TestCluster, options: ClientOptions = {}, pauseMs = 0) {
+async function partitionedClient(cluster: SimulatedCluster, options: ClientOptions = {}, pauseMs = 0) {
   const [server] = cluster.firstThree;
   const machine = new Machine(cluster.sim, { name: "c1", address: clientAddress(1), clockRate: 1 });
   machine.boot();

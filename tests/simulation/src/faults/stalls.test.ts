@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ping } from "@vivarium/test-support";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import { TestCluster } from "../scenarios/test-cluster.ts";
-import type { TestClusterOptions } from "../scenarios/topology.ts";
+import { SimulatedCluster } from "../scenarios/simulated-cluster.ts";
+import type { SimulatedClusterOptions } from "../scenarios/topology.ts";
 
 const TIMEOUT_MS = 600;
 const PING_MS = TIMEOUT_MS / 3;
@@ -21,7 +21,7 @@ const LOCAL = ["localSessionsEnabled=true"];
 
 interface Case {
   readonly description: string;
-  readonly options?: Partial<TestClusterOptions>;
+  readonly options?: Partial<SimulatedClusterOptions>;
   readonly settings?: readonly string[];
   /** The id of the client's server. Of three voters, server 3 leads. */
   readonly serverId: number;
@@ -53,7 +53,7 @@ const cases: readonly Case[] = [
 ];
 
 async function open({ options, settings = [], serverId, stalledIds }: Omit<Case, "description">) {
-  const cluster = new TestCluster({ ...options, config: () => [...SETTINGS, ...settings] });
+  const cluster = new SimulatedCluster({ ...options, config: () => [...SETTINGS, ...settings] });
   cluster.start(...cluster.servers);
   await cluster.until("all servers serve", () => cluster.servers.every(({ isServing }) => isServing));
   const serverOf = (id: number) => cluster.servers[id - 1] as ServerNode;

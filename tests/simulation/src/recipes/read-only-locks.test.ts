@@ -5,10 +5,10 @@ import { ZooKeeper } from "@vivarium/client";
 import { ClusterJob, LeaderLatch, Mutex, Semaphore } from "@vivarium/recipes";
 import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
 import { Machine } from "../environment/machine.ts";
-import { TestCluster } from "../scenarios/test-cluster.ts";
+import { SimulatedCluster } from "../scenarios/simulated-cluster.ts";
 
 async function openCluster() {
-  const cluster = await TestCluster.open({ config: () => ["readonlymode.enabled=true"] });
+  const cluster = await SimulatedCluster.open({ config: () => ["readonlymode.enabled=true"] });
   const [s1, s2, s3] = cluster.firstThree;
   const machine = new Machine(cluster.sim, { name: "user", address: clientAddress(100), clockRate: 1 });
   machine.boot();

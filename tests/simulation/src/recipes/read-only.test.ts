@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { Barrier, changes } from "@vivarium/recipes";
 import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
 import { ClusterClient } from "../scenarios/cluster-client.ts";
-import { TestCluster } from "../scenarios/test-cluster.ts";
+import { SimulatedCluster } from "../scenarios/simulated-cluster.ts";
 
 test("changes() continues on a read-only server, which refuses sync", async () => {
-  const cluster = await TestCluster.open({ config: () => ["readonlymode.enabled=true"] });
+  const cluster = await SimulatedCluster.open({ config: () => ["readonlymode.enabled=true"] });
   const [s1, s2, s3] = cluster.firstThree;
   await cluster.write(s3, "/before");
   const { zk } = new ClusterClient(cluster.sim, {
@@ -33,7 +33,7 @@ test("changes() continues on a read-only server, which refuses sync", async () =
 for (const isSetBeforePartition of [true, false]) {
   const title = isSetBeforePartition ? "that knows the barrier" : "that has missed the barrier";
   test(`Barrier.wait blocks on a read-only server ${title}, and ends when the barrier is removed`, async () => {
-    const cluster = await TestCluster.open({ config: () => ["readonlymode.enabled=true"] });
+    const cluster = await SimulatedCluster.open({ config: () => ["readonlymode.enabled=true"] });
     const [s1, s2, s3] = cluster.firstThree;
     await cluster.write(s1, isSetBeforePartition ? "/barrier" : "/other");
     cluster.kill(s1);

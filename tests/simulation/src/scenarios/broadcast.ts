@@ -4,7 +4,7 @@ import { OpCode, zxidCounter } from "@vivarium/core/protocol";
 import { check, create, exists, raw, setData, sync } from "@vivarium/test-support";
 import type { Edit } from "@vivarium/test-support/mutants";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const LAST_COUNTER = 40;
 
@@ -35,7 +35,7 @@ export const scenarios: readonly Scenario[] = [
     title: "the zxids of an epoch are used up under pipelined writes",
     setupEdits: [shortEpochs],
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       for (const server of [s1, s2, s3]) await cluster.write(server, `/first-of-${server.name}`);
       for (const server of [s1, s2, s3]) await cluster.writeWithoutWaiting(server, ...names(`/${server.name}-`, 20));
@@ -67,7 +67,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1863", "ZOOKEEPER-2684", "ZOOKEEPER-4537"],
     title: "one session pipelines reads and writes while others write",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, , s3] = cluster.firstThree;
       await pipeline(cluster, s1);
       await pipeline(cluster, s3);
@@ -96,7 +96,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3472"],
     title: "a check request arrives outside a multi",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1] = cluster.firstThree;
       const client = await cluster.rawSession(s1);
       const xid = client.send(check("/"));
@@ -126,7 +126,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a leader steps down with many transactions still to apply",
     setupEdits: slowToApply,
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.writeWithoutWaiting(s3, ...names("/n", 60));
@@ -155,7 +155,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["duplicate-zxid-on-malformed-write"],
     title: "malformed creates are interleaved with valid ones",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1] = cluster.firstThree;
       const good = await cluster.rawSession(s1);
       const bad = await cluster.rawSession(s1);
@@ -183,7 +183,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["leader-sync-is-a-local-read"],
     title: "a paused leader receives a sync and a read before it learns of its successor",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/n", "old");
       const { zk } = await cluster.connect(s3);
@@ -208,7 +208,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-710"],
     title: "a session moves while a write on its old connection is in flight",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       const { zk } = await cluster.connect(s2);
       await cluster.waitFor(zk.create("/n", "0"));
@@ -241,7 +241,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a follower leaves its leader",
     async run() {
       // S1 times out before its leader does.
-      const cluster = await TestCluster.open({ config: (id) => [`syncLimit=${id === 1 ? 2 : 10}`] });
+      const cluster = await SimulatedCluster.open({ config: (id) => [`syncLimit=${id === 1 ? 2 : 10}`] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s2);
       cluster.partitionOneWay(s3, s1);
@@ -262,7 +262,7 @@ export const scenarios: readonly Scenario[] = [
 ];
 
 /** Pipelines ten rounds of requests on one session while another client writes, and checks the order of the replies. */
-async function pipeline(cluster: TestCluster, server: TestCluster["leader"]): Promise<void> {
+async function pipeline(cluster: SimulatedCluster, server: SimulatedCluster["leader"]): Promise<void> {
   const client = await cluster.rawSession(server);
   const xids: number[] = [];
   for (let round = 0; round < 10; round++) {

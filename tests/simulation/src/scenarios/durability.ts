@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const LOG = /log\./;
 
@@ -11,7 +11,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-4643", "ZOOKEEPER-4785"],
     title: "a follower loses power between storing the epoch and the transactions of its sync",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
@@ -35,7 +35,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3911", "ZOOKEEPER-2678", "ZOOKEEPER-3023", "ZOOKEEPER-4646"],
     title: "a follower loses power after its leader starts serving a transaction that only the leader had logged",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/logged-alone");
@@ -58,7 +58,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-4646"],
     title: "a follower loses power before a proposal is on its disk",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s2);
       cluster.disks.setSyncLatency(s1, 300, LOG);
@@ -74,7 +74,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-4685"],
     title: "a proposal in flight needs the acknowledgement of a follower that is joining",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.write(s3, "/before");
@@ -91,7 +91,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-4394"],
     title: "a proposal sent before NEWLEADER is committed between NEWLEADER and UPTODATE",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.write(s3, "/before");
@@ -115,7 +115,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-4925"],
     title: "a server that received transactions in a sync later sends them to another server",
     async run() {
-      const cluster = await TestCluster.open({ servers: 5 });
+      const cluster = await SimulatedCluster.open({ servers: 5 });
       const [s1, s2, s3, s4, s5] = cluster.servers as [Server, Server, Server, Server, Server];
       await cluster.write(s5, "/before");
       cluster.kill(s1);
@@ -140,7 +140,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1653", "ZOOKEEPER-2354", "ZOOKEEPER-4269"],
     title: "a follower loses power between storing a new epoch's transactions and the epoch itself",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, , s3] = cluster.firstThree;
       cluster.kill(s1);
       cluster.kill(s3);
@@ -167,7 +167,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1282", "ZOOKEEPER-1291"],
     title: "a follower loses power before the epoch that it acknowledges is on its disk",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1, s2, s3);
@@ -200,7 +200,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2845"],
     title: "a former leader with an uncommitted transaction rejoins without restarting",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");
@@ -229,7 +229,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-4882", "ZOOKEEPER-4712", "ZOOKEEPER-4541"],
     title: "a sync of a follower's log hangs and then fails, once",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.disks.setSyncLatency(s1, 300, LOG);
@@ -261,7 +261,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2247"],
     title: "another server takes over when the leader cannot write its log",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s2, "/before");
       await cluster.write(s3, "/before-too");
@@ -285,7 +285,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3701"],
     title: "a log cannot be truncated",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");
@@ -312,4 +312,4 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-type Server = TestCluster["leader"];
+type Server = SimulatedCluster["leader"];

@@ -2,7 +2,7 @@
 import { encodeElectionGreeting } from "@vivarium/core/protocol";
 import { serverAddress } from "../ensemble/zoo-cfg.ts";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const ELECTION = "zab/fast-leader-election.ts";
 const ELECTION_PORT = 3888;
@@ -12,7 +12,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["FLELostMessage"],
     title: "votes are lost repeatedly during an election",
     async run() {
-      const cluster = new TestCluster();
+      const cluster = new SimulatedCluster();
       cluster.start(...cluster.servers);
       for (let ms = 0; ms < 40; ms++) {
         await cluster.advance(0.5);
@@ -36,7 +36,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3769", "ZOOKEEPER-4787"],
     title: "a peer sends malformed election notifications",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       for (const length of [0, 1, 28, 40, 44, 500]) {
         const attacker = cluster.rawClient(s1, ELECTION_PORT);
@@ -63,7 +63,7 @@ export const scenarios: readonly Scenario[] = [
     title: "the server with the smallest id has 0.0.0.0 as its own address, and restarts",
     async run() {
       const hostOf = (id: number, inConfigOf: number): string => (id === inConfigOf ? "0.0.0.0" : serverAddress(id));
-      const cluster = await TestCluster.open({ hostOf });
+      const cluster = await SimulatedCluster.open({ hostOf });
       const [s1, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
@@ -93,7 +93,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3756", "ZOOKEEPER-3720", "ZOOKEEPER-4220"],
     title: "a server restarts while another one drops all packets",
     async run() {
-      const cluster = await TestCluster.open({ servers: 5 });
+      const cluster = await SimulatedCluster.open({ servers: 5 });
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.powerOff(s2);
@@ -116,7 +116,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["testElectionFraud", "testLeaderElectionWithDisloyalVoter"],
     title: "an elected leader gets no followers",
     async run() {
-      const cluster = new TestCluster({ config: () => ["initLimit=30000"] });
+      const cluster = new SimulatedCluster({ config: () => ["initLimit=30000"] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.start(s1, s2, s3);
       await cluster.until("it is elected", () => cluster.countLogs(s3, "elected server=3 leader=3") > 0);

@@ -7,13 +7,13 @@ import type { Edit } from "@vivarium/test-support/mutants";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Scenario } from "./scenario.ts";
 import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-committed-log.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 
 interface FailurePoint {
   readonly operation: DiskOperation;
   readonly file: RegExp;
   /** Makes the server attempt the disk operation that will fail. */
-  readonly provoke: (cluster: TestCluster, victim: ServerNode) => Promise<void>;
+  readonly provoke: (cluster: SimulatedCluster, victim: ServerNode) => Promise<void>;
   /** A mutation that ignores the failure, and the error that it must cause. */
   readonly ignoreFailure: Edit & { readonly fails: RegExp };
 }
@@ -24,7 +24,7 @@ const IGNORE_LOG_FAILURE = {
   to: "return;",
 };
 
-const restart = async (cluster: TestCluster, victim: ServerNode): Promise<void> => {
+const restart = async (cluster: SimulatedCluster, victim: ServerNode): Promise<void> => {
   cluster.kill(victim);
   await cluster.write(cluster.leader, "/while-it-was-away");
   cluster.start(victim);
@@ -86,7 +86,7 @@ export const scenarios: readonly Scenario[] = Object.entries(POINTS).map(
     title: `the disk of a follower is full ${where}`,
     setupEdits: [shortCommittedLog],
     async run() {
-      const cluster = await TestCluster.open({
+      const cluster = await SimulatedCluster.open({
         servers: 5,
         config: () => ["preAllocSize=4", NO_SYNC_FROM_DISK],
       });

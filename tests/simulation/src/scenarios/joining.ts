@@ -4,7 +4,7 @@ import { CreateMode } from "@vivarium/client";
 import { QuorumPacketType } from "@vivarium/core/protocol";
 import type { Scenario } from "./scenario.ts";
 import { shortCommittedLog } from "./short-committed-log.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const LOG = /log\./;
 const SYNC_DECISION = "zab/sync-decision.ts";
@@ -14,7 +14,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1154", "ZOOKEEPER-1156", "testEarlyLeaderAbandonment"],
     title: "a former leader with uncommitted transactions joins late, with the highest zxid of its epoch",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [, , s3] = cluster.firstThree;
       await cluster.writeMany(s3, "/before", 3);
       await cluster.logUncommitted(s3, "/alone1", "/alone2", "/alone3");
@@ -51,7 +51,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1489"],
     title: "a process keeps appending to its log after a truncation",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone1", "/alone2", "/alone3");
@@ -81,7 +81,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-962", "ZOOKEEPER-882", "ZOOKEEPER-1319", "zab-paper-1", "zab-paper-2"],
     title: "a write is proposed and committed while a follower is between its sync and its acknowledgement",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.writeMany(s3, "/before", 3);
@@ -101,7 +101,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2033", "ZOOKEEPER-4903", "zab-paper-3"],
     title: "a follower that lags joins a leader whose epoch has no transactions yet",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
@@ -129,7 +129,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a leader whose disk is behind its memory syncs a follower from both",
     setupEdits: [shortCommittedLog],
     async run() {
-      const cluster = await TestCluster.open({ servers: 5 });
+      const cluster = await SimulatedCluster.open({ servers: 5 });
       const [s1, s2, , , s5] = cluster.servers as [Server, Server, Server, Server, Server];
       await cluster.writeMany(s2, "/before", 3);
       cluster.kill(s1);
@@ -157,7 +157,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a leader whose log starts after a follower's last zxid sends a snapshot",
     setupEdits: [shortCommittedLog],
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s2, "/before");
       cluster.kill(s1);
@@ -196,7 +196,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2355"],
     title: "the connection breaks between DIFF and the closeSession that follows it",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       const owner = await cluster.connect(s2);
       await cluster.waitFor(owner.zk.create("/ephemeral", "", { mode: CreateMode.EPHEMERAL }));
@@ -236,7 +236,7 @@ export const scenarios: readonly Scenario[] = [
     title: "an empty server joins a leader that no longer has the first transactions in memory",
     setupEdits: [shortCommittedLog],
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.writeMany(s2, "/before", 3);
       cluster.kill(s1, s2, s3);
@@ -270,7 +270,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ack-minus-one"],
     title: "a learner that has already accepted the epoch still has its uncommitted transactions truncated",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");
@@ -297,4 +297,4 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-type Server = TestCluster["leader"];
+type Server = SimulatedCluster["leader"];

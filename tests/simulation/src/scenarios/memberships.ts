@@ -4,7 +4,7 @@ import { QuorumPacketType } from "@vivarium/core/protocol";
 import { readSmallFile } from "@vivarium/server/internal/storage";
 import { CLIENT_PORT, OPERATOR } from "../ensemble/zoo-cfg.ts";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 import { membership, settingsOf } from "./topology.ts";
 
 export const scenarios: readonly Scenario[] = [
@@ -12,7 +12,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["observer-promoted-to-participant"],
     title: "an observer loses power right after storing the epoch of its sync",
     async run() {
-      const cluster = await TestCluster.open({ observers: 1 });
+      const cluster = await SimulatedCluster.open({ observers: 1 });
       const [s1, s2, s3] = cluster.firstThree;
       const observer = cluster.servers[3] as typeof s1;
       await cluster.write(s3, "/before");
@@ -40,7 +40,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3829", "ZOOKEEPER-3830", "ZOOKEEPER-3814", "ZOOKEEPER-3842", "ZOOKEEPER-2819"],
     title: "a fourth server is added by a rolling restart",
     async run() {
-      const cluster = new TestCluster({ servers: 4 });
+      const cluster = new SimulatedCluster({ servers: 4 });
       const [s1, s2, s3, s4] = cluster.servers as [Server, Server, Server, Server];
       for (const server of [s1, s2, s3]) server.configText = zooCfg(server, [1, 2, 3]);
       cluster.start(s1, s2, s3);
@@ -78,7 +78,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2172"],
     title: "the membership changes while a follower is syncing",
     async run() {
-      const cluster = await TestCluster.open({ config: reconfigSettings });
+      const cluster = await SimulatedCluster.open({ config: reconfigSettings });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.write(s3, "/missed");
@@ -103,7 +103,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1324"],
     title: "a leader dies when a reconfiguration is in all logs, but only the leader knows that it is committed",
     async run() {
-      const cluster = await TestCluster.open({ config: reconfigSettings });
+      const cluster = await SimulatedCluster.open({ config: reconfigSettings });
       const [s1, s2, s3] = cluster.firstThree;
       const heldPackets = [s1, s2].map((to) =>
         cluster.startHoldingBefore(s3, to, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE),
@@ -130,7 +130,7 @@ export const scenarios: readonly Scenario[] = [
     title:
       "three of five servers are partitioned while two of them become observers, and only one of the three has the proposal",
     async run() {
-      const cluster = await TestCluster.open({ servers: 5, config: reconfigSettings });
+      const cluster = await SimulatedCluster.open({ servers: 5, config: reconfigSettings });
       const [s1, s2, s3, s4, s5] = cluster.servers as [Server, Server, Server, Server, Server];
       const { PROPOSAL, COMMITANDACTIVATE } = QuorumPacketType;
       for (const other of [s2, s3]) cluster.startHoldingBefore(s5, other, ({ type }) => type === PROPOSAL);
@@ -165,7 +165,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2778", "ZOOKEEPER-2080"],
     title: "a follower's new election port is in use, and the membership changes again",
     async run() {
-      const cluster = await TestCluster.open({ config: reconfigSettings });
+      const cluster = await SimulatedCluster.open({ config: reconfigSettings });
       const [s1, s2, s3] = cluster.firstThree;
       const other = await cluster.waitFor(s1.machine.network.listen({ port: 3999 }, () => {}));
       await reconfigure(cluster, s3, serverLineOf(s1, "participant").replace("3888", "3999"));
@@ -188,7 +188,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2865"],
     title: "members become observers and voters again, and all servers keep the same files",
     async run() {
-      const cluster = await TestCluster.open({ config: reconfigSettings });
+      const cluster = await SimulatedCluster.open({ config: reconfigSettings });
       const { servers } = cluster;
       for (const server of servers) {
         for (const role of ["observer", "participant"]) {
@@ -215,7 +215,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["reconfiguration-on-full-disks"],
     title: "the disks of two servers are full while the third becomes an observer, and they restart",
     async run() {
-      const cluster = await TestCluster.open({ config: reconfigSettings });
+      const cluster = await SimulatedCluster.open({ config: reconfigSettings });
       const [s1, s2, s3] = cluster.firstThree;
       let failures = 0;
       const isFull = (operation: string, path: string) => operation === "write" && path.startsWith("/conf/");
@@ -247,7 +247,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["removed-server-is-the-only-witness"],
     title: "all servers lose power when only the removed server knows that its removal is committed",
     async run() {
-      const cluster = await TestCluster.open({
+      const cluster = await SimulatedCluster.open({
         servers: 2,
         config: () => [...reconfigSettings(), "standaloneEnabled=false"],
       });
@@ -280,7 +280,7 @@ const reconfigSettings = (): string[] => [
 const serverLineOf = ({ id, machine: { address } }: Server, role: string): string =>
   `server.${id}=${address}:2888:3888:${role};${address}:${CLIENT_PORT}`;
 
-async function reconfigure(cluster: TestCluster, server: Server, joining: string, leaving = ""): Promise<void> {
+async function reconfigure(cluster: SimulatedCluster, server: Server, joining: string, leaving = ""): Promise<void> {
   const { zk } = await cluster.connect(server);
   await cluster.waitFor(zk.addAuth("digest", OPERATOR.password));
   // The reply may be lost if the change replaces the leader.
@@ -291,7 +291,7 @@ async function reconfigure(cluster: TestCluster, server: Server, joining: string
 
 /** Returns the name and contents of the dynamic configuration file that a server's zoo.cfg refers to. */
 async function dynamicConfigOf(
-  cluster: TestCluster,
+  cluster: SimulatedCluster,
   server: Server,
 ): Promise<[name: string | undefined, text: string | null]> {
   const { disk } = server.machine;
@@ -300,7 +300,7 @@ async function dynamicConfigOf(
   return [name, name === undefined ? null : await cluster.waitFor(readSmallFile(disk, name))];
 }
 
-type Server = TestCluster["leader"];
+type Server = SimulatedCluster["leader"];
 
 const zooCfg = ({ id }: Server, ids: readonly number[]): string =>
   [...settingsOf(id), ...membership(ids, () => false)].join("\n");

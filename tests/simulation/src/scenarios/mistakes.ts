@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const REFUSED = "this server's history differs from the ensemble's";
 
@@ -12,7 +12,7 @@ export const scenarios: readonly Scenario[] = [
     title: "two of three servers lose their data directories and keep serving, and the third returns with the old data",
     async run() {
       const oldCluster = await ensembleOfLaterEpoch();
-      const cluster = new TestCluster();
+      const cluster = new SimulatedCluster();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.disks.putFiles(s3, await oldCluster.disks.filesOf(oldCluster.firstThree[2]));
       cluster.start(s1, s2);
@@ -42,8 +42,8 @@ export const scenarios: readonly Scenario[] = [
 ];
 
 /** Returns a stopped ensemble that has gone through several epochs. */
-async function ensembleOfLaterEpoch(): Promise<TestCluster> {
-  const cluster = await TestCluster.open();
+async function ensembleOfLaterEpoch(): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.open();
   for (let epoch = 1; epoch <= 3; epoch++) {
     await cluster.write(cluster.leader, `/of-epoch-${epoch}`);
     const { leader } = cluster;
@@ -58,7 +58,7 @@ async function ensembleOfLaterEpoch(): Promise<TestCluster> {
 }
 
 /** Starts a server with data from another history, and allows the errors that this causes. */
-function startWithForeignData(cluster: TestCluster, server: ServerNode): void {
+function startWithForeignData(cluster: SimulatedCluster, server: ServerNode): void {
   cluster.start(server);
   for (const member of cluster.servers) member.allowErrors();
 }

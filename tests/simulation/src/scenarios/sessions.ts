@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { CREATOR_ALL_ACL, CreateMode } from "@vivarium/client";
 import { closeSession, create, ping, type RawClient } from "@vivarium/test-support";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const NONE = -1;
 
@@ -12,7 +12,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1367"],
     title: "a new leader learned of a session in a sync, and its client never reconnects",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s2);
@@ -42,7 +42,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1496"],
     title: "a session creates an ephemeral while its expiry is being committed",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, , s3] = cluster.firstThree;
       const client = await cluster.rawSession(s1, null, 800);
       for (const server of cluster.servers) cluster.disks.setSyncLatency(server, 100, /log\./);
@@ -74,7 +74,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a client with a local session creates an ephemeral, moves to another server, and stops pinging",
     async run() {
       const config = (): string[] => ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"];
-      const cluster = await TestCluster.open({ config });
+      const cluster = await SimulatedCluster.open({ config });
       const [s1, s2] = cluster.firstThree;
       const client = await cluster.rawSession(s1, null, 800);
       createEphemeral(client, "/ephemeral");
@@ -102,7 +102,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-558"],
     title: "a client closes its session and waits",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       for (const server of cluster.servers) {
         const client = await cluster.rawSession(server);
         const xid = client.send(closeSession);
@@ -133,7 +133,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1412"],
     title: "a client sets a watch, loses its connection, and misses the next change",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2] = cluster.firstThree;
       const writer = await cluster.connect(s2);
       await cluster.waitFor(writer.zk.create("/n", "old"));
@@ -164,7 +164,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-4799"],
     title: "a watch waits for a node that its client may not read",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2] = cluster.firstThree;
       const unauthorized = await cluster.connect(s1);
       let events = 0;
@@ -190,7 +190,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ttl-nodes-with-extended-types-disabled"],
     title: "a leader without TTL support mistakes a TTL node for an orphaned ephemeral",
     async run() {
-      const cluster = new TestCluster({ config: (id) => (id === 3 ? [] : ["extendedTypesEnabled=true"]) });
+      const cluster = new SimulatedCluster({ config: (id) => (id === 3 ? [] : ["extendedTypesEnabled=true"]) });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.start(s1, s2);
       await cluster.waitUntilServing(s1, s2);
@@ -219,7 +219,7 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-async function stayAlive(cluster: TestCluster, client: RawClient, ms: number): Promise<void> {
+async function stayAlive(cluster: SimulatedCluster, client: RawClient, ms: number): Promise<void> {
   for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 200) {
     client.send(ping);
     await cluster.advance(200);

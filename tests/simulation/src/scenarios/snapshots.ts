@@ -7,7 +7,7 @@ import type { Edit } from "@vivarium/test-support/mutants";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Scenario } from "./scenario.ts";
 import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-committed-log.ts";
-import { TestCluster } from "./test-cluster.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const APPLY_MS = 20;
 
@@ -23,7 +23,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["election-waits-for-a-snapshot"],
     title: "a leader dies while the others write snapshots to slow disks",
     async run() {
-      const cluster = await TestCluster.open({ config: () => ["snapCount=10"] });
+      const cluster = await SimulatedCluster.open({ config: () => ["snapCount=10"] });
       const [s1, s2, s3] = cluster.firstThree;
       const countSnapshots = () =>
         cluster.countLogs(s1, "snapshot written") + cluster.countLogs(s2, "snapshot written");
@@ -50,7 +50,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1549", "ZOOKEEPER-4837"],
     title: "a server has a snapshot of an uncommitted transaction",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");
@@ -80,7 +80,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a write is committed but not yet applied when a snapshot for a follower starts",
     setupEdits: [shortCommittedLog, slowToApply],
     async run() {
-      const cluster = await TestCluster.open({ config: () => [NO_SYNC_FROM_DISK] });
+      const cluster = await SimulatedCluster.open({ config: () => [NO_SYNC_FROM_DISK] });
       const [s1, , s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.disks.wipe(s1);
@@ -109,7 +109,7 @@ export const scenarios: readonly Scenario[] = [
     title: "the connection breaks between a snapshot and NEWLEADER",
     setupEdits: [shortCommittedLog],
     async run() {
-      const cluster = await TestCluster.open({ config: () => [NO_SYNC_FROM_DISK] });
+      const cluster = await SimulatedCluster.open({ config: () => [NO_SYNC_FROM_DISK] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.disks.wipe(s1);
@@ -135,7 +135,7 @@ export const scenarios: readonly Scenario[] = [
     title: "the power fails after transactions that follow a leader's snapshot",
     setupEdits: [shortCommittedLog],
     async run() {
-      const cluster = await TestCluster.open({ config: () => [NO_SYNC_FROM_DISK] });
+      const cluster = await SimulatedCluster.open({ config: () => [NO_SYNC_FROM_DISK] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.writeMany(s3, "/in-the-snapshot", 5);
@@ -162,7 +162,7 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3781"],
     title: "a new ensemble restarts before its first periodic snapshot",
     async run() {
-      const cluster = await TestCluster.open();
+      const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/n");
       cluster.kill(s1, s2, s3);
@@ -181,7 +181,7 @@ export const scenarios: readonly Scenario[] = [
 ];
 
 /** Snapshots everything in the log, committed or not, as Apache's server used to do when it became leader. */
-async function snapshotEntireLog(cluster: TestCluster, { machine }: ServerNode): Promise<void> {
+async function snapshotEntireLog(cluster: SimulatedCluster, { machine }: ServerNode): Promise<void> {
   const storage = await cluster.waitFor(
     Storage.open({
       disk: machine.disk,

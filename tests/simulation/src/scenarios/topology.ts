@@ -6,7 +6,7 @@ import { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, serverAddress } from "../ensemble/zoo-cfg.ts";
 import type { Simulation } from "../environment/simulation.ts";
 
-export interface TestClusterOptions {
+export interface SimulatedClusterOptions {
   /** The number of voters. Default 3. */
   readonly servers?: number;
   /** The number of observers. Default: 0. */
@@ -24,7 +24,7 @@ const RESTART_MS = 1000;
 export function createServers(
   sim: Simulation,
   committedHistory: CommittedHistory,
-  options: TestClusterOptions,
+  options: SimulatedClusterOptions,
 ): ServerNode[] {
   const { servers = 3, observers = 0, config = () => [], hostOf = serverAddress } = options;
   const leaders = new LeaderChecker(committedHistory.report);

@@ -15,7 +15,7 @@ import { Timeline } from "../environment/timeline.ts";
 import { ClusterClient } from "./cluster-client.ts";
 import { ClusterDisks } from "./cluster-disks.ts";
 import { PacketGate } from "./packet-gate.ts";
-import { createServers, type TestClusterOptions } from "./topology.ts";
+import { createServers, type SimulatedClusterOptions } from "./topology.ts";
 
 /** The time for an acknowledged write to reach all servers. */
 const PROPAGATION_MS = 5;
@@ -29,7 +29,7 @@ const DEFAULT_TIMEOUT_MS = 130_000;
  * A scenario calls `open`, then steps such as `kill`, `write` and `partition`, and ends with `assertConverges`. After a
  * violation, every method that waits throws it.
  */
-export class TestCluster {
+export class SimulatedCluster {
   readonly sim = new LossySimulation(1, debugPrint);
   readonly #timeline = new Timeline(this.sim);
   readonly committedHistory = new CommittedHistory((newViolation) => this.#timeline.report(newViolation));
@@ -44,14 +44,14 @@ export class TestCluster {
   #clientCount = 0;
 
   /** Creates the cluster with all servers down. */
-  constructor(options: TestClusterOptions = {}) {
+  constructor(options: SimulatedClusterOptions = {}) {
     this.sim.loop.onError = (error) => this.#timeline.report(violation("programs do not throw", textOf(error)));
     this.servers = createServers(this.sim, this.committedHistory, options);
   }
 
   /** Creates a cluster and waits until all servers are serving. */
-  static async open(options: TestClusterOptions = {}): Promise<TestCluster> {
-    const cluster = new TestCluster(options);
+  static async open(options: SimulatedClusterOptions = {}): Promise<SimulatedCluster> {
+    const cluster = new SimulatedCluster(options);
     cluster.start(...cluster.servers);
     await cluster.waitUntilServing();
     return cluster;

@@ -1,5 +1,8 @@
 // A low-level ZooKeeper client for capturing fixtures, dumping trees and comparing servers. It can record every frame
 // and send arbitrary bytes, and it never retries.
+//
+// It shares no code with Vivarium, unlike the RawClient of tests/support. A bug in our codec therefore cannot hide in both
+// the server and the client that checks it.
 
 import { connect } from "node:net";
 import { In } from "./jute.mjs";
@@ -11,7 +14,7 @@ const specialXids = { ping: -2, auth: -4, setWatches: -8, setWatches2: -8 };
  * @typedef {{xid: number, zxid: bigint, err: number, value?: any, rest?: number, payload: Buffer}} Reply
  * @typedef {{zxid: bigint, type: number, state: number, path: string}} WatchEvent
  */
-export class RawClient {
+export class IndependentClient {
   #socket;
   #buffered = Buffer.alloc(0);
   #pending = [];
@@ -50,7 +53,7 @@ export class RawClient {
 
   /** Connects and creates or resumes a session. Resolves with the client once the server has responded. */
   static async connect(options) {
-    const client = new RawClient(options);
+    const client = new IndependentClient(options);
     await client.establish(options);
     return client;
   }

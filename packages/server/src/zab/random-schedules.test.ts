@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { importMutant, withoutRules, type ZabRule } from "@vivarium/test-support/mutants";
-import { Ensemble } from "./testing/ensemble.ts";
+import { StateMachineFuzzer } from "./testing/state-machine-fuzzer.ts";
 
 const SEEDS = Number(process.env["ZAB_SEEDS"] ?? 60);
 const FIRST_SEED = Number(process.env["ZAB_FIRST_SEED"] ?? 1);
@@ -21,7 +21,7 @@ for (const { voters, observers, observerMasters } of [
   test(`${voters} voters and ${observerText} stay consistent under faults, and recover: ${SEEDS} seeds`, () => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       try {
-        new Ensemble({ seed, voters, observers, observerMasters: observerMasters ?? false }).run();
+        new StateMachineFuzzer({ seed, voters, observers, observerMasters: observerMasters ?? false }).run();
       } catch (error) {
         throw new Error(`seed ${seed} (ZAB_FIRST_SEED=${seed} ZAB_SEEDS=1 repeats it): ${(error as Error).message}`);
       }
@@ -38,7 +38,7 @@ for (const { voters, observers, observerMasters } of [
   test(`${voters} voters and ${observerText} stay consistent during reconfigurations: ${SEEDS} seeds`, () => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       try {
-        new Ensemble({ seed, voters, observers, observerMasters, changes: true }).run();
+        new StateMachineFuzzer({ seed, voters, observers, observerMasters, changes: true }).run();
       } catch (error) {
         throw new Error(`seed ${seed} (ZAB_FIRST_SEED=${seed} ZAB_SEEDS=1 repeats it): ${(error as Error).message}`);
       }
@@ -67,16 +67,19 @@ const mutants: readonly { disabledRules: readonly ZabRule[]; changes?: boolean }
 
 for (const { disabledRules, changes = false } of mutants) {
   test(`disabling ${disabledRules.join(" and ")} causes a failure within ${MUTANT_SEEDS} seeds`, async () => {
-    const url = new URL("./testing/ensemble.js", import.meta.url);
-    const mutant = await importMutant<typeof import("./testing/ensemble.ts")>(url, withoutRules(...disabledRules));
+    const url = new URL("./testing/state-machine-fuzzer.js", import.meta.url);
+    const mutant = await importMutant<typeof import("./testing/state-machine-fuzzer.ts")>(
+      url,
+      withoutRules(...disabledRules),
+    );
     for (let seed = 1; seed <= MUTANT_SEEDS; seed++) {
       const options = { seed, observers: changes ? 2 : 0, changes };
       try {
-        new mutant.Ensemble(options).run();
+        new mutant.StateMachineFuzzer(options).run();
       } catch (error) {
         // These errors show a mistake in the edits, not the bug.
         if (error instanceof TypeError || error instanceof ReferenceError) throw error;
-        new Ensemble(options).run();
+        new StateMachineFuzzer(options).run();
         return;
       }
     }

@@ -6,7 +6,7 @@ import { versioned } from "./membership-of.ts";
 import { SeededRng } from "./seeded-rng.ts";
 import { type Message, type TestEnvironment, TestServer } from "./server.ts";
 
-export interface EnsembleOptions {
+export interface StateMachineFuzzerOptions {
   readonly seed: number;
   readonly voters?: number;
   readonly observers?: number;
@@ -31,16 +31,16 @@ const STEPS = 1500;
 const REPAIR_STEPS = 20_000;
 
 /**
- * A test ensemble with a seeded scheduler that picks each event: a message delivery, a disk operation, a client write
- * or a crash. The first phase injects faults and checks safety. The second restarts all servers, which must converge on
- * one history.
+ * Runs the ZAB state machines of several servers, without a tree, storage or sockets. A seeded scheduler picks each
+ * event: a message delivery, a disk operation, a client write or a crash. The first phase injects faults and checks
+ * safety. The second restarts all servers, which must converge on one history.
  */
-export class Ensemble implements TestEnvironment {
+export class StateMachineFuzzer implements TestEnvironment {
   nowMs = 0;
   readonly checker = new Checker();
   readonly servers = new Map<number, TestServer>();
   readonly #random: SeededRng;
-  readonly #options: EnsembleOptions;
+  readonly #options: StateMachineFuzzerOptions;
   readonly #connections = new Map<Link, Connection>();
   /** Pending disconnect events that a server has not received yet. */
   #closing: (() => void)[] = [];
@@ -49,7 +49,7 @@ export class Ensemble implements TestEnvironment {
   #writes = 0;
   #injectsFaults = true;
 
-  constructor(options: EnsembleOptions) {
+  constructor(options: StateMachineFuzzerOptions) {
     this.#options = options;
     this.#random = new SeededRng(options.seed);
     const voters = Array.from({ length: options.voters ?? 3 }, (_, index) => index + 1);
