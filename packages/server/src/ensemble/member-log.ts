@@ -1,10 +1,10 @@
 import type { Zxid } from "@vivarium/core/protocol";
-import type { Clock } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import type { Database } from "../service/index.ts";
+import type { Database, ServerEnvironment } from "../service/index.ts";
 import type { DamagedDataError } from "../storage/index.ts";
 import { CommittedLog, type LogEntry } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
+import { HistoryMarks } from "./integrity/history-marks.ts";
 import type { MembershipApplier } from "./membership/membership-applier.ts";
 import type { ReplicationLimits } from "./replication-limits.ts";
 import { loadCommittedLog, readLogForLearner } from "./sync/log-window.ts";
@@ -16,7 +16,7 @@ const NO_HISTORY = -1;
 export interface MemberLogOptions {
   readonly config: ServerConfig;
   readonly settings: EnsembleSettings;
-  readonly clock: Clock;
+  readonly environment: ServerEnvironment;
   readonly database: Database;
   readonly membershipApplier: MembershipApplier;
   onCorruptLog(error: DamagedDataError): void;
@@ -81,9 +81,15 @@ export class MemberLog {
     return readLogForLearner(database, { ...range, snapshotSizeFactor: settings.snapshotSizeFactor }, onCorruptLog);
   }
 
+  /** Returns a new lookup of transactions in this log. It is valid only in the current term. */
+  newMarks(): HistoryMarks {
+    const { environment, database } = this.#options;
+    return new HistoryMarks(environment.disk, database.storage, this.#committed);
+  }
+
   /** Applies the entries that the ended term has logged but not applied. */
   applyTail(): Promise<void> {
-    return this.#tail.applyTo(this.#options.database, this.#committed, this.#options.clock);
+    return this.#tail.applyTo(this.#options.database, this.#committed, this.#options.environment.clock);
   }
 
   /** Forgets those entries, for example because the tree was reloaded from disk. */

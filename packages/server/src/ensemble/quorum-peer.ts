@@ -222,7 +222,6 @@ export class QuorumPeer implements RunningServer {
     });
     const memberLog = new MemberLog({
       ...common,
-      clock,
       membershipApplier,
       onCorruptLog: (error) => repair.onCorruptLog(error),
     });

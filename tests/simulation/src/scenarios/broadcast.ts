@@ -253,7 +253,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "its connection stays open",
         file: "ensemble/learner/learner-term.ts",
-        from: 'this.#stream?.close("this server is starting a new election");',
+        from: 'this.#master?.stream.close("this server is starting a new election");',
         to: "",
         fails: /the leader detects the loss of its quorum: not within/,
       },

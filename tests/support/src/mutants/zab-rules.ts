@@ -129,9 +129,9 @@ const REMOVALS = {
     ),
     { file: ADMISSION, from: "if (this.isEstablished) return null;", to: "" },
     insertAfter(
-      "ensemble/learner/learner-term.ts",
+      "ensemble/learner/syncing-learner.ts",
       "return this.#checkLeaderForRepair(repair);",
-      'return this.#driver.input({ type: "leaderVerified" });',
+      'return input({ type: "leaderVerified" });',
     ),
   ],
   /** The leader refuses, and does not count, a learner with a more recent history than its own. */

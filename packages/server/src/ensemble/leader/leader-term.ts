@@ -46,7 +46,6 @@ import {
   type Link,
 } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
-import { HistoryMarks } from "../integrity/history-marks.ts";
 import { LeaderDigests } from "../integrity/leader-digests.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { proposedMembership } from "../membership/membership-applier.ts";
@@ -157,8 +156,8 @@ export class LeaderTerm implements Term {
     this.#work = new TermWork(peer.termination);
     this.#times = new ProposalTimes(peer.stats);
     this.#flushTimes = new FlushTimes(peer.stats);
-    const { config, settings, environment, database, memberLog } = peer;
-    const { clock, disk } = environment;
+    const { config, settings, environment, database } = peer;
+    const { clock } = environment;
     this.#heartbeats = new HeartbeatSchedule(config.tickTimeMs);
     this.#sessions = new SessionTracker({
       ...config,
@@ -210,8 +209,7 @@ export class LeaderTerm implements Term {
         else if (this.#transfer === null) this.transferLeadership(timeoutMs, { staysUp: true });
       },
     });
-    const marks = new HistoryMarks(disk, database.storage, memberLog.committed);
-    const streamOptions = { ...peer, clock, marks, work: this.#work };
+    const streamOptions = { ...peer, clock, work: this.#work };
     this.#streams = new LearnerStreams(streamOptions, {
       input: (input) => {
         this.#driver.input(input);

@@ -45,7 +45,6 @@ export interface LearnerStreamsOptions {
   readonly limits: ReplicationLimits;
   readonly database: Database;
   readonly memberLog: MemberLog;
-  readonly marks: HistoryMarks;
   readonly work: TermWork;
 }
 
@@ -99,6 +98,7 @@ const LOG_READ_TIMEOUT_DIVISOR = 2;
 export class LearnerStreams {
   readonly #options: LearnerStreamsOptions;
   readonly #handlers: LinkHandlers;
+  readonly #marks: HistoryMarks;
   readonly #streams = new Map<Link, PacketStream>();
   /** Deferred OBSERVERINFO packets of observers that are ahead of this observer master, which will catch up shortly. */
   readonly #deferred = new Map<Link, QuorumPacket>();
@@ -122,6 +122,7 @@ export class LearnerStreams {
   constructor(options: LearnerStreamsOptions, handlers: LinkHandlers) {
     this.#options = options;
     this.#handlers = handlers;
+    this.#marks = options.memberLog.newMarks();
   }
 
   connected(stream: PacketStream): void {
@@ -169,7 +170,7 @@ export class LearnerStreams {
    * histories can be compared. Then passes the learner's FOLLOWERINFO or OBSERVERINFO to the state machine.
    */
   #onLearnerInfo(link: Link, packet: QuorumPacket): void {
-    const { memberLog, marks, work } = this.#options;
+    const { memberLog, work } = this.#options;
     const { input, followedEpoch } = this.#handlers;
     let extension: QuorumExtension | null;
     try {
@@ -187,7 +188,7 @@ export class LearnerStreams {
       return;
     }
     this.#reading.add(link);
-    work.track(marks.commonPoint(lastZxid, extension), {
+    work.track(this.#marks.commonPoint(lastZxid, extension), {
       done: (point) => {
         this.#reading.delete(link);
         input({ type: "commonPoint", link, point });

@@ -60,7 +60,7 @@ interface Service {
  * Serves observers on a follower's `observerMasterPort`. Connects the ObserverMaster state machine to the observers'
  * connections and this server's committed transactions, and forwards the observers' requests to the leader.
  *
- *   observers ⇄ streams ⇄ ObserverMaster machine ◄─ committed ─ LearnerTerm
+ *   observers ⇄ streams ⇄ ObserverMaster machine ◄─ committed ─ ServingLearner
  *                                └─ requests, syncs, session touches ─► Forwarding, LearnerSessions ─► leader
  *
  * If the port cannot be bound, the server still follows the leader, and retries until the term ends.

@@ -73,11 +73,13 @@ export class IncomingSync {
     this.#timer.cancel();
   }
 
-  /** Call this at UPTODATE. */
-  finish(): void {
+  /** Call this at UPTODATE. @returns the duration of the sync in milliseconds */
+  finish(): number {
     const { clock, log } = this.#options;
+    const nowMs = clock.monotonicMs();
     this.stop();
-    if (this.#loggedMs > this.#startMs) log.info("synced with the leader", this.#fields(clock.monotonicMs()));
+    if (this.#loggedMs > this.#startMs) log.info("synced with the leader", this.#fields(nowMs));
+    return nowMs - this.#startMs;
   }
 
   get #intervalMs(): number {

@@ -1,0 +1,292 @@
+import { encode, ProtocolError } from "@vivarium/core/jute";
+import {
+  Capability,
+  ForwardedRequestHeader,
+  hasCapability,
+  makeZxid,
+  OpCode,
+  type QuorumPacket,
+  QuorumPacketType,
+  quorumPacket,
+  Role,
+  type SessionTouch,
+  type Txn,
+  type Zxid,
+} from "@vivarium/core/protocol";
+import type { PacketStream } from "../../quorum-transport/index.ts";
+import { SampledTimer, SessionExpiry, type ZooKeeperServer } from "../../service/index.ts";
+import type { CommittedEntry, Learner, LearnerInput, LearnerOutput } from "../../zab/index.ts";
+import { LearnerDigests } from "../integrity/learner-digests.ts";
+import type { MachineDriver } from "../machine-driver.ts";
+import { HeartbeatSchedule } from "../term/heartbeat-schedule.ts";
+import { FlushTimes } from "../term/proposal-metrics.ts";
+import type { TermOptions } from "../term/term.ts";
+import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
+import type { TermWork } from "../term/term-work.ts";
+import { TurnSlice } from "../term/turn-slice.ts";
+import type { ForwardedCxids } from "./forwarded-cxids.ts";
+import { Lag } from "./lag.ts";
+import type { LearnerFlow } from "./learner-flow.ts";
+import { type Forwarding, LearnerPath } from "./learner-path.ts";
+import { LearnerSessions } from "./learner-sessions.ts";
+import { ObserverPort } from "./observer-port.ts";
+
+export interface ServingLearnerOptions extends TermOptions {
+  readonly role: Role;
+  readonly cxids: ForwardedCxids;
+  readonly work: TermWork;
+  readonly machine: Learner;
+  readonly driver: MachineDriver<LearnerInput, LearnerOutput>;
+  readonly stream: PacketStream;
+  readonly flow: LearnerFlow;
+  /** False if `stream` leads to an observer master. */
+  readonly isConnectedToLeader: boolean;
+}
+
+/**
+ * The phase of a learner's term from UPTODATE on. It serves this server's clients and, on a follower, observers, and
+ * forwards their requests to the leader.
+ */
+export class ServingLearner {
+  readonly name = "serving";
+  readonly server: ZooKeeperServer;
+  readonly #options: ServingLearnerOptions;
+  readonly #sessions: LearnerSessions;
+  readonly #forwarding: Forwarding;
+  readonly #path: LearnerPath;
+  readonly #slice: TurnSlice;
+  readonly #digests: LearnerDigests;
+  /** Expires local sessions; null if they are disabled. */
+  readonly #expiry: SessionExpiry | null;
+  readonly #heartbeats: HeartbeatSchedule;
+  readonly #flushTimes: FlushTimes;
+  readonly #relayTimer: SampledTimer;
+  readonly #lag = new Lag();
+  /** The callbacks of the syncs that wait for the leader's response, by sync ID. */
+  readonly #syncs = new Map<number, () => void>();
+  #nextSync = 1;
+  #observerPort: ObserverPort | null = null;
+  #isYielding = false;
+  /** True until the tree is marked as exact, if no sync with the leader is needed for that. */
+  #isExactDue = false;
+
+  constructor(options: ServingLearnerOptions) {
+    const { config, environment, stats, servers, limits, cxids, machine, driver, stream } = options;
+    const { clock } = environment;
+    this.#options = options;
+    this.#heartbeats = new HeartbeatSchedule(config.tickTimeMs);
+    this.#flushTimes = new FlushTimes(stats);
+    this.#relayTimer = new SampledTimer(clock);
+    this.#sessions = new LearnerSessions({
+      ids: servers.sessionIds,
+      sendRevalidate: (sessionId, timeOut) => driver.input({ type: "revalidate", sessionId, timeOut }),
+    });
+    const server = servers.forTerm(machine.epoch, this.#sessions, {
+      writeWindowBytes: limits.writeWindowBytes,
+      hasCapableLeader: this.#hasCapableLeader,
+    });
+    this.server = server;
+    this.#forwarding = {
+      get consumesImmediately() {
+        return driver.isIdle;
+      },
+      request: (data, authinfo, zxid) => driver.input({ type: "request", data, authinfo, zxid }),
+      sync: (data, authinfo, done) => {
+        const id = this.#nextSync++;
+        this.#syncs.set(id, done);
+        driver.input({ type: "sync", id, data, authinfo });
+      },
+    };
+    this.#path = new LearnerPath(server, this.#forwarding, cxids);
+    server.path = this.#path;
+    this.#slice = new TurnSlice(server.clock, server.listener.turn);
+    this.#expiry = server.sessions.local === null ? null : new SessionExpiry(server);
+    this.#expiry?.start();
+    this.#digests = new LearnerDigests({
+      ...options,
+      clock,
+      epoch: machine.epoch,
+      send: this.#hasDigestComparison ? (packet) => stream.send(packet) : null,
+      relay: (packet) => this.#observerPort?.relayDigest(packet),
+    });
+  }
+
+  /** Set only on a follower that serves observers. */
+  get observerPort(): ObserverPort | null {
+    return this.#observerPort;
+  }
+
+  get lagMs(): number {
+    return this.#lag.ms(this.server.lastZxid, this.server.nowMs);
+  }
+
+  /** Whether the leader, and the observer master if there is one, accepts the protocol extensions' writes. */
+  get #hasCapableLeader(): boolean {
+    return hasCapability(this.#options.machine.leaderExtension, Capability.protocolExtensions);
+  }
+
+  get #hasDigestComparison(): boolean {
+    return hasCapability(this.#options.machine.leaderExtension, Capability.digestComparison);
+  }
+
+  /** Starts accepting clients. This may end the term instead. */
+  begin(): void {
+    const { database, machine, serve } = this.#options;
+    this.#awaitExactTree();
+    serve(this.server, machine.epoch, () => this.#serveObservers());
+    if (!this.#hasDigestComparison && database.digestAlarm.state !== "closed") this.#requestLeaderDigest();
+  }
+
+  async end(): Promise<void> {
+    this.#digests.end();
+    this.#expiry?.stop();
+    await this.#observerPort?.end();
+  }
+
+  /**
+   * Arranges for the tree to be marked as exact. Its snapshot may contain parts of later transactions (it is fuzzy). The
+   * leader sends all of those before UPTODATE. An observer master may not have them yet, because the snapshot may have
+   * come from another server in an earlier term, so its observer first syncs with the leader.
+   */
+  #awaitExactTree(): void {
+    const { tree } = this.#options.database;
+    if (this.#options.isConnectedToLeader || !tree.exactness.isLoading) this.#isExactDue = true;
+    else this.#path.catchUp(() => tree.markExact());
+  }
+
+  /** Call this after the step that handled UPTODATE, which applies the commits that arrived before that packet. */
+  markExactIfDue(): void {
+    if (!this.#isExactDue || !this.#options.driver.isIdle) return;
+    this.#isExactDue = false;
+    this.#options.database.tree.markExact();
+  }
+
+  /**
+   * Makes a leader that runs no comparisons log a transaction, because an idle one would never send a digest that can
+   * close the alarm. Closing a session that never existed changes nothing.
+   */
+  #requestLeaderDigest(): void {
+    const { servers, cxids } = this.#options;
+    const header = { sessionId: servers.sessionIds.next(), cxid: cxids.next(), type: OpCode.closeSession };
+    this.#forwarding.request(encode(ForwardedRequestHeader, header), []);
+  }
+
+  #serveObservers(): void {
+    const { config, settings, environment, termination, role, machine } = this.#options;
+    const port = settings.observerMasterPort;
+    if (role === Role.observer || port === undefined) return;
+    this.#observerPort = new ObserverPort({
+      ...this.#options,
+      clock: environment.clock,
+      port,
+      epoch: machine.epoch,
+      forwarding: this.#forwarding,
+      sessions: this.#sessions,
+      hasExtensions: config.extensionsEnabled && this.#hasCapableLeader,
+      hasDigestComparison: this.#hasDigestComparison,
+      digestReceived: (packet) => this.#digests.fromObserver(packet),
+    });
+    this.#observerPort.open().catch(termination.fault);
+  }
+
+  /** Call this once per turn of the event loop in which the learner had input. */
+  onIdle(): void {
+    this.markExactIfDue();
+    this.server.endOfTurn();
+    leaveIfDiskIsBehind(this.#options);
+  }
+
+  // Transactions
+
+  /** Call this before an entry is logged or committed, and {@link endEntry} afterwards. */
+  beginEntry(): void {
+    this.#slice.begin();
+  }
+
+  endEntry(sizeBytes: number): void {
+    if (this.#slice.isExhaustedAfter(sizeBytes)) this.#yieldToClients();
+  }
+
+  /**
+   * Stops reading from the leader for one event-loop turn, so that clients are served. The pause does not count towards
+   * the leader's timeout.
+   */
+  #yieldToClients(): void {
+    if (this.#isYielding) return;
+    const { environment, driver, stream, flow } = this.#options;
+    this.#isYielding = true;
+    stream.pause();
+    driver.input({ type: "alive" });
+    environment.clock.defer(() => {
+      this.#isYielding = false;
+      driver.input({ type: "alive" });
+      if (!flow.isPaused) stream.resume();
+    });
+  }
+
+  appended(txn: Txn): void {
+    this.#options.stats.proposalLatency.add(this.#ageMs(txn));
+    this.#flushTimes.appended(txn.header);
+  }
+
+  flushed(zxid: Zxid): void {
+    this.#flushTimes.flushed(zxid, this.#options.environment.clock.wallMs());
+  }
+
+  /** Applies a committed transaction, and passes it on to the observers. */
+  commit(txn: Txn, committed: CommittedEntry): void {
+    const { stats } = this.#options;
+    stats.commitLatency.add(this.#ageMs(txn));
+    this.#path.committed(txn);
+    if (this.#observerPort === null) return;
+    this.#relayTimer.begin();
+    this.#observerPort.committed(committed);
+    this.#relayTimer.end(stats.observerRelay);
+  }
+
+  /** The time since the leader created the transaction, according to the wall clocks. */
+  #ageMs({ header }: Txn): number {
+    return Math.max(0, this.server.listener.turn.wallMs - header.time);
+  }
+
+  // Other messages
+
+  completeRevalidation({ sessionId, valid }: { sessionId: bigint; valid: boolean }): void {
+    this.#sessions.revalidated(sessionId, valid);
+    this.server.endOfTurn();
+  }
+
+  completeSync(id: number): void {
+    const done = this.#syncs.get(id);
+    this.#syncs.delete(id);
+    done?.();
+  }
+
+  digestReceived(packet: QuorumPacket): void {
+    try {
+      this.#digests.fromMaster(packet);
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      this.#options.stream.close(error.message);
+    }
+  }
+
+  /** Handles the leader's PING. Returns the sessions that were active since the last one. */
+  onPing(zxid: Zxid): SessionTouch[] {
+    this.#lag.onPing(zxid, this.server.lastZxid, this.server.nowMs);
+    this.#observerPort?.creditStalls();
+    return this.#sessions.takeTouches();
+  }
+
+  /**
+   * Sends a heartbeat as an ACK of the epoch's first zxid (counter 0), which leaders ignore. An unsolicited PING would
+   * be mistaken for the response to the leader's next ping.
+   */
+  sendHeartbeat(): void {
+    const { environment, machine, stream } = this.#options;
+    if (!this.#heartbeats.isDue(environment.clock.monotonicMs())) return;
+    stream.send(quorumPacket(QuorumPacketType.ACK, makeZxid(machine.epoch, 0)));
+    stream.flush();
+    this.#observerPort?.sendHeartbeat();
+  }
+}
