@@ -190,9 +190,12 @@ export class LearnerTerm implements Term {
   #onIdle(): void {
     if (this.#master === null) return;
     const { stream, flow } = this.#master;
+    const serving = this.#serving;
+    serving?.server.committer.applyCommitted();
     const isForwardingBehind = stream.queuedBytes > this.#peer.limits.outstandingBytes;
-    flow.check(this.#serving?.observerPort?.limitBuffers(isForwardingBehind) ?? 0);
-    if (!this.#isEnded) this.#serving?.onIdle();
+    const observerBytes = serving?.observerPort?.limitBuffers(isForwardingBehind) ?? 0;
+    flow.check(observerBytes + (serving?.server.committer.queuedBytes ?? 0));
+    if (!this.#isEnded) serving?.onIdle();
   }
 
   #onDisconnected(reason: string): void {
@@ -213,8 +216,9 @@ export class LearnerTerm implements Term {
     this.#dialling.abort();
     this.#driver.stop();
     this.#syncing?.progress.stop();
+    this.#serving?.stop();
     this.#master?.stream.close("this server is starting a new election");
-    await this.#serving?.end();
+    await this.#serving?.observerPort?.end();
     await this.#work.end();
   }
 
@@ -300,6 +304,8 @@ export class LearnerTerm implements Term {
       case "synced":
         return this.#serving?.completeSync(output.id);
       case "stepDown":
+        // Clients get the replies to all committed writes before they are disconnected.
+        this.server?.committer.flush();
         return peer.endTerm(output);
       default:
         return (this.#syncing ?? unreachable(`only a syncing learner performs ${output.type}`)).perform(output);
@@ -311,13 +317,10 @@ export class LearnerTerm implements Term {
    * readable.
    */
   #handleEntry(output: CommittedEntry | (LearnerOutput & { type: "append" })): void {
-    const serving = this.#serving;
     try {
-      serving?.beginEntry();
       if (output.type === "append") this.#append(output);
       else this.#commit(output);
       this.#syncing?.progress.onTxnStep();
-      serving?.endEntry(output.entry.length);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#peer.endTerm({ reason: error.message, reload: this.#syncing?.hasUnstoredSnapshot ?? false });
@@ -338,7 +341,7 @@ export class LearnerTerm implements Term {
     const { stats, database } = this.#peer;
     const phase = this.#phase;
     stats.commitsReceived++;
-    this.#connected.flow.applied(entry.length);
+    this.#connected.flow.committed(entry.length);
     const logged = this.#uncommittedTxns.peek()?.header.zxid === zxid ? this.#uncommittedTxns.shift() : undefined;
     const txn = logged ?? this.#txnOf(zxid, entry);
     if (phase.name === "serving") phase.commit(txn, committed);
@@ -351,6 +354,8 @@ export class LearnerTerm implements Term {
   /** Activates a committed reconfig. Ends the term immediately if this server's role or the leader has changed. */
   #activateMembership({ zxid, designatedLeader }: CommittedEntry): void {
     if (designatedLeader === undefined) return;
+    // The client that requested the change gets its reply before the term can end.
+    this.server?.committer.flush();
     const { membership, membershipApplier, role, endTerm } = this.#peer;
     membership.commit(zxid);
     membershipApplier.apply();
@@ -374,14 +379,13 @@ export class LearnerTerm implements Term {
       this.#phase = { name: "copying", repairSync: null };
       return endTerm({ reason: "the membership has changed", reload: false });
     }
-    const { id, stream, flow } = this.#connected;
+    const { id, stream } = this.#connected;
     const serving = new ServingLearner({
       ...this.#peer,
       work: this.#work,
       machine: this.#machine,
       driver: this.#driver,
       stream,
-      flow,
       isConnectedToLeader: id === this.leaderId,
     });
     this.#phase = serving;

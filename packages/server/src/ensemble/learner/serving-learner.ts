@@ -1,3 +1,4 @@
+import { internalSizes } from "@vivarium/core/base";
 import { encode, ProtocolError } from "@vivarium/core/jute";
 import {
   Capability,
@@ -23,10 +24,8 @@ import { FlushTimes } from "../term/proposal-metrics.ts";
 import type { TermOptions } from "../term/term.ts";
 import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
 import type { TermWork } from "../term/term-work.ts";
-import { TurnSlice } from "../term/turn-slice.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 import { Lag } from "./lag.ts";
-import type { LearnerFlow } from "./learner-flow.ts";
 import { type Forwarding, LearnerPath } from "./learner-path.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 import { ObserverPort } from "./observer-port.ts";
@@ -38,7 +37,6 @@ export interface ServingLearnerOptions extends TermOptions {
   readonly machine: Learner;
   readonly driver: MachineDriver<LearnerInput, LearnerOutput>;
   readonly stream: PacketStream;
-  readonly flow: LearnerFlow;
   /** False if `stream` leads to an observer master. */
   readonly isConnectedToLeader: boolean;
 }
@@ -54,7 +52,6 @@ export class ServingLearner {
   readonly #sessions: LearnerSessions;
   readonly #forwarding: Forwarding;
   readonly #path: LearnerPath;
-  readonly #slice: TurnSlice;
   readonly #digests: LearnerDigests;
   /** Expires local sessions; null if they are disabled. */
   readonly #expiry: SessionExpiry | null;
@@ -66,7 +63,6 @@ export class ServingLearner {
   readonly #syncs = new Map<number, () => void>();
   #nextSync = 1;
   #observerPort: ObserverPort | null = null;
-  #isYielding = false;
   /** True until the tree is marked as exact, if no sync with the leader is needed for that. */
   #isExactDue = false;
 
@@ -99,7 +95,6 @@ export class ServingLearner {
     };
     this.#path = new LearnerPath(server, this.#forwarding, cxids);
     server.path = this.#path;
-    this.#slice = new TurnSlice(server.clock, server.listener.turn);
     this.#expiry = server.sessions.local === null ? null : new SessionExpiry(server);
     this.#expiry?.start();
     this.#digests = new LearnerDigests({
@@ -137,10 +132,12 @@ export class ServingLearner {
     if (!this.#hasDigestComparison && database.digestAlarm.state !== "closed") this.#requestLeaderDigest();
   }
 
-  async end(): Promise<void> {
+  /** Applies the remaining committed transactions, and stops the timers. The caller ends {@link observerPort}. */
+  stop(): void {
+    this.server.committer.flush();
+    this.server.committer.stop();
     this.#digests.end();
     this.#expiry?.stop();
-    await this.#observerPort?.end();
   }
 
   /**
@@ -184,6 +181,7 @@ export class ServingLearner {
       sessions: this.#sessions,
       hasExtensions: config.extensionsEnabled && this.#hasCapableLeader,
       hasDigestComparison: this.#hasDigestComparison,
+      applyCommitted: () => this.server.committer.flush(),
       digestReceived: (packet) => this.#digests.fromObserver(packet),
     });
     this.#observerPort.open().catch(termination.fault);
@@ -198,32 +196,6 @@ export class ServingLearner {
 
   // Transactions
 
-  /** Call this before an entry is logged or committed, and {@link endEntry} afterwards. */
-  beginEntry(): void {
-    this.#slice.begin();
-  }
-
-  endEntry(sizeBytes: number): void {
-    if (this.#slice.isExhaustedAfter(sizeBytes)) this.#yieldToClients();
-  }
-
-  /**
-   * Stops reading from the leader for one event-loop turn, so that clients are served. The pause does not count towards
-   * the leader's timeout.
-   */
-  #yieldToClients(): void {
-    if (this.#isYielding) return;
-    const { environment, driver, stream, flow } = this.#options;
-    this.#isYielding = true;
-    stream.pause();
-    driver.input({ type: "alive" });
-    environment.clock.defer(() => {
-      this.#isYielding = false;
-      driver.input({ type: "alive" });
-      if (!flow.isPaused) stream.resume();
-    });
-  }
-
   appended(txn: Txn): void {
     this.#options.stats.proposalLatency.add(this.#ageMs(txn));
     this.#flushTimes.appended(txn.header);
@@ -233,15 +205,28 @@ export class ServingLearner {
     this.#flushTimes.flushed(zxid, this.#options.environment.clock.wallMs());
   }
 
-  /** Applies a committed transaction, and passes it on to the observers. */
+  /** Passes a committed transaction to the committer and to the observers. */
   commit(txn: Txn, committed: CommittedEntry): void {
     const { stats } = this.#options;
     stats.commitLatency.add(this.#ageMs(txn));
-    this.#path.committed(txn);
+    this.#queueCommitted(txn, committed.entry);
     if (this.#observerPort === null) return;
     this.#relayTimer.begin();
     this.#observerPort.committed(committed);
     this.#relayTimer.end(stats.observerRelay);
+  }
+
+  /**
+   * The learner keeps reading from the leader while the committer is behind, in order to answer its pings and
+   * acknowledge its proposals. If the queue grows too large, it applies transactions first.
+   */
+  #queueCommitted(txn: Txn, entry: Uint8Array): void {
+    const { committer, tree } = this.server;
+    committer.add({ txn, entry, hints: undefined, connection: null, request: null });
+    committer.commit(txn.header.zxid);
+    // No client may read a tree that still lacks transactions of which its fuzzy snapshot has parts.
+    if (this.#isExactDue || tree.exactness.isLoading) committer.flush();
+    else committer.flush(Math.min(internalSizes.heavyWriteWindowBytes, this.#options.limits.outstandingBytes));
   }
 
   /** The time since the leader created the transaction, according to the wall clocks. */
@@ -252,7 +237,7 @@ export class ServingLearner {
   // Other messages
 
   completeRevalidation({ sessionId, valid }: { sessionId: bigint; valid: boolean }): void {
-    this.#sessions.revalidated(sessionId, valid);
+    this.server.committer.whenApplied(() => this.#sessions.revalidated(sessionId, valid));
     this.server.endOfTurn();
   }
 
