@@ -1,6 +1,5 @@
 import type { Random } from "@vivarium/core/runtime";
 import type { Membership } from "../../zab/index.ts";
-import type { Term } from "../term/term.ts";
 
 const NO_SERVER = -1;
 
@@ -60,7 +59,7 @@ export class ObserverMasters {
    * @param term the current term, or null if this server is not observing
    * @returns the reason why that is not possible, or null on success
    */
-  prefer(id: number, term: Term | null): string | null {
+  prefer(id: number, term: { readonly leaderId: number } | null): string | null {
     if (term === null) return "this server is not currently observing";
     if (this.port === undefined) return "without observerMasterPort only the leader serves observers";
     const masters = this.#ranked(term.leaderId);
