@@ -95,9 +95,10 @@ test("each stage is timed where it runs", async (t) => {
     client.sendBatch(create(`/${member.id}`), getData("/"), closeSession);
     await ensemble.run(500);
   }
-  const everywhere = ["commit_process_time", "write_final_proc_time_ms", "read_final_proc_time_ms"];
-  const leaderOnly = `prep_process_time close_session_prep_time proposal_process_time local_write_committed_time_ms
-    server_write_committed_time_ms ${follower.id}_learner_handler_qp_time_ms`.split(/\s+/);
+  const everywhere = `commit_process_time write_final_proc_time_ms read_final_proc_time_ms local_write_committed_time_ms
+    server_write_committed_time_ms`.split(/\s+/);
+  const leaderOnly = `prep_process_time close_session_prep_time proposal_process_time
+    ${follower.id}_learner_handler_qp_time_ms`.split(/\s+/);
   const untimed = (member: Member, names: string[]) =>
     names.filter((name) => !(Number(metricsOf(member).get(`avg_${name}`)) > 0));
   assert.deepEqual(untimed(leader, [...everywhere, ...leaderOnly]), []);

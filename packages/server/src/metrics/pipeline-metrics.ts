@@ -80,7 +80,7 @@ export const pipelineMetrics: readonly MetricDefinition[] = [
   summary(
     "commit_commit_proc_req_queued",
     "transactions",
-    "Commits that were not applied yet when a batch started. On a learner, each commit is a batch.",
+    "Commits that were not applied yet when a batch started.",
     field("commitsWaiting"),
   ),
   counter(
@@ -129,13 +129,13 @@ export const pipelineMetrics: readonly MetricDefinition[] = [
   distribution(
     "local_write_committed_time_ms",
     "ms",
-    "Time that a committed write of the leader's own client waited to be applied. A learner applies commits on arrival. Sampled.",
+    "Time that a committed write of this server's own client waited to be applied. Sampled.",
     field("localCommitWait"),
   ),
   distribution(
     "server_write_committed_time_ms",
     "ms",
-    "Like `local_write_committed_time_ms`, for forwarded and internal writes. Sampled.",
+    "Like `local_write_committed_time_ms`, for the writes of other servers' clients and internal writes. Sampled.",
     field("remoteCommitWait"),
   ),
   distribution(
