@@ -38,8 +38,8 @@ export class Scheduler {
   readonly #waiting = new Fifo<() => void>();
   #startMs = 0;
   #deadlineMs = 0;
-  /** When the time for all tasks of this turn ends. */
-  #tasksEndMs = 0;
+  /** When the time for all tasks of this turn ends. With an integer initial value, V8 allocates a number per turn. */
+  #tasksEndMs = Number.NEGATIVE_INFINITY;
   /** The time that new work has used since the last detected end of a turn. */
   #usedMs = 0;
   /** True in a busy turn and while tasks run. `begin` and `end` then leave the deadline as it is. */
