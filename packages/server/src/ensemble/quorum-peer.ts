@@ -222,7 +222,6 @@ export class QuorumPeer implements RunningServer {
     });
     const memberLog = new MemberLog({
       ...common,
-      clock,
       membershipApplier,
       onCorruptLog: (error) => repair.onCorruptLog(error),
     });
@@ -289,7 +288,7 @@ export class QuorumPeer implements RunningServer {
     await this.#port.close(async () => {
       await this.#files?.membershipApplier.drained();
       await this.#files?.database.storage.drained();
-      cycle?.term?.server?.applyAllCommitted();
+      cycle?.term?.server?.committer.flush();
     });
     await cycle?.end();
     this.#handshakes.close();
