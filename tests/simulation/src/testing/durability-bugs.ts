@@ -153,9 +153,9 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     title: "an observer master holds the answer to a sync while it slowly applies the earlier commits",
     edits: [
       {
-        file: "ensemble/learner/learner-term.ts",
+        file: "ensemble/learner/serving-learner.ts",
         from: "done?.();",
-        to: "if (done) this.#peer.environment.clock.setTimer(20, () => this.#server.committer.whenApplied(done));",
+        to: "if (done) this.server.clock.setTimer(20, () => this.server.committer.whenApplied(done));",
       },
     ],
     from: 5,
