@@ -5,7 +5,7 @@ import { MemoryBudget } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { Account } from "./accounts.ts";
 import { FeedPool } from "./events/feeds.ts";
-import { Sessions } from "./gateway-sessions.ts";
+import { GatewaySessions } from "./gateway-sessions.ts";
 import { HttpBufferPool } from "./http/http-buffer-pool.ts";
 import type { GatewayOptions } from "./index.ts";
 import { SignIns } from "./sign-ins.ts";
@@ -93,7 +93,7 @@ test("an unused session can be evicted, and a used one cannot", async (t) => {
   const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
   const feedPool = new FeedPool({ maxStreams: 1, maxEventBufferBytes: 1, budget: new MemoryBudget() });
-  const sessions = new Sessions({ maxSessions: 2, maxSessionsPerClient: 2 });
+  const sessions = new GatewaySessions({ maxSessions: 2, maxSessionsPerClient: 2 });
   const open = async (client: string) => {
     const account = new Account(await server.connect(), feedPool);
     return (await server.advanceUntil(sessions.open(client, () => account, 60_000))).id;
