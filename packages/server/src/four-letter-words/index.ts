@@ -5,8 +5,9 @@
  *
  * The output matches Apache ZooKeeper's exactly, because tools parse it.
  */
+
+import { requiredSchemes } from "../auth/required-authentication.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import { requiredSchemes } from "../service/required-authentication.ts";
 import type { ServerInService } from "../service/server-in-service.ts";
 import type { FourLetterWordContext } from "./context.ts";
 import { dump } from "./dump.ts";

@@ -1,7 +1,7 @@
 import { escapeControls } from "@vivarium/core/base";
 import { zxidHex } from "@vivarium/core/protocol";
-import { collectMetrics } from "../metrics/all-metrics.ts";
-import type { Metric } from "../metrics/metric.ts";
+import { collectMetrics } from "../metric-tables/all-metrics.ts";
+import type { Metric } from "../metric-tables/metric.ts";
 import type { Distribution } from "../metrics/summary.ts";
 import type { ServerStatus } from "../service/server-status.ts";
 import { FULL_VERSION } from "../service/version.ts";

@@ -3,18 +3,17 @@
  * member.
  */
 
+export { requiredSchemes } from "../auth/required-authentication.ts";
 export { ClientConnection } from "../connections/client-connection.ts";
 export type { ClientListener } from "../connections/client-listener.ts";
-export { type Address, ClientPort } from "../connections/client-port.ts";
 export { PauseReason } from "../connections/read-control.ts";
 export type { PendingRequest } from "../connections/receive-buffer.ts";
 export { environmentEntries } from "../four-letter-words/environment.ts";
 export { trace } from "../four-letter-words/index.ts";
 export { type MonitorLine, monitorLines } from "../four-letter-words/monitor.ts";
-export { collectMetrics, metricDefinitions } from "../metrics/all-metrics.ts";
+export { collectMetrics, metricDefinitions } from "../metric-tables/all-metrics.ts";
+export type { Metric, Sample } from "../metric-tables/metric.ts";
 export { CpuMonitor } from "../metrics/cpu-monitor.ts";
-export type { LeaderMetrics, ObserverLink, RepairStatus } from "../metrics/ensemble-status.ts";
-export type { Metric, Sample } from "../metrics/metric.ts";
 export { RecentQuantiles } from "../metrics/recent-quantiles.ts";
 export { SampledTimer } from "../metrics/sampled-timer.ts";
 export { ServerStats } from "../metrics/server-stats.ts";
@@ -33,19 +32,20 @@ export type { Session } from "../sessions/session.ts";
 export { SessionExpiry } from "../sessions/session-expiry.ts";
 export { SessionIds } from "../sessions/session-ids.ts";
 export type { ResumeResult, Resumption, SessionPolicy } from "../sessions/session-policy.ts";
-export { SESSION_PASSWORD_ADVICE, SessionSecret } from "../sessions/session-secret.ts";
 export { newSession, SessionTracker } from "../sessions/session-tracker.ts";
 export { Sessions } from "../sessions/sessions.ts";
 export { UnreachableSessions } from "../sessions/unreachable-sessions.ts";
+export { type Address, ClientPort } from "./client-port.ts";
 export { ContainerReaper } from "./container-reaper.ts";
 export { crc32, Database } from "./database.ts";
 export { DiskMonitor } from "./disk-monitor.ts";
+export type { LeaderMetrics, ObserverLink, RepairStatus } from "./ensemble-status.ts";
 export { watchForPauses } from "./pause-monitor.ts";
-export { requiredSchemes } from "./required-authentication.ts";
 export { type RunningServer, type StopOptions, startOrCleanUp } from "./running-server.ts";
 export { createEnvironment, type IoThreads, type ServerEnvironment } from "./server-environment.ts";
 export type { ServerInService } from "./server-in-service.ts";
 export type { ServerStatus } from "./server-status.ts";
+export { SESSION_PASSWORD_ADVICE, SessionSecret } from "./session-secret.ts";
 export { StandaloneServer, type StandaloneServerOptions } from "./standalone-server.ts";
 export { supervised, supervisedEnvironment } from "./supervised-environment.ts";
 export { Termination } from "./termination.ts";

@@ -1,5 +1,5 @@
 import type { Zxid } from "@vivarium/core/protocol";
-import type { Address } from "../connections/client-port.ts";
+import type { Address } from "./client-port.ts";
 import type { ServerStatus } from "./server-status.ts";
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 

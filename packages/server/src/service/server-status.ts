@@ -2,10 +2,10 @@ import type { MemoryBudget } from "@vivarium/core/base";
 import type { ClusterId, Zxid } from "@vivarium/core/protocol";
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import type { EnsembleStatus } from "../metrics/ensemble-status.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { DigestAlarm } from "./digest-alarm.ts";
 import type { DiskMonitor } from "./disk-monitor.ts";
+import type { EnsembleStatus } from "./ensemble-status.ts";
 import type { ServerInService } from "./server-in-service.ts";
 
 /** The current status of a server, as used by four-letter words, admin commands and metrics. */

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { SessionCloser } from "../requests/session-closer.ts";
 import type { Scheduler, Task } from "../scheduler/index.ts";
 import type { ListeningTime } from "./listening-clock.ts";
-import type { SessionCloser } from "./session-closer.ts";
 
 export interface SessionExpiryHost {
   readonly clock: Clock;

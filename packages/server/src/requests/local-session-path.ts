@@ -2,10 +2,10 @@ import { encode, int } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
-import { internalWrite, type OwnedWrite, type WriteHost, type WritePath } from "../requests/write-path.ts";
+import type { Session } from "../sessions/session.ts";
+import type { Sessions } from "../sessions/sessions.ts";
 import { createsEphemeral } from "../tree/index.ts";
-import type { Session } from "./session.ts";
-import type { Sessions } from "./sessions.ts";
+import { internalWrite, type OwnedWrite, type WriteHost, type WritePath } from "./write-path.ts";
 
 export interface LocalSessionHost {
   readonly dispatcher: Pick<WriteHost["dispatcher"], "answer">;

@@ -8,13 +8,13 @@ import {
   LogThrottle,
 } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
+import type { ClientConnection } from "../connections/client-connection.ts";
+import { ClientListener } from "../connections/client-listener.ts";
 import { answerFourLetterWord } from "../four-letter-words/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { MemoryMonitor } from "../service/memory-monitor.ts";
-import type { ServerEnvironment } from "../service/server-environment.ts";
-import type { ServerStatus } from "../service/server-status.ts";
-import type { ClientConnection } from "./client-connection.ts";
-import { ClientListener } from "./client-listener.ts";
+import { MemoryMonitor } from "./memory-monitor.ts";
+import type { ServerEnvironment } from "./server-environment.ts";
+import type { ServerStatus } from "./server-status.ts";
 
 /** File descriptors that client connections must leave free, for this server's files and for other servers. */
 const SPARE_DESCRIPTORS = 64;

@@ -4,10 +4,10 @@ import type { SessionPasswords } from "../auth/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { ConnectionKind } from "../connections/connection-throttle.ts";
 import { LONG_XID_VERSION } from "../extensions/index.ts";
-import type { Session } from "./session.ts";
-import type { SessionFloodLimit } from "./session-flood-limit.ts";
-import type { ResumeResult, Resumption } from "./session-policy.ts";
-import type { Sessions } from "./sessions.ts";
+import type { Session } from "../sessions/session.ts";
+import type { SessionFloodLimit } from "../sessions/session-flood-limit.ts";
+import type { ResumeResult, Resumption } from "../sessions/session-policy.ts";
+import type { Sessions } from "../sessions/sessions.ts";
 
 export interface SessionEstablisherHost {
   readonly sessions: Pick<Sessions, "create" | "local">;

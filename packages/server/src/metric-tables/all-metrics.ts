@@ -1,18 +1,18 @@
 import type { SessionPasswordStatus } from "../auth/index.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
 import type { DigestAlarm } from "../service/digest-alarm.ts";
+import type { EnsembleStatus } from "../service/ensemble-status.ts";
 import type { ServerInService } from "../service/server-in-service.ts";
 import { connectionMetrics, packetMetrics } from "./client-metrics.ts";
 import { cpuMetrics } from "./cpu-metrics.ts";
 import { quotaMetrics, storageMetrics, treeMetrics, watchMetrics } from "./data-metrics.ts";
 import { ensembleMetrics, leaderMetrics, learnerMetrics } from "./ensemble-metrics.ts";
-import type { EnsembleStatus } from "./ensemble-status.ts";
 import type { Metric, MetricDefinition } from "./metric.ts";
 import { pipelineMetrics } from "./pipeline-metrics.ts";
 import { processMetrics } from "./process-metrics.ts";
 import { quotaSums } from "./quota-sums.ts";
 import { operationMetrics, requestMetrics } from "./request-metrics.ts";
 import { resolutionMetrics } from "./resolution-metrics.ts";
-import type { ServerStats } from "./server-stats.ts";
 
 /** All metric definitions, grouped by topic. */
 export const metricDefinitions: Readonly<Record<string, readonly MetricDefinition[]>> = {

@@ -2,10 +2,10 @@ import { internalSizes } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
 import type { Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { LIGHT_WRITE_BYTES } from "../requests/heavy-writes.ts";
+import type { Session } from "../sessions/session.ts";
+import type { Sessions } from "../sessions/sessions.ts";
 import type { DataTree } from "../tree/index.ts";
-import type { Session } from "./session.ts";
-import type { Sessions } from "./sessions.ts";
+import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 
 /** The number of sessions expired between checks of the time budget. */
 const EXPIRE_BATCH_SIZE = 16;

@@ -1,5 +1,5 @@
+import type { PipelineStats } from "../metrics/pipeline-stats.ts";
 import { counter, distribution, type MetricDefinition, type MetricSource, summary } from "./metric.ts";
-import type { PipelineStats } from "./pipeline-stats.ts";
 
 function field<Name extends keyof PipelineStats>(name: Name): (source: MetricSource) => PipelineStats[Name] {
   return ({ stats }) => stats.pipeline[name];

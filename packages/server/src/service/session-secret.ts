@@ -2,9 +2,9 @@ import { type ClusterId, makeZxid, zxidCounter, zxidEpoch } from "@vivarium/core
 import type { Logger } from "@vivarium/core/runtime";
 import type { SessionPasswordStatus, SessionPasswords } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import type { Database } from "../service/database.ts";
-import type { ServerEnvironment } from "../service/server-environment.ts";
 import { readEpochs, readSessionSecret, type StoredSessionSecret, writeSessionSecret } from "../storage/index.ts";
+import type { Database } from "./database.ts";
+import type { ServerEnvironment } from "./server-environment.ts";
 
 const SECRET_BYTES = 32;
 

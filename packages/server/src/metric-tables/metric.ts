@@ -8,12 +8,12 @@
  */
 
 import type { SessionPasswordStatus } from "../auth/index.ts";
+import type { ServerStats } from "../metrics/server-stats.ts";
+import type { Distribution } from "../metrics/summary.ts";
 import type { DigestAlarm } from "../service/digest-alarm.ts";
+import type { EnsembleStatus, LeaderMetrics } from "../service/ensemble-status.ts";
 import type { ServerInService } from "../service/server-in-service.ts";
-import type { EnsembleStatus, LeaderMetrics } from "./ensemble-status.ts";
 import type { QuotaSums } from "./quota-sums.ts";
-import type { ServerStats } from "./server-stats.ts";
-import type { Distribution } from "./summary.ts";
 
 /** The state from which metrics are read. */
 export interface MetricSource {

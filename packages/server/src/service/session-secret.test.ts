@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAX_COUNTER, sessionPassword, zxidEpoch } from "@vivarium/core/protocol";
 import type { HandshakeOptions } from "@vivarium/test-support";
-import { type Settings, TestBed } from "../service/testing/test-bed.ts";
 import { readSmallFile, writeFileAtomically } from "../storage/index.ts";
+import { type Settings, TestBed } from "./testing/test-bed.ts";
 
 const SECRET_FILE = "/data/version-2/sessionSecret";
 /** Behaves as Apache ZooKeeper and earlier versions do. */
