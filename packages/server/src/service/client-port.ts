@@ -10,7 +10,7 @@ import {
 import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import { ClientListener } from "../connections/client-listener.ts";
-import { answerFourLetterWord } from "../four-letter-words/index.ts";
+import { answerFourLetterWord } from "../four-letter-words/commands.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import type { ServerEnvironment } from "./server-environment.ts";

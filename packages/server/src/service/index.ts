@@ -9,7 +9,7 @@ export type { ClientListener } from "../connections/client-listener.ts";
 export { PauseReason } from "../connections/read-control.ts";
 export type { PendingRequest } from "../connections/receive-buffer.ts";
 export { environmentEntries } from "../four-letter-words/environment.ts";
-export { trace } from "../four-letter-words/index.ts";
+export { trace } from "../four-letter-words/commands.ts";
 export { type MonitorLine, monitorLines } from "../four-letter-words/monitor.ts";
 export { collectMetrics, metricDefinitions } from "../metric-tables/all-metrics.ts";
 export type { Metric, Sample } from "../metric-tables/metric.ts";
