@@ -1,9 +1,12 @@
 // Module layering, checked by `npm run check`. ARCHITECTURE.md explains the layers.
 
-/** The folders that together form the request-processing module. Its entry point is `service/index.ts`. */
-const service = ["service", "connections", "sessions", "requests", "four-letter-words", "metrics"];
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
 
-/** For each package with several modules: the modules of the same package that each module may import. */
+/**
+ * For each package with several modules: the modules of the same package that each module may import, with or without
+ * `type`. A module may name only modules that are listed before it, so no two modules can import each other.
+ */
 const layers = {
   "packages/core": {
     base: [],
@@ -19,24 +22,97 @@ const layers = {
     zab: [],
     storage: [],
     scheduler: [],
+    metrics: [],
     extensions: ["config", "tree"],
     tls: ["config"],
     auth: ["config", "tree"],
     backup: ["tree", "storage"],
     "data-files": ["tree", "storage"],
     "quorum-transport": ["storage"],
-    service: ["config", "tree", "extensions", "storage", "auth", "scheduler"],
+    sessions: ["scheduler"],
+    connections: ["tree", "scheduler", "metrics", "extensions", "auth", "sessions"],
+    requests: ["config", "tree", "scheduler", "metrics", "extensions", "auth", "sessions", "connections"],
+    service: [
+      "config",
+      "tree",
+      "storage",
+      "scheduler",
+      "metrics",
+      "extensions",
+      "auth",
+      "sessions",
+      "connections",
+      "requests",
+    ],
     "io-threads": ["config", "tls", "service"],
-    traffic: ["config", "service"],
-    ensemble: ["config", "tree", "extensions", "zab", "storage", "auth", "quorum-transport", "scheduler", "service"],
-    startup: ["config", "tree", "zab", "storage", "tls", "io-threads", "auth", "service", "traffic", "ensemble"],
+    traffic: ["config", "metrics", "connections", "requests", "service"],
+    ensemble: [
+      "config",
+      "tree",
+      "zab",
+      "storage",
+      "scheduler",
+      "metrics",
+      "extensions",
+      "auth",
+      "quorum-transport",
+      "sessions",
+      "connections",
+      "requests",
+      "service",
+    ],
+    "metric-tables": ["tree", "metrics", "auth", "requests", "service"],
+    "four-letter-words": ["tree", "metrics", "auth", "sessions", "connections", "service", "metric-tables"],
+    admin: [
+      "config",
+      "storage",
+      "metrics",
+      "tls",
+      "auth",
+      "data-files",
+      "connections",
+      "requests",
+      "service",
+      "traffic",
+      "metric-tables",
+      "four-letter-words",
+    ],
+    startup: [
+      "config",
+      "tree",
+      "storage",
+      "metrics",
+      "tls",
+      "auth",
+      "service",
+      "io-threads",
+      "traffic",
+      "ensemble",
+      "four-letter-words",
+    ],
     rollback: ["config", "zab", "storage", "data-files", "service", "startup"],
-    admin: ["config", "tls", "storage", "data-files", "service", "traffic"],
   },
   "packages/recipes": { caches: [] },
   "packages/cli": { shell: [], "load-generator": [] },
   benchmarks: { budgets: [], comparison: [] },
 };
+
+for (const [folder, modules] of Object.entries(layers)) {
+  const lower = new Set();
+  for (const [module, allowed] of Object.entries(modules)) {
+    for (const name of allowed)
+      assert(lower.has(name), `${folder}: ${module} may not import ${name}, which is not listed before it`);
+    lower.add(module);
+  }
+}
+
+// A folder that is missing from the table would be free to import anything.
+for (const folder of ["packages/core", "packages/server"]) {
+  for (const entry of readdirSync(new URL(`${folder}/src`, import.meta.url), { withFileTypes: true })) {
+    const isModule = entry.isDirectory() && entry.name !== "testing";
+    assert(!isModule || entry.name in layers[folder], `${folder}: ${entry.name} is missing from the table of layers`);
+  }
+}
 
 /** Modules without I/O. `tsconfig.pure.json` also compiles them without Node.js globals. */
 const pure = "^packages/(core/src/(base|failure-detector|jute|protocol)|server/src/(config|extensions|tree|zab))/";
@@ -44,11 +120,10 @@ const recipeBuildingBlocks = "^packages/recipes/src/core/";
 /** What every module of its package may import: the command's output helpers, and the recipes' building blocks. */
 const sharedFiles = `^packages/cli/src/(progress-line|table)\\.ts$|${recipeBuildingBlocks}`;
 const testCode = "\\.test\\.ts$|/testing/|^packages/recipes/src/contract/";
-const foldersOf = (module) => (module === "service" ? `(${service.join("|")})` : module);
 
 const moduleRules = Object.entries(layers).flatMap(([folder, modules]) =>
   Object.entries(modules).flatMap(([module, allowed]) => {
-    const own = `^${folder}/src/${foldersOf(module)}/`;
+    const own = `^${folder}/src/${module}/`;
     const entryPoints = allowed.map((name) => `^${folder}/src/${name}/index\\.ts$`);
     return [
       {

@@ -11,8 +11,9 @@
 
 import { type Id, Perms } from "@vivarium/core/protocol";
 import type { PeerCertificate } from "@vivarium/core/runtime";
+import { requiredSchemes } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import { requiredSchemes, type ServerInService } from "../service/index.ts";
+import type { ServerInService } from "../service/index.ts";
 import { type Access, type Authorized, type CommandResponse, errorResponse } from "./commands/command.ts";
 
 /**

@@ -2,7 +2,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
 import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import type { Histogram, Registry } from "prom-client";
-import { type ServerStatus, writeLimitBytesOf } from "../service/index.ts";
+import { writeLimitBytesOf } from "../requests/index.ts";
+import type { ServerStatus } from "../service/index.ts";
 import { labeledGauge, type MetricFamily } from "./metric-family.ts";
 
 /**

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parser } from "@prometheus-io/lezer-promql";
 import { parse } from "yaml";
-import { metricDefinitions } from "../service/index.ts";
+import { metricDefinitions } from "../metric-tables/index.ts";
 import { startAdminFixture } from "./testing/admin-fixture.ts";
 
 const readFromRoot = (path: string) => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");

@@ -6,7 +6,8 @@ import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-http";
 import { resourceFromAttributes } from "@opentelemetry/resources";
 import { AggregationTemporality, DataPointType, type MetricData } from "@opentelemetry/sdk-metrics";
 import { type Logger, redactUrl, sharedLookup } from "@vivarium/core/runtime";
-import { collectMetrics, type Metric, type Sample, type ServerStatus, VIVARIUM_VERSION } from "../service/index.ts";
+import { collectMetrics, type Metric, type Sample } from "../metric-tables/index.ts";
+import { type ServerStatus, VIVARIUM_VERSION } from "../service/index.ts";
 
 export const TIMEOUT_MS = 5000;
 /** How long shutdown waits for the final export. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
-import { metricDefinitions } from "../service/index.ts";
+import { metricDefinitions } from "../metric-tables/index.ts";
 import { DiskMetrics } from "./disk-metrics.ts";
 import { type AdminFixture, directory, startAdminFixture as start } from "./testing/admin-fixture.ts";
 

@@ -1,13 +1,8 @@
 import { escapeControls } from "@vivarium/core/runtime";
 import { collectDefaultMetrics, type Metric as PrometheusMetric, Registry } from "prom-client";
-import {
-  collectMetrics,
-  type Distribution,
-  type Metric,
-  RecentQuantiles,
-  type Sample,
-  type ServerStatus,
-} from "../service/index.ts";
+import { collectMetrics, type Metric, type Sample } from "../metric-tables/index.ts";
+import { type Distribution, RecentQuantiles } from "../metrics/index.ts";
+import type { ServerStatus } from "../service/index.ts";
 import { DiskMetrics } from "./disk-metrics.ts";
 import { jvmMetrics } from "./jvm-metrics.ts";
 import type { MetricFamily, MetricValue } from "./metric-family.ts";

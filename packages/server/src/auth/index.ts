@@ -6,4 +6,5 @@ export { type BuildAuthOptions, buildAuth, type ServerAuth } from "./build-auth.
 export { CredentialExpiry } from "./credential-expiry.ts";
 export { IpProvider, ipId } from "./ip-provider.ts";
 export type { AuthProviderModule } from "./load-auth-providers.ts";
+export { requiredSchemes } from "./required-authentication.ts";
 export type { SessionPasswordStatus, SessionPasswords } from "./session-passwords.ts";

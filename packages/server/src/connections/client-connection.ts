@@ -3,9 +3,8 @@ import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, Watche
 import type { Connection } from "@vivarium/core/runtime";
 import { ipId } from "../auth/index.ts";
 import type { Dialect, ExtendedCaller, WriteStream } from "../extensions/index.ts";
-import { ConnectionStats } from "../metrics/connection-stats.ts";
-import type { Expiring } from "../sessions/expiry-queue.ts";
-import type { Session } from "../sessions/session.ts";
+import { ConnectionStats } from "../metrics/index.ts";
+import type { Expiring, Session } from "../sessions/index.ts";
 import { bytesOfIds, type WatchEvent, type Watcher } from "../tree/index.ts";
 import { ConnectionMemory, type ConnectionMemoryHost } from "./connection-memory.ts";
 import { PauseReason } from "./read-control.ts";

@@ -12,9 +12,9 @@ import {
   type Network,
   TurnClock,
 } from "@vivarium/core/runtime";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import type { ServerStats } from "../metrics/index.ts";
 import { Scheduler, type Task } from "../scheduler/index.ts";
-import type { ListeningTime } from "../sessions/listening-clock.ts";
+import type { ListeningTime } from "../sessions/index.ts";
 import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 import { ConnectionExpiry, type IdleLimits } from "./connection-expiry.ts";

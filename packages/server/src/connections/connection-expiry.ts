@@ -1,9 +1,8 @@
 import { ClientLivenessMonitors, type DetectorChoice } from "@vivarium/core/failure-detector";
 import type { Clock, Timer } from "@vivarium/core/runtime";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import type { ServerStats } from "../metrics/index.ts";
 import type { Scheduler, Task } from "../scheduler/index.ts";
-import { type Expiring, ExpiryQueue } from "../sessions/expiry-queue.ts";
-import type { ListeningTime } from "../sessions/listening-clock.ts";
+import { type Expiring, ExpiryQueue, type ListeningTime } from "../sessions/index.ts";
 import type { ClientConnection } from "./client-connection.ts";
 
 /** The interval between scans for idle connections, in milliseconds. */

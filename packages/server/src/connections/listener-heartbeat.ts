@@ -1,5 +1,5 @@
 import type { Clock, Network, Timer } from "@vivarium/core/runtime";
-import { ListeningClock, type ListeningTime } from "../sessions/listening-clock.ts";
+import { ListeningClock, type ListeningTime } from "../sessions/index.ts";
 
 /** The time between heartbeats, in ticks. */
 const INTERVAL_TICKS = 1 / 4;

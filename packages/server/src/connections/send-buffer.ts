@@ -1,8 +1,7 @@
 import { BufferPool, Writer } from "@vivarium/core/jute";
 import { REPLY_HEADER_BYTES } from "@vivarium/core/protocol";
 import { type Connection, freeMemory } from "@vivarium/core/runtime";
-import type { ConnectionStats } from "../metrics/connection-stats.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import type { ConnectionStats, ServerStats } from "../metrics/index.ts";
 import { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";
 
 /** The parts of the server that a send buffer uses. */

@@ -1,5 +1,6 @@
 import type { ServerConfig } from "../config/index.ts";
-import type { Database, ServerStats, ServerStatus, SessionSecret, ZooKeeperServer } from "../service/index.ts";
+import type { ServerStats } from "../metrics/index.ts";
+import type { Database, ServerStatus, SessionSecret, ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import type { MemberIdentity } from "./integrity/member-identity.ts";

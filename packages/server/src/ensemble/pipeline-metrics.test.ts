@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { closeSession, create, getData, setData } from "@vivarium/test-support";
-import { monitorLines } from "../service/index.ts";
+import { monitorLines } from "../four-letter-words/index.ts";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

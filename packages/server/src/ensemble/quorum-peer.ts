@@ -2,15 +2,16 @@ import { type MemoryAccount, unreachable } from "@vivarium/core/base";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
+import { ServerStats } from "../metrics/index.ts";
 import { listenWithRetry } from "../quorum-transport/index.ts";
 import {
   type Address,
   ClientPort,
   Database,
   DiskMonitor,
+  type FourLetterWordHandler,
   type RunningServer,
   type ServerEnvironment,
-  ServerStats,
   type ServerStatus,
   SessionSecret,
   type StopOptions,
@@ -40,6 +41,7 @@ export interface QuorumPeerOptions {
   readonly config: ServerConfig;
   readonly logger: Logger;
   readonly environment: ServerEnvironment;
+  readonly answerFourLetterWord: FourLetterWordHandler;
   readonly settings: EnsembleSettings;
   readonly membership: Membership;
 }
@@ -97,7 +99,7 @@ export class QuorumPeer implements RunningServer {
     this.#log = new LogThrottle({ logger, clock: environment.clock });
     this.#handshakes = new PeerHandshakes({ config, environment, membership, log: this.#log });
     this.#cxids = new ForwardedCxids(membership.id, environment.random);
-    this.#port = new ClientPort({ config, environment, logger, stats: this.#stats, status: () => this.status() });
+    this.#port = new ClientPort({ ...this.#options, stats: this.#stats, status: () => this.status() });
     this.#buffers = environment.budget.open({ kind: "replication" });
   }
 

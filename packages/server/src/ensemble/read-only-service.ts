@@ -1,5 +1,7 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
-import { type ClientListener, SessionExpiry, type ZooKeeperServer } from "../service/index.ts";
+import type { ClientListener } from "../connections/index.ts";
+import type { ZooKeeperServer } from "../service/index.ts";
+import { SessionExpiry } from "../sessions/index.ts";
 
 /**
  * The minimum time without a leader before read-only mode starts. Most elections finish sooner, so clients do not have

@@ -2,19 +2,11 @@ import { type ClusterId, firstSessionId, makeZxid } from "@vivarium/core/protoco
 import type { Logger } from "@vivarium/core/runtime";
 import type { AuditTrail, ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import {
-  type ClientListener,
-  type Database,
-  ReadOnlyPath,
-  type ServerEnvironment,
-  type ServerStats,
-  SessionIds,
-  type SessionPolicy,
-  Sessions,
-  SessionTracker,
-  UnreachableSessions,
-  ZooKeeperServer,
-} from "../service/index.ts";
+import type { ClientListener } from "../connections/index.ts";
+import type { ServerStats } from "../metrics/index.ts";
+import { ReadOnlyPath } from "../requests/index.ts";
+import { type Database, type ServerEnvironment, ZooKeeperServer } from "../service/index.ts";
+import { SessionIds, type SessionPolicy, Sessions, SessionTracker, UnreachableSessions } from "../sessions/index.ts";
 import type { Membership } from "../zab/index.ts";
 
 export interface ServerFactoryOptions {

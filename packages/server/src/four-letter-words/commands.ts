@@ -1,22 +1,12 @@
-/**
- * Four-letter words: text commands that operators and monitoring tools send to the client port instead of a
- * ConnectRequest. The command takes the place of the first frame's length. The server responds with text and closes the
- * connection.
- *
- * The output matches Apache ZooKeeper's exactly, because tools parse it.
- */
-
-import { requiredSchemes } from "../auth/required-authentication.ts";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { ServerInService } from "../service/server-in-service.ts";
+import { requiredSchemes } from "../auth/index.ts";
+import type { ClientConnection } from "../connections/index.ts";
+import type { ServerInService, ServerStatus } from "../service/index.ts";
 import type { FourLetterWordContext } from "./context.ts";
 import { dump } from "./dump.ts";
 import { environment } from "./environment.ts";
 import { monitor } from "./monitor.ts";
 import { configuration, connections, diskStallLine, serverStatus } from "./status.ts";
 import { watchesByPath, watchesBySession, watchSummary } from "./watches.ts";
-
-export type { FourLetterWordContext } from "./context.ts";
 
 /** Apache ZooKeeper's trace mask. It is stored so that clients can read back what they set, but has no effect. */
 export const trace: { mask: bigint } = { mask: 0x132n };
@@ -78,17 +68,14 @@ function wordNumber(name: string): number {
  * Executes the four-letter word encoded in `number`, and closes the connection.
  * @returns false if `number` is not a four-letter word, in which case it is the length of a ConnectRequest
  */
-export function answerFourLetterWord(
-  context: FourLetterWordContext,
-  connection: ClientConnection,
-  number: number,
-): boolean {
+export function answerFourLetterWord(status: ServerStatus, connection: ClientConnection, number: number): boolean {
   if (number === TELNET_CLOSE) {
     connection.close("telnet");
     return true;
   }
   const name = byNumber.get(number);
   if (name === undefined) return false;
+  const context = { ...status, requester: connection, allowed: status.config.fourLetterWords };
   const refusal = refusalOf(context, name);
   if (name === "stmk" && refusal === undefined && !takeTraceMask(connection)) {
     connection.close("stmk without its mask");

@@ -1,5 +1,5 @@
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { ServerStatus } from "../service/server-status.ts";
+import type { ClientConnection } from "../connections/index.ts";
+import type { ServerStatus } from "../service/index.ts";
 
 /** The server state available to four-letter words. */
 export interface FourLetterWordContext extends ServerStatus {

@@ -1,8 +1,8 @@
 import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { Session } from "../sessions/session.ts";
+import type { ClientConnection } from "../connections/index.ts";
+import type { Session } from "../sessions/index.ts";
 import type { FourLetterWordContext } from "./context.ts";
 
 const MAX_HIGH_COUNTERS = 20;

@@ -1,7 +1,7 @@
 import os from "node:os";
 import process from "node:process";
 import { currentUser } from "@vivarium/core/runtime";
-import { FULL_VERSION } from "../service/version.ts";
+import { FULL_VERSION } from "../service/index.ts";
 
 const MIB = 1024 * 1024;
 

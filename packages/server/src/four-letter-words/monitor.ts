@@ -1,10 +1,8 @@
 import { escapeControls } from "@vivarium/core/base";
 import { zxidHex } from "@vivarium/core/protocol";
-import { collectMetrics } from "../metric-tables/all-metrics.ts";
-import type { Metric } from "../metric-tables/metric.ts";
-import type { Distribution } from "../metrics/summary.ts";
-import type { ServerStatus } from "../service/server-status.ts";
-import { FULL_VERSION } from "../service/version.ts";
+import { collectMetrics, type Metric } from "../metric-tables/index.ts";
+import type { Distribution } from "../metrics/index.ts";
+import { FULL_VERSION, type ServerStatus } from "../service/index.ts";
 import type { FourLetterWordContext } from "./context.ts";
 import { formatDouble, toLong } from "./java-numbers.ts";
 

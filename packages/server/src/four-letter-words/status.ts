@@ -1,8 +1,7 @@
 /** The `srvr`, `stat`, `cons` and `conf` commands. */
 import { Role, sessionHex, zxidHex } from "@vivarium/core/protocol";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { EnsembleStatus } from "../service/ensemble-status.ts";
-import { FULL_VERSION } from "../service/version.ts";
+import type { ClientConnection } from "../connections/index.ts";
+import { type EnsembleStatus, FULL_VERSION } from "../service/index.ts";
 import type { FourLetterWordContext } from "./context.ts";
 import { formatDouble, toLong } from "./java-numbers.ts";
 

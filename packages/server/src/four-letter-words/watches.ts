@@ -2,7 +2,7 @@
 
 import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
-import { ClientConnection } from "../connections/client-connection.ts";
+import { ClientConnection } from "../connections/index.ts";
 import type { Watcher } from "../tree/index.ts";
 import type { FourLetterWordContext } from "./context.ts";
 

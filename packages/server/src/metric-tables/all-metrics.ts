@@ -1,8 +1,6 @@
 import type { SessionPasswordStatus } from "../auth/index.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
-import type { DigestAlarm } from "../service/digest-alarm.ts";
-import type { EnsembleStatus } from "../service/ensemble-status.ts";
-import type { ServerInService } from "../service/server-in-service.ts";
+import type { ServerStats } from "../metrics/index.ts";
+import type { DigestAlarm, EnsembleStatus, ServerInService } from "../service/index.ts";
 import { connectionMetrics, packetMetrics } from "./client-metrics.ts";
 import { cpuMetrics } from "./cpu-metrics.ts";
 import { quotaMetrics, storageMetrics, treeMetrics, watchMetrics } from "./data-metrics.ts";

@@ -8,11 +8,8 @@
  */
 
 import type { SessionPasswordStatus } from "../auth/index.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
-import type { Distribution } from "../metrics/summary.ts";
-import type { DigestAlarm } from "../service/digest-alarm.ts";
-import type { EnsembleStatus, LeaderMetrics } from "../service/ensemble-status.ts";
-import type { ServerInService } from "../service/server-in-service.ts";
+import type { Distribution, ServerStats } from "../metrics/index.ts";
+import type { DigestAlarm, EnsembleStatus, LeaderMetrics, ServerInService } from "../service/index.ts";
 import type { QuotaSums } from "./quota-sums.ts";
 
 /** The state from which metrics are read. */

@@ -1,4 +1,4 @@
-import type { PipelineStats } from "../metrics/pipeline-stats.ts";
+import type { PipelineStats } from "../metrics/index.ts";
 import { counter, distribution, type MetricDefinition, type MetricSource, summary } from "./metric.ts";
 
 function field<Name extends keyof PipelineStats>(name: Name): (source: MetricSource) => PipelineStats[Name] {

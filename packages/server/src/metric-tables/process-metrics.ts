@@ -2,7 +2,7 @@ import { readdirSync } from "node:fs";
 import process from "node:process";
 import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/core/base";
 import { maxOpenFiles } from "@vivarium/core/runtime";
-import { writeLimitBytesOf } from "../requests/memory-limit.ts";
+import { writeLimitBytesOf } from "../requests/index.ts";
 import { counter, distribution, gauge, type MetricDefinition } from "./metric.ts";
 
 /** Process metrics. With `metricsProvider.exportJvmInfo`, the Prometheus endpoint adds runtime metrics. */

@@ -1,5 +1,5 @@
-import { namespaceKey } from "../metrics/namespace-key.ts";
-import type { ServerInService } from "../service/server-in-service.ts";
+import { namespaceKey } from "../metrics/index.ts";
+import type { ServerInService } from "../service/index.ts";
 
 /**
  * The maximum number of quotas that are summed. It is limited because the scan blocks the event loop. A quota with a

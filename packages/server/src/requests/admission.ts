@@ -2,19 +2,35 @@ import { invariant } from "@vivarium/core/base";
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import { PauseReason } from "../connections/read-control.ts";
-import type { PendingRequest } from "../connections/receive-buffer.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
-import type { RequestLimits } from "../service/server-limits.ts";
+import { type ClientConnection, PauseReason, type PendingRequest } from "../connections/index.ts";
+import type { ServerStats } from "../metrics/index.ts";
 import type { DataTree } from "../tree/index.ts";
 import { AuthThrottle } from "./auth-throttle.ts";
 import { Backlog } from "./backlog.ts";
-import { inFlightBytes } from "./heavy-writes.ts";
+import { inFlightBytes, type WriteLimits } from "./heavy-writes.ts";
 import type { Route } from "./routes.ts";
 
 /** The memory overhead of a pending request, in addition to its body. */
 const REQUEST_BYTES = 256;
+
+export interface RequestLimits extends WriteLimits {
+  /** Above this many unanswered requests in total, connections with pending requests are paused. 0 means no limit. */
+  globalOutstandingLimit: number;
+  /** The rate at which auth and SASL packets are processed. 0: no limit. */
+  authBytesPerSecond: number;
+  /** The maximum request size. */
+  maxBufferBytes: number;
+  /** Requests above this many bytes count as large; -1 disables the check. */
+  largeRequestThresholdBytes: number;
+  /** The maximum total bytes of large requests in flight. A request that would exceed it closes its connection. */
+  largeRequestMaxBytes: number;
+  /** The maximum number of requests in progress; 0 or less means no limit. */
+  requestThrottleMaxRequests: number;
+  /** A request that had to wait longer than this is answered THROTTLEDOP; 0: never. */
+  throttledOpWaitTimeMs: number;
+  /** Whether a request that waited longer than its session's timeout is dropped, with its connection. */
+  dropStaleRequests: boolean;
+}
 
 export interface AdmissionHost {
   readonly tree: DataTree;

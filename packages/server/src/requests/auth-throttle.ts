@@ -1,6 +1,6 @@
 import { unreachable } from "@vivarium/core/base";
 import { type Clock, clientKeyOf, type Timer } from "@vivarium/core/runtime";
-import type { ClientConnection } from "../connections/client-connection.ts";
+import type { ClientConnection } from "../connections/index.ts";
 
 /** The fixed cost of a packet, added to its size. */
 const PACKET_BYTES = 1 << 10;

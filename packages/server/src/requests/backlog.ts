@@ -1,7 +1,6 @@
 import type { Reader } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/receive-buffer.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "../tree/index.ts";
 
 /** The maximum weight (estimated cost) of one connection's queued requests. It equals a few milliseconds of work. */

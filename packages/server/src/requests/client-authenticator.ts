@@ -10,12 +10,10 @@ import {
 } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
 import { SaslError } from "@vivarium/core/sasl";
-import { CredentialExpiry, type ServerAuth } from "../auth/index.ts";
-import { requiredSchemes } from "../auth/required-authentication.ts";
+import { CredentialExpiry, requiredSchemes, type ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import { PauseReason } from "../connections/read-control.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import { type ClientConnection, PauseReason } from "../connections/index.ts";
+import type { ServerStats } from "../metrics/index.ts";
 import { type AuthContext, type AuthResult, bytesOfIds, withIds } from "../tree/index.ts";
 
 export interface ClientAuthenticatorOptions {

@@ -1,7 +1,6 @@
 import { encode, type Reader, ustring } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/receive-buffer.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 import type { DataTree } from "../tree/index.ts";
 
 /**

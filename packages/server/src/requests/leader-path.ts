@@ -2,12 +2,10 @@ import type { MemoryBudget } from "@vivarium/core/base";
 import { ErrorCode, OpCode, sessionHex, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/receive-buffer.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 import type { Extensions } from "../extensions/index.ts";
-import { SampledTimer } from "../metrics/sampled-timer.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
-import type { SessionTracker } from "../sessions/session-tracker.ts";
+import { SampledTimer, type ServerStats } from "../metrics/index.ts";
+import type { SessionTracker } from "../sessions/index.ts";
 import {
   type AuthRegistry,
   type Crc32,

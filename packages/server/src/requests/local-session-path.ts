@@ -1,9 +1,7 @@
 import { encode, int } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/receive-buffer.ts";
-import type { Session } from "../sessions/session.ts";
-import type { Sessions } from "../sessions/sessions.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
+import type { Session, Sessions } from "../sessions/index.ts";
 import { createsEphemeral } from "../tree/index.ts";
 import { internalWrite, type OwnedWrite, type WriteHost, type WritePath } from "./write-path.ts";
 

@@ -1,6 +1,5 @@
 import type { Clock } from "@vivarium/core/runtime";
-import { SampledTimer } from "../metrics/sampled-timer.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import { SampledTimer, type ServerStats } from "../metrics/index.ts";
 import { isWrite } from "./routes.ts";
 
 /**

@@ -1,6 +1,5 @@
 import { ErrorCode } from "@vivarium/core/protocol";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/receive-buffer.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { internalSizes } from "@vivarium/core/base";
 import { copyBytes } from "@vivarium/core/jute";
-import type { RequestBody } from "../connections/receive-buffer.ts";
+import type { RequestBody } from "../connections/index.ts";
 
 /** A body larger than this fraction of a chunk gets a separate buffer. */
 const LARGE_SHARE = 1 / 8;

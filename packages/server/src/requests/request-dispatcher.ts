@@ -1,13 +1,18 @@
 import { invariant } from "@vivarium/core/base";
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import { RESERVED_XID_REST, withSignOf } from "../connections/long-xids.ts";
-import { PauseReason } from "../connections/read-control.ts";
-import { NO_BODY, newRequest, type PendingRequest } from "../connections/receive-buffer.ts";
+import {
+  type ClientConnection,
+  NO_BODY,
+  newRequest,
+  PauseReason,
+  type PendingRequest,
+  RESERVED_XID_REST,
+  withSignOf,
+} from "../connections/index.ts";
 import type { Extensions } from "../extensions/index.ts";
-import { SampledTimer } from "../metrics/sampled-timer.ts";
-import type { Session } from "../sessions/session.ts";
+import { SampledTimer } from "../metrics/index.ts";
+import type { Session } from "../sessions/index.ts";
 import { Admission, type AdmissionHost } from "./admission.ts";
 import type { ClientAuthenticator } from "./client-authenticator.ts";
 import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";

@@ -1,9 +1,8 @@
 import { internalSizes } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
 import type { Logger, LogThrottle } from "@vivarium/core/runtime";
-import type { ServerStats } from "../metrics/server-stats.ts";
-import type { Session } from "../sessions/session.ts";
-import type { Sessions } from "../sessions/sessions.ts";
+import type { ServerStats } from "../metrics/index.ts";
+import type { Session, Sessions } from "../sessions/index.ts";
 import type { DataTree } from "../tree/index.ts";
 import { LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
 

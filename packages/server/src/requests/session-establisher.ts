@@ -1,13 +1,9 @@
 import { encode, Reader } from "@vivarium/core/jute";
 import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, sessionHex, TRACES_BYTE } from "@vivarium/core/protocol";
 import type { SessionPasswords } from "../auth/index.ts";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { ConnectionKind } from "../connections/connection-throttle.ts";
+import type { ClientConnection, ConnectionKind } from "../connections/index.ts";
 import { LONG_XID_VERSION } from "../extensions/index.ts";
-import type { Session } from "../sessions/session.ts";
-import type { SessionFloodLimit } from "../sessions/session-flood-limit.ts";
-import type { ResumeResult, Resumption } from "../sessions/session-policy.ts";
-import type { Sessions } from "../sessions/sessions.ts";
+import type { ResumeResult, Resumption, Session, SessionFloodLimit, Sessions } from "../sessions/index.ts";
 
 export interface SessionEstablisherHost {
   readonly sessions: Pick<Sessions, "create" | "local">;

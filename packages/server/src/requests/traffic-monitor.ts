@@ -1,8 +1,7 @@
 import type { Reader, Writer } from "@vivarium/core/jute";
 import type { TxnBody, Zxid } from "@vivarium/core/protocol";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/receive-buffer.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
+import type { ServerStats } from "../metrics/index.ts";
 
 /** Executes a read, appends the reply body to `out`, and returns the error code. */
 export type Read = (connection: ClientConnection, type: number, reader: Reader, out: Writer) => number;

@@ -1,6 +1,5 @@
 import { Reader } from "@vivarium/core/jute";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/receive-buffer.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 import type { OwnedWrite } from "../extensions/index.ts";
 import type { Committer } from "./committer.ts";
 

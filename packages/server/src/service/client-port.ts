@@ -8,16 +8,17 @@ import {
   LogThrottle,
 } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import { ClientListener } from "../connections/client-listener.ts";
-import { answerFourLetterWord } from "../four-letter-words/commands.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import { type ClientConnection, ClientListener } from "../connections/index.ts";
+import type { ServerStats } from "../metrics/index.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import type { ServerEnvironment } from "./server-environment.ts";
 import type { ServerStatus } from "./server-status.ts";
 
 /** File descriptors that client connections must leave free, for this server's files and for other servers. */
 const SPARE_DESCRIPTORS = 64;
+
+/** Answers the four-letter word encoded in `word`. Returns false if it is none, but the length of a ConnectRequest. */
+export type FourLetterWordHandler = (status: ServerStatus, connection: ClientConnection, word: number) => boolean;
 
 export interface ClientPortOptions {
   config: ServerConfig;
@@ -26,6 +27,7 @@ export interface ClientPortOptions {
   stats: ServerStats;
   /** Returns the current server status. Called for each four-letter word. */
   status: () => ServerStatus;
+  answerFourLetterWord: FourLetterWordHandler;
 }
 
 export interface Address {
@@ -48,7 +50,7 @@ export class ClientPort {
   #inProcess: Listener | undefined;
 
   constructor(options: ClientPortOptions) {
-    const { config, environment, logger, stats } = options;
+    const { config, environment, logger, stats, status, answerFourLetterWord } = options;
     const { clock } = environment;
     this.#options = options;
     const log = new LogThrottle({ logger, clock });
@@ -77,7 +79,7 @@ export class ClientPort {
         maxFrameBytes: config.maxBufferBytes,
         tickTimeMs: config.tickTimeMs,
       },
-      fourLetterWord: (connection, word) => this.#fourLetterWord(connection, word),
+      fourLetterWord: (connection, word) => answerFourLetterWord(status(), connection, word),
     });
   }
 
@@ -147,12 +149,6 @@ export class ClientPort {
     const isSecure = handshakes === this.#secureHandshakes;
     const network = environment.ioThreads?.network ?? environment.network;
     return this.listener.listen({ network, handshakes, isSecure }, listenOptions);
-  }
-
-  #fourLetterWord(connection: ClientConnection, word: number): boolean {
-    const { config, status } = this.#options;
-    const context = { ...status(), requester: connection, allowed: config.fourLetterWords };
-    return answerFourLetterWord(context, connection, word);
   }
 }
 

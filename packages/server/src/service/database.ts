@@ -5,7 +5,7 @@ import { Role, type Txn, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { isDiskFull, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { attachHistories, type OutcomeHistory } from "../extensions/index.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import type { ServerStats } from "../metrics/index.ts";
 import {
   type DataDirectories,
   type Recovered,

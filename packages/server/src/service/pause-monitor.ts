@@ -1,6 +1,6 @@
 import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import type { ServerStats } from "../metrics/index.ts";
 
 export interface PauseMonitorOptions {
   readonly config: ServerConfig;

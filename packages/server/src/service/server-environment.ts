@@ -14,7 +14,7 @@ import {
   plainHandshakes,
   type Random,
 } from "@vivarium/core/runtime";
-import type { TrafficMonitor } from "../requests/traffic-monitor.ts";
+import type { TrafficMonitor } from "../requests/index.ts";
 import type { DataTree } from "../tree/index.ts";
 
 /** The worker threads that own the sockets of the client ports. */

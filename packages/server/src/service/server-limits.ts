@@ -1,32 +1,13 @@
 /** Derives the options for request limits, the connection throttle and storage from the server configuration. */
 import { internalSizes } from "@vivarium/core/base";
 import type { ServerConfig } from "../config/index.ts";
-import type { ConnectionThrottleOptions } from "../connections/connection-throttle.ts";
-import { type WriteLimits, writeLimits } from "../requests/heavy-writes.ts";
+import type { ConnectionThrottleOptions } from "../connections/index.ts";
+import { type RequestLimits, writeLimits } from "../requests/index.ts";
 import type { StorageConfig } from "../storage/index.ts";
 
 const KIB = 1024;
 /** Enough for ClickHouse's largest batch, 65,409 paths, if they have up to 240 bytes each. */
 const ANNOUNCED_MULTI_READ_BYTES = 16 * KIB * KIB;
-
-export interface RequestLimits extends WriteLimits {
-  /** Above this many unanswered requests in total, connections with pending requests are paused. 0 means no limit. */
-  globalOutstandingLimit: number;
-  /** The rate at which auth and SASL packets are processed. 0: no limit. */
-  authBytesPerSecond: number;
-  /** The maximum request size. */
-  maxBufferBytes: number;
-  /** Requests above this many bytes count as large; -1 disables the check. */
-  largeRequestThresholdBytes: number;
-  /** The maximum total bytes of large requests in flight. A request that would exceed it closes its connection. */
-  largeRequestMaxBytes: number;
-  /** The maximum number of requests in progress; 0 or less means no limit. */
-  requestThrottleMaxRequests: number;
-  /** A request that had to wait longer than this is answered THROTTLEDOP; 0: never. */
-  throttledOpWaitTimeMs: number;
-  /** Whether a request that waited longer than its session's timeout is dropped, with its connection. */
-  dropStaleRequests: boolean;
-}
 
 /** The maximum reply sizes. One reply must fit into the memory budget even while its buffer doubles. */
 export function replyLimits(config: ServerConfig, budgetBytes: number) {

@@ -2,7 +2,7 @@ import type { MemoryBudget } from "@vivarium/core/base";
 import type { ClusterId, Zxid } from "@vivarium/core/protocol";
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
+import type { ServerStats } from "../metrics/index.ts";
 import type { DigestAlarm } from "./digest-alarm.ts";
 import type { DiskMonitor } from "./disk-monitor.ts";
 import type { EnsembleStatus } from "./ensemble-status.ts";

@@ -3,14 +3,11 @@ import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import { FencedPath } from "../extensions/index.ts";
-import { ServerStats } from "../metrics/server-stats.ts";
-import { LeaderPath, type Replication } from "../requests/leader-path.ts";
-import { SessionExpiry } from "../sessions/session-expiry.ts";
-import { SessionIds } from "../sessions/session-ids.ts";
-import { SessionTracker } from "../sessions/session-tracker.ts";
-import { Sessions } from "../sessions/sessions.ts";
+import { ServerStats } from "../metrics/index.ts";
+import { LeaderPath, type Replication } from "../requests/index.ts";
+import { SessionExpiry, SessionIds, Sessions, SessionTracker } from "../sessions/index.ts";
 import { readClusterId, refuseUnfinishedRepair } from "../storage/index.ts";
-import { type Address, ClientPort } from "./client-port.ts";
+import { type Address, ClientPort, type FourLetterWordHandler } from "./client-port.ts";
 import { ContainerReaper } from "./container-reaper.ts";
 import { crc32, Database } from "./database.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
@@ -30,6 +27,7 @@ export interface StandaloneServerOptions {
   config: ServerConfig;
   logger: Logger;
   environment: ServerEnvironment;
+  answerFourLetterWord: FourLetterWordHandler;
 }
 
 /**

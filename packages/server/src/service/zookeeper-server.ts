@@ -14,28 +14,35 @@ import type { Clock, MemoryGauge, Random } from "@vivarium/core/runtime";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { AuditTrail, ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import type { ClientConnection } from "../connections/client-connection.ts";
-import type { ClientListener, ClientService } from "../connections/client-listener.ts";
-import { type ConnectionKind, ConnectionThrottle } from "../connections/connection-throttle.ts";
-import type { PendingRequest } from "../connections/receive-buffer.ts";
-import { WATCH_HEAP_SHARE, WatchLimit } from "../connections/watch-limit.ts";
+import {
+  type ClientConnection,
+  type ClientListener,
+  type ClientService,
+  type ConnectionKind,
+  ConnectionThrottle,
+  type PendingRequest,
+  WATCH_HEAP_SHARE,
+  WatchLimit,
+} from "../connections/index.ts";
 import { Extensions, type OutcomeHistory, readKeeperHandshake, type TermSupport } from "../extensions/index.ts";
-import type { ServerStats } from "../metrics/server-stats.ts";
-import { ClientAuthenticator } from "../requests/client-authenticator.ts";
-import { Committer, type CommitterHost } from "../requests/committer.ts";
-import { LocalSessionPath } from "../requests/local-session-path.ts";
-import { PipelineMeter } from "../requests/pipeline-meter.ts";
-import { RequestDispatcher } from "../requests/request-dispatcher.ts";
-import { isWrite } from "../requests/routes.ts";
-import { SessionCloser } from "../requests/session-closer.ts";
-import { SessionEstablisher } from "../requests/session-establisher.ts";
-import type { TrafficMonitor } from "../requests/traffic-monitor.ts";
-import { internalWrite, type WriteHost, type WritePath } from "../requests/write-path.ts";
+import type { ServerStats } from "../metrics/index.ts";
+import {
+  ClientAuthenticator,
+  Committer,
+  type CommitterHost,
+  internalWrite,
+  isWrite,
+  LocalSessionPath,
+  PipelineMeter,
+  RequestDispatcher,
+  SessionCloser,
+  SessionEstablisher,
+  type TrafficMonitor,
+  type WriteHost,
+  type WritePath,
+} from "../requests/index.ts";
 import type { Scheduler } from "../scheduler/index.ts";
-import type { Session } from "../sessions/session.ts";
-import { SessionFloodLimit } from "../sessions/session-flood-limit.ts";
-import { OWN_CLIENTS } from "../sessions/session-tracker.ts";
-import type { Sessions } from "../sessions/sessions.ts";
+import { OWN_CLIENTS, type Session, SessionFloodLimit, type Sessions } from "../sessions/index.ts";
 import {
   type AuthRegistry,
   type DataTree,

@@ -1,5 +1,4 @@
 import { ErrorCode } from "@vivarium/core/protocol";
-import type { OwnedWrite } from "../requests/write-path.ts";
 import type { SessionTracker } from "./session-tracker.ts";
 
 export interface LeaderCheckOptions {
@@ -20,7 +19,7 @@ const TIME_BITS = 56n;
  */
 export function leaderSessionCheck({ local, global, serverId }: LeaderCheckOptions) {
   const ownServerId = BigInt.asIntN(SERVER_BITS, BigInt(serverId));
-  return ({ sessionId, owner }: OwnedWrite, isEphemeral: boolean): number => {
+  return ({ sessionId, owner }: { sessionId: bigint; owner: object | null }, isEphemeral: boolean): number => {
     if (local.get(sessionId) !== undefined)
       return isEphemeral ? ErrorCode.EPHEMERALONLOCALSESSION : local.check(sessionId, owner);
     const mayBeLocal = global.get(sessionId) === undefined && sessionId >> TIME_BITS !== ownServerId;

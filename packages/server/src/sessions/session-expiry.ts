@@ -1,5 +1,4 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
-import type { SessionCloser } from "../requests/session-closer.ts";
 import type { Scheduler, Task } from "../scheduler/index.ts";
 import type { ListeningTime } from "./listening-clock.ts";
 
@@ -8,7 +7,7 @@ export interface SessionExpiryHost {
   readonly config: { readonly tickTimeMs: number };
   readonly listener: { readonly listening: ListeningTime; flush(): void };
   readonly scheduler: Scheduler;
-  readonly sessionCloser: SessionCloser;
+  readonly sessionCloser: { expireDue(byMs: number): boolean };
 }
 
 /**

@@ -3,7 +3,8 @@ import { ProtocolError } from "@vivarium/core/jute";
 import { CLUSTER_ID_BYTES, Role } from "@vivarium/core/protocol";
 import type { Disk, Logger } from "@vivarium/core/runtime";
 import { type ServerConfig, withOnlyServer } from "../config/index.ts";
-import { createEnvironment, Database, type ServerEnvironment, ServerStats } from "../service/index.ts";
+import { ServerStats } from "../metrics/index.ts";
+import { createEnvironment, Database, type ServerEnvironment } from "../service/index.ts";
 import {
   checkDataDirectory,
   DamagedDataError,

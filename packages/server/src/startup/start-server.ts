@@ -4,8 +4,9 @@ import { type Logger, setNodeInternalsEnabled } from "@vivarium/core/runtime";
 import { buildAuth } from "../auth/index.ts";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import type * as EnsembleModule from "../ensemble/index.ts";
+import { answerFourLetterWord } from "../four-letter-words/index.ts";
+import { CpuMonitor } from "../metrics/index.ts";
 import {
-  CpuMonitor,
   createEnvironment,
   type RunningServer,
   type ServerEnvironment,
@@ -80,7 +81,12 @@ async function startIn(
   const traffic = needsTrafficMonitoring
     ? new (await import("../traffic/index.ts")).Traffic({ ...baseEnvironment, config, logger })
     : undefined;
-  const options = { config, logger, environment: traffic?.installIn(baseEnvironment) ?? baseEnvironment };
+  const options = {
+    config,
+    logger,
+    environment: traffic?.installIn(baseEnvironment) ?? baseEnvironment,
+    answerFourLetterWord,
+  };
   const server = config.isDistributed
     ? (ensembleModule ?? (await loadEnsembleModule())).newPeer(options)
     : new StandaloneServer(options);

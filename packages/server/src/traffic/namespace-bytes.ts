@@ -1,6 +1,7 @@
 import { Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, OpCode, readPartResult, type TxnBody } from "@vivarium/core/protocol";
-import { Distribution, type Read, type ServerStats } from "../service/index.ts";
+import { Distribution, type ServerStats } from "../metrics/index.ts";
+import type { Read } from "../requests/index.ts";
 import { pathsOf, truncatedCopy } from "./request-hook.ts";
 
 const STAT_BYTES = 68;

@@ -2,7 +2,8 @@ import type { Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import { type Clock, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import { type ClientConnection, PauseReason, type PendingRequest, type TrafficHost } from "../service/index.ts";
+import { type ClientConnection, PauseReason, type PendingRequest } from "../connections/index.ts";
+import type { TrafficHost } from "../requests/index.ts";
 import { Rate } from "./rate.ts";
 import { identityOf, nameOf, operationsOf, type PathOperation } from "./request-hook.ts";
 

@@ -1,6 +1,7 @@
 import { ExtendedOp, parentPath } from "@vivarium/core/protocol";
 import type { RateRule } from "../config/index.ts";
-import { type ClientConnection, isWrite } from "../service/index.ts";
+import type { ClientConnection } from "../connections/index.ts";
+import { isWrite } from "../requests/index.ts";
 import { identityOf, nameOf, type PathOperation } from "./request-hook.ts";
 
 const BURST_MS = 1000;

@@ -7,7 +7,7 @@ import {
   OpCode,
   type Zxid,
 } from "@vivarium/core/protocol";
-import type { ClientConnection, PendingRequest } from "../service/index.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 
 /** The result of a request, as reported to hooks. */
 export interface RequestOutcome {

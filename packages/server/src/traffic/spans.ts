@@ -1,7 +1,7 @@
 import type { Reader } from "@vivarium/core/jute";
 import { OpCode, opName, sessionHex } from "@vivarium/core/protocol";
 import type { Clock, Random } from "@vivarium/core/runtime";
-import type { ClientConnection, PendingRequest } from "../service/index.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
 import { pathsOf, type RequestHook, type RequestOutcome, truncatedCopy } from "./request-hook.ts";
 
 /** The span of a request that has just been answered. */

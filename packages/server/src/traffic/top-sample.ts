@@ -1,7 +1,8 @@
 import type { Reader } from "@vivarium/core/jute";
 import { OpCode, sessionHex } from "@vivarium/core/protocol";
 import type { Random } from "@vivarium/core/runtime";
-import { type ClientConnection, isWrite, type PendingRequest } from "../service/index.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
+import { isWrite } from "../requests/index.ts";
 import { identityOf, nameOf, pathsOf, type RequestHook, type RequestOutcome, truncatedCopy } from "./request-hook.ts";
 
 /** Estimated totals for the sampling period. Each operation of a multi counts. */

@@ -37,7 +37,9 @@ import {
   tryRemove,
 } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
-import { createEnvironment, type Distribution, StandaloneServer, startOrCleanUp } from "../service/index.ts";
+import { answerFourLetterWord } from "../four-letter-words/index.ts";
+import type { Distribution } from "../metrics/index.ts";
+import { createEnvironment, StandaloneServer, startOrCleanUp } from "../service/index.ts";
 import { Traffic } from "./traffic.ts";
 
 const configOf = (lines: string) =>
@@ -58,7 +60,9 @@ async function start(lines = "") {
     network: network.host("10.0.0.1"),
   });
   const server = await clock.runUntil(
-    startOrCleanUp(new StandaloneServer({ config, logger, environment: traffic.installIn(environment) })),
+    startOrCleanUp(
+      new StandaloneServer({ config, logger, environment: traffic.installIn(environment), answerFourLetterWord }),
+    ),
   );
   const client = async (user?: string, address = "10.0.0.9") => {
     const rawClient = new RawClient(network.host(address).connect({ host: "10.0.0.1", port: 2181 }), () =>

@@ -2,15 +2,10 @@ import type { Reader } from "@vivarium/core/jute";
 import type { TxnBody, Zxid } from "@vivarium/core/protocol";
 import type { Clock, Logger, Random, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import type {
-  ClientConnection,
-  PendingRequest,
-  Read,
-  ServerEnvironment,
-  ServerStats,
-  TrafficHost,
-  TrafficMonitor,
-} from "../service/index.ts";
+import type { ClientConnection, PendingRequest } from "../connections/index.ts";
+import type { ServerStats } from "../metrics/index.ts";
+import type { Read, TrafficHost, TrafficMonitor } from "../requests/index.ts";
+import type { ServerEnvironment } from "../service/index.ts";
 import { NamespaceBytes } from "./namespace-bytes.ts";
 import { RateLimits } from "./rate-limits.ts";
 import type { RequestHook, RequestOutcome } from "./request-hook.ts";

@@ -8,7 +8,8 @@ import { isDeepStrictEqual } from "node:util";
 import { readTxn, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { createLogger, SeededRandom, unlimitedMemory } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { createEnvironment, Database, ServerStats } from "@vivarium/server/internal/service";
+import { ServerStats } from "@vivarium/server/internal/metrics";
+import { createEnvironment, Database } from "@vivarium/server/internal/service";
 import {
   DamagedDataError,
   DataDirectories,

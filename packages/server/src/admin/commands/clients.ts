@@ -1,5 +1,6 @@
 import { setTimeout as wait } from "node:timers/promises";
-import { ClientConnection, type ServerInService } from "../../service/index.ts";
+import { ClientConnection } from "../../connections/index.ts";
+import type { ServerInService } from "../../service/index.ts";
 import { Entries } from "../json.ts";
 import {
   CHANGES_COUNTERS,

@@ -1,13 +1,7 @@
 import { DIGEST_VERSION } from "@vivarium/core/protocol";
 import { shownValue } from "../../config/index.ts";
-import {
-  environmentEntries,
-  FULL_VERSION,
-  monitorLines,
-  type ServerInService,
-  type ServerStatus,
-  trace,
-} from "../../service/index.ts";
+import { environmentEntries, monitorLines, trace } from "../../four-letter-words/index.ts";
+import { FULL_VERSION, type ServerInService, type ServerStatus } from "../../service/index.ts";
 import { connections } from "./clients.ts";
 import { CHANGES_COUNTERS, type Command, type CommandContext, type Data, SHOWS_STATUS } from "./command.ts";
 

@@ -1,7 +1,8 @@
 import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import type { Clock, LogThrottle, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../../config/index.ts";
-import type { Database, ServerStats } from "../../service/index.ts";
+import type { ServerStats } from "../../metrics/index.ts";
+import type { Database } from "../../service/index.ts";
 import type { DigestScan, RecomputedDigest } from "../../tree/index.ts";
 import { digestVerdict, type Membership, quorumDigest } from "../../zab/index.ts";
 import type { EndOfTerm } from "../term/term.ts";

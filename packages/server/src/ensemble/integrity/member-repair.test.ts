@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { create, reconfig } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
-import { collectMetrics } from "../../service/index.ts";
+import { collectMetrics } from "../../metric-tables/index.ts";
 import { DataDirectories, readRepairState, requestRepair, undoRepair, writeDigestAlarm } from "../../storage/index.ts";
 import {
   assertQuarantined,

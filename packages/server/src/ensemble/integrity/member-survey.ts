@@ -28,7 +28,9 @@ const RESEND_INTERVAL_MS = 250;
  *   "stopped" if another survey is running in its name
  * @throws ConfigError
  */
-export async function surveyMembers(options: StandaloneServerOptions): Promise<Map<number, Zxid | null | "stopped">> {
+export async function surveyMembers(
+  options: Pick<StandaloneServerOptions, "config" | "environment" | "logger">,
+): Promise<Map<number, Zxid | null | "stopped">> {
   const { config, environment, logger } = options;
   const { clock } = environment;
   const membership = configuredMembership(config);

@@ -5,7 +5,7 @@
  */
 import { Writer } from "@vivarium/core/jute";
 import { DeleteRequest, ForwardedRequestHeader, OpCode, type QuorumPacket } from "@vivarium/core/protocol";
-import { LIGHT_WRITE_BYTES } from "../../service/index.ts";
+import { LIGHT_WRITE_BYTES } from "../../requests/index.ts";
 
 /**
  * The zxid of a REQUEST that an observer master passes on for an Apache observer. Other REQUEST packets have -1. Apache

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
 import { KillableClock, TurnClock, VirtualClock } from "@vivarium/core/runtime";
+import { ServerStats } from "../../metrics/index.ts";
 import { Scheduler } from "../../scheduler/index.ts";
-import { ServerStats } from "../../service/index.ts";
 import { ForwardedQueue } from "./forwarded-queue.ts";
 
 const REQUEST_BYTES = 20_000;

@@ -1,7 +1,8 @@
 import { Fifo } from "@vivarium/core/base";
 import type { Clock, TurnClock } from "@vivarium/core/runtime";
+import type { ServerStats } from "../../metrics/index.ts";
+import { LIGHT_WRITE_BYTES } from "../../requests/index.ts";
 import type { Scheduler, Task } from "../../scheduler/index.ts";
-import { LIGHT_WRITE_BYTES, type ServerStats } from "../../service/index.ts";
 import type { LeaderOutput } from "../../zab/index.ts";
 import { requestBytes } from "./forwarded-limits.ts";
 

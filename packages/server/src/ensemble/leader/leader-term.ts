@@ -18,25 +18,19 @@ import {
   type Zxid,
   zxidEpoch,
 } from "@vivarium/core/protocol";
+import type { ClientConnection, ClientListener, PendingRequest } from "../../connections/index.ts";
 import { FencedPath, readForwardedWrite } from "../../extensions/index.ts";
 import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
+import { LeaderPath, type OwnedWrite } from "../../requests/index.ts";
 import {
-  type ClientConnection,
-  type ClientListener,
   ContainerReaper,
   crc32,
   type DiskMonitor,
   type LeaderMetrics,
-  LeaderPath,
-  leaderSessionCheck,
   type ObserverLink,
-  type OwnedWrite,
-  type PendingRequest,
-  type Session,
-  SessionExpiry,
-  SessionTracker,
   type ZooKeeperServer,
 } from "../../service/index.ts";
+import { leaderSessionCheck, type Session, SessionExpiry, SessionTracker } from "../../sessions/index.ts";
 import type { WriteRequest } from "../../tree/index.ts";
 import {
   applyReconfig,

@@ -13,8 +13,9 @@ import {
 } from "@vivarium/core/protocol";
 import type { Clock, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../../config/index.ts";
+import type { ServerStats } from "../../metrics/index.ts";
 import type { PacketStream } from "../../quorum-transport/index.ts";
-import type { Database, ObserverLink, ServerStats } from "../../service/index.ts";
+import type { Database, ObserverLink } from "../../service/index.ts";
 import {
   aliasOf,
   type LearnerCounts,

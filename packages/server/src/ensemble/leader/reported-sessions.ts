@@ -1,4 +1,4 @@
-import { ListeningClock } from "../../service/index.ts";
+import { ListeningClock } from "../../sessions/index.ts";
 import type { Link } from "../../zab/index.ts";
 
 /**

@@ -9,15 +9,9 @@ import {
   txnTypeOf,
   type Zxid,
 } from "@vivarium/core/protocol";
+import type { ClientConnection, PendingRequest } from "../../connections/index.ts";
 import { ForwardedStreams, forwardedSize, writeForwardedHeader } from "../../extensions/index.ts";
-import type {
-  ClientConnection,
-  OwnedWrite,
-  PendingRequest,
-  Requester,
-  WriteHost,
-  WritePath,
-} from "../../service/index.ts";
+import type { OwnedWrite, Requester, WriteHost, WritePath } from "../../requests/index.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 
 /** Sends a learner's requests to the leader. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SessionIds } from "../../service/index.ts";
+import { SessionIds } from "../../sessions/index.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 
 test("a session is reported in every ping response until the leader has responded to its revalidation", () => {

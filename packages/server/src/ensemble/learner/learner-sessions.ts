@@ -5,7 +5,7 @@ import {
   type Session,
   type SessionIds,
   type SessionPolicy,
-} from "../../service/index.ts";
+} from "../../sessions/index.ts";
 
 export interface LearnerSessionsOptions {
   readonly ids: SessionIds;

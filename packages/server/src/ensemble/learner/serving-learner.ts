@@ -14,8 +14,10 @@ import {
   type Txn,
   type Zxid,
 } from "@vivarium/core/protocol";
+import { SampledTimer } from "../../metrics/index.ts";
 import type { PacketStream } from "../../quorum-transport/index.ts";
-import { SampledTimer, SessionExpiry, type ZooKeeperServer } from "../../service/index.ts";
+import type { ZooKeeperServer } from "../../service/index.ts";
+import { SessionExpiry } from "../../sessions/index.ts";
 import type { CommittedEntry, Learner, LearnerInput, LearnerOutput } from "../../zab/index.ts";
 import { LearnerDigests } from "../integrity/learner-digests.ts";
 import type { MachineDriver } from "../machine-driver.ts";

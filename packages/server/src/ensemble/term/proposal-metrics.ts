@@ -1,5 +1,5 @@
 import { type TxnHeader, type Zxid, zxidCounter } from "@vivarium/core/protocol";
-import type { ServerStats } from "../../service/index.ts";
+import type { ServerStats } from "../../metrics/index.ts";
 
 const CAPACITY = 4096;
 

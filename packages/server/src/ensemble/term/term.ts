@@ -2,12 +2,12 @@ import type { MemoryAccount } from "@vivarium/core/base";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../../config/index.ts";
+import type { ServerStats } from "../../metrics/index.ts";
 import type {
   Database,
   LeaderMetrics,
   ObserverLink,
   ServerEnvironment,
-  ServerStats,
   SessionSecret,
   Termination,
   ZooKeeperServer,

@@ -9,6 +9,7 @@ import {
 } from "@vivarium/core/runtime";
 import { type HandshakeOptions, RawClient } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
+import { answerFourLetterWord } from "../../four-letter-words/index.ts";
 import { type RunningServer, startOrCleanUp } from "../running-server.ts";
 import { createEnvironment } from "../server-environment.ts";
 import { StandaloneServer } from "../standalone-server.ts";
@@ -85,7 +86,12 @@ export class TestBed {
     });
     const { jaas: text } = this.#bedOptions;
     const jaas = text === undefined ? undefined : { file: "/jaas.conf", text };
-    return { config: parseConfig({ overrides, jaas }).config, logger: this.logs.logger, environment };
+    return {
+      config: parseConfig({ overrides, jaas }).config,
+      logger: this.logs.logger,
+      environment,
+      answerFourLetterWord,
+    };
   }
 
   get running(): RunningServer {

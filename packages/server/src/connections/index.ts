@@ -1,0 +1,9 @@
+/** Client sockets: frames, buffers, backpressure and connection limits. Calls the `ClientService` that it is given. */
+
+export { ClientConnection } from "./client-connection.ts";
+export { ClientListener, type ClientService } from "./client-listener.ts";
+export { type ConnectionKind, ConnectionThrottle, type ConnectionThrottleOptions } from "./connection-throttle.ts";
+export { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";
+export { PauseReason } from "./read-control.ts";
+export { NO_BODY, newRequest, type PendingRequest, type RequestBody } from "./receive-buffer.ts";
+export { WATCH_HEAP_SHARE, WatchLimit } from "./watch-limit.ts";

@@ -1,0 +1,4 @@
+/** The name and description of every metric, and how its value is read from a running server. */
+
+export { collectMetrics, metricDefinitions } from "./all-metrics.ts";
+export type { Metric, Sample } from "./metric.ts";

@@ -1,0 +1,17 @@
+/** The request pipeline: session setup, authentication, dispatch, admission, write paths and the committer. */
+
+export type { RequestLimits } from "./admission.ts";
+export { ClientAuthenticator } from "./client-authenticator.ts";
+export { Committer, type CommitterHost, type Requester } from "./committer.ts";
+export { LIGHT_WRITE_BYTES, writeLimits } from "./heavy-writes.ts";
+export { LeaderPath, type Replication } from "./leader-path.ts";
+export { LocalSessionPath } from "./local-session-path.ts";
+export { writeLimitBytesOf } from "./memory-limit.ts";
+export { PipelineMeter } from "./pipeline-meter.ts";
+export { ReadOnlyPath } from "./read-only-path.ts";
+export { RequestDispatcher } from "./request-dispatcher.ts";
+export { isWrite } from "./routes.ts";
+export { SessionCloser } from "./session-closer.ts";
+export { SessionEstablisher } from "./session-establisher.ts";
+export type { Read, TrafficHost, TrafficMonitor } from "./traffic-monitor.ts";
+export { internalWrite, type OwnedWrite, type WriteHost, type WritePath } from "./write-path.ts";
