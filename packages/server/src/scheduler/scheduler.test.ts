@@ -1,3 +1,4 @@
+// cspell:ignore aaabbb abbbbb
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "@vivarium/core/runtime";
