@@ -14,31 +14,19 @@ const PACKET_HEADER_BYTES = 4096;
  */
 export const CONNECT_ATTEMPT_INTERVAL_MS = 250;
 
-/** The ensemble settings of a member, converted to the form that the state machines and transports use. */
+/** The values that a member derives from its configuration for the state machines and transports. */
 export interface EnsembleSettings {
   /** The initLimit and syncLimit settings, in ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;
-  readonly leaderServes: boolean;
-  /** Whether the quorum and election ports are bound on all local addresses (quorumListenOnAllIPs). */
-  readonly listenOnAllAddresses: boolean;
   /** The port on which followers serve observers. If undefined, the leader serves them on its quorum port. */
   readonly observerMasterPort: number | undefined;
-  /** The upper bounds of an observer's random delays before it reconnects and before it joins an election. */
-  readonly observerReconnectDelayMs: number;
-  readonly observerElectionDelayMs: number;
-  readonly keepAlive: boolean;
   /**
    * If a multi-address server is silent for this long during an election, all its addresses are dialed again. Infinity
    * disables this.
    */
   readonly redialAfterMs: number;
-  /** The number of attempts to bind the election port; 0 means unlimited. */
-  readonly bindAttempts: number;
-  readonly minNotificationIntervalMs: number;
   readonly maxNotificationIntervalMs: number;
-  /** A learner is synced from the log on disk if the missing entries are smaller than this fraction of the tree. */
-  readonly snapshotSizeFactor: number;
   /** Whether a learner may be synced from the log on disk at all. */
   readonly syncFromDisk: boolean;
   /**
@@ -51,13 +39,8 @@ export interface EnsembleSettings {
   readonly timeouts: {
     readonly initTimeoutMs: number;
     readonly syncTimeoutMs: number;
-    readonly cnxTimeoutMs: number;
     /** The time that a learner has to connect to the leader's quorum port. */
     readonly dialTimeoutMs: number;
-    /** The interval between connection attempts while the quorum port does not respond at all. */
-    readonly redialMs: number;
-    /** The same interval for a host name, which each attempt resolves again. */
-    readonly attemptIntervalMs: number;
   };
 }
 
@@ -81,27 +64,16 @@ export function ensembleSettings(config: ServerConfig): EnsembleSettings {
   return {
     initLimit,
     syncLimit,
-    leaderServes: config.leaderServes,
-    listenOnAllAddresses: config.quorumListenOnAllIps,
     observerMasterPort: (config.observerMasterPort ?? 0) > 0 ? config.observerMasterPort : undefined,
-    observerReconnectDelayMs: config.observerReconnectDelayMs,
-    observerElectionDelayMs: config.observerElectionDelayMs,
-    keepAlive: config.peerTcpKeepAlive,
     redialAfterMs: config.reachabilityCheckEnabled ? config.reachabilityCheckTimeoutMs : Number.POSITIVE_INFINITY,
-    bindAttempts: config.electionPortBindRetry,
-    minNotificationIntervalMs: config.minNotificationIntervalMs,
     maxNotificationIntervalMs: maxNotificationIntervalMs(config),
-    snapshotSizeFactor: config.snapshotSizeFactor,
     syncFromDisk: config.snapshotSizeFactor >= 0,
     concurrentSyncs: { snap: config.maxConcurrentSnapSyncs, diff: config.maxConcurrentDiffSyncs },
     maxPacketBytes: Math.max(MAX_PACKET_BYTES, 2 * config.maxBufferBytes + PACKET_HEADER_BYTES),
     timeouts: {
       initTimeoutMs: initLimit * tickTimeMs,
       syncTimeoutMs: syncLimit * tickTimeMs,
-      cnxTimeoutMs: config.cnxTimeoutMs,
       dialTimeoutMs: (config.connectToLearnerMasterLimit || initLimit) * tickTimeMs,
-      redialMs: tickTimeMs,
-      attemptIntervalMs: CONNECT_ATTEMPT_INTERVAL_MS,
     },
   };
 }

@@ -1,3 +1,4 @@
+import { internalSizes } from "@vivarium/core/base";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { ServerConfig } from "../config/index.ts";
 import type { Database, ServerEnvironment } from "../service/index.ts";
@@ -7,7 +8,7 @@ import type { EnsembleSettings } from "./ensemble-settings.ts";
 import { HistoryMarks } from "./integrity/history-marks.ts";
 import type { MembershipApplier } from "./membership/membership-applier.ts";
 import type { ReplicationLimits } from "./replication-limits.ts";
-import { loadCommittedLog, readLogForLearner } from "./sync/log-window.ts";
+import { loadCommittedLog, readLogWindow } from "./sync/log-window.ts";
 import { UnappliedTail } from "./term/unapplied-tail.ts";
 
 /** The zxid in the vote of a server that has no trusted history. */
@@ -74,11 +75,13 @@ export class MemberLog {
 
   /**
    * Reads the log from the last entry at or before `from`, up to and including `through`. Resolves to null if that
-   * range is unavailable or too large.
+   * range is unavailable, or exceeds `maxBytes` or `snapshotSizeFactor` times the size of the tree.
    */
-  read(range: { from: Zxid; through: Zxid; maxBytes: number }): Promise<LogEntry[] | null> {
-    const { database, settings, onCorruptLog } = this.#options;
-    return readLogForLearner(database, { ...range, snapshotSizeFactor: settings.snapshotSizeFactor }, onCorruptLog);
+  read({ from, through, maxBytes }: { from: Zxid; through: Zxid; maxBytes: number }): Promise<LogEntry[] | null> {
+    const { database, config, onCorruptLog: onCorrupt } = this.#options;
+    const treeShareBytes = database.tree.nodes.approximateDataSize * config.snapshotSizeFactor;
+    const limitBytes = Math.min(Math.max(internalSizes.minLogWindowBytes, treeShareBytes), maxBytes);
+    return readLogWindow(database.storage, { from, through, limitBytes, onCorrupt });
   }
 
   /** Returns a new lookup of transactions in this log. It is valid only in the current term. */

@@ -1,49 +1,46 @@
 import { type MemoryAccount, unreachable } from "@vivarium/core/base";
-import { type Logger, LogThrottle } from "@vivarium/core/runtime";
-import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.ts";
-import type { ServerConfig } from "../config/index.ts";
-import { ServerStats } from "../metrics/index.ts";
-import { listenWithRetry } from "../quorum-transport/index.ts";
+import { LogThrottle } from "@vivarium/core/runtime";
+import { buildAuth, openAudit, type ServerAuth } from "../auth/index.ts";
+import { listenWithRetry, UNLIMITED_ATTEMPTS } from "../quorum-transport/index.ts";
 import {
-  type Address,
-  ClientPort,
+  BaseServer,
+  type BaseServerOptions,
   Database,
-  DiskMonitor,
-  type FourLetterWordHandler,
   type RunningServer,
-  type ServerEnvironment,
   type ServerStatus,
   SessionSecret,
   type StopOptions,
   supervised,
-  supervisedEnvironment,
-  Termination,
   type ZooKeeperServer,
 } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
-import type { EnsembleSettings } from "./ensemble-settings.ts";
+import { type EnsembleSettings, ensembleSettings } from "./ensemble-settings.ts";
 import { MemberIdentity } from "./integrity/member-identity.ts";
 import { MemberRepair } from "./integrity/member-repair.ts";
 import { loadWithoutUnusedStandaloneData } from "./integrity/unused-standalone-data.ts";
 import { ForwardedCxids } from "./learner/forwarded-cxids.ts";
 import { MemberLog } from "./member-log.ts";
-import { checkAgainstData } from "./membership/configured-membership.ts";
+import { checkAgainstData, configuredMembership } from "./membership/configured-membership.ts";
 import { MembershipApplier } from "./membership/membership-applier.ts";
 import { membershipFiles } from "./membership/membership-files.ts";
 import { PeerHandshakes } from "./peer-handshakes.ts";
-import { type LoadedMember, type OpenedFiles, peerStatus } from "./peer-status.ts";
 import { replicationLimits } from "./replication-limits.ts";
 import { ServerFactory } from "./server-factory.ts";
 import type { Term } from "./term/term.ts";
 import { TermCycle } from "./term-cycle.ts";
 
-export interface QuorumPeerOptions {
-  readonly config: ServerConfig;
-  readonly logger: Logger;
-  readonly environment: ServerEnvironment;
-  readonly answerFourLetterWord: FourLetterWordHandler;
-  readonly settings: EnsembleSettings;
-  readonly membership: Membership;
+/** What a member has from the moment at which it has locked its data directory. */
+interface OpenedFiles {
+  readonly database: Database;
+  readonly repair: MemberRepair;
+  readonly membershipApplier: MembershipApplier;
+}
+
+/** What a member has once it has loaded its data. */
+interface LoadedMember {
+  readonly identity: MemberIdentity;
+  readonly sessionSecret: SessionSecret;
+  readonly cycle: TermCycle;
 }
 
 /** The minimum interval between repeats of an alarm in the log. A refused server retries every second. */
@@ -57,77 +54,64 @@ const ALARM_INTERVAL_MS = 60_000;
  *
  * `status` and `stop` work at every stage of the startup.
  */
-export class QuorumPeer implements RunningServer {
-  readonly #options: QuorumPeerOptions;
-  readonly #stats = new ServerStats();
-  readonly #termination: Termination;
-  readonly #diskMonitor: DiskMonitor;
-  readonly #directorySizes: ServerStatus["directorySizes"];
+export class QuorumPeer extends BaseServer implements RunningServer {
+  readonly #settings: EnsembleSettings;
+  readonly #membership: Membership;
   readonly #log: LogThrottle;
   readonly #handshakes: PeerHandshakes;
   readonly #cxids: ForwardedCxids;
-  readonly #port: ClientPort;
   readonly #buffers: MemoryAccount;
-  #audit = NO_AUDIT;
   /** Null until the data directory is locked. */
   #files: OpenedFiles | null = null;
   /** Null until the data is loaded. */
   #loaded: LoadedMember | null = null;
-  #stopping: Promise<void> | null = null;
 
-  constructor(options: QuorumPeerOptions) {
-    const { config, logger, membership } = options;
-    this.#termination = new Termination({
-      logger,
-      abandonClients: () => this.#port.listener.abandon(),
-      stop: () => {
-        this.#cycle?.abandonTransfer();
-        return this.stop();
-      },
-    });
-    this.#termination.watch(options.environment.ioThreads);
-    const { disk, ...supervisedParts } = supervisedEnvironment(options.environment, this.#termination.fault);
-    this.#diskMonitor = new DiskMonitor({
-      config,
-      logger,
-      clock: supervisedParts.clock,
-      onFault: this.#termination.fault,
-    });
-    this.#directorySizes = this.#diskMonitor.directorySizes(() => this.#files?.database.storage);
-    const environment = { ...supervisedParts, disk: this.#diskMonitor.monitored(disk) };
-    this.#options = { ...options, environment };
+  /** @throws ConfigError */
+  constructor(options: BaseServerOptions) {
+    super(options);
+    const { config, logger, environment } = this.options;
+    const membership = configuredMembership(config);
+    this.#settings = ensembleSettings(config);
+    this.#membership = membership;
     this.#log = new LogThrottle({ logger, clock: environment.clock });
     this.#handshakes = new PeerHandshakes({ config, environment, membership, log: this.#log });
     this.#cxids = new ForwardedCxids(membership.id, environment.random);
-    this.#port = new ClientPort({ ...this.#options, stats: this.#stats, status: () => this.status() });
     this.#buffers = environment.budget.open({ kind: "replication" });
   }
 
   status(): ServerStatus {
-    return peerStatus({
-      ...this.#options,
-      ...this.#port.portNumbers,
-      stats: this.#stats,
-      diskMonitor: this.#diskMonitor,
-      directorySizes: this.#directorySizes,
-      budget: this.#options.environment.budget,
-      files: this.#files,
-      loaded: this.#loaded,
-      isStopping: this.#stopping !== null,
-      server: this.#port.listener.service === null ? null : this.server,
-    });
-  }
-
-  get address(): Address {
-    return this.#port.address;
-  }
-
-  get secureAddress(): Address | null {
-    return this.#port.secure;
-  }
-
-  get stopped(): Promise<void> {
-    return this.#termination.promise;
+    const membership = this.#membership;
+    const server = this.port.listener.service === null ? null : this.server;
+    const { database, repair, membershipApplier } = this.#files ?? {};
+    const { identity, sessionSecret, cycle } = this.#loaded ?? {};
+    const { term, election } = cycle ?? {};
+    return {
+      ...this.commonStatus(),
+      server,
+      serverState: term?.name ?? (server === null ? "follower" : "read-only"),
+      serverId: membership.id,
+      outOfService:
+        (this.isStopping ? "the server is stopping" : undefined) ??
+        database?.digestAlarm.outOfServiceReason ??
+        joinReasons(repair?.explanation, term?.syncDescription) ??
+        identity?.exclusion ??
+        (server === null ? election?.foreignLeader : undefined),
+      clusterId: identity?.clusterId ?? null,
+      sessionPasswords: sessionSecret?.status,
+      ensemble: {
+        ...this.#settings,
+        membership,
+        storedConfigVersion: membershipApplier?.storedVersion ?? membership.version,
+        leaderId: term?.leaderId ?? null,
+        masterId: term?.masterId ?? null,
+        awaitedVoters: cycle?.election.awaitedVoters(cycle.role !== null) ?? [],
+        unreachedVoters: election?.unreachedVoters,
+        lagMs: term?.lagMs ?? 0,
+        observers: term?.observers,
+        leader: term?.metrics,
+        repair: repair?.status ?? { state: "none", recentAttempts: 0 },
+      },
+    };
   }
 
   /** This server's role while it serves; null during leader election and sync. */
@@ -155,29 +139,32 @@ export class QuorumPeer implements RunningServer {
 
   async start(): Promise<void> {
     await this.#handshakes.open();
-    const auth = await buildAuth(this.#options);
+    const auth = await buildAuth(this.options);
     this.#files = await this.#openFiles();
     this.#loaded = await this.#load(this.#files, auth);
     const { cycle } = this.#loaded;
     // Open the client port first, so that four-letter words work while the election port is still being bound.
     await this.#listenForClients();
     if (!cycle.isQuarantined) await this.database.storage.startPurging();
-    if (this.#stopping === null) await cycle.start();
+    if (!this.isStopping) await cycle.start();
   }
 
   async #openFiles(): Promise<OpenedFiles> {
-    const { config, environment, logger, membership } = this.#options;
-    const fail = (message: string, error: Error): void => this.#termination.fail(message, error);
+    const { config, environment, logger } = this.options;
+    const membership = this.#membership;
+    const fail = (message: string, error: Error): void => this.termination.fail(message, error);
     const database = await Database.open({
-      ...this.#options,
-      stats: this.#stats,
-      onFlushed: supervised((zxid) => this.#cycle?.term?.flushed(zxid), this.#termination.fault),
+      ...this.options,
+      stats: this.stats,
+      onFlushed: supervised((zxid) => this.#cycle?.term?.flushed(zxid), this.termination.fault),
       whileBusy: () => this.#cycle?.term?.sendHeartbeat(),
       onFatal: fail,
       checkBeforePurge: async (tree) => checkAgainstData(config, tree),
     });
+    this.openDatabase = database;
     const repair = new MemberRepair({
-      ...this.#options,
+      ...this.options,
+      membership,
       database,
       hasLeader: () => (this.#cycle?.term ?? null) !== null,
       isUnanimous: (leader) => this.#cycle?.election.isUnanimous(leader) ?? false,
@@ -197,7 +184,9 @@ export class QuorumPeer implements RunningServer {
 
   /** Loads the data, and builds the parts that depend on it. */
   async #load({ database, repair, membershipApplier }: OpenedFiles, auth: ServerAuth): Promise<LoadedMember> {
-    const { config, settings, environment, logger, membership } = this.#options;
+    const { config, environment, logger } = this.options;
+    const settings = this.#settings;
+    const membership = this.#membership;
     const { clock } = environment;
     const { lastProcessedZxid, needsSnapshot } = await loadWithoutUnusedStandaloneData(
       { environment, logger, database },
@@ -210,15 +199,15 @@ export class QuorumPeer implements RunningServer {
     const hasSynced = !needsSnapshot && !hasNoTrustedData && database.storage.epochs.currentEpoch > 0;
     // These write files, so they follow the load, which purges.
     membershipApplier.begin();
-    this.#audit = await openAudit({ ...this.#options, auth: auth.registry });
+    this.audit = await openAudit({ ...this.options, auth: auth.registry });
     const alarms = new LogThrottle({ logger, clock, burst: 1, intervalMs: ALARM_INTERVAL_MS });
-    const common = { config, settings, environment, membership, database, stats: this.#stats, log: this.#log, alarms };
+    const common = { config, settings, environment, membership, database, stats: this.stats, log: this.#log, alarms };
     const servers = new ServerFactory({
       ...common,
       logger,
-      listener: this.#port.listener,
+      listener: this.port.listener,
       auth,
-      audit: this.#audit.trail,
+      audit: this.audit.trail,
       clusterId: () => identity.clusterId,
       hasVoterWithoutExtensions: () => cycle.election.hasVoterWithoutExtensions,
     });
@@ -232,15 +221,15 @@ export class QuorumPeer implements RunningServer {
     const identity = new MemberIdentity({
       ...common,
       committedLog: () => memberLog.committed,
-      fail: (message, error) => this.#termination.fail(message, error),
+      fail: (message, error) => this.termination.fail(message, error),
     });
     await identity.load();
-    const sessionSecret = await SessionSecret.load({ ...this.#options, database, passwords: auth.sessionPasswords });
+    const sessionSecret = await SessionSecret.load({ ...this.options, database, passwords: auth.sessionPasswords });
     if (!hasNoTrustedData) await database.limitLogsSinceSnapshot();
     const cycle: TermCycle = new TermCycle({
       member: {
         ...common,
-        termination: this.#termination,
+        termination: this.termination,
         buffers: this.#buffers,
         membershipApplier,
         memberLog,
@@ -250,8 +239,8 @@ export class QuorumPeer implements RunningServer {
       },
       logger,
       handshakes: this.#handshakes,
-      port: this.#port,
-      diskMonitor: this.#diskMonitor,
+      port: this.port,
+      diskMonitor: this.diskMonitor,
       repair,
       cxids: this.#cxids,
       hasNoTrustedData,
@@ -267,46 +256,37 @@ export class QuorumPeer implements RunningServer {
    *   time with the address in the latest membership.
    */
   async #listenForClients({ hasMoved = false } = {}): Promise<void> {
-    const { environment, membership } = this.#options;
-    await listenWithRetry(() => this.#port.listen(hasMoved ? membership.self.client : undefined), {
-      clock: environment.clock,
-      attempts: hasMoved ? 0 : 1,
+    await listenWithRetry(() => this.port.listen(hasMoved ? this.#membership.self.client : undefined), {
+      clock: this.options.environment.clock,
+      attempts: hasMoved ? UNLIMITED_ATTEMPTS : 1,
       onFailure: ({ message: problem }) =>
         this.#log.warn("cannot listen on the client port yet; retrying", { problem }),
-      isCancelled: () => this.#stopping !== null,
+      isCancelled: () => this.isStopping,
     });
   }
 
-  stop({ transferLeadership = false }: StopOptions = {}): Promise<void> {
-    this.#stopping ??= this.#termination.awaitShutdown(this.#shutDown(transferLeadership));
-    return this.#stopping;
+  protected override stopAfterFailure(): Promise<void> {
+    this.#cycle?.abandonTransfer();
+    return this.stop();
   }
 
-  async #shutDown(transfersLeadership: boolean): Promise<void> {
+  protected async shutDown({ transferLeadership = false }: StopOptions): Promise<void> {
     // A cycle that the startup creates from now on never starts.
     const cycle = this.#cycle;
     this.#files?.repair.close();
-    await cycle?.stop(transfersLeadership);
-    await this.#port.close(async () => {
+    await cycle?.stop(transferLeadership);
+    await this.port.close(async () => {
       await this.#files?.membershipApplier.drained();
       await this.#files?.database.storage.drained();
       cycle?.term?.server?.committer.flush();
     });
     await cycle?.end();
     this.#handshakes.close();
-    this.#options.environment.handshakes.close();
-    if (this.#files !== null) await this.#closeDatabase(this.#files.database);
-    await this.#audit.close();
-    await this.#port.closed;
     this.#buffers.close();
-    LogThrottle.flush(this.#options.logger);
-    this.#termination.done();
+    await this.closeFiles({ finishesSnapshot: true });
   }
+}
 
-  async #closeDatabase(database: Database): Promise<void> {
-    if (!this.#termination.isSettled) await database.finishCatchUpSnapshot();
-    await database.digestAlarm.saved();
-    database.tree.exactness.end();
-    await database.storage.close();
-  }
+function joinReasons(...reasons: (string | undefined)[]): string | undefined {
+  return reasons.filter((reason) => reason !== undefined).join("; ") || undefined;
 }

@@ -119,7 +119,7 @@ export class TermCycle {
       observerMasters: this.#observerMasters,
       knownIp: (serverId) => this.election.knownIp(serverId),
     });
-    this.#backoff = new ElectionBackoff({ ...environment, ...settings, membership });
+    this.#backoff = new ElectionBackoff({ ...environment, ...config, membership });
     this.#abstention = new Abstention(config.tickTimeMs);
     this.election = new ElectionDriver({
       ...member,
@@ -321,7 +321,7 @@ export class TermCycle {
     phase: InTerm,
     { server, epoch, onServing }: { server: ZooKeeperServer; epoch: number; onServing: (() => void) | undefined },
   ): void {
-    const { settings, database, identity, stats } = this.#member;
+    const { config, database, identity, stats } = this.#member;
     const { logger, port, repair } = this.#options;
     // After a TRUNC the alarm file is read again, and counts as a quarantine if it has been damaged.
     if (this.isQuarantined) return this.#endTerm(phase, { reason: "it is quarantined", reload: false });
@@ -343,7 +343,7 @@ export class TermCycle {
     this.election.established(epoch);
     const acceptClients = (): void => {
       logger.info("serving clients", { role, epoch, ...port.logFields });
-      if (role !== "leader" || settings.leaderServes) port.listener.service = server;
+      if (role !== "leader" || config.leaderServes) port.listener.service = server;
       onServing?.();
     };
     const { digestAlarm } = database;

@@ -8,16 +8,13 @@ import {
   type Network,
   plainHandshake,
 } from "@vivarium/core/runtime";
-import { DNS_FAILURE_CODES, listenWithRetry } from "./listen-with-retry.ts";
+import { DNS_FAILURE_CODES, listenWithRetry, UNLIMITED_ATTEMPTS } from "./listen-with-retry.ts";
 
 /**
  * File descriptors that peer connections must leave free for this server's files. Client connections leave more,
  * so the ensemble keeps working when clients reach their limit.
  */
 const SPARE_DESCRIPTORS = 32;
-
-/** The value of `attempts` that retries forever. */
-const UNLIMITED_ATTEMPTS = 0;
 
 export interface ListenForPeersOptions {
   network: Network;

@@ -1,5 +1,8 @@
 import type { Clock } from "@vivarium/core/runtime";
 
+/** The value of `attempts` that retries forever. */
+export const UNLIMITED_ATTEMPTS = 0;
+
 export interface ListenRetry {
   readonly clock: Clock;
   /**

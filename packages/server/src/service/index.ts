@@ -3,6 +3,7 @@
  * member.
  */
 
+export { BaseServer, type BaseServerOptions } from "./base-server.ts";
 export { type Address, ClientPort, type FourLetterWordHandler } from "./client-port.ts";
 export { ContainerReaper } from "./container-reaper.ts";
 export { crc32, Database } from "./database.ts";
@@ -15,8 +16,8 @@ export { createEnvironment, type IoThreads, type ServerEnvironment } from "./ser
 export type { ServerInService } from "./server-in-service.ts";
 export type { ServerStatus } from "./server-status.ts";
 export { SESSION_PASSWORD_ADVICE, SessionSecret } from "./session-secret.ts";
-export { StandaloneServer, type StandaloneServerOptions } from "./standalone-server.ts";
-export { supervised, supervisedEnvironment } from "./supervised-environment.ts";
+export { StandaloneServer } from "./standalone-server.ts";
+export { supervised } from "./supervised-environment.ts";
 export { Termination } from "./termination.ts";
 export { FULL_VERSION, VIVARIUM_VERSION } from "./version.ts";
 export { ZooKeeperServer } from "./zookeeper-server.ts";

@@ -1,34 +1,21 @@
 import { type ClusterId, firstSessionId, type Zxid } from "@vivarium/core/protocol";
-import { type Logger, LogThrottle } from "@vivarium/core/runtime";
-import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.ts";
-import type { ServerConfig } from "../config/index.ts";
+import { buildAuth, openAudit, type ServerAuth } from "../auth/index.ts";
 import { FencedPath } from "../extensions/index.ts";
-import { ServerStats } from "../metrics/index.ts";
 import { LeaderPath, type Replication } from "../requests/index.ts";
 import { SessionExpiry, SessionIds, Sessions, SessionTracker } from "../sessions/index.ts";
 import { readClusterId, refuseUnfinishedRepair } from "../storage/index.ts";
-import { type Address, ClientPort, type FourLetterWordHandler } from "./client-port.ts";
+import { BaseServer } from "./base-server.ts";
 import { ContainerReaper } from "./container-reaper.ts";
 import { crc32, Database } from "./database.ts";
-import { DiskMonitor } from "./disk-monitor.ts";
 import type { RunningServer } from "./running-server.ts";
-import type { ServerEnvironment } from "./server-environment.ts";
 import type { ServerStatus } from "./server-status.ts";
 import { SessionSecret } from "./session-secret.ts";
 import { loadStandaloneId, renewStandaloneId } from "./standalone-identity.ts";
-import { supervised, supervisedEnvironment } from "./supervised-environment.ts";
-import { Termination } from "./termination.ts";
+import { supervised } from "./supervised-environment.ts";
 import { ZooKeeperServer } from "./zookeeper-server.ts";
 
 /** The server ID in the session IDs of a standalone server, which has no myid file. Apache ZooKeeper also uses 1. */
 const STANDALONE_SERVER_ID = 1;
-
-export interface StandaloneServerOptions {
-  config: ServerConfig;
-  logger: Logger;
-  environment: ServerEnvironment;
-  answerFourLetterWord: FourLetterWordHandler;
-}
 
 /**
  * A server without an ensemble. Startup opens the data directories, recovers the tree, starts serving and opens the
@@ -37,76 +24,25 @@ export interface StandaloneServerOptions {
  * If the log cannot be written, no further write is acknowledged: the server stops, and `stopped` rejects with the
  * cause.
  */
-export class StandaloneServer implements RunningServer {
-  readonly #options: StandaloneServerOptions;
-  readonly #stats = new ServerStats();
-  readonly #termination: Termination;
-  readonly #diskMonitor: DiskMonitor;
-  readonly #directorySizes: ServerStatus["directorySizes"];
-  readonly #port: ClientPort;
-  #database: Database | null = null;
-  /** Authentication and audit state. It lasts for the lifetime of the server, even across a restore. */
+export class StandaloneServer extends BaseServer implements RunningServer {
+  /** Authentication state. It lasts for the lifetime of the server, even across a restore. */
   #auth: ServerAuth | null = null;
   #clusterId: ClusterId | null = null;
   #sessionSecret: SessionSecret | null = null;
-  #audit = NO_AUDIT;
   #server: ZooKeeperServer | null = null;
   #expiry: SessionExpiry | null = null;
   #reaper: ContainerReaper | null = null;
   #hasServed = false;
-  #stopping: Promise<void> | null = null;
-
-  constructor(options: StandaloneServerOptions) {
-    this.#termination = new Termination({
-      logger: options.logger,
-      abandonClients: () => this.#port.listener.abandon(),
-      stop: () => this.stop(),
-    });
-    this.#termination.watch(options.environment.ioThreads);
-    const environment = supervisedEnvironment(options.environment, this.#termination.fault);
-    this.#diskMonitor = new DiskMonitor({ ...options, clock: environment.clock, onFault: this.#termination.fault });
-    this.#directorySizes = this.#diskMonitor.directorySizes(() => this.#database?.storage);
-    this.#options = {
-      ...options,
-      environment: { ...environment, disk: this.#diskMonitor.monitored(environment.disk) },
-    };
-    this.#port = new ClientPort({
-      ...this.#options,
-      stats: this.#stats,
-      status: () => this.status(),
-    });
-  }
 
   status(): ServerStatus {
     return {
-      server: this.#port.listener.service === null ? null : this.#server,
-      stats: this.#stats,
-      budget: this.#options.environment.budget,
-      digestAlarm: this.#database?.digestAlarm.state ?? "closed",
+      ...this.commonStatus(),
+      server: this.port.listener.service === null ? null : this.#server,
       serverState: "standalone",
       serverId: 0,
       clusterId: this.#clusterId,
       sessionPasswords: this.#sessionSecret?.status,
-      ...this.#port.portNumbers,
-      config: this.#options.config,
-      lastSnapshot: this.#database?.lastSnapshot ?? null,
-      lastSafe: this.#database?.lastSafe ?? 0,
-      diskMonitor: this.#diskMonitor,
-      directorySizes: this.#directorySizes,
-      takeSnapshot: async () => (await this.#database?.takeSnapshot()) ?? null,
     };
-  }
-
-  get address(): Address {
-    return this.#port.address;
-  }
-
-  get secureAddress(): Address | null {
-    return this.#port.secure;
-  }
-
-  get stopped(): Promise<void> {
-    return this.#termination.promise;
   }
 
   get server(): ZooKeeperServer {
@@ -115,15 +51,15 @@ export class StandaloneServer implements RunningServer {
   }
 
   async start(): Promise<void> {
-    const { config, logger, environment } = this.#options;
+    const { config, logger, environment } = this.options;
     const database = await Database.open({
-      ...this.#options,
-      stats: this.#stats,
-      onFlushed: supervised((zxid) => this.#commit(zxid), this.#termination.fault),
-      onFatal: (message, error) => this.#termination.fail(message, error),
+      ...this.options,
+      stats: this.stats,
+      onFlushed: supervised((zxid) => this.#commit(zxid), this.termination.fault),
+      onFatal: (message, error) => this.termination.fail(message, error),
       checkBeforePurge: async (_, { snapshots }) => void (await readClusterId(environment.disk, snapshots)),
     });
-    this.#database = database;
+    this.openDatabase = database;
     await refuseUnfinishedRepair(environment.disk, database.storage.directories);
     const { needsSnapshot } = await database.load({ isOnlyCopy: true });
     database.computesDigests = true;
@@ -132,15 +68,15 @@ export class StandaloneServer implements RunningServer {
     this.#clusterId = await loadStandaloneId(database, environment);
     const auth = await buildAuth({ config, environment, logger });
     this.#auth = auth;
-    this.#sessionSecret = await SessionSecret.load({ ...this.#options, database, passwords: auth.sessionPasswords });
-    this.#audit = await openAudit({ ...this.#options, auth: auth.registry });
+    this.#sessionSecret = await SessionSecret.load({ ...this.options, database, passwords: auth.sessionPasswords });
+    this.audit = await openAudit({ ...this.options, auth: auth.registry });
     await database.limitLogsSinceSnapshot();
     await this.#serve(database, auth);
-    await this.#port.listen();
+    await this.port.listen();
     await database.storage.startPurging();
     database.resumeSnapshots();
     this.#hasServed = true;
-    logger.info("serving clients", this.#port.logFields);
+    logger.info("serving clients", this.port.logFields);
   }
 
   /** Commits the transactions up to this zxid, which are now on disk. */
@@ -151,7 +87,7 @@ export class StandaloneServer implements RunningServer {
 
   /** Starts serving clients from the database's current tree. */
   async #serve(database: Database, auth: ServerAuth): Promise<void> {
-    const firstId = firstSessionId(STANDALONE_SERVER_ID, this.#options.environment.clock.wallMs());
+    const firstId = firstSessionId(STANDALONE_SERVER_ID, this.options.environment.clock.wallMs());
     await this.#sessionSecret?.beginStandalone(this.#clusterId, firstId);
     const server = this.#beginService(database, auth, firstId);
     server.sessionCloser.closeOrphaned();
@@ -160,52 +96,52 @@ export class StandaloneServer implements RunningServer {
     this.#expiry.start();
     this.#reaper = new ContainerReaper(server);
     this.#reaper.start();
-    this.#port.listener.service = server;
+    this.port.listener.service = server;
   }
 
   async restore(snapshot: AsyncIterable<Uint8Array>): Promise<Zxid> {
-    const database = this.#database;
+    const database = this.openDatabase;
     const auth = this.#auth;
     if (this.#server === null || database === null || auth === null) throw new Error("the server is not running");
-    const mismatchesBefore = this.#stats.digestMismatches;
+    const mismatchesBefore = this.stats.digestMismatches;
     const tree = await database.read(snapshot);
     try {
       this.#expiry?.stop();
       this.#reaper?.stop();
-      this.#port.listener.endService("the data is being restored from a snapshot");
+      this.port.listener.endService("the data is being restored from a snapshot");
       await database.quiesce();
       database.tree = tree;
-      this.#clusterId = await renewStandaloneId(database, this.#options.environment);
+      this.#clusterId = await renewStandaloneId(database, this.options.environment);
       await database.replaceFiles({ isRestore: true });
       tree.markExact();
-      if (this.#stats.digestMismatches === mismatchesBefore) database.digestAlarm.close("a snapshot was restored");
+      if (this.stats.digestMismatches === mismatchesBefore) database.digestAlarm.close("a snapshot was restored");
       await this.#serve(database, auth);
       database.resumeSnapshots();
     } catch (error) {
       // A partial restore leaves a mix of old and new data, so the server must stop.
-      this.#termination.fail("a snapshot could not be restored", error as Error);
+      this.termination.fail("a snapshot could not be restored", error as Error);
       throw error;
     }
     return tree.lastProcessedZxid;
   }
 
   #beginService(database: Database, auth: ServerAuth, firstId: bigint): ZooKeeperServer {
-    const { config, logger, environment } = this.#options;
+    const { config, logger, environment } = this.options;
     const { clock, random, memory, traffic } = environment;
     const { tree } = database;
     const ids = new SessionIds({
       first: firstId,
       isTaken: (id) => tree.sessions.has(id),
     });
-    const sessions = new SessionTracker({ ...config, ids, listening: this.#port.listener.listening });
+    const sessions = new SessionTracker({ ...config, ids, listening: this.port.listener.listening });
     sessions.adopt(tree.sessions, clock.monotonicMs());
     const server = new ZooKeeperServer({
       config,
       tree,
       auth,
-      audit: this.#audit.trail,
-      listener: this.#port.listener,
-      stats: this.#stats,
+      audit: this.audit.trail,
+      listener: this.port.listener,
+      stats: this.stats,
       clock,
       random,
       memory,
@@ -218,32 +154,19 @@ export class StandaloneServer implements RunningServer {
       sessions: new Sessions({ local: null, global: sessions, canUpgrade: false }),
     });
     const path = new LeaderPath(server, { replication: standaloneReplication(database), sessions, crc32 });
-    server.path = new FencedPath(path, { sessions, stats: this.#stats });
+    server.path = new FencedPath(path, { sessions, stats: this.stats });
     this.#server = server;
     return server;
   }
 
-  stop(): Promise<void> {
-    this.#stopping ??= this.#termination.awaitShutdown(this.#shutDown());
-    return this.#stopping;
-  }
-
-  async #shutDown(): Promise<void> {
+  protected async shutDown(): Promise<void> {
     this.#expiry?.stop();
     this.#reaper?.stop();
-    await this.#port.close(async () => {
-      await this.#database?.storage.drained();
+    await this.port.close(async () => {
+      await this.openDatabase?.storage.drained();
       this.#server?.committer.flush();
     });
-    this.#options.environment.handshakes.close();
-    if (!this.#termination.isSettled && this.#hasServed) await this.#database?.finishCatchUpSnapshot();
-    await this.#database?.digestAlarm.saved();
-    this.#database?.tree.exactness.end();
-    await this.#database?.storage.close();
-    await this.#audit.close();
-    await this.#port.closed;
-    LogThrottle.flush(this.#options.logger);
-    this.#termination.done();
+    await this.closeFiles({ finishesSnapshot: this.#hasServed });
   }
 }
 

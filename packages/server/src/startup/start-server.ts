@@ -88,7 +88,7 @@ async function startIn(
     answerFourLetterWord,
   };
   const server = config.isDistributed
-    ? (ensembleModule ?? (await loadEnsembleModule())).newPeer(options)
+    ? new (ensembleModule ?? (await loadEnsembleModule())).QuorumPeer(options)
     : new StandaloneServer(options);
   if (traffic !== undefined) void server.stopped.catch(() => {}).then(() => traffic.close());
   await onCreated?.(server, traffic);

@@ -13,7 +13,7 @@ import {
 } from "@vivarium/core/protocol";
 import { type Clock, type Logger, LogThrottle, type Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../../config/index.ts";
-import { ElectionTransport, isHostName } from "../../quorum-transport/index.ts";
+import { ElectionTransport, isHostName, UNLIMITED_ATTEMPTS } from "../../quorum-transport/index.ts";
 import type { ServerEnvironment } from "../../service/index.ts";
 import {
   type ElectionInput,
@@ -27,15 +27,11 @@ import {
   type Voter,
   VoteScreen,
 } from "../../zab/index.ts";
-import type { EnsembleSettings } from "../ensemble-settings.ts";
-import { CONNECT_ATTEMPT_INTERVAL_MS } from "../ensemble-settings.ts";
+import { CONNECT_ATTEMPT_INTERVAL_MS, type EnsembleSettings } from "../ensemble-settings.ts";
 import { SEPARATE_HISTORIES_ADVICE } from "../integrity/member-identity.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import type { PeerHandshakes } from "../peer-handshakes.ts";
 import { OracleFile } from "./oracle-file.ts";
-
-/** The number of bind attempts that means "retry forever". */
-const UNLIMITED_ATTEMPTS = 0;
 
 /** How often servers that have not answered are dialled again, independently of the election's own backoff. */
 const REDIAL_INTERVAL_MS = 1000;
@@ -70,17 +66,12 @@ export interface ElectionDriverOptions {
  *   ElectionTransport ⇄ notifications ⇄ FastLeaderElection ─ elected ─► TermCycle
  */
 export class ElectionDriver {
+  readonly #options: ElectionDriverOptions;
   readonly #transport: ElectionTransport;
   readonly #machine: FastLeaderElection;
   readonly #driver: MachineDriver<ElectionInput, ElectionOutput>;
-  readonly #elected: ElectionDriverOptions["elected"];
-  readonly #membershipChanged: () => void;
-  readonly #notified: ElectionDriverOptions["notified"];
-  readonly #termFields: ElectionDriverOptions["termFields"];
   readonly #membership: Membership;
-  readonly #voter: () => Voter;
   readonly #screen = new VoteScreen();
-  readonly #now: () => number;
   readonly #declineMs: number;
   #foreignLeader: string | undefined;
   readonly #oracle: OracleFile | null;
@@ -95,40 +86,20 @@ export class ElectionDriver {
   readonly #ignoresPolls = new Set<number>();
   /** The voters whose next notification from this server asks for a reply. */
   readonly #polled = new Set<number>();
-  readonly #history: () => History | undefined;
   /** The server whose request for a reply is being answered. See `surveyMembers`. */
   #askingServer: number | null = null;
   #upgradePollTimer: Timer | null = null;
 
-  constructor({
-    config,
-    environment,
-    handshakes,
-    logger,
-    settings,
-    membership,
-    voter,
-    history,
-    elected,
-    membershipChanged,
-    notified,
-    termFields,
-  }: ElectionDriverOptions) {
+  constructor(options: ElectionDriverOptions) {
+    const { config, environment, handshakes, logger, settings, membership } = options;
+    this.#options = options;
     this.#config = config;
     this.#clock = environment.clock;
-    this.#elected = elected;
-    this.#membershipChanged = membershipChanged;
-    this.#notified = notified;
-    this.#termFields = termFields;
     this.#membership = membership;
-    this.#voter = voter;
-    this.#history = history;
-    this.#now = () => environment.clock.monotonicMs();
     // How long a declined vote is ignored: long enough for that leader to time out, and for another leader to be
     // established.
     this.#declineMs = 2 * settings.timeouts.initTimeoutMs;
     const log = new LogThrottle({ logger, clock: environment.clock });
-    const { timeouts } = settings;
     this.#transport = new ElectionTransport({
       ...environment,
       handshake: handshakes.election,
@@ -136,14 +107,14 @@ export class ElectionDriver {
       log,
       id: membership.id,
       members: membership.members,
-      onAllAddresses: settings.listenOnAllAddresses,
-      keepAlive: settings.keepAlive,
+      onAllAddresses: config.quorumListenOnAllIps,
+      keepAlive: config.peerTcpKeepAlive,
       redialAfterMs: settings.redialAfterMs,
-      bindAttempts: settings.bindAttempts,
-      cnxTimeoutMs: timeouts.cnxTimeoutMs,
+      bindAttempts: config.electionPortBindRetry,
+      cnxTimeoutMs: config.cnxTimeoutMs,
       attemptIntervalMs: CONNECT_ATTEMPT_INTERVAL_MS,
       usesSourceAddress: config.quorumUseSourceAddress,
-      greetingTimeoutMs: timeouts.syncTimeoutMs,
+      greetingTimeoutMs: settings.timeouts.syncTimeoutMs,
       onDisconnected: () => this.#driver.input({ type: "disconnected" }),
       onMessage: (from, payload) => this.#onNotification(from, payload, log),
     });
@@ -155,7 +126,7 @@ export class ElectionDriver {
       },
       membership,
       isReachable: (id) => this.#transport.mayBeReachable(id),
-      minNotificationIntervalMs: settings.minNotificationIntervalMs,
+      minNotificationIntervalMs: config.minNotificationIntervalMs,
       maxNotificationIntervalMs: settings.maxNotificationIntervalMs,
     });
     this.#driver = new MachineDriver<ElectionInput, ElectionOutput>({
@@ -227,13 +198,16 @@ export class ElectionDriver {
 
   /** The voters that readiness still waits for. See {@link Reachability}. */
   awaitedVoters(isServing: boolean): number[] {
-    return this.#reachability?.awaited(this.#now(), isServing) ?? [];
+    return this.#reachability?.awaited(this.#clock.monotonicMs(), isServing) ?? [];
   }
 
   /** Opens the election port. @throws Error if the port cannot be bound */
   async listen(): Promise<void> {
     await this.#transport.listen();
-    this.#reachability = new Reachability(this.#membership, this.#now() + this.#config.adminReachabilityTimeoutMs);
+    this.#reachability = new Reachability(
+      this.#membership,
+      this.#clock.monotonicMs() + this.#config.adminReachabilityTimeoutMs,
+    );
     this.#oracle?.start();
   }
 
@@ -281,7 +255,7 @@ export class ElectionDriver {
 
   /** Ignores this vote for twice initLimit, because this server could not follow the elected leader. */
   decline(vote: Vote): void {
-    this.#screen.decline(vote, this.#now() + this.#declineMs);
+    this.#screen.decline(vote, this.#clock.monotonicMs() + this.#declineMs);
   }
 
   /** Accepts the leader that a reconfiguration has designated, without an election. */
@@ -326,11 +300,16 @@ export class ElectionDriver {
     }
     const wrongServer = misdirection(from, notification, {
       members: this.#membership.members,
-      clusterId: this.#voter().clusterId,
+      clusterId: this.#options.voter().clusterId,
       sharesHostNames: this.#config.quorumUseSourceAddress,
     });
     if (wrongServer !== null) return this.#transport.closeMisdirected(from, wrongServer);
-    const { problem, ...screened } = this.#screen.screen(from, notification, this.#voter(), this.#now());
+    const { problem, ...screened } = this.#screen.screen(
+      from,
+      notification,
+      this.#options.voter(),
+      this.#clock.monotonicMs(),
+    );
     if (problem !== null) {
       log.warn(
         `ignored the vote of a server whose history is incompatible with this server's. ${SEPARATE_HISTORIES_ADVICE}`,
@@ -349,7 +328,7 @@ export class ElectionDriver {
     if (notification.extension) this.#ignoresPolls.delete(from);
     else if (this.#membership.members.has(from)) this.#ignoresPolls.add(from);
     this.#scheduleUpgradePoll();
-    if (problem === null) this.#notified(from, screened.notification);
+    if (problem === null) this.#options.notified(from, screened.notification);
     this.#driver.input({ type: "notification", from, ...screened });
     // This reply cannot ask for another one, because its recipient has now answered.
     if (!notification.extension?.wantsReply) return;
@@ -361,11 +340,11 @@ export class ElectionDriver {
   #notify(to: number, notification: Notification): void {
     const extension = {
       capabilities: ownCapabilities(this.#config.extensionsEnabled),
-      clusterId: this.#voter().clusterId ?? undefined,
+      clusterId: this.#options.voter().clusterId ?? undefined,
       serverId: this.#membership.id,
-      history: to === this.#askingServer ? this.#history() : undefined,
+      history: to === this.#askingServer ? this.#options.history() : undefined,
       wantsReply: this.#polled.delete(to) || this.unreachedVoters?.includes(to) || undefined,
-      ...this.#termFields(to),
+      ...this.#options.termFields(to),
     };
     this.#transport.send(to, encodeNotification({ ...notification, extension }));
   }
@@ -375,13 +354,13 @@ export class ElectionDriver {
       case "notify":
         return this.#notify(output.to, output.notification);
       case "membershipChanged":
-        return this.#membershipChanged();
+        return this.#options.membershipChanged();
       case "reconnect":
         return this.#transport.connectAll();
       case "elected":
         this.#foreignLeader = undefined;
         this.#transport.forgetVotes();
-        return this.#elected(output.state, output.vote);
+        return this.#options.elected(output.state, output.vote);
     }
   }
 }

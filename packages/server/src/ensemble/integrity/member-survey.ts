@@ -12,7 +12,7 @@ import {
 } from "@vivarium/core/protocol";
 import { LogThrottle } from "@vivarium/core/runtime";
 import { ElectionTransport } from "../../quorum-transport/index.ts";
-import type { StandaloneServerOptions } from "../../service/index.ts";
+import type { BaseServerOptions } from "../../service/index.ts";
 import { configuredMembership } from "../membership/configured-membership.ts";
 import { PeerHandshakes } from "../peer-handshakes.ts";
 
@@ -29,7 +29,7 @@ const RESEND_INTERVAL_MS = 250;
  * @throws ConfigError
  */
 export async function surveyMembers(
-  options: Pick<StandaloneServerOptions, "config" | "environment" | "logger">,
+  options: Pick<BaseServerOptions, "config" | "environment" | "logger">,
 ): Promise<Map<number, Zxid | null | "stopped">> {
   const { config, environment, logger } = options;
   const { clock } = environment;

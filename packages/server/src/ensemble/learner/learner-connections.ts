@@ -1,16 +1,18 @@
 import { isProgrammingError } from "@vivarium/core/base";
 import { type MemberAddress, type Member as Peer, Role } from "@vivarium/core/protocol";
 import type { Logger, LogThrottle } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../../config/index.ts";
 import {
   dialLeader,
   isHostName,
   listenWithRetry,
   type PacketStream,
   QuorumListener,
+  UNLIMITED_ATTEMPTS,
 } from "../../quorum-transport/index.ts";
 import type { ServerEnvironment } from "../../service/index.ts";
 import type { Membership } from "../../zab/index.ts";
-import type { EnsembleSettings } from "../ensemble-settings.ts";
+import { CONNECT_ATTEMPT_INTERVAL_MS, type EnsembleSettings } from "../ensemble-settings.ts";
 import type { PeerHandshakes } from "../peer-handshakes.ts";
 import type { ObserverMasters } from "./observer-masters.ts";
 
@@ -27,6 +29,7 @@ interface LearnerMaster {
 }
 
 export interface LearnerConnectionsOptions {
+  readonly config: ServerConfig;
   readonly environment: ServerEnvironment;
   readonly handshakes: PeerHandshakes;
   readonly logger: Logger;
@@ -51,8 +54,6 @@ const LEADER_RETRIES = { attempts: 200, pauseMs: 5 };
 const SINGLE_ATTEMPT = { attempts: 1, pauseMs: 0 };
 const ROUNDS = 10;
 const ROUND_PAUSE_MS = 100;
-/** The number of bind attempts that means "retry forever". */
-const UNLIMITED_ATTEMPTS = 0;
 /**
  * The size limit for a learner's first packet, FOLLOWERINFO or OBSERVERINFO, which normally takes a few hundred bytes.
  */
@@ -71,15 +72,15 @@ export class LearnerConnections {
 
   /** Listens on the quorum port, or on `port` at the same addresses. */
   listen(onStream: (stream: PacketStream) => void, port?: number): Promise<QuorumListener> {
-    const { environment, handshakes, logger, settings, membership } = this.#options;
+    const { config, environment, handshakes, logger, settings, membership } = this.#options;
     const { addresses } = membership.self;
     return QuorumListener.listen({
       ...environment,
       handshake: handshakes.quorum,
       logger,
       addresses: port === undefined ? addresses : atPort(addresses, port),
-      onAllAddresses: settings.listenOnAllAddresses,
-      keepAlive: settings.keepAlive,
+      onAllAddresses: config.quorumListenOnAllIps,
+      keepAlive: config.peerTcpKeepAlive,
       initTimeoutMs: settings.timeouts.initTimeoutMs,
       maxPacketBytes: settings.maxPacketBytes,
       maxFirstPacketBytes: MAX_LEARNER_INFO_BYTES,
@@ -139,8 +140,8 @@ export class LearnerConnections {
 
   /** A random delay, so that observers that have lost the same master do not all reconnect at once. */
   get #reconnectDelayMs(): number {
-    const { settings, environment } = this.#options;
-    return settings.observerReconnectDelayMs && environment.random.int(settings.observerReconnectDelayMs);
+    const { config, environment } = this.#options;
+    return config.observerReconnectDelayMs && environment.random.int(config.observerReconnectDelayMs);
   }
 
   async #pause(delayMs: number): Promise<void> {
@@ -158,15 +159,16 @@ export class LearnerConnections {
     retryPolicy: { attempts: number; pauseMs: number },
     signal: AbortSignal,
   ): Promise<PacketStream> {
-    const { environment, handshakes, logger, settings } = this.#options;
+    const { config, environment, handshakes, logger, settings } = this.#options;
     const { maxPacketBytes, timeouts } = settings;
-    const { initTimeoutMs, dialTimeoutMs, cnxTimeoutMs } = timeouts;
+    const { initTimeoutMs, dialTimeoutMs } = timeouts;
+    const { tickTimeMs, cnxTimeoutMs } = config;
     // An observer that has other masters to try uses a shorter timeout for each.
     const budgetMs = retryPolicy === SINGLE_ATTEMPT ? Math.min(dialTimeoutMs, cnxTimeoutMs) : dialTimeoutMs;
     const hasHostName = leader.addresses.some(({ host }) => isHostName(host));
     return dialLeader({
-      redialMs: timeouts.redialMs,
-      ...(hasHostName && { redialMs: timeouts.attemptIntervalMs, attemptTimeoutMs: cnxTimeoutMs }),
+      redialMs: tickTimeMs,
+      ...(hasHostName && { redialMs: CONNECT_ATTEMPT_INTERVAL_MS, attemptTimeoutMs: cnxTimeoutMs }),
       knownIp: () => this.#options.knownIp(leader.id),
       ...environment,
       handshake: handshakes.quorum,

@@ -2,22 +2,19 @@
  * Reads ranges of the log on disk, to sync a learner that is too far behind for the committed log in memory, and to
  * rebuild the committed log.
  */
-import { internalSizes, isProgrammingError } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 import type { Zxid } from "@vivarium/core/protocol";
-import type { Database } from "../../service/index.ts";
 import { Damage, DamagedDataError, type Storage } from "../../storage/index.ts";
 import { CommittedLog, type LogEntry } from "../../zab/index.ts";
-
-type OnCorrupt = (error: DamagedDataError) => void;
 
 /**
  * Reads the entries after `from` up to and including `through`, preceded by the entry at `from` if the log has it.
  *
  * @returns null if the log does not go back that far, or if the range is larger than `limitBytes`
  */
-async function readLogWindow(
+export async function readLogWindow(
   storage: Storage,
-  window: { from: Zxid; through: Zxid; limitBytes: number; onCorrupt?: OnCorrupt },
+  window: { from: Zxid; through: Zxid; limitBytes: number; onCorrupt?: (error: DamagedDataError) => void },
 ): Promise<LogEntry[] | null> {
   const entries: LogEntry[] = [];
   let bytes = 0;
@@ -38,24 +35,6 @@ async function readLogWindow(
     return null;
   }
   return isTooLarge ? null : entries;
-}
-
-/**
- * Reads a range of the log for a DIFF sync. Returns null if the range exceeds `snapshotSizeFactor` times the size of
- * the tree, so that a snapshot is sent instead.
- */
-export function readLogForLearner(
-  { tree, storage }: Database,
-  {
-    from,
-    through,
-    snapshotSizeFactor,
-    maxBytes,
-  }: { from: Zxid; through: Zxid; snapshotSizeFactor: number; maxBytes: number },
-  onCorrupt: OnCorrupt,
-): Promise<LogEntry[] | null> {
-  const thresholdBytes = Math.max(internalSizes.minLogWindowBytes, tree.nodes.approximateDataSize * snapshotSizeFactor);
-  return readLogWindow(storage, { from, through, limitBytes: Math.min(thresholdBytes, maxBytes), onCorrupt });
 }
 
 /** Rebuilds the in-memory committed log from the end of the log on disk, for example after a restart. */
