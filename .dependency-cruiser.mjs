@@ -147,6 +147,11 @@ const rules = [
     from: { path: recipeBuildingBlocks, pathNot: testCode },
     to: { path: "^packages/recipes/src/", pathNot: recipeBuildingBlocks },
   },
+  {
+    name: "a-package-does-not-import-itself-by-name",
+    from: { path: "^packages/([^/]+)/src/", pathNot: testCode },
+    to: { path: "^packages/$1/dist/" },
+  },
   { name: "no-import-cycles", from: { pathNot: testCode }, to: { circular: true } },
   { name: "no-unresolved-imports", from: {}, to: { couldNotResolve: true } },
   {

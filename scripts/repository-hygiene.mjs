@@ -104,6 +104,12 @@ const rules = [
     badExample: ["packages/server/src/tree/a.ts", 'import "@vivarium/server";'],
   },
   {
+    message: "an inline type import, which the layering check does not see: use `import type`",
+    files: productSource,
+    find: lines(/typeof import\("\.|\bimport\("\.[^"]*"\)\.[A-Z]/),
+    badExample: ["packages/server/src/tree/a.ts", 'type A = import("../service/index.ts").Database;'],
+  },
+  {
     message: "two classes have the same name: give one of them a more specific name",
     files: productSource,
     find: (content, path) =>
