@@ -22,10 +22,8 @@ export interface SnapshotSource {
   readonly zxid: Zxid;
   /** Sessions and their timeouts in milliseconds. */
   readonly sessions: Iterable<readonly [sessionId: bigint, timeoutMs: number]>;
-  readonly sessionCount: number;
   /** The ACL table, excluding the open ACL (ID -1). */
   readonly acls: Iterable<readonly [aclId: number, acl: readonly ACL[]]>;
-  readonly aclCount: number;
   /**
    * Appends node records { ustring path, buffer data, long aclId, StatPersisted }, parents first, until the writer
    * holds about `untilBytes` bytes. Returns false once all nodes are written.

@@ -1,6 +1,6 @@
 import { ProtocolError } from "@vivarium/core/jute";
 import { readTxn, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { Compression, DamagedDataError, readSnapshot, readTxnLog } from "../storage/index.ts";
+import { compressionOf, DamagedDataError, readSnapshot, readTxnLog } from "../storage/index.ts";
 import { type DataTree, judgeMismatches, SnapshotLoader } from "../tree/index.ts";
 import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
@@ -67,8 +67,7 @@ async function rebuild(backup: Backup, through: Zxid, onFile: (name: string) => 
 
 async function loadSnapshot(backup: Backup, loader: SnapshotLoader): Promise<DataTree> {
   const { name, zxid } = backup.manifest.snapshot;
-  const extension = Object.values(Compression).find((suffix) => suffix !== "" && name.endsWith(`.${suffix}`));
-  const file = { path: `${backup.path}/${name}`, zxid, compression: extension ?? Compression.none };
+  const file = { path: `${backup.path}/${name}`, zxid, compression: compressionOf(name) };
   await readSnapshot(backup, file, loader);
   return loader.finish();
 }

@@ -18,6 +18,7 @@ import {
   scanLogFile,
   tailOf,
   tailText,
+  withFile,
 } from "../storage/index.ts";
 import { BackupError } from "./backup-error.ts";
 import type { Origin, OriginStatus } from "./origin.ts";
@@ -166,17 +167,14 @@ async function refuseIntactTail(
   const { disk, logs } = origin;
   const path = (await listLogs(disk, logs)).at(-1)?.path;
   if (path === undefined) return;
-  const file = await disk.open(path, "read");
-  try {
+  await withFile(disk.open(path, "read"), async (file) => {
     const scan = () => scanLogFile(file, () => true, basename(path) === last?.file ? last.offset : 0);
     const tail = await tailOf(disk, path, await scan());
     if (tail === null || tail.intact === null || tail.intact.last <= end) return;
     // If a second scan gets further, the server was still writing the record, and the log is not damaged.
     if ((await scan()).goodBytes > tail.offset) return;
     throw new DamagedDataError(Damage.corrupt, path, `the log is damaged: ${tailText(tail)}`);
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** The last zxid known to be committed in a log that ends at `end`. */

@@ -1,10 +1,10 @@
 import { basename } from "node:path";
-import { ProtocolError } from "@vivarium/core/jute";
 import { type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import {
   DamagedDataError,
   fileChunks,
   findTransaction,
+  isBadContent,
   isSameTransaction,
   LogGapError,
   type LogMark,
@@ -331,9 +331,9 @@ async function storeSnapshot(backup: Backup, options: TakeBackupOptions) {
       const survey: SnapshotSummary = await surveySnapshot(backup, { ...file, path: `${backup.path}/${name}` });
       return { file, stored, survey };
     } catch (error) {
-      if (!(error instanceof ProtocolError) && !isZlibError(error)) throw error;
+      if (!isBadContent(error)) throw error;
       await backup.discard(basename(file.path));
-      onNotice(`${file.path} is not usable (${(error as Error).message}); trying the previous snapshot.`);
+      onNotice(`${file.path} is not usable (${error.message}); trying the previous snapshot.`);
     }
   }
   throw new BackupError(
@@ -341,8 +341,6 @@ async function storeSnapshot(backup: Backup, options: TakeBackupOptions) {
     "Specify a server's dataDir, its zoo.cfg, or the address of its admin server.",
   );
 }
-
-const isZlibError = (error: unknown) => String((error as { code?: unknown }).code).startsWith("Z_");
 
 async function* chunksOf({ path }: SnapshotFile, { origin, onProgress, signal }: TakeBackupOptions) {
   const file = await origin.disk.open(path, "read");

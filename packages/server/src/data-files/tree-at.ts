@@ -3,6 +3,7 @@ import { readTxn, type SnapshotNode, STAT_PERSISTED_BYTES, StatPersisted, type Z
 import type { Disk } from "@vivarium/core/runtime";
 import {
   entryTimeMs,
+  isBadContent,
   LogContinuity,
   type LogFileEnd,
   type LogGap,
@@ -138,8 +139,7 @@ async function loadSnapshot(disk: Disk, snapshot: SnapshotFile, zxid: Zxid): Pro
     const { lastProcessedZxid } = await readSnapshot(disk, snapshot, sink);
     return Math.max(newest, lastProcessedZxid ?? 0) > zxid ? undefined : loader.finish();
   } catch (error) {
-    const { name, code } = error as { name?: string; code?: unknown };
-    if (name === "ProtocolError" || String(code).startsWith("Z_")) return undefined;
+    if (isBadContent(error)) return undefined;
     throw error;
   }
 }

@@ -5,6 +5,7 @@ import { OpCode, readTxn, type Txn, type Zxid } from "@vivarium/core/protocol";
 import {
   Damage,
   DamagedDataError,
+  isBadContent,
   LogContinuity,
   LogGapError,
   listSnapshots,
@@ -24,7 +25,6 @@ import {
   SnapshotLoader,
 } from "../tree/index.ts";
 import { zxidText } from "./format.ts";
-import { isBadContent } from "./snapshots/read-nodes.ts";
 import type { DataFiles } from "./tree-at.ts";
 
 /** The result of a check. `detail` is a sentence without its full stop. */

@@ -1,5 +1,7 @@
 import { dirname } from "node:path";
 import type { CreateOptions, Disk } from "@vivarium/core/runtime";
+import { adler32 } from "./adler32.ts";
+import { exists, unlinkDurably, withFile } from "./file-access.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 
 /** Matches text in which each character fits in one byte (up to U+00FF). */
@@ -19,13 +21,10 @@ export async function writeFileAtomically(
   if (!BYTES_ONLY.test(text)) throw new RangeError(`${path}: encode text into bytes first`);
   const unfinished = `${path}.tmp`;
   try {
-    const file = await disk.open(unfinished, "create", { like: path, ...options });
-    try {
+    await withFile(disk.open(unfinished, "create", { like: path, ...options }), async (file) => {
       await file.write(Buffer.from(text, "latin1"), 0);
       await file.datasync();
-    } finally {
-      await file.close();
-    }
+    });
     await disk.rename(unfinished, path);
     await disk.syncDirectory(dirname(path));
   } catch (error) {
@@ -35,28 +34,24 @@ export async function writeFileAtomically(
 
 /** Removes a file durably. Does nothing if it does not exist. @throws StorageError */
 export async function removeFile(disk: Disk, path: string): Promise<void> {
-  try {
-    if ((await disk.stat(path)) === null) return;
-    await disk.unlink(path);
-    await disk.syncDirectory(dirname(path));
-  } catch (error) {
-    throw storageErrorFrom(error, path, "removing");
-  }
+  if (await exists(disk, path, "removing")) await unlinkDurably(disk, path, "removing");
 }
 
 /** Reads a file as Latin-1 (one character per byte). Returns null if it does not exist. */
 export async function readSmallFile(disk: Disk, path: string): Promise<string | null> {
   try {
-    const file = await disk.open(path, "read");
-    try {
+    return await withFile(disk.open(path, "read"), async (file) => {
       const bytes = Buffer.allocUnsafe(await file.size());
       const count = await file.read(bytes, 0);
       return bytes.toString("latin1", 0, count);
-    } finally {
-      await file.close();
-    }
+    });
   } catch (error) {
     if ((error as { code?: string }).code === "ENOENT") return null;
     throw storageErrorFrom(error, path, "reading");
   }
+}
+
+/** Returns the content of a small file that holds one line, followed by a line with its Adler-32 checksum. */
+export function withChecksum(line: string): string {
+  return `${line}\n${adler32(Buffer.from(line, "latin1")).toString(16)}\n`;
 }

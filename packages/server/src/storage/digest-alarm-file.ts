@@ -2,9 +2,8 @@
 import { join } from "node:path";
 import { type Zxid, type ZxidDigest, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+import { readSmallFile, removeFile, writeFileAtomically } from "./atomic-file.ts";
 import { listLogs } from "./file-names.ts";
-import { storageErrorFrom } from "./storage-error.ts";
 
 /** The name of the file, beside the snapshots, that exists while a digest alarm is open. Apache ignores it. */
 export const DIGEST_ALARM_FILE = "digestAlarm";
@@ -58,19 +57,11 @@ export function digestAlarmText({ state, cause, zxid }: DigestAlarmRecord): stri
 /** Durably writes the alarm of a snapshot directory, or removes it if `alarm` is null. @throws StorageError */
 export async function writeDigestAlarm(disk: Disk, directory: string, alarm: DigestAlarmRecord | null): Promise<void> {
   const path = join(directory, DIGEST_ALARM_FILE);
-  if (alarm !== null) {
-    // Earlier versions do not know `unconfirmed`. They wrote this form for a gap, and serve no clients if they find it.
-    const { state, cause } = alarm.state === "unconfirmed" ? { state: "quarantined", cause: "gap" } : alarm;
-    const causeLine = cause === undefined ? "" : `cause=${cause}\n`;
-    return writeFileAtomically(disk, path, `state=${state}\nzxid=0x${zxidHex(alarm.zxid)}\n${causeLine}`);
-  }
-  try {
-    if ((await disk.stat(path)) === null) return;
-    await disk.unlink(path);
-    await disk.syncDirectory(directory);
-  } catch (error) {
-    throw storageErrorFrom(error, path, "removing");
-  }
+  if (alarm === null) return removeFile(disk, path);
+  // Earlier versions do not know `unconfirmed`. They wrote this form for a gap, and serve no clients if they find it.
+  const { state, cause } = alarm.state === "unconfirmed" ? { state: "quarantined", cause: "gap" } : alarm;
+  const causeLine = cause === undefined ? "" : `cause=${cause}\n`;
+  return writeFileAtomically(disk, path, `state=${state}\nzxid=0x${zxidHex(alarm.zxid)}\n${causeLine}`);
 }
 
 /** Reads the accepted digest of a snapshot directory; undefined if there is none or it is invalid. @throws StorageError */

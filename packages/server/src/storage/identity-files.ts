@@ -7,8 +7,7 @@
 import { join } from "node:path";
 import type { ClusterId, TxnMark, Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { adler32 } from "./adler32.ts";
-import { readSmallFile, removeFile, writeFileAtomically } from "./atomic-file.ts";
+import { readSmallFile, removeFile, withChecksum, writeFileAtomically } from "./atomic-file.ts";
 
 export const CLUSTER_ID_FILE = "clusterId";
 const REFUSAL_FILE = "historyRefused";
@@ -114,10 +113,6 @@ export function readSessionSecret(disk: Disk, directory: string): Promise<Stored
 export function writeSessionSecret(disk: Disk, directory: string, stored: StoredSessionSecret): Promise<void> {
   const text = withChecksum(JSON.stringify(stored));
   return writeFileAtomically(disk, join(directory, SESSION_SECRET_FILE), text, { isSecret: true });
-}
-
-function withChecksum(json: string): string {
-  return `${json}\n${adler32(Buffer.from(json, "latin1")).toString(16)}\n`;
 }
 
 function writeChecked(disk: Disk, path: string, value: object): Promise<void> {

@@ -22,6 +22,7 @@ export {
 } from "./digest-alarm-file.ts";
 export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData, readValidEpochs } from "./epoch-damage.ts";
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
+export { withFile } from "./file-access.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
 export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
 export { findCommonPoint, findEpochEnd, type LoggedPoint, txnMarkOf } from "./find-txn-mark.ts";

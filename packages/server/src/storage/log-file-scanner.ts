@@ -3,6 +3,7 @@ import { Reader } from "@vivarium/core/jute";
 import { ENTRY_PATH_AT, entryPathLength, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { adler32OfView } from "./adler32.ts";
+import { withFile } from "./file-access.ts";
 import { fileChunks, type ReadableFile } from "./file-chunks.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import { holdsRecord, isZero, looksTorn, SECTOR_BYTES } from "./torn-tail.ts";
@@ -69,20 +70,20 @@ export async function scanLogFile(
 }
 
 /** Opens a log file and scans it. @throws StorageError on an I/O error */
-export async function scanFile(
+export function scanFile(
   disk: Disk,
   path: string,
   visit: VisitRecord,
   from = 0,
   prefetch?: PrefetchPath,
 ): Promise<LogFileEnd> {
+  return withLogFile(disk, path, (file) => scanLogFile(file, visit, from, prefetch));
+}
+
+/** Runs `work` on a log file that is open for reading. @throws StorageError on an I/O error */
+export async function withLogFile<T>(disk: Disk, path: string, work: (file: ReadableFile) => Promise<T>): Promise<T> {
   try {
-    const file = await disk.open(path, "read");
-    try {
-      return await scanLogFile(file, visit, from, prefetch);
-    } finally {
-      await file.close();
-    }
+    return await withFile(disk.open(path, "read"), work);
   } catch (error) {
     throw storageErrorFrom(error, path, "reading the log");
   }

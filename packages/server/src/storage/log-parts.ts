@@ -7,12 +7,11 @@
 import { basename, join } from "node:path";
 import { type Reader, Writer } from "@vivarium/core/jute";
 import { readTxn, type Zxid } from "@vivarium/core/protocol";
-import type { Disk, DiskFile } from "@vivarium/core/runtime";
+import type { Disk } from "@vivarium/core/runtime";
 import { fileChunks } from "./file-chunks.ts";
 import { listLogs } from "./file-names.ts";
 import { hasSeveralForms } from "./find-txn-mark.ts";
-import { scanFile } from "./log-file-scanner.ts";
-import { storageErrorFrom } from "./storage-error.ts";
+import { scanFile, withLogFile } from "./log-file-scanner.ts";
 import {
   ENTRY_MIN_BYTES,
   entryTimeMs,
@@ -148,7 +147,7 @@ export async function isSameTransaction(disk: Disk, directory: string, mark: Log
 
 async function markAt(disk: Disk, path: string, offset: number): Promise<LogMark> {
   const bytes = new Uint8Array(RECORD_HEADER_BYTES + ENTRY_MIN_BYTES);
-  await withFile(disk, path, (file) => file.read(bytes, offset));
+  await withLogFile(disk, path, (file) => file.read(bytes, offset));
   const view = new DataView(bytes.buffer);
   const timeMs = entryTimeMs(view, RECORD_HEADER_BYTES);
   const zxid = entryZxid(view, RECORD_HEADER_BYTES);
@@ -174,19 +173,6 @@ export async function* logPartChunks(disk: Disk, part: LogPart): AsyncGenerator<
     }
   } finally {
     await file.close();
-  }
-}
-
-async function withFile<T>(disk: Disk, path: string, work: (file: DiskFile) => Promise<T>): Promise<T> {
-  try {
-    const file = await disk.open(path, "read");
-    try {
-      return await work(file);
-    } finally {
-      await file.close();
-    }
-  } catch (error) {
-    throw storageErrorFrom(error, path, "reading the log");
   }
 }
 

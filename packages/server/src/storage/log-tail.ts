@@ -9,8 +9,7 @@ import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { DAMAGE_ADVICE, Damage, DamagedDataError, ROLLBACK_ADVICE } from "./damaged-data-error.ts";
 import type { LogContinuity, LogEnd } from "./log-continuity.ts";
-import { type LogFileEnd, scanFile } from "./log-file-scanner.ts";
-import { storageErrorFrom } from "./storage-error.ts";
+import { type LogFileEnd, scanFile, withLogFile } from "./log-file-scanner.ts";
 import { findRecord } from "./torn-tail.ts";
 import { MAX_GROUP_BYTES } from "./txn-log-format.ts";
 
@@ -82,19 +81,12 @@ async function findIntactRecords(disk: Disk, path: string, damagedAt: number): P
   return records.count === 0 ? null : records;
 }
 
-async function nextRecordOffset(disk: Disk, path: string, damagedAt: number): Promise<number | null> {
-  try {
-    const file = await disk.open(path, "read");
-    try {
-      const bytes = new Uint8Array(Math.max(0, Math.min(SEARCHED_BYTES, (await file.size()) - damagedAt)));
-      const at = findRecord(bytes.subarray(0, await file.read(bytes, damagedAt)));
-      return at === -1 ? null : damagedAt + at;
-    } finally {
-      await file.close();
-    }
-  } catch (error) {
-    throw storageErrorFrom(error, path, "reading the log");
-  }
+function nextRecordOffset(disk: Disk, path: string, damagedAt: number): Promise<number | null> {
+  return withLogFile(disk, path, async (file) => {
+    const bytes = new Uint8Array(Math.max(0, Math.min(SEARCHED_BYTES, (await file.size()) - damagedAt)));
+    const at = findRecord(bytes.subarray(0, await file.read(bytes, damagedAt)));
+    return at === -1 ? null : damagedAt + at;
+  });
 }
 
 /** Describes the damage and any intact records after it, as a sentence without a full stop. */

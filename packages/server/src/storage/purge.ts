@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { Disk } from "@vivarium/core/runtime";
 import type { DataDirectories } from "./data-directories.ts";
 import { DIGEST_ALARM_FILE, readDigestAlarm } from "./digest-alarm-file.ts";
+import { withFile } from "./file-access.ts";
 import { listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
 import { looksComplete } from "./snapshot-reader.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
@@ -82,10 +83,5 @@ export async function deleteFiles(disk: Disk, paths: readonly string[]): Promise
 }
 
 async function isComplete(disk: Disk, snapshot: SnapshotFile): Promise<boolean> {
-  const file = await disk.open(snapshot.path, "read");
-  try {
-    return await looksComplete(file, snapshot.compression);
-  } finally {
-    await file.close();
-  }
+  return withFile(disk.open(snapshot.path, "read"), (file) => looksComplete(file, snapshot.compression));
 }

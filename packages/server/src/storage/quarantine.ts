@@ -16,7 +16,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { DataDirectories } from "./data-directories.ts";
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, resetDamagedEpochFiles } from "./epoch-damage.ts";
-import { fileChunks } from "./file-chunks.ts";
+import { copyDurably, exists, withFile } from "./file-access.ts";
 import { namesIn, VERSION_DIRECTORY } from "./file-names.ts";
 import {
   REPAIR_STATE_FILE,
@@ -276,31 +276,10 @@ async function moveDirectoryContent(
 async function moveByCopying(disk: Disk, from: string, to: string): Promise<void> {
   // Apache would take a name such as `log.1.tmp` for a log.
   const unfinished = join(dirname(to), "undo.tmp");
-  const source = await disk.open(from, "read");
-  try {
-    const copy = await disk.open(unfinished, "create", { like: from });
-    try {
-      let position = 0;
-      for await (const chunk of fileChunks(source)) {
-        await copy.write(chunk, position);
-        position += chunk.length;
-      }
-      await copy.datasync();
-    } finally {
-      await copy.close();
-    }
-  } finally {
-    await source.close();
-  }
+  await withFile(disk.open(from, "read"), (source) =>
+    withFile(disk.open(unfinished, "create", { like: from }), (copy) => copyDurably(source, copy)),
+  );
   await disk.rename(unfinished, to);
   await disk.syncDirectory(dirname(to));
   await disk.unlink(from);
-}
-
-async function exists(disk: Disk, path: string): Promise<boolean> {
-  try {
-    return (await disk.stat(path)) !== null;
-  } catch (error) {
-    throw storageErrorFrom(error, path, "checking whether it exists");
-  }
 }

@@ -22,6 +22,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { EpochFiles, readEpochs } from "./epoch-files.ts";
+import { exists, unlinkDurably } from "./file-access.ts";
 import { listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import type { LogIndex } from "./log-index.ts";
@@ -31,7 +32,7 @@ import type { OnRecoveryProgress } from "./recovery-progress.ts";
 import { refuseUnfinishedRepair } from "./repair-state-file.ts";
 import { type DamagedSnapshot, loadNewestSnapshot } from "./snapshot-reader.ts";
 import { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
-import { StorageError, storageErrorFrom } from "./storage-error.ts";
+import { StorageError } from "./storage-error.ts";
 import { removeLogFile, truncateTail } from "./truncated-logs.ts";
 import { LOG_HEADER_BYTES, MAX_GROUP_BYTES } from "./txn-log-format.ts";
 import { type EpochBoundary, LogScan, measureLog } from "./txn-log-reader.ts";
@@ -311,22 +312,12 @@ function isAbsentFromLog(snapshot: Zxid, scan: LogScan, { epochStarts }: Waterma
  * intended.
  */
 async function hasInitializeFile<State>({ disk, directories }: CheckOptions<State>): Promise<boolean> {
-  const path = join(directories.dataLogDir, INITIALIZE_FILE);
-  try {
-    return (await disk.stat(path)) !== null;
-  } catch (error) {
-    throw storageErrorFrom(error, path, "looking for the file that allows an empty start");
-  }
+  return exists(disk, join(directories.dataLogDir, INITIALIZE_FILE), "looking for the file that allows an empty start");
 }
 
 async function removeInitializeFile<State>({ disk, directories }: CheckOptions<State>): Promise<void> {
   const path = join(directories.dataLogDir, INITIALIZE_FILE);
-  try {
-    await disk.unlink(path);
-    await disk.syncDirectory(directories.dataLogDir);
-  } catch (error) {
-    throw storageErrorFrom(error, path, "removing the file that allows an empty start");
-  }
+  await unlinkDurably(disk, path, "removing the file that allows an empty start");
 }
 
 function decodeTxn(entry: Parameters<typeof readTxn>[0], zxid: Zxid, directory: string): Txn {

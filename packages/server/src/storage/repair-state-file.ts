@@ -6,11 +6,10 @@
  */
 import { join } from "node:path";
 import type { Disk } from "@vivarium/core/runtime";
-import { adler32 } from "./adler32.ts";
-import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+import { readSmallFile, withChecksum, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
-import { storageErrorFrom } from "./storage-error.ts";
+import { unlinkDurably } from "./file-access.ts";
 
 export const REPAIR_STATE_FILE = "repair";
 
@@ -61,7 +60,7 @@ export async function readRepairState(disk: Disk, directories: StateFileLocation
   const bytes = await readSmallFile(disk, repairStatePath(directories));
   if (bytes === null) return null;
   const [json = "", checksum] = bytes.split("\n");
-  if (checksum !== checksumOf(json)) return UNKNOWN_STATE;
+  if (`${json}\n${checksum}\n` !== withChecksum(json)) return UNKNOWN_STATE;
   return JSON.parse(Buffer.from(json, "latin1").toString()) as RepairState;
 }
 
@@ -85,20 +84,10 @@ export async function refuseUnfinishedRepair(disk: Disk, directories: StateFileL
 /** @throws StorageError */
 export async function writeRepairState(disk: Disk, directories: StateFileLocation, state: RepairState): Promise<void> {
   const json = Buffer.from(JSON.stringify(state)).toString("latin1");
-  await writeFileAtomically(disk, repairStatePath(directories), `${json}\n${checksumOf(json)}\n`);
+  await writeFileAtomically(disk, repairStatePath(directories), withChecksum(json));
 }
 
 /** @throws StorageError */
 export async function removeRepairState(disk: Disk, directories: StateFileLocation): Promise<void> {
-  const path = repairStatePath(directories);
-  try {
-    await disk.unlink(path);
-    await disk.syncDirectory(directories.snapshots);
-  } catch (error) {
-    throw storageErrorFrom(error, path, "removing the repair state file");
-  }
-}
-
-function checksumOf(bytes: string): string {
-  return adler32(Buffer.from(bytes, "latin1")).toString(16);
+  await unlinkDurably(disk, repairStatePath(directories), "removing the repair state file");
 }

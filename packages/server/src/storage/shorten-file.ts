@@ -1,6 +1,6 @@
 import { dirname, join } from "node:path";
 import type { Disk } from "@vivarium/core/runtime";
-import { fileChunks } from "./file-chunks.ts";
+import { copyDurably, withFile } from "./file-access.ts";
 import { openUnlessReadOnly } from "./make-durable.ts";
 
 /** The name of the copy until it is complete. Apache would take a name that begins with "log." for a log. */
@@ -20,23 +20,9 @@ export async function shortenFile(disk: Disk, path: string, sizeBytes: number): 
 
 async function replaceWithCopy(disk: Disk, path: string, sizeBytes: number): Promise<void> {
   const unfinished = join(dirname(path), UNFINISHED_COPY);
-  const source = await disk.open(path, "read");
-  try {
-    const copy = await disk.open(unfinished, "create");
-    try {
-      let position = 0;
-      for await (const chunk of fileChunks(source)) {
-        await copy.write(chunk.subarray(0, sizeBytes - position), position);
-        position += chunk.length;
-        if (position >= sizeBytes) break;
-      }
-      await copy.datasync();
-    } finally {
-      await copy.close();
-    }
-  } finally {
-    await source.close();
-  }
+  await withFile(disk.open(path, "read"), (source) =>
+    withFile(disk.open(unfinished, "create"), (copy) => copyDurably(source, copy, { sizeBytes })),
+  );
   await disk.rename(unfinished, path);
   await disk.syncDirectory(dirname(path));
 }

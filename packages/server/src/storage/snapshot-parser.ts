@@ -31,9 +31,9 @@ export class SnapshotParser {
   lastProcessedZxid: Zxid | null = null;
 
   /** @param maxRecordBytes the size limit for a node's path or data */
-  constructor(sink: SnapshotSink, maxRecordBytes?: number) {
+  constructor(sink: SnapshotSink) {
     this.#sink = sink;
-    this.#content = new SnapshotContentParser(sink, maxRecordBytes);
+    this.#content = new SnapshotContentParser(sink);
   }
 
   get nodeCount(): number {

@@ -2,6 +2,7 @@ import { ProtocolError } from "@vivarium/core/jute";
 import type { SnapshotNode, SnapshotSink, Zxid, ZxidDigest } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
+import { withFile } from "./file-access.ts";
 import { fileChunks, type ReadableFile } from "./file-chunks.ts";
 import { Compression, listSnapshots, type SnapshotFile } from "./file-names.ts";
 import type { OnRecoveryProgress } from "./recovery-progress.ts";
@@ -23,8 +24,6 @@ export interface LoadedSnapshot<State> {
   /** The wall-clock time at which the file was written. */
   writtenMs: number;
   state: State;
-  lastProcessedZxid: Zxid | null;
-  nodeCount: number;
   /** The newer snapshots that could not be read, newest first. */
   damaged: DamagedSnapshot[];
 }
@@ -62,23 +61,16 @@ export async function loadNewestSnapshot<State>(
   for (const file of files.slice(0, MAX_CANDIDATES)) {
     try {
       const sink = createSink(file.zxid);
-      const parser = await readSnapshot(disk, file, sink, (progress) =>
+      await readSnapshot(disk, file, sink, (progress) =>
         onProgress?.({ phase: "snapshot", path: file.path, ...progress }),
       );
       const state = sink.finish();
       const writtenMs = (await disk.stat(file.path))?.modifiedMs ?? 0;
-      return {
-        file,
-        writtenMs,
-        state,
-        lastProcessedZxid: parser.lastProcessedZxid,
-        nodeCount: parser.nodeCount,
-        damaged,
-      };
+      return { file, writtenMs, state, damaged };
     } catch (error) {
       if (!isBadContent(error)) throw storageErrorFrom(error, file.path, "reading the snapshot");
-      damaged.push({ ...file, reason: (error as Error).message });
-      onWarning(`${file.path}: not usable (${(error as Error).message}); trying the snapshot before it`);
+      damaged.push({ ...file, reason: error.message });
+      onWarning(`${file.path}: not usable (${error.message}); trying the snapshot before it`);
     }
   }
   throw new DamagedDataError(
@@ -98,12 +90,9 @@ export async function readSnapshot(
   sink: SnapshotSink,
   onChunk?: OnChunk,
 ): Promise<SnapshotParser> {
-  const file = await disk.open(snapshot.path, "read");
-  try {
-    return await readSnapshotFile(file, snapshot.compression, sink, onChunk);
-  } finally {
-    await file.close();
-  }
+  return withFile(disk.open(snapshot.path, "read"), (file) =>
+    readSnapshotFile(file, snapshot.compression, sink, onChunk),
+  );
 }
 
 /** Whether a snapshot is intact. Reads the whole file. @throws StorageError on an I/O error */
@@ -181,7 +170,7 @@ async function hasBytesAt(file: ReadableFile, position: number, expected: Uint8A
 }
 
 /** Whether an error means invalid content. Recovery can skip such a file, but must not ignore an I/O error. */
-export function isBadContent(error: unknown): boolean {
+export function isBadContent(error: unknown): error is Error {
   if (error instanceof ProtocolError) return true;
   const { code } = error as { code?: string };
   return typeof code === "string" && code.startsWith("Z_");

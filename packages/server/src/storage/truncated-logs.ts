@@ -1,13 +1,14 @@
 /** Truncates the tail of a log at recovery, after saving the bytes outside version-2, where no server reads them. */
-import { basename, dirname, join } from "node:path";
-import { Writer } from "@vivarium/core/jute";
+import { basename, join } from "node:path";
 import type { Disk } from "@vivarium/core/runtime";
+import { copyDurably, unlinkDurably, withFile } from "./file-access.ts";
 import { fileChunks } from "./file-chunks.ts";
+import { logHeader } from "./log-parts.ts";
 import { type TornTail, tailText } from "./log-tail.ts";
 import { shortenFile } from "./shorten-file.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import { isZero } from "./torn-tail.ts";
-import { LOG_HEADER_BYTES, writeLogHeader } from "./txn-log-format.ts";
+import { LOG_HEADER_BYTES } from "./txn-log-format.ts";
 
 /** A directory in dataLogDir. Its files are named `<sequence number>.<log file>.from-<offset>`. */
 const TRUNCATED_LOGS_DIRECTORY = "truncated-logs";
@@ -41,12 +42,7 @@ export async function truncateTail(tail: TornTail, options: TruncateTailOptions)
 
 /** Removes a log file durably. @throws StorageError */
 export async function removeLogFile(disk: Disk, path: string): Promise<void> {
-  try {
-    await disk.unlink(path);
-    await disk.syncDirectory(dirname(path));
-  } catch (error) {
-    throw storageErrorFrom(error, path, "removing a log file without transactions");
-  }
+  await unlinkDurably(disk, path, "removing a log file without transactions");
 }
 
 async function shorten(disk: Disk, path: string, sizeBytes: number): Promise<void> {
@@ -63,8 +59,7 @@ async function shorten(disk: Disk, path: string, sizeBytes: number): Promise<voi
  */
 async function saveCopy({ path, offset }: TornTail, options: TruncateTailOptions): Promise<string | null> {
   const { disk, dataLogDir, retainCount } = options;
-  const source = await disk.open(path, "read");
-  try {
+  return withFile(disk.open(path, "read"), async (source) => {
     const sizeBytes = await lengthWithoutPadding(fileChunks(source, offset));
     if (sizeBytes === 0) return null;
     const directory = join(dataLogDir, TRUNCATED_LOGS_DIRECTORY);
@@ -73,27 +68,14 @@ async function saveCopy({ path, offset }: TornTail, options: TruncateTailOptions
     const older = (await disk.readDirectory(directory)).filter((name) => COPY_NAME.test(name));
     older.sort((a, b) => sequenceOf(b) - sequenceOf(a));
     const copy = join(directory, `${sequenceOf(older[0] ?? "0") + 1}.${basename(path)}.from-${offset}`);
-    const target = await disk.open(copy, "create", { like: path });
-    try {
-      const header = new Writer(LOG_HEADER_BYTES);
-      writeLogHeader(header);
-      await target.write(header.written(), 0);
-      let copied = 0;
-      for await (const chunk of fileChunks(source, offset)) {
-        await target.write(chunk.subarray(0, sizeBytes - copied), LOG_HEADER_BYTES + copied);
-        copied += chunk.length;
-        if (copied >= sizeBytes) break;
-      }
-      await target.datasync();
-    } finally {
-      await target.close();
-    }
+    await withFile(disk.open(copy, "create", { like: path }), async (target) => {
+      await target.write(logHeader(), 0);
+      await copyDurably(source, target, { from: offset, to: LOG_HEADER_BYTES, sizeBytes });
+    });
     for (const name of older.slice(retainCount - 1)) await disk.unlink(join(directory, name));
     await disk.syncDirectory(directory);
     return copy;
-  } finally {
-    await source.close();
-  }
+  });
 }
 
 const sequenceOf = (name: string): number => Number.parseInt(name, 10);

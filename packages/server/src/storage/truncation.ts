@@ -2,6 +2,7 @@ import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
+import { unlinkDurably } from "./file-access.ts";
 import { type LogFile, listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import { type LogFileEnd, scanFile } from "./log-file-scanner.ts";
@@ -71,15 +72,15 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
   if (base === undefined) {
     await beforeChange(-1);
     // Remove the log first, because the next start would refuse a log without a snapshot.
-    await removeAll(disk, directories.logs, logs.reverse());
-    if (!keepsSnapshots) await removeAll(disk, directories.snapshots, snapshots);
+    await removeAll(disk, logs.reverse());
+    if (!keepsSnapshots) await removeAll(disk, snapshots);
     return;
   }
   const cut = await findTruncationPoint(disk, logs, zxid);
   await beforeChange(Math.max(base.zxid, cut?.last ?? -1));
   try {
     if (!keepsSnapshots) await removeSnapshotsAfter(disk, directories, zxid);
-    await removeAll(disk, directories.logs, logs.filter((log) => log.zxid > zxid).reverse());
+    await removeAll(disk, logs.filter((log) => log.zxid > zxid).reverse());
     if (cut !== null && cut.end.kind !== "complete") await shortenFile(disk, cut.path, cut.end.goodBytes);
   } catch (error) {
     throw storageErrorFrom(error, directories.logs, "truncating the log");
@@ -90,18 +91,11 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
 export async function removeSnapshotsAfter(disk: Disk, directories: DataDirectories, zxid: Zxid): Promise<void> {
   const snapshots = await listSnapshots(disk, directories.snapshots);
   const later = snapshots.filter((snapshot) => snapshot.zxid > zxid);
-  await removeAll(disk, directories.snapshots, later);
+  await removeAll(disk, later);
 }
 
-async function removeAll(disk: Disk, directory: string, files: readonly { path: string }[]): Promise<void> {
-  for (const { path } of files) {
-    try {
-      await disk.unlink(path);
-      await disk.syncDirectory(directory);
-    } catch (error) {
-      throw storageErrorFrom(error, path, "removing a file during log truncation");
-    }
-  }
+async function removeAll(disk: Disk, files: readonly { path: string }[]): Promise<void> {
+  for (const { path } of files) await unlinkDurably(disk, path, "removing a file during log truncation");
 }
 
 /** The file in which the log will end. */

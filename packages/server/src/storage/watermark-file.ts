@@ -8,8 +8,7 @@
 import { join } from "node:path";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { adler32 } from "./adler32.ts";
-import { readSmallFile, removeFile, writeFileAtomically } from "./atomic-file.ts";
+import { readSmallFile, removeFile, withChecksum, writeFileAtomically } from "./atomic-file.ts";
 
 export const WATERMARK_FILE = "vivarium.watermark";
 const FORMAT = 1;
@@ -104,8 +103,4 @@ export async function writeWatermark(disk: Disk, directories: VersionDirectories
 /** Removes every copy, so that the next recovery takes the files as they are. @throws StorageError */
 export async function removeWatermark(disk: Disk, directories: VersionDirectories): Promise<void> {
   for (const path of watermarkPaths(directories)) await removeFile(disk, path);
-}
-
-function withChecksum(line: string): string {
-  return `${line}\n${adler32(Buffer.from(line, "latin1")).toString(16)}\n`;
 }

@@ -49,4 +49,4 @@ export type { ChildKey } from "./store/sorted-children.ts";
 export type { ChangeRecorder } from "./watches/change-recorder.ts";
 export { type WatchEvent, type Watcher, WatchIndex, WatchMode } from "./watches/watch-index.ts";
 export { WatchTable } from "./watches/watch-table.ts";
-export { type AppliedTxn, writeResult } from "./write-result.ts";
+export { writeResult } from "./write-result.ts";

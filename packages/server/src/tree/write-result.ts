@@ -2,20 +2,8 @@ import { unreachable } from "@vivarium/core/base";
 import type { Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, MultiHeader, OpCode } from "@vivarium/core/protocol";
 import { writeData, writeStat } from "./reads/node-reply.ts";
-import { NONE, type NodeId, type NodeStore } from "./store/node-store.ts";
-
-/** The result of applying a transaction. @see TxnResult */
-export interface AppliedTxn {
-  /** Type of the transaction; `error` for the parts of a multi that failed. */
-  readonly type: number;
-  readonly err: number;
-  readonly path?: string | undefined;
-  /** The node created or changed. */
-  readonly node: NodeId;
-  /** A copy of the Stat, for nodes that may have changed again: those in a multi, and quota stats nodes. */
-  readonly stat?: Uint8Array | undefined;
-  readonly results?: readonly AppliedTxn[] | undefined;
-}
+import { NONE, type NodeStore } from "./store/node-store.ts";
+import type { TxnResult } from "./store/znodes.ts";
 
 /**
  * Appends the body of the response to an applied write, and returns the ErrorCode for its header. There is a body only
@@ -25,7 +13,7 @@ export interface AppliedTxn {
  *
  * @see FinalRequestProcessor
  */
-export function writeResult(writer: Writer, nodes: NodeStore, requestType: number, result: AppliedTxn): number {
+export function writeResult(writer: Writer, nodes: NodeStore, requestType: number, result: TxnResult): number {
   if (requestType === OpCode.multi && result.results !== undefined) return writeMulti(writer, nodes, result.results);
   if (result.err !== ErrorCode.OK) return result.err;
   switch (requestType) {
@@ -52,14 +40,14 @@ export function writeResult(writer: Writer, nodes: NodeStore, requestType: numbe
 }
 
 /** Writes the results of a multi. A failed multi has OK in its header, and reports an error code for each operation. */
-function writeMulti(writer: Writer, nodes: NodeStore, results: readonly AppliedTxn[]): number {
+function writeMulti(writer: Writer, nodes: NodeStore, results: readonly TxnResult[]): number {
   if (results.some((part) => part.err === ErrorCode.SESSIONMOVED)) return ErrorCode.SESSIONMOVED;
   for (const part of results) writePart(writer, nodes, part);
   MultiHeader.write(writer, { type: -1, done: true, err: -1 });
   return ErrorCode.OK;
 }
 
-function writePart(writer: Writer, nodes: NodeStore, part: AppliedTxn): void {
+function writePart(writer: Writer, nodes: NodeStore, part: TxnResult): void {
   const type = resultType(part.type);
   // A MultiHeader. Its generic codec is several times slower, and a multi can have very many parts.
   writer.int(type);
@@ -72,7 +60,7 @@ function writePart(writer: Writer, nodes: NodeStore, part: AppliedTxn): void {
   writeStatOf(writer, nodes, part);
 }
 
-function writeStatOf(writer: Writer, nodes: NodeStore, { node, stat }: AppliedTxn): void {
+function writeStatOf(writer: Writer, nodes: NodeStore, { node, stat }: TxnResult): void {
   if (node === NONE) unreachable("a reply shows a node that the transaction created or changed");
   if (stat !== undefined) writer.raw(stat);
   else writeStat(writer, nodes, node);

@@ -52,9 +52,7 @@ async function writeOrphanedEphemeral(directory: string): Promise<void> {
   const source: SnapshotSource = {
     zxid: 1,
     sessions: [],
-    sessionCount: 0,
     acls: [[1, [...OPEN_ACL_UNSAFE]]],
-    aclCount: 1,
     digest: () => null,
     lastProcessedZxid: () => 1,
     close: () => {},

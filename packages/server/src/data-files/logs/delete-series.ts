@@ -4,7 +4,7 @@
  */
 import { OpCode, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { listLogs, scanLogFile } from "../../storage/index.ts";
+import { listLogs, scanLogFile, withFile } from "../../storage/index.ts";
 import { recordOf } from "./read-log.ts";
 import { isBelow } from "./selection.ts";
 
@@ -111,16 +111,13 @@ export async function findDeleteSeries(
   const finder = new DeleteSeriesFinder(top, point);
   let isDone = false;
   for (const { path } of await listLogs(disk, logs)) {
-    const file = await disk.open(path, "read");
-    try {
-      await scanLogFile(file, (entry, zxid, offset) => {
+    await withFile(disk.open(path, "read"), (file) =>
+      scanLogFile(file, (entry, zxid, offset) => {
         const { txn } = recordOf(entry, zxid, offset);
         isDone = txn !== undefined && !finder.apply(txn);
         return !isDone;
-      });
-    } finally {
-      await file.close();
-    }
+      }),
+    );
     if (isDone) break;
   }
   return finder.found;

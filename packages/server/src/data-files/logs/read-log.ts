@@ -2,7 +2,7 @@
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { readTxn, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { type LogFileEnd, scanLogFile } from "../../storage/index.ts";
+import { type LogFileEnd, scanLogFile, withFile } from "../../storage/index.ts";
 import { inBatches } from "../in-batches.ts";
 
 /** A record with a valid checksum. */
@@ -41,17 +41,12 @@ export function readLogFile<T>({
   keep,
 }: ReadLogOptions<T>): AsyncGenerator<T[], LogFileEnd, undefined> {
   return inBatches(async ({ push, withBackpressure }) => {
-    const file = await disk.open(path, "read");
-    try {
-      const visit = (entry: Reader, zxid: Zxid, offset: number): boolean => {
-        const value = keep(entry, zxid, offset);
-        if (value !== undefined) push(value);
-        return true;
-      };
-      return await scanLogFile(withBackpressure(file), visit, from);
-    } finally {
-      await file.close();
-    }
+    const visit = (entry: Reader, zxid: Zxid, offset: number): boolean => {
+      const value = keep(entry, zxid, offset);
+      if (value !== undefined) push(value);
+      return true;
+    };
+    return withFile(disk.open(path, "read"), (file) => scanLogFile(withBackpressure(file), visit, from));
   });
 }
 

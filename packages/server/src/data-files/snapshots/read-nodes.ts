@@ -1,4 +1,3 @@
-import { ProtocolError } from "@vivarium/core/jute";
 import {
   type ACL,
   type NodeKind,
@@ -15,6 +14,7 @@ import {
   compressionOf,
   Damage,
   DamagedDataError,
+  isBadContent,
   listSnapshots,
   readSnapshotFile,
   StorageError,
@@ -100,11 +100,6 @@ export async function snapshotFileAt(disk: Disk, location: string): Promise<stri
 }
 
 const ADVICE = "A server skips such a file and uses the previous snapshot. For logs, use vivarium log.";
-
-/** Whether a read error was caused by the snapshot's content rather than by the disk. */
-export function isBadContent(error: unknown): error is Error {
-  return error instanceof ProtocolError || String((error as { code?: unknown }).code).startsWith("Z_");
-}
 
 /**
  * How to decode `ephemeralOwner`. The TTL type tag is always decoded, because in practice a session ID never looks like

@@ -67,9 +67,7 @@ export class InMemorySnapshot implements SnapshotSink {
     return {
       zxid: 0,
       sessions: this.sessions,
-      sessionCount: this.sessions.length,
       acls: this.acls,
-      aclCount: this.acls.length,
       writeNodes,
       digest: () => null,
       lastProcessedZxid: () => 0,

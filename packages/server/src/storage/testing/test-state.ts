@@ -55,9 +55,7 @@ export class TestState {
     return {
       zxid: lastZxid,
       sessions,
-      sessionCount: sessions.size,
       acls,
-      aclCount: acls.size,
       writeNodes(writer, untilBytes) {
         while (writer.length < untilBytes) {
           const path = waiting.shift();

@@ -32,10 +32,6 @@ export class AuthRegistry {
     return this.#providers.get(scheme);
   }
 
-  get schemes(): Iterable<string> {
-    return this.#providers.keys();
-  }
-
   /**
    * Returns the IDs that an auth packet establishes, or undefined for AUTHFAILED. Null data fails for schemes that need
    * a secret.

@@ -57,14 +57,6 @@ export class SnapshotWalk implements SnapshotSource {
     this.#lastCzxid = mayBeInconsistent ? Number.POSITIVE_INFINITY : Math.max(this.zxid, awaited?.zxid ?? 0);
   }
 
-  get sessionCount(): number {
-    return this.sessions.length;
-  }
-
-  get aclCount(): number {
-    return this.acls.length;
-  }
-
   writeNodes(writer: Writer, untilBytes: number): boolean {
     const { nodes } = this.#tree;
     // The tree may have changed since the last call, and the cached ID may have been reused.

@@ -74,13 +74,13 @@ export class WatchTable {
 
   /** Whether this watcher has a watch of that type on the path. */
   has(path: string, watcher: Watcher, type: WatcherType): boolean {
-    const [data, child] = modesOf(type);
+    const [data, child] = MODES_BY_TYPE[type];
     return this.data.has(path, watcher, data) || this.child.has(path, watcher, child);
   }
 
   /** Removes matching watches without an event. Returns false if there were none. */
   remove(path: string, watcher: Watcher, type: WatcherType): boolean {
-    const [data, child] = modesOf(type);
+    const [data, child] = MODES_BY_TYPE[type];
     const fromData = this.data.remove(path, watcher, data);
     const fromChild = this.child.remove(path, watcher, child);
     return fromData || fromChild;
@@ -141,14 +141,10 @@ function addMissing(watchers: Watcher[], childWatchers: readonly Watcher[]): voi
 }
 
 const NONE = 0 as WatchMode;
-const BY_TYPE: Record<WatcherType, readonly [data: WatchMode, child: WatchMode]> = {
+const MODES_BY_TYPE: Record<WatcherType, readonly [data: WatchMode, child: WatchMode]> = {
   [WatcherType.Children]: [NONE, WatchMode.STANDARD],
   [WatcherType.Data]: [WatchMode.STANDARD, NONE],
   [WatcherType.Any]: [WatchMode.ANY, WatchMode.ANY],
   [WatcherType.Persistent]: [WatchMode.PERSISTENT, WatchMode.PERSISTENT],
   [WatcherType.PersistentRecursive]: [WatchMode.RECURSIVE, NONE],
 };
-
-function modesOf(type: WatcherType): readonly [data: WatchMode, child: WatchMode] {
-  return BY_TYPE[type];
-}
