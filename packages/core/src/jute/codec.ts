@@ -1,3 +1,4 @@
+import type { Borrowed, BorrowedBytes, BorrowedReader } from "./borrowed.ts";
 import { ProtocolError } from "./protocol-error.ts";
 import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";
@@ -14,6 +15,11 @@ export interface Codec<T> {
 /** The TypeScript type of a codec's values. */
 export type Infer<C> = C extends Codec<infer T> ? T : never;
 
+/** A codec that copies the bytes that it reads, so that they may be kept even if the input is borrowed. */
+export interface CopyingCodec<T> extends Codec<T> {
+  read: (reader: BorrowedReader) => T;
+}
+
 export const byte: Codec<number> = { write: (w, v) => w.byte(v), read: (r) => r.byte() };
 export const bool: Codec<boolean> = { write: (w, v) => w.bool(v), read: (r) => r.bool() };
 export const int: Codec<number> = { write: (w, v) => w.int(v), read: (r) => r.int() };
@@ -21,7 +27,7 @@ export const int: Codec<number> = { write: (w, v) => w.int(v), read: (r) => r.in
 export const long: Codec<bigint> = { write: (w, v) => w.long(v), read: (r) => r.long() };
 /** A 64-bit integer as a number, for zxids and times. Reading a value beyond 2^53 throws. */
 export const number: Codec<number> = { write: (w, v) => w.number(v), read: (r) => r.number() };
-export const buffer: Codec<Uint8Array | null> = { write: (w, v) => w.buffer(v), read: (r) => r.buffer() };
+export const buffer: CopyingCodec<Uint8Array | null> = { write: (w, v) => w.buffer(v), read: (r) => r.buffer() };
 /** Like `buffer`, but reads a zero-copy view of the reader's memory. Copy the result before keeping it. */
 export const bufferView: Codec<Uint8Array | null> = { write: (w, v) => w.buffer(v), read: (r) => r.bufferView() };
 export const ustring: Codec<string> = { write: (w, v) => w.ustring(v), read: (r) => r.ustring() };
@@ -61,8 +67,19 @@ function vectorOf<T>(item: Codec<T>, countOf: (reader: Reader) => number): Codec
 // biome-ignore lint/suspicious/noExplicitAny: a field can have any type, and Infer recovers it.
 type Fields = Record<string, Codec<any>>;
 
+/** A record that was read from borrowed bytes. Its own `buffer` fields are copies, and all other bytes are borrowed. */
+type BorrowedRecord<F extends Fields> = {
+  [K in keyof F]: F[K] extends CopyingCodec<unknown> ? Infer<F[K]> : Borrowed<Infer<F[K]>>;
+};
+
 export interface RecordCodec<F extends Fields> extends Codec<{ [K in keyof F]: Infer<F[K]> }> {
   readonly fields: F;
+  write(writer: Writer, value: BorrowedRecord<F>): void;
+  write(writer: Writer, value: { [K in keyof F]: Infer<F[K]> }): void;
+  read(reader: Reader): { [K in keyof F]: Infer<F[K]> };
+  read(reader: BorrowedReader): BorrowedRecord<F>;
+  /** Repeats the first signature, because a call uses the first one that matches, and `Infer` uses the last. */
+  read(reader: Reader): { [K in keyof F]: Infer<F[K]> };
 }
 
 export function record<F extends Fields>(fields: F): RecordCodec<F> {
@@ -70,17 +87,17 @@ export function record<F extends Fields>(fields: F): RecordCodec<F> {
   const codecs = Object.values(fields);
   return {
     fields,
-    write(writer, value) {
+    write(writer: Writer, value: Record<string, unknown>) {
       for (let i = 0; i < names.length; i++) {
         (codecs[i] as Codec<unknown>).write(writer, value[names[i] as string]);
       }
     },
-    read(reader) {
+    read(reader: Reader) {
       const value: Record<string, unknown> = {};
       for (let i = 0; i < names.length; i++) value[names[i] as string] = (codecs[i] as Codec<unknown>).read(reader);
       return value as { [K in keyof F]: Infer<F[K]> };
     },
-  };
+  } as RecordCodec<F>;
 }
 
 /**
@@ -91,7 +108,9 @@ export function handWritten<F extends Fields>(
   fields: F,
   codec: Codec<{ [K in keyof F]: Infer<F[K]> }>,
 ): RecordCodec<F> & { readonly bySchema: RecordCodec<F> } {
-  return { fields, write: codec.write, read: codec.read, bySchema: record(fields) };
+  // One function serves all overloads, which differ only in their types.
+  const { write, read } = codec as RecordCodec<F>;
+  return { fields, write, read, bySchema: record(fields) };
 }
 
 export function encode<T>(codec: Codec<T>, value: T): Uint8Array {
@@ -101,8 +120,11 @@ export function encode<T>(codec: Codec<T>, value: T): Uint8Array {
 }
 
 /** Decodes one value that fills `bytes`. Trailing bytes are an error. */
-export function decode<T>(codec: Codec<T>, bytes: Uint8Array): T {
-  const reader = new Reader(bytes);
+export function decode<T>(codec: Codec<T>, bytes: Uint8Array): T;
+export function decode<T>(codec: Codec<T>, bytes: BorrowedBytes): Borrowed<T>;
+export function decode<T>(codec: Codec<T>, bytes: BorrowedBytes): unknown {
+  // The overloads give the result the ownership of the input.
+  const reader = new Reader(bytes as Uint8Array);
   const value = codec.read(reader);
   if (reader.remaining !== 0) throw new ProtocolError(`${reader.remaining} bytes left over after a complete record`);
   return value;

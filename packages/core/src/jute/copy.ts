@@ -1,7 +1,9 @@
+import type { BorrowedBytes } from "./borrowed.ts";
+
 /**
  * Returns a copy of `bytes[start, end)`. `bytes.slice` is not enough, because on a Node.js Buffer it returns a view.
  */
-export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+export function copyOf(bytes: BorrowedBytes, start: number, end: number): Uint8Array {
   const copy = new Uint8Array(end - start);
   copy.set(bytes.subarray(start, end));
   return copy;
@@ -14,7 +16,7 @@ export function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Arra
 const LOOP_BYTES = 48;
 
 /** Copies `length` bytes from offset `start` of `from` to offset `at` of `target`. */
-export function copyBytes(from: Uint8Array, start: number, length: number, target: Uint8Array, at: number): void {
+export function copyBytes(from: BorrowedBytes, start: number, length: number, target: Uint8Array, at: number): void {
   if (length > LOOP_BYTES) {
     target.set(length === from.length ? from : from.subarray(start, start + length), at);
     return;

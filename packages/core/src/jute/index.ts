@@ -1,5 +1,12 @@
 /** Jute, ZooKeeper's serialization format: reader, writer, codecs and framing. No I/O. */
 
+export {
+  type Borrowed,
+  type BorrowedBytes,
+  type BorrowedFrames,
+  BorrowedReader,
+  type CopyingWriter,
+} from "./borrowed.ts";
 export { BufferPool, pooledSize } from "./buffer-pool.ts";
 export {
   bool,
@@ -7,6 +14,7 @@ export {
   bufferView,
   byte,
   type Codec,
+  type CopyingCodec,
   decode,
   encode,
   handWritten,

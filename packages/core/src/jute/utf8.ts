@@ -6,8 +6,10 @@
  * paths may not contain that character.
  */
 
+import type { BorrowedBytes } from "./borrowed.ts";
+
 interface Utf8Decoder {
-  decode(bytes: Uint8Array): string;
+  decode(bytes: BorrowedBytes): string;
 }
 // Browsers and Node.js both have TextDecoder, but TypeScript's ECMAScript library does not declare it.
 declare const TextDecoder: new (label: string, options: { ignoreBOM: boolean }) => Utf8Decoder;
@@ -74,7 +76,7 @@ export function utf8Write(text: string, target: Uint8Array, offset: number): num
 }
 
 /** Decodes `bytes[start, end)`. */
-export function utf8Read(bytes: Uint8Array, start: number, end: number): string {
+export function utf8Read(bytes: BorrowedBytes, start: number, end: number): string {
   const length = end - start;
   if (length > UNITS_LIMIT) return decoder.decode(bytes.subarray(start, end));
   // Paths are nearly always short ASCII. One fromCharCode call creates a flat string and avoids the native call to

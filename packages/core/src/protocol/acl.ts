@@ -1,5 +1,5 @@
 /** Access control lists (ACLs) in their wire and storage format. */
-import { type Infer, int, nullableUstring, type Reader, record, type Writer } from "../jute/index.ts";
+import { type BorrowedReader, type Infer, int, nullableUstring, record, type Writer } from "../jute/index.ts";
 
 /** Permission bits of an ACL entry. Unknown bits are stored untouched. @see ZooDefs.Perms */
 export const Perms = { READ: 1, WRITE: 2, CREATE: 4, DELETE: 8, ADMIN: 16, ALL: 31 } as const;
@@ -71,7 +71,7 @@ export const OPEN_ACL_SIZE = OPEN_ACL_BYTES.length;
 /**
  * Reads the ACL of a request or transaction. The common open ACL is recognized by its bytes, without decoding strings.
  */
-export function readAcl(reader: Reader): ACL[] {
+export function readAcl(reader: BorrowedReader): ACL[] {
   if (isOpenAclAt(reader.view, reader.offset, reader.end)) {
     reader.skip(OPEN_ACL_BYTES.length);
     return OPEN_ACL_UNSAFE;
@@ -89,7 +89,7 @@ export function writeAcl(writer: Writer, acl: readonly ACL[]): void {
 }
 
 /** Whether `view[offset, end)` starts with the encoding of {@link OPEN_ACL_UNSAFE}. */
-export function isOpenAclAt(view: DataView, offset: number, end: number): boolean {
+export function isOpenAclAt(view: BorrowedReader["view"], offset: number, end: number): boolean {
   if (end - offset < OPEN_ACL_SIZE) return false;
   // Compare four bytes at a time. The last word overlaps the one before it.
   const last = OPEN_ACL_SIZE - 4;

@@ -2,6 +2,7 @@ import {
   bool,
   buffer,
   type Codec,
+  type CopyingCodec,
   type Infer,
   int,
   ProtocolError,
@@ -46,7 +47,7 @@ export type MultiOp =
   | ({ type: typeof OpCode.getData | typeof OpCode.getChildren } & WatchedPathRequest);
 
 // biome-ignore lint/suspicious/noExplicitAny: MultiOp restores the type of each entry.
-const requests: Record<number, Codec<any>> = {
+const requests: Record<number, CopyingCodec<any>> = {
   [OpCode.create]: CreateRequest,
   [OpCode.create2]: CreateRequest,
   [OpCode.createContainer]: CreateRequest,
@@ -63,7 +64,7 @@ const requests: Record<number, Codec<any>> = {
   [OpCode.getChildren]: WatchedPathRequest,
 };
 
-export const MultiRequest: Codec<MultiOp[]> = {
+export const MultiRequest: CopyingCodec<MultiOp[]> = {
   write(writer, ops) {
     for (const op of ops) {
       MultiHeader.write(writer, { type: op.type, done: false, err: -1 });

@@ -7,7 +7,18 @@
  * A reader skips unknown tags and extra bytes at the end of a field, so both can be added without a new protocol version.
  * Send anything else that is not standard only to a peer that has announced the capability for it.
  */
-import { bool, type Codec, type Infer, int, number, Reader, record, ustring, Writer } from "../jute/index.ts";
+import {
+  type BorrowedBytes,
+  bool,
+  type Codec,
+  type Infer,
+  int,
+  number,
+  Reader,
+  record,
+  ustring,
+  Writer,
+} from "../jute/index.ts";
 import { ClusterId, CommonPoint, EarlierRefusal, Refusal } from "./cluster-id.ts";
 
 /** Bits of {@link QuorumExtension.capabilities}. Never reuse a bit. */
@@ -116,9 +127,10 @@ export function withExtension(data: Uint8Array, extension: QuorumExtension | und
  * @returns null if the sender added none
  * @throws ProtocolError if it is malformed
  */
-export function readExtension(data: Uint8Array | null, offset: number): QuorumExtension | null {
+export function readExtension(data: BorrowedBytes | null, offset: number): QuorumExtension | null {
   if (data === null || data.length < offset + HEADER_BYTES) return null;
-  const reader = new Reader(data, offset);
+  // No field contains bytes, so no view of `data` leaves this function.
+  const reader = new Reader(data as Uint8Array, offset);
   if (reader.int() !== MAGIC) return null;
   const extension: { capabilities: number } & Record<string, unknown> = { capabilities: reader.int() };
   while (reader.remaining > 0) {
@@ -131,7 +143,7 @@ export function readExtension(data: Uint8Array | null, offset: number): QuorumEx
 }
 
 /** The extension in the data of FOLLOWERINFO or OBSERVERINFO, after the 20 bytes of LearnerInfo. */
-export function readLearnerExtension(data: Uint8Array | null): QuorumExtension | null {
+export function readLearnerExtension(data: BorrowedBytes | null): QuorumExtension | null {
   return readExtension(data, 20);
 }
 

@@ -5,6 +5,9 @@
  * @see zookeeper.jute, package quorum
  */
 import {
+  type Borrowed,
+  type BorrowedBytes,
+  BorrowedReader,
   bool,
   bufferView,
   type Codec,
@@ -17,7 +20,6 @@ import {
   long,
   number,
   ProtocolError,
-  Reader,
   record,
   vector,
 } from "../jute/index.ts";
@@ -132,6 +134,8 @@ export const QuorumPacket = handWritten(
   },
 );
 export type QuorumPacket = Infer<typeof QuorumPacket>;
+/** A received packet, whose data is borrowed from the connection. `copyOfPacket` returns one that may be kept. */
+export type BorrowedPacket = Borrowed<QuorumPacket>;
 
 export function quorumPacket(type: number, zxid: number, data: Uint8Array | null = null): QuorumPacket {
   return { type, zxid, data, authinfo: null };
@@ -151,8 +155,8 @@ export const LearnerInfo = record({
 export type LearnerInfo = Infer<typeof LearnerInfo>;
 
 /** Reads LearnerInfo, including the shorter forms of older learners: without configVersion, or with only the ID. */
-export function readLearnerInfo(data: Uint8Array): LearnerInfo {
-  const reader = new Reader(data);
+export function readLearnerInfo(data: BorrowedBytes): LearnerInfo {
+  const reader = new BorrowedReader(data);
   const serverid = reader.number();
   const protocolVersion = reader.remaining >= 4 ? reader.int() : 1;
   const configVersion = reader.remaining >= 8 ? reader.number() : 0;
@@ -184,9 +188,9 @@ export type ForwardedRequestHeader = Infer<typeof ForwardedRequestHeader>;
 export const SessionTouch = record({ sessionId: long, timeOut: int });
 export type SessionTouch = Infer<typeof SessionTouch>;
 
-export function readSessionTouches(data: Uint8Array | null): SessionTouch[] {
+export function readSessionTouches(data: BorrowedBytes | null): SessionTouch[] {
   const touches: SessionTouch[] = [];
-  const reader = new Reader(data ?? new Uint8Array(0));
+  const reader = new BorrowedReader(data ?? new Uint8Array(0));
   while (reader.remaining > 0) touches.push(SessionTouch.read(reader));
   return touches;
 }
@@ -207,13 +211,13 @@ export function encodeInt(value: number): Uint8Array {
  *
  * @throws ProtocolError if the data is missing or malformed
  */
-export function packetData<T>(codec: Codec<T>, { type, data }: QuorumPacket): T {
+export function packetData<T>(codec: Codec<T>, { type, data }: BorrowedPacket): Borrowed<T> {
   if (data === null) throw new ProtocolError(`${quorumPacketName(type)} without data`);
   return decode(codec, data);
 }
 
 /** A copy that owns its data. The data of a received packet is borrowed from the connection's buffer. */
-export function copyOfPacket(packet: QuorumPacket): QuorumPacket {
+export function copyOfPacket(packet: BorrowedPacket): QuorumPacket {
   const { data } = packet;
   return { ...packet, data: data === null ? null : copyOf(data, 0, data.length) };
 }

@@ -9,6 +9,7 @@
  */
 import { unreachable } from "../base/index.ts";
 import {
+  type Borrowed,
   bool,
   bufferView,
   type Codec,
@@ -228,7 +229,7 @@ function bodyCodec(type: number): Codec<unknown> {
   return codec;
 }
 
-export function writeTxnBody(writer: Writer, body: TxnBody): void {
+export function writeTxnBody(writer: Writer, body: Borrowed<TxnBody>): void {
   if (body.type !== OpCode.multi) {
     bodyCodec(body.type).write(writer, body);
     return;

@@ -1,5 +1,5 @@
 import { Fifo, type MemoryBudget } from "@vivarium/core/base";
-import { ProtocolError } from "@vivarium/core/jute";
+import { type BorrowedBytes, ProtocolError } from "@vivarium/core/jute";
 import {
   type Clock,
   type Connection,
@@ -374,7 +374,7 @@ export class ClientListener implements ConnectionHost {
     return true;
   }
 
-  #onData(connection: ClientConnection, chunk: Uint8Array): void {
+  #onData(connection: ClientConnection, chunk: BorrowedBytes): void {
     if (connection.state === "closed" || connection.state === "answering" || connection.isShed) return;
     const { receiveBuffer } = connection;
     const nowMs = this.#host.clock.monotonicMs();

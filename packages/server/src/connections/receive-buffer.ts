@@ -1,5 +1,5 @@
 import { Fifo } from "@vivarium/core/base";
-import { BufferPool, FrameBuffer } from "@vivarium/core/jute";
+import { type BorrowedFrames, BufferPool, FrameBuffer } from "@vivarium/core/jute";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { type Connection, freeMemory } from "@vivarium/core/runtime";
 import type { AuditedRequest } from "../auth/index.ts";
@@ -77,7 +77,7 @@ const frameMemory = new BufferPool(16 << 20, freeMemory, MIN_POOLED_FRAME_BYTES)
  */
 export class ReceiveBuffer {
   readonly readControl: ReadControl;
-  readonly frames: FrameBuffer;
+  readonly frames: BorrowedFrames;
   readonly pending = new Fifo<PendingRequest>();
   /** The number of pending sync requests. `heldWrites` is the number of writes that wait for them. */
   syncs = 0;

@@ -1,4 +1,4 @@
-import { type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
+import { type BorrowedReader, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, Feature, Stat, VIRTUAL_CZXID, VirtualPath } from "@vivarium/core/protocol";
 import type { Caller } from "../tree/index.ts";
 import type { StreamCaller } from "./write-streams.ts";
@@ -70,7 +70,7 @@ const VIRTUAL_STAT: Stat = {
  * Whether a getData request is well-formed and reads `/zookeeper/extensions`. It does not move the reader, and one
  * comparison rejects a path of any other length.
  */
-export function readsExtensionsNode({ bytes, view, offset, end }: Reader): boolean {
+export function readsExtensionsNode({ bytes, view, offset, end }: BorrowedReader): boolean {
   const { length } = EXTENSIONS_PATH;
   const pathAt = offset + 4;
   // The watch flag follows the path.
@@ -88,7 +88,7 @@ export function readsExtensionsNode({ bytes, view, offset, end }: Reader): boole
 export function readVirtualNode(
   source: DiscoverySource,
   caller: ExtendedCaller,
-  reader: Reader,
+  reader: BorrowedReader,
   writer: Writer,
 ): number {
   const length = reader.size();

@@ -1,4 +1,4 @@
-import { ProtocolError, type Reader, type Writer } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, Feature, OpCode, type Zxid } from "@vivarium/core/protocol";
 import type { ServerConfig } from "../config/index.ts";
 import {
@@ -118,7 +118,7 @@ export class Extensions implements DiscoverySource {
    * Executes any read, extended or not, and returns an ErrorCode. Writes nothing unless that is OK. An undecodable
    * request gives MARSHALLINGERROR.
    */
-  read(type: number, caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+  read(type: number, caller: ExtendedCaller, reader: BorrowedReader, writer: Writer): number {
     if (!this.isEnabled) return this.#reads.execute(type, caller, reader, writer);
     const start = writer.length;
     try {
@@ -133,7 +133,7 @@ export class Extensions implements DiscoverySource {
   }
 
   /** Returns the plan of a write that uses Keeper's operations, or null for any other write. */
-  planWrite(type: number, caller: ExtendedCaller, reader: Reader): WritePlan | null {
+  planWrite(type: number, caller: ExtendedCaller, reader: BorrowedReader): WritePlan | null {
     return this.isEnabled ? planWrite(type, caller.dialect, reader) : null;
   }
 
@@ -168,7 +168,7 @@ export class Extensions implements DiscoverySource {
     return writeResult(writer, this.#tree.nodes, type, plan === null ? result : plan.resultOf(result));
   }
 
-  #dispatch(type: number, caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+  #dispatch(type: number, caller: ExtendedCaller, reader: BorrowedReader, writer: Writer): number {
     switch (type) {
       case OpCode.getData:
         return this.#getData(caller, reader, writer);
@@ -197,7 +197,7 @@ export class Extensions implements DiscoverySource {
    * A real `/zookeeper/extensions` is ignored. Otherwise one client could disable the extensions for all others. Keeper's
    * paths are outside the reserved `/zookeeper`, so a real node there may be an application's data and takes precedence.
    */
-  #getData(caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+  #getData(caller: ExtendedCaller, reader: BorrowedReader, writer: Writer): number {
     if (readsExtensionsNode(reader)) return readVirtualNode(this, caller, reader, writer);
     const { offset } = reader;
     const err = this.#reads.execute(OpCode.getData, caller, reader, writer);

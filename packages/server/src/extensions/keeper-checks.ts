@@ -1,5 +1,5 @@
 /** ClickHouse Keeper's checks: CheckNotExists (op 501) and CheckStat (op 504). */
-import type { Reader } from "@vivarium/core/jute";
+import type { BorrowedReader } from "@vivarium/core/jute";
 import { ErrorCode, Perms, pathProblem, type Stat } from "@vivarium/core/protocol";
 import { type AuthRegistry, type Caller, type DataTree, NONE } from "../tree/index.ts";
 import { type Part, readPart } from "./keeper-request.ts";
@@ -31,7 +31,7 @@ export class KeeperChecks {
    * Returns an ErrorCode. The reply has no body.
    * @throws ProtocolError if the request is malformed
    */
-  check(type: number, { authInfo }: Caller, reader: Reader): number {
+  check(type: number, { authInfo }: Caller, reader: BorrowedReader): number {
     const { nodes, acls, roles } = this.#tree;
     const part = readPart(type, reader);
     const { path } = part.op;

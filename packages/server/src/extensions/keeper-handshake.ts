@@ -1,4 +1,4 @@
-import { type FrameBuffer, Reader } from "@vivarium/core/jute";
+import { type BorrowedFrames, BorrowedReader } from "@vivarium/core/jute";
 
 /** The `protocolVersion` with which a ClickHouse client asks for 64-bit xids. The response repeats it. */
 export const LONG_XID_VERSION = 11;
@@ -21,9 +21,9 @@ export type KeeperHandshake =
  * @returns "incomplete" if the last byte has not arrived; the frame has then been put back. With "longXids", the current
  *   frame has the layout of a standard ConnectRequest, but its `protocolVersion` is meaningless.
  */
-export function readKeeperHandshake(frames: FrameBuffer): KeeperHandshake {
+export function readKeeperHandshake(frames: BorrowedFrames): KeeperHandshake {
   if (!REQUEST_LENGTHS.includes(frames.end - frames.start)) return { kind: "standard" };
-  const reader = new Reader(frames.bytes, frames.start, frames.end);
+  const reader = new BorrowedReader(frames.bytes, frames.start, frames.end);
   const version = reader.int();
   if (version === TRACING_VERSION) return unsupported("tracing", "pass_opentelemetry_tracing_context");
   if (version !== LONG_XID_VERSION) return { kind: "standard" };

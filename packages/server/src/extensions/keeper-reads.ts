@@ -1,4 +1,4 @@
-import { ProtocolError, type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
+import { type BorrowedBytes, type BorrowedReader, ProtocolError, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, ListFilter, MultiHeader, OpCode, opName, STAT_BYTES } from "@vivarium/core/protocol";
 import {
   type AuthRegistry,
@@ -37,7 +37,7 @@ interface Read {
 
 /** The state of one request, which all parts of a multiRead share. */
 interface Execution {
-  readonly request: Uint8Array;
+  readonly request: BorrowedBytes;
   readonly writer: Writer;
   readonly access: ListAccess;
   /** The length of `writer` at which the response reaches `multiReadMaxBytes`. */
@@ -74,7 +74,7 @@ export class KeeperReads {
   }
 
   /** Executes op 500, 506 or 507. */
-  list(type: number, caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+  list(type: number, caller: ExtendedCaller, reader: BorrowedReader, writer: Writer): number {
     const execution = this.#begin(caller, reader, writer);
     const err = this.#execute(parseRead(type, reader), execution);
     this.#setWatches(caller, execution);
@@ -82,7 +82,7 @@ export class KeeperReads {
   }
 
   /** Executes a multiRead. Each part succeeds or fails separately, and its watch flag takes effect. */
-  multiRead(caller: ExtendedCaller, reader: Reader, writer: Writer): number {
+  multiRead(caller: ExtendedCaller, reader: BorrowedReader, writer: Writer): number {
     const execution = this.#begin(caller, reader, writer);
     for (let header = MultiHeader.read(reader); !header.done; header = MultiHeader.read(reader)) {
       const { type } = header;
@@ -102,7 +102,7 @@ export class KeeperReads {
     return ErrorCode.OK;
   }
 
-  #begin(caller: ExtendedCaller, reader: Reader, writer: Writer): Execution {
+  #begin(caller: ExtendedCaller, reader: BorrowedReader, writer: Writer): Execution {
     const access = new ListAccess(this.#options, caller.authInfo);
     const maxLength = writer.length + this.#options.multiReadMaxBytes;
     return { request: reader.bytes, writer, access, maxLength, watched: [] };
@@ -252,7 +252,7 @@ export class KeeperReads {
   }
 }
 
-function parseRead(type: number, reader: Reader): Read {
+function parseRead(type: number, reader: BorrowedReader): Read {
   if (!PART_TYPES.has(type)) throw new ProtocolError(`${opName(type)} cannot be part of a multiRead`);
   const size = reader.size();
   if (size === -1) throw new ProtocolError("the path is null, but a path is required");

@@ -1,5 +1,5 @@
 /** Decodes writes that use ClickHouse Keeper's operations 501 to 505, alone or in a multi. */
-import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import { ExtendedOp, MultiHeader, OpCode, opName, Stat } from "@vivarium/core/protocol";
 import { readMultiOp, readWriteOp, type WriteOp } from "../tree/index.ts";
 
@@ -20,7 +20,7 @@ const HEADER_ERROR_BYTES = 4;
  * Reads the parts of a multi, or the only part of any other request.
  * @throws ProtocolError if the request is malformed
  */
-export function readParts(requestType: number, reader: Reader): Part[] {
+export function readParts(requestType: number, reader: BorrowedReader): Part[] {
   if (requestType !== OpCode.multi) {
     if (!isKeeperPart(requestType)) throw new ProtocolError(`${opName(requestType)} is not an extended write`);
     return [readPart(requestType, reader)];
@@ -33,7 +33,7 @@ export function readParts(requestType: number, reader: Reader): Part[] {
 }
 
 /** @throws ProtocolError if the part is malformed, or if a multi does not allow its type */
-export function readPart(type: number, reader: Reader): Part {
+export function readPart(type: number, reader: BorrowedReader): Part {
   const layout = type === ExtendedOp.createIfNotExists ? OpCode.create : OpCode.check;
   const op = isKeeperPart(type) ? readWriteOp(layout, reader) : readMultiOp(type, reader);
   if (op.nullPath) throw new ProtocolError(`a null path in ${opName(type)}`);
@@ -48,7 +48,7 @@ export function isKeeperPart(type: number): boolean {
  * Whether a multi has one of Keeper's operations before its end or its first malformed part. This runs for every multi
  * of a connection that has opted in, so it decodes nothing. The reader's position is unchanged.
  */
-export function hasKeeperPart(reader: Reader): boolean {
+export function hasKeeperPart(reader: BorrowedReader): boolean {
   const { offset } = reader;
   try {
     for (let type = reader.int(); !reader.bool(); type = reader.int()) {
@@ -66,7 +66,7 @@ export function hasKeeperPart(reader: Reader): boolean {
 }
 
 /** Returns false if a multi does not allow this type. */
-function skipApachePart(type: number, reader: Reader): boolean {
+function skipApachePart(type: number, reader: BorrowedReader): boolean {
   skipBuffer(reader);
   switch (type) {
     case OpCode.create:
@@ -91,11 +91,11 @@ function skipApachePart(type: number, reader: Reader): boolean {
 }
 
 /** Skips a buffer or a string. */
-function skipBuffer(reader: Reader): void {
+function skipBuffer(reader: BorrowedReader): void {
   reader.skip(Math.max(0, reader.size()));
 }
 
-function skipAcl(reader: Reader): void {
+function skipAcl(reader: BorrowedReader): void {
   for (let left = reader.count(); left > 0; left--) {
     reader.int();
     skipBuffer(reader);

@@ -1,5 +1,5 @@
 import { internalSizes } from "@vivarium/core/base";
-import { ProtocolError, type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
+import { type BorrowedBytes, type BorrowedReader, ProtocolError, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, NO_PAGE_POSITION, Perms } from "@vivarium/core/protocol";
 import {
   type Caller,
@@ -45,7 +45,7 @@ export class PagedChildren {
   }
 
   /** Executes a `ListChildrenRequest` (op 603) and returns an ErrorCode. */
-  listChildren(caller: Caller, reader: Reader, writer: Writer): number {
+  listChildren(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     const { nodes } = this.#tree;
     const path = readText(reader, "path");
     const after: ChildKey = { czxid: reader.number(), ...readText(reader, "afterName") };
@@ -86,7 +86,7 @@ export class PagedChildren {
   }
 
   /** Executes a `GetChildrenPaginatedRequest` (op 71 of LinkedIn's fork) and returns an ErrorCode. */
-  getChildrenPaginated(caller: Caller, reader: Reader, writer: Writer): number {
+  getChildrenPaginated(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     const { nodes } = this.#tree;
     const path = readText(reader, "path");
     const maxReturned = reader.int();
@@ -194,12 +194,12 @@ class Page {
 
 /** A string of the request, which stays encoded as `bytes[start, end)`. */
 interface Text {
-  readonly bytes: Uint8Array;
+  readonly bytes: BorrowedBytes;
   readonly start: number;
   readonly end: number;
 }
 
-function readText(reader: Reader, field: string): Text {
+function readText(reader: BorrowedReader, field: string): Text {
   const size = reader.size();
   if (size === -1) throw new ProtocolError(`${field} is null, but a string is required`);
   const start = reader.skip(size);

@@ -1,4 +1,4 @@
-import { type Reader, utf8Length, type Writer } from "@vivarium/core/jute";
+import { type BorrowedReader, utf8Length, type Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   ErrorCode,
@@ -56,7 +56,7 @@ export class WatchReplay {
   }
 
   /** Returns an ErrorCode. @throws ProtocolError if the request cannot be decoded */
-  getEvents(caller: Caller, reader: Reader, writer: Writer): number {
+  getEvents(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     const request = GetEventsRequest.read(reader);
     const pathCount = request.persistentPaths.length + request.recursivePaths.length;
     if (pathCount > GET_EVENTS_MAX_PATHS || request.fromChange < 0) return ErrorCode.BADARGUMENTS;

@@ -1,4 +1,4 @@
-import { ProtocolError, Reader, Writer } from "@vivarium/core/jute";
+import { type BorrowedReader, type CopyingWriter, ProtocolError, Reader, Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, isEphemeral, OpCode, resultsOfParts } from "@vivarium/core/protocol";
 import { NONE, type TxnResult } from "../tree/index.ts";
 import type { Dialect } from "./discovery.ts";
@@ -8,7 +8,7 @@ import { hasKeeperPart, isKeeperPart, type Part, readParts } from "./keeper-requ
  * Returns the plan of a write that uses Keeper's operations, or null for any other write. A multi may use them only if
  * its connection has opted in. The reader's position is unchanged.
  */
-export function planWrite(type: number, dialect: Dialect, reader: Reader): WritePlan | null {
+export function planWrite(type: number, dialect: Dialect, reader: BorrowedReader): WritePlan | null {
   const isExtended = type === OpCode.multi ? dialect !== "apache" && hasKeeperPart(reader) : isKeeperPart(type);
   if (!isExtended) return null;
   const { offset } = reader;
@@ -42,8 +42,8 @@ export class WritePlan {
   }
 
   /** Returns the record of the extendedWrite request that carries this write: its op code, then the client's record. */
-  wrap({ bytes, offset, end }: Reader): Reader {
-    const writer = new Writer(4 + end - offset);
+  wrap({ bytes, offset, end }: BorrowedReader): BorrowedReader {
+    const writer: CopyingWriter = new Writer(4 + end - offset);
     writer.int(this.#requestType);
     writer.raw(bytes.subarray(offset, end));
     return new Reader(writer.bytes, 0, writer.length);

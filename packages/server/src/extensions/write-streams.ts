@@ -1,4 +1,4 @@
-import { ProtocolError, type Reader, type Writer } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError, type Writer } from "@vivarium/core/jute";
 import {
   ErrorCode,
   ExtendedOp,
@@ -20,7 +20,7 @@ const OPENING = -1;
 /** A write request with the owner of its session. `Extensions.acceptWrite` sets the fields that are not read-only. */
 export interface OwnedWrite extends WriteRequest {
   type: number;
-  reader: Reader;
+  reader: BorrowedReader;
   /** The server that the client is connected to. Null for internal writes, which may act for any session. */
   readonly owner: object | null;
   /** Null unless the write belongs to a write stream. Borrowed for the call to which the write is passed. */
@@ -91,7 +91,7 @@ export class WriteStreams {
    * Checks a write before it is submitted, and starts opening the connection's stream if it is openStream.
    * @returns OK, or the error with which to answer the request
    */
-  accept(caller: StreamCaller, { xid, type }: { xid: number; type: number }, reader: Reader): number {
+  accept(caller: StreamCaller, { xid, type }: { xid: number; type: number }, reader: BorrowedReader): number {
     const { stream } = caller;
     if (type !== ExtendedOp.openStream) {
       if (stream === null || type === OpCode.closeSession) return ErrorCode.OK;

@@ -5,6 +5,7 @@
  *
  * The output matches Apache ZooKeeper's exactly, because tools parse it.
  */
+import { BorrowedReader } from "@vivarium/core/jute";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import { requiredSchemes } from "../service/required-authentication.ts";
 import type { ServerInService } from "../service/server-in-service.ts";
@@ -172,7 +173,7 @@ function answer(context: FourLetterWordContext, name: string): Answer {
 function takeTraceMask(connection: ClientConnection): boolean {
   const bytes = connection.receiveBuffer.frames.pending >= 12 ? connection.receiveBuffer.frames.take(12) : undefined;
   if (bytes === undefined) return false;
-  trace.mask = new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(4);
+  trace.mask = new BorrowedReader(bytes, 4).long();
   return true;
 }
 

@@ -1,4 +1,4 @@
-import { Reader } from "@vivarium/core/jute";
+import { type BorrowedBytes, Reader } from "@vivarium/core/jute";
 
 const EMPTY = new Uint8Array(0);
 /** A buffer larger than this is released once it is empty. */
@@ -20,10 +20,11 @@ export class ByteQueue {
   }
 
   /** Borrows `chunk`, which must not change until `keep` is called. */
-  append(chunk: Uint8Array): void {
+  append(chunk: BorrowedBytes): void {
     const { reader } = this;
     const unreadBytes = reader.remaining;
-    if (unreadBytes === 0) return reader.reset(chunk, 0, chunk.length);
+    // This queue decides how long its reader is valid, and `keep` ends the loan.
+    if (unreadBytes === 0) return reader.reset(chunk as Uint8Array, 0, chunk.length);
     // A large packet arrives in many chunks. Avoid moving the buffered part for each of them.
     const hasCapacity = reader.bytes === this.#ownedBuffer && reader.end + chunk.length <= this.#ownedBuffer.length;
     if (!hasCapacity) this.#moveTo(unreadBytes + chunk.length);

@@ -1,6 +1,6 @@
 import { Fifo, unreachable } from "@vivarium/core/base";
 import { BufferPool, Writer } from "@vivarium/core/jute";
-import { QuorumPacket, type SnapshotSource } from "@vivarium/core/protocol";
+import { type BorrowedPacket, QuorumPacket, type SnapshotSource } from "@vivarium/core/protocol";
 import { type Clock, type Connection, freeMemory } from "@vivarium/core/runtime";
 import { snapshotStream } from "./snapshot-stream.ts";
 
@@ -85,7 +85,7 @@ export class PacketOutput {
     return this.#chunkBytes + this.#out.length + this.#connection.bufferedBytes;
   }
 
-  send(packet: QuorumPacket): void {
+  send(packet: BorrowedPacket): void {
     if (this.#isEnded) return;
     const start = this.#out.length;
     QuorumPacket.write(this.#out, packet);

@@ -1,6 +1,6 @@
 import { unreachable } from "@vivarium/core/base";
-import { copyOf, ProtocolError, type Reader } from "@vivarium/core/jute";
-import { type Id, MAX_IDENTITIES, QuorumPacket, QuorumPacketType } from "@vivarium/core/protocol";
+import { type BorrowedBytes, type BorrowedReader, copyOf, ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedPacket, type Id, MAX_IDENTITIES, QuorumPacket, QuorumPacketType } from "@vivarium/core/protocol";
 import { ByteQueue } from "./byte-queue.ts";
 
 const DATA_OFFSET = 4 + 8 + 4;
@@ -53,7 +53,7 @@ export class PacketReader {
     return this.#queue.heldBytes;
   }
 
-  append(chunk: Uint8Array): void {
+  append(chunk: BorrowedBytes): void {
     this.#queue.append(chunk);
   }
 
@@ -67,8 +67,8 @@ export class PacketReader {
   }
 
   /** The next packet, or undefined until all of it has arrived. @throws ProtocolError */
-  next(): QuorumPacket | undefined {
-    const { reader } = this.#queue;
+  next(): BorrowedPacket | undefined {
+    const reader: BorrowedReader = this.#queue.reader;
     if (this.#skipping !== null) return this.#skipIdentities(reader);
     if (reader.remaining < this.#neededBytes) return undefined;
     const size = this.#sizeAt(reader);
@@ -78,7 +78,7 @@ export class PacketReader {
   }
 
   /** Reads a REQUEST up to its count of identities, which has arrived. */
-  #beginSkipping(reader: Reader): QuorumPacket | undefined {
+  #beginSkipping(reader: BorrowedReader): BorrowedPacket | undefined {
     const type = reader.int();
     const zxid = reader.number();
     const borrowed = reader.bufferView();
@@ -89,7 +89,7 @@ export class PacketReader {
   }
 
   /** Discards the identities that have arrived, and returns their packet after the last one. */
-  #skipIdentities(reader: Reader): QuorumPacket | undefined {
+  #skipIdentities(reader: BorrowedReader): BorrowedPacket | undefined {
     const skipping = this.#skipping ?? unreachable("identities are skipped only within a packet");
     for (;;) {
       const bytes = Math.min(skipping.bytes, reader.remaining);
@@ -105,13 +105,13 @@ export class PacketReader {
   }
 
   /** Like `next`, but returns undefined if the next packet has another type. Call it only after a packet. @throws ProtocolError */
-  nextOfType(type: number): QuorumPacket | undefined {
+  nextOfType(type: number): BorrowedPacket | undefined {
     const { view, offset, remaining } = this.#queue.reader;
     return remaining >= 4 && view.getInt32(offset) === type ? this.next() : undefined;
   }
 
   /** The size of the next packet, or a lower bound if its length fields have not all arrived, or `EXCESSIVE`. */
-  #sizeAt(reader: Reader): number {
+  #sizeAt(reader: BorrowedReader): number {
     const { view, offset, remaining } = reader;
     if (remaining < 4) return 4;
     const type = view.getInt32(offset);

@@ -1,5 +1,5 @@
-import { ProtocolError } from "@vivarium/core/jute";
-import { type QuorumPacket, QuorumPacketType, type SnapshotSink, type SnapshotSource } from "@vivarium/core/protocol";
+import { type BorrowedBytes, ProtocolError } from "@vivarium/core/jute";
+import { type BorrowedPacket, QuorumPacketType, type SnapshotSink, type SnapshotSource } from "@vivarium/core/protocol";
 import type { Clock, Connection, Logger, Timer } from "@vivarium/core/runtime";
 import { remoteEnd } from "./dial.ts";
 import { PacketOutput } from "./packet-output.ts";
@@ -67,12 +67,12 @@ export class PacketStream {
    */
   name: string;
   /** Called for each received packet. The packet's data is borrowed (zero-copy). Copy it to keep it after the call. */
-  onPacket: (packet: QuorumPacket) => void = () => {};
+  onPacket: (packet: BorrowedPacket) => void = () => {};
   /**
    * The packet types that are delivered in batches, and the function that receives them instead of `onPacket`. A batch
    * consists of consecutive packets of one type that have already arrived. Their data is borrowed.
    */
-  batching: { readonly types: readonly number[]; onBatch(packets: QuorumPacket[]): void } | null = null;
+  batching: { readonly types: readonly number[]; onBatch(packets: BorrowedPacket[]): void } | null = null;
   /** Called when data arrives that does not complete a packet. It shows that the peer is alive. */
   onPartialPacket: () => void = () => {};
   /** Called when the connection has closed. `reason` has no trailing full stop. */
@@ -183,7 +183,7 @@ export class PacketStream {
   }
 
   /** Queues a packet. All packets of one event-loop turn are written together at its end. */
-  send(packet: QuorumPacket): void {
+  send(packet: BorrowedPacket): void {
     if (this.#closeReason !== null) return;
     if (this.queuedBytes > this.#maxQueuedBytes) {
       return this.#fail(`the peer is not reading: ${this.queuedBytes} bytes are queued`);
@@ -278,7 +278,7 @@ export class PacketStream {
     this.close(problem);
   }
 
-  #onData(chunk: Uint8Array): void {
+  #onData(chunk: BorrowedBytes): void {
     this.#lastReadMs = this.#clock.monotonicMs();
     this.#totalReceivedBytes += chunk.length;
     this.#input.append(chunk);
@@ -330,7 +330,7 @@ export class PacketStream {
     return true;
   }
 
-  #readBatch(first: QuorumPacket): QuorumPacket[] {
+  #readBatch(first: BorrowedPacket): BorrowedPacket[] {
     const packets = [first];
     let bytes = first.data?.length ?? 0;
     while (packets.length < MAX_BATCH_PACKETS && bytes < MAX_BATCH_BYTES) {

@@ -1,5 +1,5 @@
 import { invariant } from "@vivarium/core/base";
-import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
@@ -88,13 +88,13 @@ export class Admission {
    * Checks a request that cannot be answered at once. If it must wait, pauses the connection and returns true. The
    * connection is drained again when the request may proceed.
    */
-  delays(connection: ClientConnection, request: PendingRequest, route: Route, body: Reader): boolean {
+  delays(connection: ClientConnection, request: PendingRequest, route: Route, body: BorrowedReader): boolean {
     if (this.#hasCapacity(connection, request, route, body)) return false;
     connection.receiveBuffer.readControl.pause(PauseReason.admission);
     return true;
   }
 
-  #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route, body: Reader): boolean {
+  #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route, body: BorrowedReader): boolean {
     const { load, heldWrites } = connection.receiveBuffer;
     if (route === "write" || request.type === OpCode.sync) {
       load.isBlocked = !this.backlog.admitsWrite(connection, request);
@@ -107,7 +107,7 @@ export class Admission {
     return (route !== "auth" && route !== "sasl") || this.#authThrottle.admits(connection, request.size);
   }
 
-  #hasBytesFor(connection: ClientConnection, request: PendingRequest, body: Reader): boolean {
+  #hasBytesFor(connection: ClientConnection, request: PendingRequest, body: BorrowedReader): boolean {
     const { limits } = this.#host;
     const bytes = inFlightBytes(this.#host, connection, request, body);
     if (bytes <= limits.lightWriteBytes) return true;

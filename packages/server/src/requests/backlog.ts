@@ -1,4 +1,4 @@
-import type { Reader } from "@vivarium/core/jute";
+import type { BorrowedReader } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
@@ -46,7 +46,7 @@ export class Backlog {
     return receiveBuffer.load.add(weight, MAX_QUEUED_WEIGHT);
   }
 
-  admitsRead(caller: ClientConnection, { type, size }: PendingRequest, reader: Reader): boolean {
+  admitsRead(caller: ClientConnection, { type, size }: PendingRequest, reader: BorrowedReader): boolean {
     const { receiveBuffer } = caller;
     if (isSimpleRead(type) && size < SHORT_REQUEST_BYTES && receiveBuffer.pending.length < this.#maxUnweighedReads)
       return true;
@@ -55,7 +55,7 @@ export class Backlog {
   }
 
   /** Whether a queued read has become far more expensive than estimated. Checked just before it is answered. */
-  isOverrun(caller: ClientConnection, { type }: PendingRequest, reader: Reader): boolean {
+  isOverrun(caller: ClientConnection, { type }: PendingRequest, reader: BorrowedReader): boolean {
     if (caller.sendBuffer.isOverLimit) return true;
     if (isSimpleRead(type)) return false;
     const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: 0 });

@@ -1,5 +1,5 @@
 import { errorMessage } from "@vivarium/core/base";
-import { encode, ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedReader, encode, ProtocolError } from "@vivarium/core/jute";
 import {
   AuthPacket,
   ErrorCode,
@@ -101,7 +101,7 @@ export class ClientAuthenticator {
     return false;
   }
 
-  auth(connection: ClientConnection, xid: number, reader: Reader): void {
+  auth(connection: ClientConnection, xid: number, reader: BorrowedReader): void {
     const sizeBytes = reader.remaining;
     const { authMaxPacketBytes } = this.#options.config;
     if (sizeBytes > authMaxPacketBytes) {
@@ -170,7 +170,7 @@ export class ClientAuthenticator {
     return true;
   }
 
-  sasl(connection: ClientConnection, xid: number, reader: Reader): void {
+  sasl(connection: ClientConnection, xid: number, reader: BorrowedReader): void {
     const { token } = SaslToken.read(reader);
     if (token === null) throw new ProtocolError("a SASL request without a token");
     const { sasl } = this.#options.auth;

@@ -1,4 +1,4 @@
-import { encode, type Reader, ustring } from "@vivarium/core/jute";
+import { type BorrowedReader, encode, ustring } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
@@ -39,7 +39,7 @@ export function inFlightBytes(
   { tree, limits }: { readonly tree: DataTree; readonly limits: { readonly maxBufferBytes: number } },
   connection: ClientConnection,
   { type, size, plan }: PendingRequest,
-  record: Reader,
+  record: BorrowedReader,
 ): number {
   const { identityBytes } = connection;
   // The client's identities are forwarded to the leader with the write. Only the leader knows the size of a subtree.
@@ -53,8 +53,10 @@ export function inFlightBytes(
 }
 
 /** An upper bound on the number of `auth` ACL entries: node data that looks like an entry is counted too. */
-function authEntries({ bytes, offset, remaining }: Reader): number {
-  const record = Buffer.from(bytes.buffer, bytes.byteOffset + offset, remaining);
+function authEntries({ bytes, offset, remaining }: BorrowedReader): number {
+  // The native search needs a Buffer, which does not leave this function.
+  const { buffer, byteOffset } = bytes as Uint8Array;
+  const record = Buffer.from(buffer, byteOffset + offset, remaining);
   let count = 0;
   for (let at = record.indexOf(AUTH_SCHEME); at !== -1; at = record.indexOf(AUTH_SCHEME, at + 1)) count++;
   return count;

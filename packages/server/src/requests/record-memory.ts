@@ -1,5 +1,5 @@
 import { internalSizes } from "@vivarium/core/base";
-import { copyBytes } from "@vivarium/core/jute";
+import { type BorrowedBytes, copyBytes } from "@vivarium/core/jute";
 import type { RequestBody } from "../connections/receive-buffer.ts";
 
 /** A body larger than this fraction of a chunk gets a separate buffer. */
@@ -14,7 +14,7 @@ export class RecordMemory {
   #used = 0;
 
   /** A copy of bytes[start, end). */
-  copy(bytes: Uint8Array, start: number, end: number): RequestBody {
+  copy(bytes: BorrowedBytes, start: number, end: number): RequestBody {
     const size = end - start;
     const { recordChunkBytes } = internalSizes;
     if (size > recordChunkBytes * LARGE_SHARE) {

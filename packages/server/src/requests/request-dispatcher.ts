@@ -1,5 +1,5 @@
 import { invariant } from "@vivarium/core/base";
-import { ProtocolError, Reader } from "@vivarium/core/jute";
+import { BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import { RESERVED_XID_REST, withSignOf } from "../connections/long-xids.ts";
@@ -24,7 +24,7 @@ export interface DispatcherHost extends AdmissionHost {
   readonly meter: PipelineMeter;
   readonly authenticator: ClientAuthenticator;
   /** Prepares and proposes a write. The reply is sent when its transaction is applied. */
-  submit(connection: ClientConnection, request: PendingRequest, reader: Reader): void;
+  submit(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader): void;
   /** Starts a sync. Returns true if `synced` will be called, or false if the sync can be answered like a read. */
   sync(connection: ClientConnection, request: PendingRequest): boolean;
   readonly read: Read;
@@ -56,7 +56,7 @@ export interface DispatcherHost extends AdmissionHost {
  */
 export class RequestDispatcher {
   readonly #host: DispatcherHost;
-  readonly #reader = new Reader(new Uint8Array(0));
+  readonly #reader = new BorrowedReader(new Uint8Array(0));
   /** Reused for requests that are answered immediately. Most are, so this avoids an allocation per request. */
   readonly #immediate = newRequest();
   /** Holds the bodies of waiting requests. */
@@ -352,7 +352,7 @@ export class RequestDispatcher {
     connection.close("the queued reads are too large");
   }
 
-  #answerRead(connection: ClientConnection, request: PendingRequest, reader: Reader): void {
+  #answerRead(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader): void {
     const { type } = request;
     const xid = type === OpCode.ping ? SpecialXid.ping : request.xid;
     const xidRest = type === OpCode.ping ? RESERVED_XID_REST : request.xidRest;
@@ -368,7 +368,7 @@ export class RequestDispatcher {
     this.#host.answered(connection, request, zxid);
   }
 
-  #executeRead(connection: ClientConnection, request: PendingRequest, reader: Reader): number {
+  #executeRead(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader): number {
     const isEmpty = request.type === OpCode.ping || request.type === OpCode.closeSession;
     if (request.refusal !== ErrorCode.OK || isEmpty) return request.refusal;
     this.#readTimer.begin();
@@ -379,7 +379,7 @@ export class RequestDispatcher {
 }
 
 /** Reads a 64-bit xid. Returns its `xid` part, and stores the other part for the reply. */
-function readLongXid(reader: Reader, { sendBuffer }: ClientConnection): number {
+function readLongXid(reader: BorrowedReader, { sendBuffer }: ClientConnection): number {
   const high = reader.int();
   const low = reader.int();
   sendBuffer.latestXidRest = withSignOf(high, low);

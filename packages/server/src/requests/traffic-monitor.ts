@@ -1,11 +1,11 @@
-import type { Reader, Writer } from "@vivarium/core/jute";
+import type { BorrowedReader, Writer } from "@vivarium/core/jute";
 import type { TxnBody, Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 
 /** Executes a read, appends the reply body to `out`, and returns the error code. */
-export type Read = (connection: ClientConnection, type: number, reader: Reader, out: Writer) => number;
+export type Read = (connection: ClientConnection, type: number, reader: BorrowedReader, out: Writer) => number;
 
 /** The parts of the server that a `TrafficMonitor` uses. */
 export interface TrafficHost {
@@ -33,7 +33,7 @@ export interface TrafficMonitor {
    * Called before a request is executed, and may set its `refusal`. `reader` is at the start of the body and must be
    * left there.
    */
-  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void;
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader, nowMs: number): void;
   /** Called immediately after the request's reply is written. */
   onResponse(request: PendingRequest, err: number, zxid: Zxid): void;
   /** Called after the tree has applied a transaction, except while the log is replayed. */

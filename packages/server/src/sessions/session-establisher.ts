@@ -1,4 +1,4 @@
-import { encode, Reader } from "@vivarium/core/jute";
+import { BorrowedReader, encode } from "@vivarium/core/jute";
 import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, sessionHex, TRACES_BYTE } from "@vivarium/core/protocol";
 import type { SessionPasswords } from "../auth/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
@@ -60,7 +60,7 @@ export class SessionEstablisher {
   /** Handles the ConnectRequest that is the connection's current frame. */
   connect(connection: ClientConnection, nowMs: number): void {
     const { bytes, start, end } = connection.receiveBuffer.frames;
-    const reader = new Reader(bytes, start, end);
+    const reader = new BorrowedReader(bytes, start, end);
     const request = ConnectRequest.read(reader);
     if (reader.remaining === 0) this.#oldClients.add(connection);
     const mayBeReadOnly = reader.remaining > 0 && reader.bool();

@@ -1,4 +1,4 @@
-import { Reader, utf8Read, type Writer } from "@vivarium/core/jute";
+import { type BorrowedBytes, type BorrowedReader, Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, OpCode, readPartResult, type TxnBody } from "@vivarium/core/protocol";
 import { Distribution, type Read, type ServerStats } from "../service/index.ts";
 import { pathsOf, truncatedCopy } from "./request-hook.ts";
@@ -57,7 +57,7 @@ export class NamespaceBytes {
     };
   }
 
-  #countRead(reader: Reader, replyBytes: number): void {
+  #countRead(reader: BorrowedReader, replyBytes: number): void {
     const pathBytes = reader.int();
     const { bytes, offset } = reader;
     const sums = this.#stats.readBytes;
@@ -141,7 +141,7 @@ function bytesOfReply(type: number, out: Writer, bodyAt: number): number {
 /**
  * Whether the encoded path is `root` or below it. Always false for a non-ASCII root, which falls back to a map lookup.
  */
-function isUnder(root: string, bytes: Uint8Array, start: number, size: number): boolean {
+function isUnder(root: string, bytes: BorrowedBytes, start: number, size: number): boolean {
   if (size < root.length || (size > root.length && bytes[start + root.length] !== SLASH)) return false;
   for (let at = 1; at < root.length; at++) {
     const charCode = root.charCodeAt(at);

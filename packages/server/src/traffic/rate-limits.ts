@@ -1,4 +1,4 @@
-import type { Reader } from "@vivarium/core/jute";
+import type { BorrowedReader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import { type Clock, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
@@ -39,7 +39,7 @@ export class RateLimits {
     this.#log = new LogThrottle({ logger, clock });
   }
 
-  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void {
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader, nowMs: number): void {
     if (exempt.has(request.type) || request.refusal !== ErrorCode.OK) return;
     const charges = this.#chargesFor(connection, request, reader);
     const maxWaitMs = Math.min(this.#maxWaitMs, (connection.session?.timeoutMs ?? 0) * SHARE_OF_TIMEOUT);
@@ -57,7 +57,7 @@ export class RateLimits {
     if (pauseMs > 0) this.#pause(connection, pauseMs);
   }
 
-  #chargesFor(connection: ClientConnection, { type }: PendingRequest, reader: Reader) {
+  #chargesFor(connection: ClientConnection, { type }: PendingRequest, reader: BorrowedReader) {
     const charges = [];
     let operations: PathOperation[] | undefined;
     for (const rate of this.#rates) {

@@ -1,4 +1,4 @@
-import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import {
   ExtendedMultiReadRequest,
   ExtendedOp,
@@ -25,7 +25,7 @@ export interface RequestHook {
   onRequest(
     connection: ClientConnection,
     request: PendingRequest,
-    reader: Reader,
+    reader: BorrowedReader,
   ): ((outcome: RequestOutcome) => void) | undefined;
 }
 
@@ -69,7 +69,7 @@ export interface PathOperation {
 /**
  * The operations in a request. One without a path has "/". `reader` must be at the start of the body and is left there.
  */
-export function operationsOf(type: number, reader: Reader): PathOperation[] {
+export function operationsOf(type: number, reader: BorrowedReader): PathOperation[] {
   const { offset } = reader;
   try {
     if (beginsWithPath.has(type)) return [{ type, path: reader.ustring() }];
@@ -86,7 +86,7 @@ export function operationsOf(type: number, reader: Reader): PathOperation[] {
 }
 
 /** The paths of {@link operationsOf}. */
-export function pathsOf(type: number, reader: Reader): string[] {
+export function pathsOf(type: number, reader: BorrowedReader): string[] {
   return operationsOf(type, reader).map(({ path }) => path);
 }
 

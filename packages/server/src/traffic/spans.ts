@@ -1,4 +1,4 @@
-import type { Reader } from "@vivarium/core/jute";
+import type { BorrowedReader } from "@vivarium/core/jute";
 import { OpCode, opName, sessionHex } from "@vivarium/core/protocol";
 import type { Clock, Random } from "@vivarium/core/runtime";
 import type { ClientConnection, PendingRequest } from "../service/index.ts";
@@ -42,7 +42,7 @@ export class Spans implements RequestHook {
     this.#traceContexts.set(connection, { xid, traceParent: truncatedCopy(traceParent) });
   }
 
-  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader) {
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader) {
     const traceContext = this.#traceContexts.get(connection);
     if (traceContext?.xid === request.xid) return this.#begin(connection, request, reader, traceContext.traceParent);
     const { sampleRate, random } = this.#options;
@@ -54,7 +54,7 @@ export class Spans implements RequestHook {
   #begin(
     connection: ClientConnection,
     { type, receivedMs }: PendingRequest,
-    reader: Reader,
+    reader: BorrowedReader,
     traceParent: string | undefined,
   ) {
     const { clock, send } = this.#options;

@@ -1,4 +1,4 @@
-import type { Reader } from "@vivarium/core/jute";
+import type { BorrowedReader } from "@vivarium/core/jute";
 import { OpCode, sessionHex } from "@vivarium/core/protocol";
 import type { Random } from "@vivarium/core/runtime";
 import { type ClientConnection, isWrite, type PendingRequest } from "../service/index.ts";
@@ -57,7 +57,7 @@ export class TopSample implements RequestHook {
     this.#stride = Math.round(1 / (options.sampleRate ?? 1));
   }
 
-  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader) {
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader) {
     if (request.type === OpCode.ping || ++this.#requestsSinceSample < this.#gap) return undefined;
     const weight = this.#requestsSinceSample;
     this.#requestsSinceSample = 0;

@@ -1,4 +1,4 @@
-import type { Reader } from "@vivarium/core/jute";
+import type { BorrowedReader } from "@vivarium/core/jute";
 import type { TxnBody, Zxid } from "@vivarium/core/protocol";
 import type { Clock, Logger, Random, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
@@ -112,7 +112,7 @@ export class Traffic implements TrafficMonitor {
     this.#spans?.traced(connection, xid, traceParent);
   }
 
-  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void {
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader, nowMs: number): void {
     this.#rates?.onRequest(connection, request, reader, nowMs);
     if (this.#hooks.length > 0) this.#runHooks(connection, request, reader);
   }
@@ -125,7 +125,7 @@ export class Traffic implements TrafficMonitor {
     if (this.#hooks.length > 0) this.#reportOutcome(request, err, zxid);
   }
 
-  #runHooks(connection: ClientConnection, request: PendingRequest, reader: Reader): void {
+  #runHooks(connection: ClientConnection, request: PendingRequest, reader: BorrowedReader): void {
     for (const hook of this.#hooks) {
       const callback = hook.onRequest(connection, request, reader);
       if (callback !== undefined)

@@ -1,6 +1,7 @@
 import { invariant, unreachable } from "@vivarium/core/base";
 import { encode, number } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   Capability,
   type ClusterId,
   MAX_COUNTER,
@@ -326,7 +327,7 @@ export class Leader {
    * a forwarded request, and the ACK of a proposal that is already committed. An ACK whose zxid has counter 0
    * acknowledges NEWLEADER, and does need one.
    */
-  #mayCompleteQuorum({ type, zxid }: QuorumPacket): boolean {
+  #mayCompleteQuorum({ type, zxid }: BorrowedPacket): boolean {
     if (type === QuorumPacketType.ACK) return zxid > this.lastCommitted || zxidCounter(zxid) === 0;
     return type !== QuorumPacketType.REQUEST;
   }

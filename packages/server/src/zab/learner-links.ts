@@ -1,6 +1,7 @@
 import { LivenessMonitor } from "@vivarium/core/failure-detector";
 import { encode, int, ProtocolError } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   Capability,
   ClusterId,
   type CommonPoint,
@@ -241,7 +242,7 @@ export class LearnerLinks {
     if (this.#links.has(link)) this.#outbox.send([link], packet);
   }
 
-  packet(link: Link, packet: QuorumPacket): void {
+  packet(link: Link, packet: BorrowedPacket): void {
     const learner = this.#links.get(link);
     if (learner === undefined) return;
     try {
@@ -253,7 +254,7 @@ export class LearnerLinks {
   }
 
   /** Handles consecutive REQUEST packets. */
-  requests(link: Link, packets: readonly QuorumPacket[]): void {
+  requests(link: Link, packets: readonly BorrowedPacket[]): void {
     const learner = this.#links.get(link);
     if (learner === undefined) return;
     if (learner.phase !== LinkPhase.active) return this.#close(link, "REQUEST is not expected now");
@@ -270,7 +271,7 @@ export class LearnerLinks {
     }
   }
 
-  #handle(learner: LearnerLink, packet: QuorumPacket): void {
+  #handle(learner: LearnerLink, packet: BorrowedPacket): void {
     const synced = learner.phase >= LinkPhase.synced;
     this.#resetTimeout(learner);
     switch (packet.type) {
@@ -298,7 +299,7 @@ export class LearnerLinks {
     throw new ProtocolError(`${quorumPacketName(packet.type)} is not expected now`);
   }
 
-  #onLearnerInfo(learner: LearnerLink, packet: QuorumPacket): void {
+  #onLearnerInfo(learner: LearnerLink, packet: BorrowedPacket): void {
     const { membership, capabilities = OWN_CAPABILITIES } = this.#options;
     const serverid = validateLearnerInfo(packet, this.#options);
     learner.extension = readLearnerExtension(packet.data);
@@ -376,7 +377,7 @@ export class LearnerLinks {
     this.send(learner.link, quorumPacket(QuorumPacketType.LEADERINFO, makeZxid(epoch, 0), data));
   }
 
-  #acceptEpoch(learner: LearnerLink, packet: QuorumPacket): void {
+  #acceptEpoch(learner: LearnerLink, packet: BorrowedPacket): void {
     const history = { currentEpoch: packetData(int, packet), lastZxid: packet.zxid };
     learner.zxid = packet.zxid;
     if (this.#hasOtherOrigin(learner, packet.zxid)) learner.zxid = -1;
@@ -546,7 +547,7 @@ export class LearnerLinks {
     }
   }
 
-  #revalidate(learner: LearnerLink, packet: QuorumPacket): void {
+  #revalidate(learner: LearnerLink, packet: BorrowedPacket): void {
     const { sessionId, timeOut } = packetData(RevalidateRequest, packet);
     const { link, serverId } = learner;
     this.#outbox.push({ type: "revalidate", link, serverId, sessionId, timeOut });
@@ -564,7 +565,7 @@ function timeoutReason({ serverId, phase }: LearnerLink): string {
  * @throws ProtocolError if the leader cannot accept the learner
  * @see LearnerHandler.run
  */
-function validateLearnerInfo({ data }: QuorumPacket, { id, membership }: LinkOptions): number {
+function validateLearnerInfo({ data }: BorrowedPacket, { id, membership }: LinkOptions): number {
   if (data === null)
     throw new ProtocolError("the learner sent no LearnerInfo: versions before ZooKeeper 3.4 are not supported");
   const { serverid, protocolVersion, configVersion } = readLearnerInfo(data);

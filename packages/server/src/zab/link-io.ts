@@ -1,6 +1,8 @@
 /** Options, inputs and outputs shared by the servers that have learners: the leader and observer masters. */
+
 import type { DetectorChoice } from "@vivarium/core/failure-detector";
-import type { CommonPoint, QuorumPacket, Zxid } from "@vivarium/core/protocol";
+import type { BorrowedBytes } from "@vivarium/core/jute";
+import type { BorrowedPacket, CommonPoint, QuorumPacket, Zxid } from "@vivarium/core/protocol";
 import type { CommittedLog, LogEntry } from "./committed-log.ts";
 import type { Membership } from "./membership.ts";
 
@@ -69,9 +71,9 @@ export interface LearnerStatus {
 
 export type LinkInput =
   | { readonly type: "connected"; readonly link: Link }
-  | { readonly type: "packet"; readonly link: Link; readonly packet: QuorumPacket }
+  | { readonly type: "packet"; readonly link: Link; readonly packet: BorrowedPacket }
   /** Consecutive REQUEST packets, as one input. */
-  | { readonly type: "requests"; readonly link: Link; readonly packets: readonly QuorumPacket[] }
+  | { readonly type: "requests"; readonly link: Link; readonly packets: readonly BorrowedPacket[] }
   /** Precedes FOLLOWERINFO or OBSERVERINFO if that packet reports where the learner's history ends. */
   | { readonly type: "commonPoint"; readonly link: Link; readonly point: CommonPoint | null }
   | { readonly type: "disconnected"; readonly link: Link }
@@ -112,9 +114,9 @@ export type LinkOutput =
    * A client request forwarded by a learner. The leader proposes it or handles it as `sync`. An observer master
    * forwards it.
    */
-  | { readonly type: "request"; readonly link: Link; readonly serverId: number; readonly packet: QuorumPacket }
+  | { readonly type: "request"; readonly link: Link; readonly serverId: number; readonly packet: BorrowedPacket }
   /** The sessions that were active on a learner. Decode `data` with `readSessionTouches`. */
-  | { readonly type: "touch"; readonly link: Link; readonly serverId: number; readonly data: Uint8Array | null }
+  | { readonly type: "touch"; readonly link: Link; readonly serverId: number; readonly data: BorrowedBytes | null }
   | {
       readonly type: "revalidate";
       readonly link: Link;

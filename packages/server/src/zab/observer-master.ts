@@ -1,6 +1,7 @@
 import { invariant } from "@vivarium/core/base";
 import { encode, ProtocolError } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   type ClusterId,
   copyOfPacket,
   makeZxid,
@@ -154,7 +155,7 @@ export class ObserverMaster {
     return this.#options.committedLog.last;
   }
 
-  #packet(from: { readonly link: Link; readonly packet: QuorumPacket }): void {
+  #packet(from: { readonly link: Link; readonly packet: BorrowedPacket }): void {
     const { packet, link } = from;
     if (packet.type !== QuorumPacketType.ACKEPOCH || !this.#isAhead(packet.zxid)) {
       return this.#links.packet(link, packet);

@@ -4,6 +4,7 @@ import {
   bufferView,
   byte,
   type Codec,
+  type CopyingCodec,
   type Infer,
   int,
   ProtocolError,
@@ -72,7 +73,7 @@ function codecsOf(type: number): { request: Codec<object>; result: Codec<object>
 }
 
 /** A multiRead from a connection that has opted in to the extensions. */
-export const ExtendedMultiReadRequest: Codec<ReadPart[]> = {
+export const ExtendedMultiReadRequest: CopyingCodec<ReadPart[]> = {
   write(writer, parts) {
     for (const part of parts) {
       MultiHeader.write(writer, { type: part.type, done: false, err: -1 });

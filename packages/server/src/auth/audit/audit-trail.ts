@@ -1,4 +1,4 @@
-import type { Reader } from "@vivarium/core/jute";
+import type { BorrowedReader } from "@vivarium/core/jute";
 import { type Id, sessionHex } from "@vivarium/core/protocol";
 import type { AuthRegistry, DataTree, TxnResult } from "../../tree/index.ts";
 import type { AuditEvent } from "./audit-event.ts";
@@ -45,7 +45,7 @@ export class AuditTrail {
    * Captures a request for auditing, or returns null if its type is not audited. `reader` must be at the request body,
    * and its offset is preserved.
    */
-  captureRequest(connection: AuditedClient, type: number, reader: Reader): AuditedRequest | null {
+  captureRequest(connection: AuditedClient, type: number, reader: BorrowedReader): AuditedRequest | null {
     const write = readAudited(type, reader);
     if (write === undefined) return null;
     const session = `0x${sessionHex(connection.sessionId)}`;

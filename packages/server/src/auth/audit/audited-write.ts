@@ -2,7 +2,7 @@
  * Builds the audit events of a write. The request is decoded on arrival, because its buffer has been reused by the time
  * the result is known. @see AuditHelper
  */
-import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import {
   type ACL,
   CreateMode,
@@ -49,7 +49,7 @@ const permissionLetters = [
  * Decodes a write, or returns undefined if the request is not audited. `reader` must be at the request body, and its
  * offset is preserved.
  */
-export function readAudited(type: number, reader: Reader): AuditedWrite | undefined {
+export function readAudited(type: number, reader: BorrowedReader): AuditedWrite | undefined {
   const { offset } = reader;
   try {
     return read(type, reader);
@@ -62,7 +62,7 @@ export function readAudited(type: number, reader: Reader): AuditedWrite | undefi
   }
 }
 
-function read(type: number, reader: Reader): AuditedWrite | undefined {
+function read(type: number, reader: BorrowedReader): AuditedWrite | undefined {
   switch (type) {
     case OpCode.create:
     case OpCode.create2:

@@ -1,4 +1,5 @@
 import {
+  type BorrowedPacket,
   DigestMessage,
   DigestMessageKind,
   type DigestReport,
@@ -84,7 +85,7 @@ export class LeaderDigests {
   }
 
   /** Handles a DIGEST packet from a learner. @throws ProtocolError */
-  onPacket(link: Link, packet: QuorumPacket): void {
+  onPacket(link: Link, packet: BorrowedPacket): void {
     const { kind, reports } = packetData(DigestMessage, packet);
     const serverId = this.#includedLearners.get(link);
     if (kind === DigestMessageKind.request) this.#request();

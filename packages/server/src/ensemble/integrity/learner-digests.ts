@@ -1,12 +1,18 @@
-import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/core/protocol";
+import {
+  type BorrowedPacket,
+  DigestMessage,
+  DigestMessageKind,
+  digestPacket,
+  packetData,
+} from "@vivarium/core/protocol";
 import { DigestParticipant, type DigestParticipantOptions } from "./digest-participant.ts";
 
 export interface LearnerDigestsOptions extends DigestParticipantOptions {
   readonly epoch: number;
   /** Sends to the leader or observer master; null if that server does not support comparisons. */
-  readonly send: ((packet: QuorumPacket) => void) | null;
+  readonly send: ((packet: BorrowedPacket) => void) | null;
   /** Relays a packet to the observers that this follower serves. */
-  relay(packet: QuorumPacket): void;
+  relay(packet: BorrowedPacket): void;
 }
 
 /**
@@ -33,7 +39,7 @@ export class LearnerDigests {
   }
 
   /** Handles a DIGEST packet from the leader or observer master. @throws ProtocolError */
-  fromMaster(packet: QuorumPacket): void {
+  fromMaster(packet: BorrowedPacket): void {
     const { kind, reports } = packetData(DigestMessage, packet);
     this.#options.relay(packet);
     if (kind === DigestMessageKind.start) this.#participant.start(packet.zxid);
@@ -46,7 +52,7 @@ export class LearnerDigests {
    *
    * @throws ProtocolError
    */
-  fromObserver(packet: QuorumPacket): void {
+  fromObserver(packet: BorrowedPacket): void {
     if (packetData(DigestMessage, packet).kind === DigestMessageKind.request) this.#options.send?.(packet);
   }
 

@@ -4,7 +4,7 @@
  * their place among the other answers, on which that server relies. See docs/internals/apache-peers.md.
  */
 import { Writer } from "@vivarium/core/jute";
-import { DeleteRequest, ForwardedRequestHeader, OpCode, type QuorumPacket } from "@vivarium/core/protocol";
+import { type BorrowedPacket, DeleteRequest, ForwardedRequestHeader, OpCode } from "@vivarium/core/protocol";
 import { LIGHT_WRITE_BYTES } from "../../service/index.ts";
 
 /**
@@ -28,7 +28,7 @@ export function canRefuse(type: number): boolean {
 }
 
 /** The approximate size of a forwarded request, including its client's identities. */
-export function requestBytes({ data, authinfo }: QuorumPacket): number {
+export function requestBytes({ data, authinfo }: BorrowedPacket): number {
   let bytes = data?.length ?? 0;
   if (authinfo !== null) for (const { id } of authinfo) bytes += IDENTITY_OVERHEAD_BYTES + (id?.length ?? 0);
   return bytes;
@@ -42,7 +42,7 @@ export function requestBytes({ data, authinfo }: QuorumPacket): number {
  * @param load `inFlightBytes` is the size of the transactions that are proposed and not yet applied
  */
 export function exceedsWriteLimit(
-  packet: QuorumPacket,
+  packet: BorrowedPacket,
   load: { readonly inFlightBytes: number; readonly limitBytes: number; readonly isFromVoter: boolean },
 ): boolean {
   const { inFlightBytes, limitBytes, isFromVoter } = load;

@@ -1,4 +1,5 @@
 import { Fifo } from "@vivarium/core/base";
+import type { QuorumPacket } from "@vivarium/core/protocol";
 import type { Clock, TurnClock } from "@vivarium/core/runtime";
 import type { Scheduler, Task } from "../../scheduler/index.ts";
 import { LIGHT_WRITE_BYTES, type ServerStats } from "../../service/index.ts";
@@ -10,6 +11,8 @@ import { requestBytes } from "./forwarded-limits.ts";
  * the session.
  */
 export type Forwarded = LeaderOutput & { type: "request" | "revalidate" };
+/** A message that owns its data, so that it may wait. */
+type KeptForwarded = Forwarded & ({ type: "revalidate" } | { packet: QuorumPacket });
 
 /** The approximate memory used by a queued request, excluding its data and identities. */
 const OVERHEAD_BYTES = 256;
@@ -38,7 +41,7 @@ export interface ForwardedQueueOptions {
  */
 export class ForwardedQueue {
   readonly #options: ForwardedQueueOptions;
-  readonly #waiting = new Fifo<{ forwarded: Forwarded; queuedMs: number }>();
+  readonly #waiting = new Fifo<{ forwarded: KeptForwarded; queuedMs: number }>();
   readonly #task: Task;
   #waitingBytes = 0;
   #uncheckedCount = 0;
@@ -116,7 +119,7 @@ function sizeOf(forwarded: Forwarded): number {
   return OVERHEAD_BYTES + (forwarded.type === "request" ? requestBytes(forwarded.packet) : 0);
 }
 
-function copyOf(forwarded: Forwarded): Forwarded {
+function copyOf(forwarded: Forwarded): KeptForwarded {
   if (forwarded.type !== "request") return forwarded;
   const { packet } = forwarded;
   return { ...forwarded, packet: { ...packet, data: packet.data && Uint8Array.prototype.slice.call(packet.data) } };

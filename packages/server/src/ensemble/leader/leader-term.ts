@@ -1,6 +1,7 @@
 import { internalSizes } from "@vivarium/core/base";
-import { ProtocolError, Reader } from "@vivarium/core/jute";
+import { type BorrowedBytes, BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   Capability,
   CLUSTER_ID_BYTES,
   ErrorCode,
@@ -9,7 +10,6 @@ import {
   formatClusterId,
   formatMembership,
   OpCode,
-  type QuorumPacket,
   QuorumPacketType,
   ReconfigRequest,
   readSessionTouches,
@@ -102,7 +102,7 @@ export interface LeaderTermOptions extends TermOptions {
  *                          └─ propose ◄─ LeaderPath ◄─ local clients, forwarded requests
  */
 export class LeaderTerm implements Term {
-  readonly #reader = new Reader(EMPTY);
+  readonly #reader = new BorrowedReader(EMPTY);
   readonly name = "leader";
   readonly leaderId: number;
   readonly lagMs = 0;
@@ -549,7 +549,7 @@ export class LeaderTerm implements Term {
   }
 
   /** Handles a client request that a learner has forwarded in a REQUEST packet. */
-  #request(link: Link, packet: QuorumPacket): void {
+  #request(link: Link, packet: BorrowedPacket): void {
     const reader = this.#reader;
     reader.resetTo(packet.data ?? EMPTY);
     const { sessionId, cxid, type } = ForwardedRequestHeader.read(reader);
@@ -569,7 +569,7 @@ export class LeaderTerm implements Term {
   }
 
   /** Returns OK, or logs why a write from a client of an Apache server is refused and returns the error code. */
-  #refusalOf(link: Link, packet: QuorumPacket, { sessionId, type }: OwnedWrite): number {
+  #refusalOf(link: Link, packet: BorrowedPacket, { sessionId, type }: OwnedWrite): number {
     if (!canRefuse(type)) return ErrorCode.OK;
     const { log, stats } = this.#peer;
     if (packet.authinfo === SKIPPED_IDENTITIES) {
@@ -603,7 +603,7 @@ export class LeaderTerm implements Term {
     return this.#peer.environment.clock.monotonicMs();
   }
 
-  #trackNewSession(link: Link, sessionId: bigint, reader: Reader): void {
+  #trackNewSession(link: Link, sessionId: bigint, reader: BorrowedReader): void {
     if (this.#server === null || reader.remaining < 4) return;
     const timeoutMs = reader.view.getInt32(reader.offset);
     const session = this.#sessions.track(sessionId, timeoutMs, this.#nowMs);
@@ -611,7 +611,7 @@ export class LeaderTerm implements Term {
     this.#recordSessionActivity(link, session, this.#nowMs);
   }
 
-  #touch(link: Link, data: Uint8Array | null): void {
+  #touch(link: Link, data: BorrowedBytes | null): void {
     const nowMs = this.#nowMs;
     this.#reportedSessions.onPingResponse(link, nowMs);
     for (const { sessionId, timeOut } of readSessionTouches(data)) {

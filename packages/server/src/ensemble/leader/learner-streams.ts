@@ -1,5 +1,6 @@
 import { ProtocolError } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   copyOfPacket,
   type QuorumExtension,
   type QuorumPacket,
@@ -64,9 +65,9 @@ export interface LinkHandlers {
   /**
    * Handles a DIGEST packet from one of those learners. The state machine does not receive it. @throws ProtocolError
    */
-  digestReceived(link: Link, packet: QuorumPacket): void;
+  digestReceived(link: Link, packet: BorrowedPacket): void;
   /** Called for each packet except REQUEST, before the state machine receives it. */
-  onPacket?(link: Link, packet: QuorumPacket): void;
+  onPacket?(link: Link, packet: BorrowedPacket): void;
   /** Called when queued packets have been written to a connection; see `PacketStream.onWrite`. */
   onWrite?(link: Link, packets: number, waitedMs: number): void;
   /** Notified when a connection closes. */
@@ -78,7 +79,11 @@ export interface LinkHandlers {
  * packet that has to wait in the driver's queue is copied.
  */
 export function withCopiedPacket<
-  Input extends { readonly type: string; readonly packet?: QuorumPacket; readonly packets?: readonly QuorumPacket[] },
+  Input extends {
+    readonly type: string;
+    readonly packet?: BorrowedPacket;
+    readonly packets?: readonly BorrowedPacket[];
+  },
 >(input: Input): Input {
   if (input.packets !== undefined) return { ...input, packets: input.packets.map(copyOfPacket) };
   return input.packet === undefined ? input : { ...input, packet: copyOfPacket(input.packet) };
@@ -205,7 +210,7 @@ export class LearnerStreams {
     for (const [link, packet] of deferred) this.#onLearnerInfo(link, packet);
   }
 
-  #digestReceived(link: Link, packet: QuorumPacket): void {
+  #digestReceived(link: Link, packet: BorrowedPacket): void {
     if (!this.#handlers.digestLinks().includes(link)) return this.close(link, "DIGEST is not expected now");
     try {
       this.#handlers.digestReceived(link, packet);
@@ -216,7 +221,7 @@ export class LearnerStreams {
   }
 
   /** Sends a DIGEST packet to the learners that support digest comparisons. */
-  broadcastDigest(packet: QuorumPacket): void {
+  broadcastDigest(packet: BorrowedPacket): void {
     this.#send(this.#handlers.digestLinks(), packet);
   }
 
@@ -337,7 +342,7 @@ export class LearnerStreams {
     }
   }
 
-  #send(to: readonly Link[], packet: QuorumPacket): void {
+  #send(to: readonly Link[], packet: BorrowedPacket): void {
     assertDurableBeforeSent(packet, this.#options.database.storage, zxidEpoch(packet.zxid));
     for (const link of to) this.#streams.get(link)?.send(packet);
     switch (packet.type) {

@@ -1,5 +1,5 @@
 import { internalSizes } from "@vivarium/core/base";
-import { encode, Writer } from "@vivarium/core/jute";
+import { type CopyingWriter, encode, Writer } from "@vivarium/core/jute";
 import {
   ForwardedRequestHeader,
   type Id,
@@ -96,7 +96,7 @@ export class LearnerPath implements WritePath {
     if (this.#requests.bytes.length - this.#requests.length < size) {
       this.#requests = new Writer(Math.max(size, internalSizes.forwardChunkBytes));
     }
-    const writer = this.#requests;
+    const writer: CopyingWriter = this.#requests;
     const start = writer.length;
     writeForwardedHeader(writer, write, cxid);
     writer.raw(record.bytes.subarray(record.offset, record.end));

@@ -1,6 +1,7 @@
 import { Fifo, unreachable } from "@vivarium/core/base";
 import { encode, ProtocolError, Reader, vector } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   type ClusterId,
   type QuorumPacket,
   QuorumPacketType,
@@ -161,14 +162,18 @@ export class LearnerTerm implements Term {
     this.#phase = syncing;
     stream.onPacket = (packet) => {
       this.#serving?.markExactIfDue();
-      if (packet.type !== QuorumPacketType.DIGEST) this.#driver.input({ type: "packet", packet: this.#retain(packet) });
-      else if (!this.#isEnded) this.#serving?.digestReceived(packet);
+      if (packet.type !== QuorumPacketType.DIGEST) {
+        this.#retain(packet);
+        this.#driver.input({ type: "packet", packet });
+      } else if (!this.#isEnded) {
+        this.#serving?.digestReceived(packet);
+      }
     };
     stream.batching = {
       types: [QuorumPacketType.PROPOSAL, QuorumPacketType.INFORM],
       onBatch: (packets) => {
         this.#serving?.markExactIfDue();
-        for (const packet of packets) this.#retain(packet);
+        this.#retainAll(packets);
         this.#driver.input({ type: "packets", packets });
       },
     };
@@ -177,14 +182,18 @@ export class LearnerTerm implements Term {
     syncing.sendLearnerInfo();
   }
 
-  /** Copies a packet's borrowed data, because the packet may be queued. */
-  #retain(packet: QuorumPacket): QuorumPacket {
+  #retainAll(packets: BorrowedPacket[]): asserts packets is QuorumPacket[] {
+    for (const packet of packets) this.#retain(packet);
+  }
+
+  /** Replaces a packet's borrowed data with a copy, because the packet may be queued. */
+  #retain(packet: BorrowedPacket): asserts packet is QuorumPacket {
     const { type, zxid, data } = packet;
-    if (data === null) return packet;
+    if (data === null) return;
     const isEntry = type === QuorumPacketType.PROPOSAL || type === QuorumPacketType.INFORM;
     if (isEntry) this.#connected.flow.received(data.length);
-    packet.data = isEntry ? this.#entries.keep(data, zxid) : Uint8Array.prototype.slice.call(data);
-    return packet;
+    const copy: Uint8Array = isEntry ? this.#entries.keep(data, zxid) : Uint8Array.prototype.slice.call(data);
+    packet.data = copy;
   }
 
   #onIdle(): void {

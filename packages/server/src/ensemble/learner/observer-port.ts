@@ -1,10 +1,10 @@
-import { copyOf, ProtocolError, Reader } from "@vivarium/core/jute";
+import { type BorrowedBytes, BorrowedReader, copyOf, ProtocolError } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   Capability,
   ForwardedRequestHeader,
   OpCode,
   ownCapabilities,
-  type QuorumPacket,
   readSessionTouches,
   sessionHex,
 } from "@vivarium/core/protocol";
@@ -45,7 +45,7 @@ export interface ObserverPortOptions extends LearnerStreamsOptions {
   readonly forwarding: Forwarding;
   readonly sessions: LearnerSessions;
   /** Handles a DIGEST packet from an observer. @throws ProtocolError */
-  digestReceived(packet: QuorumPacket): void;
+  digestReceived(packet: BorrowedPacket): void;
 }
 
 const EMPTY = new Uint8Array(0);
@@ -69,7 +69,7 @@ interface Service {
  */
 export class ObserverPort {
   readonly #options: ObserverPortOptions;
-  readonly #reader = new Reader(EMPTY);
+  readonly #reader = new BorrowedReader(EMPTY);
   readonly #reportedSessions: ReportedSessions;
   /** The listener, state machine and connections that serve the observers; null until the port is open. */
   #service: Service | null = null;
@@ -167,7 +167,7 @@ export class ObserverPort {
   }
 
   /** Relays a DIGEST packet from the leader to the observers. */
-  relayDigest(packet: QuorumPacket): void {
+  relayDigest(packet: BorrowedPacket): void {
     this.#service?.streams.broadcastDigest(packet);
   }
 
@@ -223,7 +223,7 @@ export class ObserverPort {
     }
   }
 
-  #touch(link: Link, data: Uint8Array | null): void {
+  #touch(link: Link, data: BorrowedBytes | null): void {
     const nowMs = this.#nowMs;
     this.#reportedSessions.onPingResponse(link, nowMs);
     for (const { sessionId, timeOut } of readSessionTouches(data)) {
@@ -246,10 +246,11 @@ export class ObserverPort {
     }
   }
 
-  #forward(link: Link, { data, authinfo }: QuorumPacket): void {
+  #forward(link: Link, { data, authinfo }: BorrowedPacket): void {
     const { forwarding, log } = this.#options;
     const borrowed = data ?? EMPTY;
-    const request = forwarding.consumesImmediately ? borrowed : copyOf(borrowed, 0, borrowed.length);
+    // The cast is safe because `forwarding` then copies the request into the send queue before it returns.
+    const request = forwarding.consumesImmediately ? (borrowed as Uint8Array) : copyOf(borrowed, 0, borrowed.length);
     this.#reader.resetTo(request);
     const header = ForwardedRequestHeader.read(this.#reader);
     if (header.type === OpCode.sync) {

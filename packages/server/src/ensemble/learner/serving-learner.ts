@@ -1,12 +1,12 @@
 import { internalSizes } from "@vivarium/core/base";
 import { encode, ProtocolError } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   Capability,
   ForwardedRequestHeader,
   hasCapability,
   makeZxid,
   OpCode,
-  type QuorumPacket,
   QuorumPacketType,
   quorumPacket,
   Role,
@@ -247,7 +247,7 @@ export class ServingLearner {
     done?.();
   }
 
-  digestReceived(packet: QuorumPacket): void {
+  digestReceived(packet: BorrowedPacket): void {
     try {
       this.#digests.fromMaster(packet);
     } catch (error) {

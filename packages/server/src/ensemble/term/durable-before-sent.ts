@@ -1,5 +1,5 @@
 import { invariant } from "@vivarium/core/base";
-import { type QuorumPacket, QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
+import { type BorrowedPacket, QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
 import type { Storage } from "../../storage/index.ts";
 
 /**
@@ -11,7 +11,7 @@ import type { Storage } from "../../storage/index.ts";
  * @param isRepair whether the term only copies the data for a repair or a join
  */
 export function assertDurableBeforeSent(
-  { type, zxid }: QuorumPacket,
+  { type, zxid }: BorrowedPacket,
   storage: Storage,
   epoch: number,
   isRepair = false,

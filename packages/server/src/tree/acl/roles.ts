@@ -1,4 +1,4 @@
-import { utf8Read } from "@vivarium/core/jute";
+import { type BorrowedBytes, utf8Read } from "@vivarium/core/jute";
 import { type ACL, type Id, Perms, pathProblem, permsOf } from "@vivarium/core/protocol";
 
 /** One path of a role. */
@@ -48,7 +48,7 @@ export class Roles {
   static readonly none = new Roles(new Map());
 
   /** @throws RolesError describing the problem and its location */
-  static parse(data: Uint8Array | null): Roles {
+  static parse(data: BorrowedBytes | null): Roles {
     return new Roles(readRoles(data === null ? "" : utf8Read(data, 0, data.length)));
   }
 

@@ -1,5 +1,5 @@
 import { invariant, unreachable } from "@vivarium/core/base";
-import { copyBytes, utf8Length, type Writer } from "@vivarium/core/jute";
+import { type BorrowedBytes, copyBytes, utf8Length, type Writer } from "@vivarium/core/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/core/protocol";
 import type { DataTree } from "../data-tree.ts";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "../digest/crc32.ts";
@@ -79,7 +79,7 @@ const NO_ACL: readonly ACL[] = [];
 
 /** A path in memory: bytes[pathAt, pathEnd). */
 export interface PathBytes {
-  readonly bytes: Uint8Array;
+  readonly bytes: BorrowedBytes;
   readonly pathAt: number;
   readonly pathEnd: number;
 }

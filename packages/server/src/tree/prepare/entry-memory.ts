@@ -1,5 +1,5 @@
 import { internalSizes } from "@vivarium/core/base";
-import { BufferPool, Writer } from "@vivarium/core/jute";
+import { type BorrowedBytes, BufferPool, type CopyingWriter, Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 
 /** The maximum total size of the chunks kept for reuse. */
@@ -20,7 +20,7 @@ interface FullChunk {
  */
 export class EntryMemory {
   /** Appends the next entry to the current chunk. */
-  readonly writer = new Writer(internalSizes.entryChunkBytes);
+  readonly writer: CopyingWriter = new Writer(internalSizes.entryChunkBytes);
   readonly #released: Released | undefined;
   readonly #full: FullChunk[] = [];
   readonly #spare = new BufferPool(SPARE_BYTES);
@@ -37,7 +37,7 @@ export class EntryMemory {
   }
 
   /** Copies a borrowed entry into the arena. */
-  keep(entry: Uint8Array, zxid: Zxid): Uint8Array {
+  keep(entry: BorrowedBytes, zxid: Zxid): Uint8Array {
     this.reserve(entry.length, zxid);
     const start = this.writer.length;
     this.writer.raw(entry);

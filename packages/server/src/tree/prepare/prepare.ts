@@ -1,5 +1,5 @@
 import { unreachable } from "@vivarium/core/base";
-import { ProtocolError, Reader } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
   ErrorCode,
@@ -222,7 +222,7 @@ function tryReadNextMultiOp({ reader }: WriteRequest): WriteOp | null | undefine
 }
 
 /** Whether the reader holds a valid ReconfigRequest. The reader's position is unchanged. */
-function isReconfig(reader: Reader): boolean {
+function isReconfig(reader: BorrowedReader): boolean {
   const at = reader.offset;
   try {
     ReconfigRequest.read(reader);

@@ -1,4 +1,4 @@
-import type { Writer } from "@vivarium/core/jute";
+import type { Borrowed, Writer } from "@vivarium/core/jute";
 import {
   DIGEST_VERSION,
   OpCode,
@@ -66,7 +66,7 @@ export class TxnDraft {
     TxnHeader.write(this.writer, header);
   }
 
-  write<B extends TxnBody>(body: B): B {
+  write<B extends Borrowed<TxnBody>>(body: B): B {
     writeTxnBody(this.writer, body);
     return body;
   }

@@ -1,5 +1,5 @@
 /** Decodes write requests from the wire format. */
-import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedBytes, type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import {
   type ACL,
   CreateMode,
@@ -22,7 +22,7 @@ export interface WriteRequest {
   /** One of OpCode. */
   readonly type: number;
   readonly authInfo: readonly Id[];
-  readonly reader: Reader;
+  readonly reader: BorrowedReader;
 }
 
 /** One operation, alone or in a multi. Fields that do not apply to its type are 0, null or empty. */
@@ -32,11 +32,11 @@ export interface WriteOp {
   /** True if the path was null, which still decodes. `path` is then empty. */
   readonly nullPath: boolean;
   /** The encoded path is bytes[pathAt, pathEnd). */
-  readonly bytes: Uint8Array;
+  readonly bytes: BorrowedBytes;
   readonly pathAt: number;
   readonly pathEnd: number;
   /** Borrowed from the request's memory (zero-copy). */
-  readonly data: Uint8Array | null;
+  readonly data: BorrowedBytes | null;
   readonly acl: ACL[];
   readonly flags: number;
   readonly ttlMs: number;
@@ -46,7 +46,7 @@ export interface WriteOp {
 
 const LENGTH_BYTES = 4;
 const NO_ACL: ACL[] = [];
-const NO_DATA: Uint8Array | null = null;
+const NO_DATA: BorrowedBytes | null = null;
 /** The TTL of a create whose record has none. */
 const NO_TTL = -1;
 
@@ -68,7 +68,7 @@ export function isSingleWrite(type: number): boolean {
 }
 
 /** @throws ProtocolError */
-export function readWriteOp(type: number, reader: Reader): WriteOp {
+export function readWriteOp(type: number, reader: BorrowedReader): WriteOp {
   const { bytes } = reader;
   const pathAt = reader.offset + LENGTH_BYTES;
   const nullablePath = reader.nullableUstring();
@@ -121,7 +121,7 @@ export function readWriteOp(type: number, reader: Reader): WriteOp {
  * Reads the next operation of a multi, or returns null at its end.
  * @throws ProtocolError if the request is malformed or has an operation that a multi does not allow
  */
-export function readNextMultiOp(reader: Reader): WriteOp | null {
+export function readNextMultiOp(reader: BorrowedReader): WriteOp | null {
   const header = MultiHeader.read(reader);
   if (header.done) return null;
   const op = readMultiOp(header.type, reader);
@@ -130,7 +130,7 @@ export function readNextMultiOp(reader: Reader): WriteOp | null {
 }
 
 /** @throws ProtocolError if the operation is malformed, or if a multi does not allow it */
-export function readMultiOp(type: number, reader: Reader): WriteOp {
+export function readMultiOp(type: number, reader: BorrowedReader): WriteOp {
   switch (type) {
     case OpCode.create:
     case OpCode.create2:
@@ -163,7 +163,7 @@ function withTypeFromFlags(op: WriteOp): WriteOp {
  * Whether the request creates an ephemeral node, alone or in a multi. Returns false if it cannot be decoded. The
  * reader's position is unchanged.
  */
-export function createsEphemeral(type: number, reader: Reader): boolean {
+export function createsEphemeral(type: number, reader: BorrowedReader): boolean {
   if (!isPlainCreate(type) && type !== OpCode.multi) return false;
   const at = reader.offset;
   try {

@@ -1,4 +1,4 @@
-import type { Writer } from "@vivarium/core/jute";
+import type { Borrowed, BorrowedBytes, Writer } from "@vivarium/core/jute";
 import {
   type ACL,
   CONTAINER_OWNER,
@@ -234,7 +234,7 @@ export class WriteValidator {
   writeData(
     type: typeof OpCode.setData | typeof OpCode.reconfig,
     node: ChangeRecord,
-    to: { data: Uint8Array | null; version: number },
+    to: { data: BorrowedBytes | null; version: number },
     draft: TxnDraft,
   ): TxnBody {
     const { data, version } = to;
@@ -326,7 +326,12 @@ export class WriteValidator {
    * Points the body's data at its copy in the entry (the body was written at `start`), and updates the node's prefix
    * checksum.
    */
-  #takeData(body: { data: Uint8Array | null }, node: ChangeRecord, writer: Writer, start: number): void {
+  #takeData<Body extends { data: BorrowedBytes | null }>(
+    body: Body,
+    node: ChangeRecord,
+    writer: Writer,
+    start: number,
+  ): asserts body is Body & { data: Uint8Array | null } {
     const { bytes, view } = writer;
     const pathAt = start + 4;
     const pathEnd = pathAt + view.getInt32(start);
@@ -360,7 +365,7 @@ function createBody(
   path: string,
   acl: WriteOp["acl"],
   parentCVersion: number,
-): CreateTxn | CreateContainerTxn | CreateTTLTxn {
+): Borrowed<CreateTxn | CreateContainerTxn | CreateTTLTxn> {
   const { type, data } = op;
   if (type === OpCode.createContainer) return { type, path, data, acl, parentCVersion };
   if (type === OpCode.createTTL) return { type, path, data, acl, parentCVersion, ttl: op.ttlMs };

@@ -1,4 +1,4 @@
-import type { Reader } from "@vivarium/core/jute";
+import type { BorrowedReader } from "@vivarium/core/jute";
 import { ExtendedOp } from "@vivarium/core/protocol";
 import { MAX_UNINDEXED_CHILDREN } from "../store/child-index.ts";
 import { NONE, type NodeStore } from "../store/node-store.ts";
@@ -14,7 +14,7 @@ const CHILD_WEIGHT = 256;
 const MAX_PAGE_BYTES = 1 << 20;
 
 /** Estimates the cost of one page of children, in the unit of `readWeight`. It consumes part of the request. */
-export function pageWeight(nodes: NodeStore, type: number, reader: Reader): number {
+export function pageWeight(nodes: NodeStore, type: number, reader: BorrowedReader): number {
   const pathAt = reader.skip(Math.max(0, reader.size()));
   const parent = nodes.find(reader.bytes, pathAt, reader.offset);
   if (parent === NONE) return 0;

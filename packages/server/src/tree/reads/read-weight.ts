@@ -1,4 +1,4 @@
-import { ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import { ExtendedOp, ListFilter, MultiHeader, OpCode } from "@vivarium/core/protocol";
 import { bytesOfAcl, bytesOfIds } from "../acl/auth-registry.ts";
 import type { DataTree } from "../data-tree.ts";
@@ -20,7 +20,7 @@ export interface ReadToWeigh {
   readonly type: number;
   readonly caller: Caller;
   /** The reader of the request, positioned at its record. Its position is restored afterwards. */
-  readonly reader: Reader;
+  readonly reader: BorrowedReader;
   /** How much each requested node may grow before the read is executed. */
   readonly growthBytes: number;
 }
@@ -93,7 +93,7 @@ function weightOfResponse(tree: DataTree, type: number, { caller, reader, growth
   }
 }
 
-function weightOfNode({ nodes, acls }: DataTree, type: number, reader: Reader): number {
+function weightOfNode({ nodes, acls }: DataTree, type: number, reader: BorrowedReader): number {
   const pathAt = reader.skip(Math.max(0, reader.size()));
   const node = nodes.find(reader.bytes, pathAt, reader.offset);
   if (node === NONE) return 0;

@@ -1,4 +1,4 @@
-import { ProtocolError, type Reader, utf8Read, type Writer } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError, utf8Read, type Writer } from "@vivarium/core/jute";
 import {
   ErrorCode,
   GetACLResponse,
@@ -73,7 +73,7 @@ export class Reads {
   }
 
   /** Executes the request in `reader` and returns an ErrorCode. An undecodable request gives MARSHALLINGERROR. */
-  execute(type: number, caller: Caller, reader: Reader, writer: Writer): number {
+  execute(type: number, caller: Caller, reader: BorrowedReader, writer: Writer): number {
     const start = writer.length;
     try {
       const err = this.#dispatch(type, caller, reader, writer);
@@ -86,7 +86,7 @@ export class Reads {
     }
   }
 
-  #dispatch(type: number, caller: Caller, reader: Reader, writer: Writer): number {
+  #dispatch(type: number, caller: Caller, reader: BorrowedReader, writer: Writer): number {
     switch (type) {
       case OpCode.getData:
         return this.#getData(caller, reader, writer);
@@ -113,7 +113,7 @@ export class Reads {
     }
   }
 
-  #getData(caller: Caller, reader: Reader, writer: Writer): number {
+  #getData(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     this.#readPath(reader);
     const watch = reader.bool();
     const node = this.#find(reader);
@@ -126,7 +126,7 @@ export class Reads {
   }
 
   /** Sets the watch even if the result is NONODE, because exists can watch for a node's creation. */
-  #exists(caller: Caller, reader: Reader, writer: Writer): number {
+  #exists(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     this.#readPath(reader);
     const watch = reader.bool();
     if (this.#pathHasNul(reader)) return ErrorCode.BADARGUMENTS;
@@ -138,7 +138,7 @@ export class Reads {
     return err;
   }
 
-  #getChildren(type: number, caller: Caller, reader: Reader, writer: Writer): number {
+  #getChildren(type: number, caller: Caller, reader: BorrowedReader, writer: Writer): number {
     this.#readPath(reader);
     const watch = reader.bool();
     const node = this.#find(reader);
@@ -158,7 +158,7 @@ export class Reads {
     throw new ProtocolError(`the list of children is too large: ${bytes} bytes`);
   }
 
-  #getACL(caller: Caller, reader: Reader, writer: Writer): number {
+  #getACL(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     this.#readPath(reader);
     const node = this.#find(reader);
     const err = this.checkAccess(node, Perms.READ | Perms.ADMIN, caller);
@@ -170,7 +170,7 @@ export class Reads {
     return ErrorCode.OK;
   }
 
-  #getAllChildrenNumber(caller: Caller, reader: Reader, writer: Writer): number {
+  #getAllChildrenNumber(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     this.#readPath(reader);
     const node = this.#find(reader);
     const err = this.checkAccess(node, Perms.READ, caller);
@@ -181,7 +181,7 @@ export class Reads {
     return ErrorCode.OK;
   }
 
-  #getEphemerals(caller: Caller, reader: Reader, writer: Writer): number {
+  #getEphemerals(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     const prefix = reader.nullableUstring() ?? "";
     const all = isBlankOrRoot(prefix);
     const countAt = writer.claim(4);
@@ -199,7 +199,7 @@ export class Reads {
    * Each operation succeeds or fails separately. The whole request fails only if it is malformed or its response is too
    * large. Sets no watches.
    */
-  #multiRead(caller: Caller, reader: Reader, writer: Writer): number {
+  #multiRead(caller: Caller, reader: BorrowedReader, writer: Writer): number {
     const limit = writer.length + this.#multiReadMaxBytes;
     for (let header = MultiHeader.read(reader); !header.done; header = MultiHeader.read(reader)) {
       if (writer.length > limit) {
@@ -218,7 +218,7 @@ export class Reads {
     return ErrorCode.OK;
   }
 
-  #readOne(type: number, caller: Caller, reader: Reader, writer: Writer): void {
+  #readOne(type: number, caller: Caller, reader: BorrowedReader, writer: Writer): void {
     const node = this.#find(reader);
     const err = this.checkAccess(node, Perms.READ, caller);
     MultiHeader.write(writer, { type: err === ErrorCode.OK ? type : OpCode.error, done: false, err });
@@ -233,22 +233,22 @@ export class Reads {
     }
   }
 
-  #readPath(reader: Reader): void {
+  #readPath(reader: BorrowedReader): void {
     const size = reader.size();
     if (size === -1) throw new ProtocolError("the path is null, but a path is required");
     this.#pathStart = reader.skip(size);
     this.#pathEnd = this.#pathStart + size;
   }
 
-  #find(reader: Reader): NodeId {
+  #find(reader: BorrowedReader): NodeId {
     return this.#nodes.find(reader.bytes, this.#pathStart, this.#pathEnd);
   }
 
-  #path(reader: Reader): string {
+  #path(reader: BorrowedReader): string {
     return utf8Read(reader.bytes, this.#pathStart, this.#pathEnd);
   }
 
-  #pathHasNul(reader: Reader): boolean {
+  #pathHasNul(reader: BorrowedReader): boolean {
     for (let i = this.#pathStart; i < this.#pathEnd; i++) if (reader.bytes[i] === 0) return true;
     return false;
   }
@@ -280,7 +280,7 @@ function isBlankOrRoot(prefix: string): boolean {
 }
 
 /** Echoes the path, even if it is null. The request pipeline is responsible for waiting for the leader. */
-function sync(reader: Reader, writer: Writer): number {
+function sync(reader: BorrowedReader, writer: Writer): number {
   writer.ustring(reader.nullableUstring());
   return ErrorCode.OK;
 }

@@ -1,5 +1,5 @@
 /** Reconstructs a node's name and path from the stored names of the node and its ancestors. */
-import { copyBytes, utf8Read } from "@vivarium/core/jute";
+import { type BorrowedBytes, copyBytes, utf8Read } from "@vivarium/core/jute";
 import { type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
 import * as at from "./node-record.ts";
 
@@ -37,7 +37,7 @@ export function copyPath(memory: NodeMemory, id: NodeId, target: Uint8Array, off
 }
 
 /** Whether the node's path is `bytes[start, end)`. */
-export function isAt(memory: NodeMemory, id: NodeId, bytes: Uint8Array, start: number, end: number): boolean {
+export function isAt(memory: NodeMemory, id: NodeId, bytes: BorrowedBytes, start: number, end: number): boolean {
   const { records, slab } = memory;
   let to = end;
   for (let node = id; node !== ROOT; node = records.int(node, at.PARENT)) {

@@ -1,4 +1,12 @@
-import { asciiWrite, copyBytes, decode, utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
+import {
+  asciiWrite,
+  type BorrowedBytes,
+  copyBytes,
+  decode,
+  utf8Length,
+  utf8Read,
+  utf8Write,
+} from "@vivarium/core/jute";
 import { STAT_BYTES, Stat } from "@vivarium/core/protocol";
 import type { NodeDigests } from "../digest/node-digests.ts";
 import type { TreeDigest } from "../digest/tree-digest.ts";
@@ -41,7 +49,7 @@ export class NodeStore {
    * Returns the node at the path `bytes[start, end)`, or NONE if it does not exist or the path is malformed.
    * @param hashState the index's hash state after the path, if already known
    */
-  find(bytes: Uint8Array, start: number, end: number, hashState?: number): NodeId {
+  find(bytes: BorrowedBytes, start: number, end: number, hashState?: number): NodeId {
     if (end - start <= 1 && (end === start || bytes[start] === SLASH)) return ROOT;
     return this.#index.find(bytes, start, end, hashState);
   }

@@ -1,5 +1,5 @@
 import { invariant } from "@vivarium/core/base";
-import { ProtocolError } from "@vivarium/core/jute";
+import { type BorrowedBytes, ProtocolError } from "@vivarium/core/jute";
 
 const SEGMENTS = 256;
 const FIRST_SLOTS = 8;
@@ -10,7 +10,7 @@ const FNV_OFFSET = 0x811c9dc5;
 
 /** Verifies that a node with a matching hash has the requested path. */
 export interface PathMatcher {
-  isAt(id: number, bytes: Uint8Array, start: number, end: number): boolean;
+  isAt(id: number, bytes: BorrowedBytes, start: number, end: number): boolean;
   /** Whether two nodes have the same path. */
   hasSamePath(id: number, other: number): boolean;
 }
@@ -58,12 +58,12 @@ export class PathIndex {
   }
 
   /** The hash state after the path `bytes[start, end)`. */
-  stateOf(bytes: Uint8Array, start: number, end: number): number {
+  stateOf(bytes: BorrowedBytes, start: number, end: number): number {
     return extendHash(this.emptyPath, bytes, start, end);
   }
 
   /** The node whose path is `bytes[start, end)`, or -1. Pass the path's hash state if it is already known. */
-  find(bytes: Uint8Array, start: number, end: number, state = this.stateOf(bytes, start, end)): number {
+  find(bytes: BorrowedBytes, start: number, end: number, state = this.stateOf(bytes, start, end)): number {
     if (this.#deferredCount > 0) this.flushDeferred();
     if (this.#removalCount > 0) this.#flushRemovals();
     const hash = hashOf(state);
@@ -198,7 +198,7 @@ export class PathIndex {
   }
 
   /** Removes a node, which must be in the index. */
-  remove(bytes: Uint8Array, start: number, end: number, id: number): void {
+  remove(bytes: BorrowedBytes, start: number, end: number, id: number): void {
     if (this.#deferredCount > 0) this.flushDeferred();
     this.#removals[2 * this.#removalCount] = hashOf(this.stateOf(bytes, start, end));
     this.#removals[2 * this.#removalCount + 1] = id;
@@ -265,7 +265,7 @@ function resized(slots: Int32Array, slotCount: number): Int32Array {
 }
 
 /** Extends an FNV-1a hash state with more bytes of a path. */
-export function extendHash(state: number, bytes: Uint8Array, start: number, end: number): number {
+export function extendHash(state: number, bytes: BorrowedBytes, start: number, end: number): number {
   let hash = state;
   for (let i = start; i < end; i++) hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193);
   return hash;

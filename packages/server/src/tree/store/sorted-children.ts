@@ -1,4 +1,5 @@
 import { invariant } from "@vivarium/core/base";
+import type { BorrowedBytes } from "@vivarium/core/jute";
 import { NONE, type NodeId, type NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";
 
@@ -16,7 +17,7 @@ interface Block {
 export interface ChildKey {
   readonly czxid: number;
   /** The name is `bytes[start, end)`, in UTF-8. */
-  readonly bytes: Uint8Array;
+  readonly bytes: BorrowedBytes;
   readonly start: number;
   readonly end: number;
 }

@@ -1,5 +1,5 @@
 /** Requests that add, check, remove and restore watches. */
-import { ProtocolError, type Reader, type Writer } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError, type Writer } from "@vivarium/core/jute";
 import {
   AddWatchMode,
   AddWatchRequest,
@@ -26,7 +26,7 @@ export function executeWatchRequest(
   tree: WatchableTree,
   type: number,
   watcher: Watcher,
-  reader: Reader,
+  reader: BorrowedReader,
   writer: Writer,
 ): number {
   switch (type) {
@@ -98,7 +98,7 @@ function replay(watcher: Watcher, path: string, type: EventType, aclId: number):
   watcher.process({ type, path, zxid: -1, aclId });
 }
 
-function addWatch(tree: WatchableTree, watcher: Watcher, reader: Reader, writer: Writer): number {
+function addWatch(tree: WatchableTree, watcher: Watcher, reader: BorrowedReader, writer: Writer): number {
   const { path, mode } = AddWatchRequest.read(reader);
   if (mode !== AddWatchMode.PERSISTENT && mode !== AddWatchMode.PERSISTENT_RECURSIVE) {
     throw new ProtocolError(`invalid addWatch mode ${mode}: expected 0 (persistent) or 1 (persistent recursive)`);
@@ -109,7 +109,7 @@ function addWatch(tree: WatchableTree, watcher: Watcher, reader: Reader, writer:
 }
 
 /** Reads a checkWatches or removeWatches request. A null path is accepted and matches no watch. */
-function readWatcherRequest(reader: Reader): { path: string | null; type: WatcherType } {
+function readWatcherRequest(reader: BorrowedReader): { path: string | null; type: WatcherType } {
   const path = reader.nullableUstring();
   const type = reader.int();
   if (type < WatcherType.Children || type > WatcherType.PersistentRecursive) {

@@ -1,0 +1,59 @@
+/**
+ * Types for bytes that are valid only during the current call, because their owner then reuses the memory. They are
+ * narrower views of the ordinary classes, so they cost nothing at run time.
+ *
+ * @see docs/internals/memory.md
+ */
+import type { FrameBuffer } from "./frame-buffer.ts";
+import { Reader } from "./reader.ts";
+import type { Writer } from "./writer.ts";
+
+/**
+ * Bytes that may be read during the current call, but not kept. At run time they are always a `Uint8Array`.
+ *
+ * They are not assignable to `Uint8Array`, so keeping them in one does not compile; `copyOf` returns bytes that may be
+ * kept. A `Uint8Array` is assignable to this type, so a function that only reads its argument should accept it.
+ * `buffer` and `slice` are left out, because both can expose the same memory as a `Uint8Array`.
+ */
+export interface BorrowedBytes {
+  readonly length: number;
+  readonly [index: number]: number;
+  includes(byte: number): boolean;
+  subarray(start?: number, end?: number): BorrowedBytes;
+}
+
+/** A decoded value whose bytes, at any depth, are borrowed. */
+export type Borrowed<T> = T extends Uint8Array
+  ? BorrowedBytes
+  : T extends object
+    ? { [K in keyof T]: Borrowed<T[K]> }
+    : T;
+
+/** A {@link Reader} over borrowed bytes. Its views are borrowed too. Numbers, strings and `buffer()` are copies. */
+export interface BorrowedReader extends Omit<Reader, "bytes" | "view" | "reset" | "resetTo" | "bufferView"> {
+  readonly bytes: BorrowedBytes;
+  readonly view: Pick<DataView, Extract<keyof DataView, `get${string}`>>;
+  reset(bytes: BorrowedBytes, start: number, end: number): void;
+  resetTo(bytes: BorrowedBytes): void;
+  bufferView(): BorrowedBytes | null;
+}
+
+/** The class `Reader` itself. The cast is safe because every view that the reader returns is typed as borrowed. */
+export const BorrowedReader = Reader as unknown as new (
+  bytes: BorrowedBytes,
+  start?: number,
+  end?: number,
+) => BorrowedReader;
+
+/** A {@link FrameBuffer} that receives borrowed chunks or has a pool, so that its frames are borrowed. */
+export interface BorrowedFrames extends Omit<FrameBuffer, "bytes" | "append" | "take"> {
+  readonly bytes: BorrowedBytes;
+  append(chunk: BorrowedBytes): void;
+  take(size: number): BorrowedBytes | undefined;
+}
+
+/** A {@link Writer} that accepts borrowed bytes. Every writer is one, because these methods copy their argument. */
+export interface CopyingWriter extends Writer {
+  raw(bytes: BorrowedBytes): void;
+  buffer(value: BorrowedBytes | null): void;
+}
