@@ -148,6 +148,6 @@ export function readLearnerExtension(data: BorrowedBytes | null): QuorumExtensio
 }
 
 /** The extension in the data of LEADERINFO, after the 4 bytes of the protocol version. */
-export function readLeaderExtension(data: Uint8Array | null): QuorumExtension | null {
+export function readLeaderExtension(data: BorrowedBytes | null): QuorumExtension | null {
   return readExtension(data, 4);
 }

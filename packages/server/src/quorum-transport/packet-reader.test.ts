@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode, Writer } from "@vivarium/core/jute";
-import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/core/protocol";
+import {
+  type BorrowedPacket,
+  type QuorumPacket,
+  QuorumPacketType,
+  quorumPacket,
+  quorumPacketName,
+} from "@vivarium/core/protocol";
 import { PacketReader } from "./packet-reader.ts";
 import { capturedQuorums, concatBytes, sentBy, splitIntoChunks } from "./testing/capture.ts";
 
@@ -97,7 +103,7 @@ for (const [description, authinfo] of Object.entries(excessive)) {
       const ping = quorumPacket(QuorumPacketType.PING, 7);
       const bytes = concatBytes([{ ...request, authinfo }, ping].map((packet) => encode(QuorumPacket, packet)));
       const reader = new PacketReader(LIMIT);
-      const packets: QuorumPacket[] = [];
+      const packets: BorrowedPacket[] = [];
       for (const chunk of splitIntoChunks(bytes, size)) {
         const borrowed = Uint8Array.from(chunk);
         reader.append(borrowed);

@@ -1,8 +1,8 @@
 /** Tests a leader-learner connection: ordering, read timeouts, backpressure, snapshots and closing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encode, type Infer } from "@vivarium/core/jute";
-import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/core/protocol";
+import { type BorrowedBytes, encode, type Infer } from "@vivarium/core/jute";
+import { type QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/core/protocol";
 import { PacketReader } from "./packet-reader.ts";
 import type { PacketStream } from "./packet-stream.ts";
 import { snapshotStream } from "./snapshot-stream.ts";
@@ -288,7 +288,7 @@ test("a large packet is reassembled from many chunks", async () => {
   const fixture = new TransportFixture();
   const { stream, raw } = await fixture.stream();
   const data = new Uint8Array(1_000_000).fill(9);
-  let receivedData: Uint8Array | null = null;
+  let receivedData: BorrowedBytes | null = null;
   stream.onPacket = (item) => {
     receivedData = item.data;
   };

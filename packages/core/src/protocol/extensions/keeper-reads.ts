@@ -66,8 +66,8 @@ export type ReadPartResult =
   | { [Type in keyof Parts]: { type: Type } & Infer<Parts[Type]["result"]> }[keyof Parts]
   | { type: typeof OpCode.error; err: number };
 
-function codecsOf(type: number): { request: Codec<object>; result: Codec<object> } {
-  const codecs = (PARTS as Record<number, { request: Codec<object>; result: Codec<object> }>)[type];
+function codecsOf(type: number): { request: CopyingCodec<object>; result: Codec<object> } {
+  const codecs = (PARTS as Record<number, { request: CopyingCodec<object>; result: Codec<object> }>)[type];
   if (codecs === undefined) throw new ProtocolError(`${opName(type)} cannot be part of a multiRead`);
   return codecs;
 }

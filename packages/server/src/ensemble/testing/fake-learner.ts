@@ -1,5 +1,6 @@
 import { encode, Writer } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   encodeInt,
   LearnerInfo,
   makeZxid,
@@ -17,7 +18,7 @@ export interface FakeLearnerOptions {
   readonly acceptedEpoch?: number;
   readonly isObserver?: boolean;
   /** Called for each packet after UPTODATE. The packet's data is borrowed. */
-  onPacket?(packet: QuorumPacket): void;
+  onPacket?(packet: BorrowedPacket): void;
 }
 
 /** A fake learner that completes the sync protocol correctly, after which a test can send any packet to the leader. */
