@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { encode, Writer } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
-  type QuorumPacket,
+  QuorumPacket,
   QuorumPacketType,
   quorumPacket,
   quorumPacketName,

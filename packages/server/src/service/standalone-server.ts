@@ -2,22 +2,19 @@ import { type ClusterId, firstSessionId, type Zxid } from "@vivarium/core/protoc
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import { type Address, ClientPort } from "../connections/client-port.ts";
 import { FencedPath } from "../extensions/index.ts";
-import { ServerStats } from "../metrics/server-stats.ts";
-import { LeaderPath, type Replication } from "../requests/leader-path.ts";
-import { SessionExpiry } from "../sessions/session-expiry.ts";
-import { SessionIds } from "../sessions/session-ids.ts";
-import { SessionSecret } from "../sessions/session-secret.ts";
-import { SessionTracker } from "../sessions/session-tracker.ts";
-import { Sessions } from "../sessions/sessions.ts";
+import { ServerStats } from "../metrics/index.ts";
+import { LeaderPath, type Replication } from "../requests/index.ts";
+import { SessionExpiry, SessionIds, Sessions, SessionTracker } from "../sessions/index.ts";
 import { readClusterId, refuseUnfinishedRepair } from "../storage/index.ts";
+import { type Address, ClientPort, type FourLetterWordHandler } from "./client-port.ts";
 import { ContainerReaper } from "./container-reaper.ts";
 import { crc32, Database } from "./database.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
 import type { RunningServer } from "./running-server.ts";
 import type { ServerEnvironment } from "./server-environment.ts";
 import type { ServerStatus } from "./server-status.ts";
+import { SessionSecret } from "./session-secret.ts";
 import { loadStandaloneId, renewStandaloneId } from "./standalone-identity.ts";
 import { supervised, supervisedEnvironment } from "./supervised-environment.ts";
 import { Termination } from "./termination.ts";
@@ -30,6 +27,7 @@ export interface StandaloneServerOptions {
   config: ServerConfig;
   logger: Logger;
   environment: ServerEnvironment;
+  answerFourLetterWord: FourLetterWordHandler;
 }
 
 /**

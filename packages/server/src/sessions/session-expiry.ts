@@ -1,14 +1,13 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { Scheduler, Task } from "../scheduler/index.ts";
 import type { ListeningTime } from "./listening-clock.ts";
-import type { SessionCloser } from "./session-closer.ts";
 
 export interface SessionExpiryHost {
   readonly clock: Clock;
   readonly config: { readonly tickTimeMs: number };
   readonly listener: { readonly listening: ListeningTime; flush(): void };
   readonly scheduler: Scheduler;
-  readonly sessionCloser: SessionCloser;
+  readonly sessionCloser: { expireDue(byMs: number): boolean };
 }
 
 /**
