@@ -67,10 +67,13 @@ function vectorOf<T>(item: Codec<T>, countOf: (reader: Reader) => number): Codec
 // biome-ignore lint/suspicious/noExplicitAny: a field can have any type, and Infer recovers it.
 type Fields = Record<string, Codec<any>>;
 
-/** A record that was read from borrowed bytes. Its own `buffer` fields are copies, and all other bytes are borrowed. */
-type BorrowedRecord<F extends Fields> = {
-  [K in keyof F]: F[K] extends CopyingCodec<unknown> ? Infer<F[K]> : Borrowed<Infer<F[K]>>;
-};
+/** A record that was read from borrowed bytes. Its `buffer` fields are copies, and all other bytes are borrowed. */
+type BorrowedRecord<F> = { [K in keyof F]: BorrowedField<F[K]> };
+type BorrowedField<C> = C extends { readonly fields: infer F }
+  ? BorrowedRecord<F>
+  : C extends CopyingCodec<infer T>
+    ? T
+    : Borrowed<Infer<C>>;
 
 export interface RecordCodec<F extends Fields> extends Codec<{ [K in keyof F]: Infer<F[K]> }> {
   readonly fields: F;
@@ -97,7 +100,7 @@ export function record<F extends Fields>(fields: F): RecordCodec<F> {
       for (let i = 0; i < names.length; i++) value[names[i] as string] = (codecs[i] as Codec<unknown>).read(reader);
       return value as { [K in keyof F]: Infer<F[K]> };
     },
-  } as RecordCodec<F>;
+  } as RecordCodec<F>; // One function serves all overloads, which differ only in their types.
 }
 
 /**
@@ -108,7 +111,7 @@ export function handWritten<F extends Fields>(
   fields: F,
   codec: Codec<{ [K in keyof F]: Infer<F[K]> }>,
 ): RecordCodec<F> & { readonly bySchema: RecordCodec<F> } {
-  // One function serves all overloads, which differ only in their types.
+  // See the cast in `record`.
   const { write, read } = codec as RecordCodec<F>;
   return { fields, write, read, bySchema: record(fields) };
 }

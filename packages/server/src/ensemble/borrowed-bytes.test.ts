@@ -1,7 +1,17 @@
 /** The compiler checks these tests: the build fails if a line below `@ts-expect-error` compiles. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BorrowedFrames, BorrowedReader, copyOf, encode, FrameBuffer, Reader } from "@vivarium/core/jute";
+import {
+  type BorrowedFrames,
+  BorrowedReader,
+  bufferView,
+  copyOf,
+  encode,
+  FrameBuffer,
+  Reader,
+  record,
+  vector,
+} from "@vivarium/core/jute";
 import {
   copyOfPacket,
   OpCode,
@@ -38,14 +48,26 @@ test("a frame, and any part of it, can be kept only as a copy", () => {
 });
 
 test("the data of a write can be kept only as a copy", () => {
-  const record = encode(SetDataRequest, { path: "/a", data: DATA, version: -1 });
+  const body = encode(SetDataRequest, { path: "/a", data: DATA, version: -1 });
   // @ts-expect-error: the data is a view of the record.
-  const view: Uint8Array | null = readWriteOp(OpCode.setData, new BorrowedReader(record)).data;
-  const copy: Uint8Array | null = SetDataRequest.read(new BorrowedReader(record)).data;
+  const view: Uint8Array | null = readWriteOp(OpCode.setData, new BorrowedReader(body)).data;
+  const copy: Uint8Array | null = SetDataRequest.read(new BorrowedReader(body)).data;
   // @ts-expect-error: a transaction would keep a view of the record.
-  assert.throws(() => readTxn(new BorrowedReader(record)));
-  record.fill(0);
+  assert.throws(() => readTxn(new BorrowedReader(body)));
+  body.fill(0);
   assert.deepEqual([view, copy], [REUSED, DATA]);
+});
+
+test("views in nested records and vectors are borrowed", () => {
+  const Nested = record({ inner: record({ data: bufferView }), list: vector(bufferView) });
+  const bytes = encode(Nested, { inner: { data: DATA }, list: [DATA] });
+  const { inner, list } = Nested.read(new BorrowedReader(bytes));
+  // @ts-expect-error: a view in a record.
+  const data: Uint8Array | null = inner.data;
+  // @ts-expect-error: views in a vector.
+  const items: (Uint8Array | null)[] = list;
+  bytes.fill(0);
+  assert.deepEqual([data, ...items], [REUSED, REUSED]);
 });
 
 test("a received packet can be kept only as a copy or as a log entry", () => {

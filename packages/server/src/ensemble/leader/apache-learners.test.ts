@@ -7,12 +7,12 @@ import { type TestContext, test } from "node:test";
 import { setInternalSizes } from "@vivarium/core/base";
 import { encode, int, Reader } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   ErrorCode,
   ForwardedRequestHeader,
   type Id,
   MAX_IDENTITIES,
   OpCode,
-  type QuorumPacket,
   QuorumPacketType,
   quorumPacket,
   readTxn,
@@ -59,7 +59,7 @@ class ApacheLearner {
     return this.#fake.isActive;
   }
 
-  #receive({ type, zxid, data }: QuorumPacket): void {
+  #receive({ type, zxid, data }: BorrowedPacket): void {
     if (type === QuorumPacketType.PING) this.#fake.send(quorumPacket(type, zxid, new Uint8Array(0)));
     else if (type === QuorumPacketType.SYNC) this.#answer("sync", "sync");
     else if (type === QuorumPacketType.INFORM) this.#commit(data as Uint8Array);

@@ -324,7 +324,7 @@ export class WriteValidator {
 
   /**
    * Points the body's data at its copy in the entry (the body was written at `start`), and updates the node's prefix
-   * checksum.
+   * checksum. Until then the data is borrowed from the request, so the body is not a `TxnBody`.
    */
   #takeData<Body extends { data: BorrowedBytes | null }>(
     body: Body,
