@@ -35,6 +35,8 @@ export class MachineDriver<Input, Output> {
   readonly #priorityInputs = new Fifo<Input>();
   #isRunning = false;
   #isStopped = false;
+  /** True if `interrupt` was called since the timer last fired. */
+  #wasInterrupted = false;
   #timer: Timer | null = null;
   #timerMs = Number.POSITIVE_INFINITY;
 
@@ -80,10 +82,11 @@ export class MachineDriver<Input, Output> {
 
   /**
    * Processes an input at once, even in the middle of executing an output, which may be a long synchronous operation.
-   * Its outputs overtake those that wait. Use it only for an input that does not move the deadline and whose outputs
+   * Its outputs overtake those that wait. Use it only for an input that needs no earlier tick and whose outputs
    * are valid in any order, such as a heartbeat.
    */
   interrupt(input: Input): void {
+    this.#wasInterrupted = true;
     if (!this.#isStopped) this.#step(input);
   }
 
@@ -149,11 +152,14 @@ export class MachineDriver<Input, Output> {
 
   /**
    * Defers the tick until the sockets have been read. After the process was busy or paused, timers fire before I/O, and
-   * a peer whose packets are waiting to be read must not time out.
+   * a peer whose packets are waiting to be read must not time out. If another long operation runs between that read
+   * and the tick, the sockets are read again.
    */
   #onDeadline(): void {
+    this.#wasInterrupted = false;
     this.#clock.defer(() => {
       if (this.#isStopped) return;
+      if (this.#wasInterrupted) return this.#onDeadline();
       this.#timerMs = Number.POSITIVE_INFINITY;
       if (this.#clock.monotonicMs() >= this.#machine.deadlineMs) this.input(this.#tick);
       else this.#schedule();

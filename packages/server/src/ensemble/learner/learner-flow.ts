@@ -34,6 +34,12 @@ export class LearnerFlow {
     this.#uncommittedBytes = Math.max(0, this.#uncommittedBytes - bytes);
   }
 
+  /** Stops reading from the leader until the next `check`, so that this server's clients are served in between. */
+  pauseForTurn(): void {
+    this.#isPaused = true;
+    this.#options.stream.pause();
+  }
+
   /**
    * Call this once per turn of the event loop in which the learner had input.
    *

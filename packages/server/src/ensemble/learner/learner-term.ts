@@ -170,6 +170,7 @@ export class LearnerTerm implements Term {
         this.#serving?.markExactIfDue();
         for (const packet of packets) this.#retain(packet);
         this.#driver.input({ type: "packets", packets });
+        if (this.#serving?.isTurnTooLong) this.#connected.flow.pauseForTurn();
       },
     };
     stream.onPartialPacket = () => this.#driver.input({ type: "alive" });

@@ -30,6 +30,12 @@ import { type Forwarding, LearnerPath } from "./learner-path.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 import { ObserverPort } from "./observer-port.ts";
 
+/**
+ * The time after which a turn stops logging the leader's transactions. It is far above the scheduler's budget, which this
+ * server's clients can use up: they must not be able to slow down replication.
+ */
+const MAX_TURN_MS = 50;
+
 export interface ServingLearnerOptions extends TermOptions {
   readonly role: Role;
   readonly cxids: ForwardedCxids;
@@ -113,6 +119,12 @@ export class ServingLearner {
 
   get lagMs(): number {
     return this.#lag.ms(this.server.lastZxid, this.server.nowMs);
+  }
+
+  /** One read from the leader can deliver more transactions than this server can log before its clients time out. */
+  get isTurnTooLong(): boolean {
+    const startMs = this.server.listener.turn.monotonicMs;
+    return this.server.nowMs - startMs > MAX_TURN_MS;
   }
 
   /** Whether the leader, and the observer master if there is one, accepts the protocol extensions' writes. */
@@ -268,8 +280,10 @@ export class ServingLearner {
    * be mistaken for the response to the leader's next ping.
    */
   sendHeartbeat(): void {
-    const { environment, machine, stream } = this.#options;
+    const { environment, machine, driver, stream } = this.#options;
     if (!this.#heartbeats.isDue(environment.clock.monotonicMs())) return;
+    // This server is not reading, so the leader's silence does not count.
+    driver.interrupt({ type: "alive" });
     stream.send(quorumPacket(QuorumPacketType.ACK, makeZxid(machine.epoch, 0)));
     stream.flush();
     this.#observerPort?.sendHeartbeat();

@@ -18,6 +18,8 @@ const SETTINGS = { tickTime: 20_000 };
 
 const cases = [
   { role: "leader", action: "proposes", progress: (member: Member) => member.peer.status().stats.proposals },
+  { role: "leader", action: "applies", progress: (member: Member) => member.tree.lastProcessedZxid },
+  { role: "follower", action: "logs", progress: (member: Member) => member.peer.status().stats.proposalsReceived },
   { role: "follower", action: "applies", progress: (member: Member) => member.tree.lastProcessedZxid },
 ];
 
