@@ -43,6 +43,8 @@ interface Target {
   end(): Promise<void>;
 }
 
+type MemberTarget = Target & { ensemble: Ensemble; member: Member };
+
 async function standalone(): Promise<Target> {
   const bed = await TestBed.start();
   return {
@@ -65,9 +67,12 @@ async function standalone(): Promise<Target> {
 async function member(
   pick: (ensemble: Ensemble) => Member | undefined,
   options: EnsembleOptions = {},
-): Promise<Target & { ensemble: Ensemble; member: Member }> {
+): Promise<MemberTarget> {
   const ensemble = await Ensemble.start({ ...options, settings: { tickTime: 1000, ...options.settings } });
-  const picked = pick(ensemble) as Member;
+  return targetOf(ensemble, pick(ensemble) as Member);
+}
+
+function targetOf(ensemble: Ensemble, picked: Member): MemberTarget {
   return {
     ensemble,
     member: picked,
@@ -108,10 +113,13 @@ async function childCount(target: Target, client: RawClient, xid = client.send(g
 }
 
 const OBSERVER_MASTERS = { observers: 1, settings: { observerMasterPort: 2191 } };
+const observerMasterOf = ({ followers }: Ensemble) =>
+  followers.find(({ peer }) => peer.status().stats.snapshotsSent + peer.status().stats.diffsSent > 0);
 const TARGETS: Record<string, () => Promise<Target>> = {
   "a standalone server": () => standalone(),
   "the leader": () => member(({ leader }) => leader),
   "a follower": () => member(({ followers }) => followers[0]),
+  "an observer master": () => member(observerMasterOf, OBSERVER_MASTERS),
   "an observer": () => member((ensemble) => ensemble.member(4), OBSERVER_MASTERS),
 };
 
@@ -129,27 +137,39 @@ async function slowWatcher(target: Target, prefix: string): Promise<RawClient> {
   return client;
 }
 
+/** Asserts that the client keeps its connection for ten seconds, and can then write in the epoch in which it connected. */
+async function assertSurvives(target: Target, bystander: RawClient, childrenAfter: number): Promise<void> {
+  const epoch = zxidEpoch(bystander.replies[0]?.zxid ?? -1);
+  // The bystander's next ping is late, because the server has only just started to read again.
+  for (let second = 0; second < 10; second++) {
+    await target.run(1000);
+    bystander.send(ping);
+  }
+  assert.equal(await childCount(target, bystander), childrenAfter);
+  const created = bystander.send(create("/after"));
+  await until(target, () => bystander.replyTo(created) !== undefined);
+  assert.equal(zxidEpoch(bystander.replyTo(created)?.zxid ?? -1), epoch);
+}
+
 for (const [targetName, start] of Object.entries(TARGETS)) {
   for (const { name, prefix, ephemerals, request, childrenAfter } of TRANSACTIONS) {
     test(`${name} that blocks ${targetName} expires no bystander and causes no election`, async () => {
       const target = await start();
       const writer = await writerOf(target, ephemerals);
       const bystander = await slowWatcher(target, prefix);
-      const epoch = zxidEpoch(target.tree().lastProcessedZxid);
       const xid = writer.send(request);
       await until(target, () => writer.replyTo(xid) !== undefined);
-      // The bystander's next ping is late, because the server has only just started to read again.
-      for (let second = 0; second < 10; second++) {
-        await target.run(1000);
-        bystander.send(ping);
-      }
-      assert.equal(await childCount(target, bystander), childrenAfter);
-      const created = bystander.send(create("/after"));
-      await until(target, () => bystander.replyTo(created) !== undefined);
-      assert.equal(zxidEpoch(bystander.replyTo(created)?.zxid ?? -1), epoch);
+      await assertSurvives(target, bystander, childrenAfter);
       await target.end();
     });
   }
+
+  test(`an expiry that blocks ${targetName} expires no bystander and causes no election`, async () => {
+    const target = await start();
+    await writerOf(target, NODES, { timeOut: BYSTANDER_TIMEOUT_MS });
+    await assertSurvives(target, await slowWatcher(target, "e"), 0);
+    await target.end();
+  });
 
   test(`${targetName} shows a resumed session the multi that was in flight when it disconnected`, async () => {
     const target = await start();
@@ -171,28 +191,99 @@ for (const [targetName, start] of Object.entries(TARGETS)) {
   });
 }
 
+for (const { name, prefix, ephemerals, request, childrenAfter } of TRANSACTIONS) {
+  for (const role of ["leader", "follower", "observer"]) {
+    test(`${name} that blocks all members expires no bystander of the ${role} and causes no election`, async () => {
+      const target = await member(({ up }) => up.find((candidate) => candidate.role === role), OBSERVER_MASTERS);
+      const writer = await writerOf(target, ephemerals);
+      const bystander = await slowWatcher(target, prefix);
+      for (const other of target.ensemble.up) {
+        if (other !== target.member) await slowWatcher(targetOf(target.ensemble, other), prefix);
+      }
+      const xid = writer.send(request);
+      await until(target, () => writer.replyTo(xid) !== undefined);
+      await assertSurvives(target, bystander, childrenAfter);
+      await target.end();
+    });
+  }
+}
+
+test("a server that stops while a close is in flight completes it and replies", async () => {
+  const target = await standalone();
+  const writer = await writerOf(target, NODES);
+  const xid = writer.send(closeSession);
+  await target.run(0);
+  await target.end();
+  assert.equal(writer.replyTo(xid)?.err, 0);
+});
+
+test("a leader that transfers leadership while a multi is in flight replies once that is committed", async () => {
+  let latencyMs = 0;
+  const target = await member(({ leader }) => leader, { latencyMs: () => latencyMs });
+  const writer = await writerOf(target);
+  latencyMs = 10;
+  const xid = writer.send(createAll("n"));
+  await target.run(15);
+  assert.equal(target.member.peer.server.committer.length, 1);
+  await target.member.stop({ transferLeadership: true });
+  await target.ensemble.waitUntilServing();
+  assert.equal(writer.replyTo(xid)?.err, 0);
+  await target.ensemble.end();
+});
+
+test("an observer master applies its queued multis before it sends a snapshot, and does not ping in between", async () => {
+  // Packets arrive in rounds, so that the observer's ACKEPOCH arrives in the same turn as commits.
+  let latencyMs = () => 0;
+  const settings = { ...OBSERVER_MASTERS.settings, "observerMaster.sizeLimit": 0, snapshotSizeFactor: -1 };
+  const target = await member(({ leader }) => leader, { observers: 1, settings, latencyMs: () => latencyMs() });
+  const { ensemble } = target;
+  const observer = ensemble.member(4);
+  await observer.kill();
+  observer.wipe();
+  // More transactions than the committed log holds, so that the observer needs a snapshot.
+  const writer = await writerOf(target, 600);
+  const snapshotsSent = () => ensemble.followers.reduce((sum, { peer }) => sum + peer.status().stats.snapshotsSent, 0);
+  const before = snapshotsSent();
+  latencyMs = () => 200 - (ensemble.clock.monotonicMs() % 200);
+  await observer.start();
+  for (let round = 0; observer.role === null; round++) {
+    assert.ok(round < 100, "the observer serves");
+    writer.send(createAll(`n${round}-`));
+    await target.run(200);
+  }
+  latencyMs = () => 0;
+  await target.run(1000);
+  assert.equal(snapshotsSent() - before, 1);
+  await target.end();
+});
+
 /** Starts an ensemble, and calls `onSend` whenever the picked member writes to a connection to another member. */
-async function observedMember(pick: (ensemble: Ensemble) => Member | undefined, onSend: (to: number) => void) {
-  let target: Awaited<ReturnType<typeof member>> | undefined;
+async function observedMember(
+  pick: (ensemble: Ensemble) => Member | undefined,
+  onSend: (to: number) => void,
+  options: EnsembleOptions = {},
+) {
+  let target: MemberTarget | undefined;
   const latencyMs = (from: string, to: string): number => {
     const receiver = target?.ensemble.members.find(({ host }) => host === to);
     if (from === target?.member.host && receiver !== undefined) onSend(receiver.id);
     return 0;
   };
-  target = await member(pick, { latencyMs });
+  target = await member(pick, { ...options, latencyMs });
   return target;
 }
 
 const HEARTBEAT_SENDERS = [
   { role: "the leader", pick: ({ leader }: Ensemble) => leader, receivers: 2 },
   { role: "a follower", pick: ({ followers }: Ensemble) => followers[0], receivers: 1 },
+  { role: "an observer master", pick: observerMasterOf, receivers: 2, options: OBSERVER_MASTERS },
 ];
 
 for (const { name, prefix, ephemerals, request } of TRANSACTIONS) {
-  for (const { role, pick, receivers } of HEARTBEAT_SENDERS) {
+  for (const { role, pick, receivers, options } of HEARTBEAT_SENDERS) {
     test(`${role} sends heartbeats throughout the step that applies ${name}`, async () => {
       let onSend = (_to: number): void => {};
-      const target = await observedMember(pick, (to) => onSend(to));
+      const target = await observedMember(pick, (to) => onSend(to), options);
       const writer = await writerOf(target, ephemerals);
       await slowWatcher(target, prefix);
       const { nodes } = target.tree();

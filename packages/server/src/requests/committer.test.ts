@@ -53,6 +53,17 @@ test("flush ignores the time budget, and can leave a part of the queue for later
   bed.kill();
 });
 
+test("no transaction is applied and no callback runs after an internal error", async () => {
+  const { bed, committer, tree } = await start();
+  committer.onApplied = (zxid) => assert.notEqual(zxid, 2, "an internal error");
+  committer.commit(QUEUED);
+  assert.throws(() => committer.flush(), /an internal error/);
+  committer.whenApplied(() => assert.fail("a callback ran"), 2);
+  committer.flush();
+  assert.equal(tree.lastProcessedZxid, 2);
+  bed.kill();
+});
+
 test("a stopped committer applies nothing more", async () => {
   const { bed, committer, tree } = await start();
   committer.commit(QUEUED);

@@ -519,11 +519,11 @@ export class LearnerLinks {
     }
   }
 
-  /** Starts a PING round (the leader's heartbeat). */
-  ping(lastProposed: Zxid): void {
+  /** Starts a PING round (the leader's heartbeat) with the learners that have reached `minPhase`. */
+  ping(lastProposed: Zxid, minPhase: LinkPhase = LinkPhase.syncing): void {
     this.pings.begin();
     for (const learner of this.#links.values()) learner.onPingSent(this.#outbox.nowMs);
-    const to = [...this.#links.values()].filter(({ phase }) => phase >= LinkPhase.syncing).map(({ link }) => link);
+    const to = [...this.#links.values()].filter(({ phase }) => phase >= minPhase).map(({ link }) => link);
     if (to.length > 0) this.#outbox.send(to, quorumPacket(QuorumPacketType.PING, lastProposed));
   }
 

@@ -13,6 +13,7 @@ import {
 } from "@vivarium/core/protocol";
 import { type Admission, identityRefusal } from "./admission.ts";
 import type { CommittedEntry } from "./learner-io.ts";
+import { LinkPhase } from "./learner-link.ts";
 import { LearnerLinks } from "./learner-links.ts";
 import type { LearnerCounts, Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
 import { Proposals } from "./proposals.ts";
@@ -144,7 +145,8 @@ export class ObserverMaster {
       case "revalidated":
         return links.send(input.link, quorumPacket(QuorumPacketType.REVALIDATE, -1, encode(RevalidateReply, input)));
       case "busy":
-        return links.ping(this.#last);
+        // The long step may be the one that prepares a snapshot, and a PING must not come between SNAP and its data.
+        return links.ping(this.#last, LinkPhase.synced);
       case "tick":
         return this.#tick(nowMs);
     }

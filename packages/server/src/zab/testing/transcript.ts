@@ -32,6 +32,13 @@ import { testEntry as entry } from "./test-entry.ts";
 
 const MACHINES = new Set(["learner", "leader", "election", "observerMaster"]);
 
+/** The words that add Vivarium's extension to a packet, and the capabilities that it then announces. */
+const CAPABILITIES: Readonly<Record<string, number>> = {
+  vivarium: 0,
+  cumulative: Capability.cumulativePackets,
+  transferable: Capability.leadershipTransfer,
+};
+
 type Values = Record<string, string>;
 type Machine = { readonly deadlineMs: number; step(input: unknown, nowMs: number): { type: string }[] };
 
@@ -51,10 +58,10 @@ function zxidText(zxid: Zxid): string {
 }
 
 function parsePacket(tokens: string[]): QuorumPacket {
-  if (tokens.at(-1) === "cumulative" || tokens.at(-1) === "vivarium") {
+  const capabilities = CAPABILITIES[tokens.at(-1) ?? ""];
+  if (capabilities !== undefined) {
     const packet = parsePacket(tokens.slice(0, -1));
-    const extension = { capabilities: tokens.at(-1) === "cumulative" ? Capability.cumulativePackets : 0 };
-    return { ...packet, data: withExtension(packet.data ?? new Uint8Array(0), extension) };
+    return { ...packet, data: withExtension(packet.data ?? new Uint8Array(0), { capabilities }) };
   }
   const [name = "", zxid, value = ""] = tokens;
   const type = QuorumPacketType[name as keyof typeof QuorumPacketType];
@@ -222,7 +229,10 @@ function parseInput(kind: string, tokens: readonly string[]): Input {
       return { type, zxid: parseZxid(first), peerEpoch: Number(rest[0]) };
     case "notification":
       return { type, from: Number(first), notification: parseNotification(parseValues(rest)) };
+    case "transfer":
+      return { type, timeoutMs: Number(first) };
     case "start":
+    case "busy":
     case "oracle":
     case "alive":
     case "tick":
@@ -278,10 +288,12 @@ function membershipTokens({ type, data }: QuorumPacket): string[] {
  *   packet PROPOSAL 1.3 1.4                      the entry's header has zxid 1.4
  *   packet LEADERINFO 2.0 cumulative             announces `Capability.cumulativePackets`; also for FOLLOWERINFO
  *   packet FOLLOWERINFO 1.0 2 vivarium           has Vivarium's extension; without one, the learner is Apache's
+ *   packet FOLLOWERINFO 1.0 2 transferable       announces `Capability.leadershipTransfer`
  *   packets PROPOSAL 1.3 1.4                     a batch; likewise `propose 1.3 1.4` and `requests <link> 0.1 0.2`
  *   committed 1.3 2                              for an observerMaster: a reconfiguration with leader 2
  *   delivered 1.3                                adds to the committed log, ahead of its `committed` input
- *   tick 500                                     sets the time
+ *   tick 500                                     sets the time; likewise `busy 500`
+ *   transfer 50                                  starts a leadership transfer with this timeout
  *   syncProgress 7 500                           500 more bytes of the sync; the minimum rate is 1 per millisecond
  *   committedLog                                 prints the committed log
  *   leader … voters=1,2 oracle=no                the oracle does not permit this voter to continue alone
@@ -331,7 +343,7 @@ export function runTranscript(text: string): string {
     if (isNewCommit || type === "delivered") log.add(parseZxid(tokens[1]), entry(parseZxid(tokens[1])));
     if (type === "delivered") continue;
     if (type === "disconnected") unreachableServers.add(Number(tokens[1]));
-    if (type === "tick") nowMs = Number(tokens[1]);
+    if (type === "tick" || type === "busy") nowMs = Number(tokens[1]);
     if (type === "reconfig") membership.propose(textOf((tokens[2] ?? "").split(",").map(Number), parseZxid(tokens[1])));
     for (const output of machine?.step(parseInput(kind, tokens), nowMs) ?? []) {
       result.push(`  ${outputText(output as Record<string, unknown> & { type: string })}`);
