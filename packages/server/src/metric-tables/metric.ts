@@ -8,12 +8,9 @@
  */
 
 import type { SessionPasswordStatus } from "../auth/index.ts";
-import type { DigestAlarm } from "../service/digest-alarm.ts";
-import type { ServerInService } from "../service/server-in-service.ts";
-import type { EnsembleStatus, LeaderMetrics } from "./ensemble-status.ts";
+import type { Distribution, ServerStats } from "../metrics/index.ts";
+import type { DigestAlarm, EnsembleStatus, LeaderMetrics, ServerInService } from "../service/index.ts";
 import type { QuotaSums } from "./quota-sums.ts";
-import type { ServerStats } from "./server-stats.ts";
-import type { Distribution } from "./summary.ts";
 
 /** The state from which metrics are read. */
 export interface MetricSource {
