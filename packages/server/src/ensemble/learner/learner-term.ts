@@ -175,6 +175,7 @@ export class LearnerTerm implements Term {
         this.#serving?.markExactIfDue();
         this.#retainAll(packets);
         this.#driver.input({ type: "packets", packets });
+        if (this.#serving?.isTurnTooLong) this.#connected.flow.pauseForTurn();
       },
     };
     stream.onPartialPacket = () => this.#driver.input({ type: "alive" });
