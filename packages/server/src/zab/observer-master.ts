@@ -1,6 +1,7 @@
 import { invariant } from "@vivarium/core/base";
 import { encode, ProtocolError } from "@vivarium/core/jute";
 import {
+  type BorrowedPacket,
   type ClusterId,
   copyOfPacket,
   makeZxid,
@@ -13,6 +14,7 @@ import {
 } from "@vivarium/core/protocol";
 import { type Admission, identityRefusal } from "./admission.ts";
 import type { CommittedEntry } from "./learner-io.ts";
+import { LinkPhase } from "./learner-link.ts";
 import { LearnerLinks } from "./learner-links.ts";
 import type { LearnerCounts, Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
 import { Proposals } from "./proposals.ts";
@@ -144,7 +146,8 @@ export class ObserverMaster {
       case "revalidated":
         return links.send(input.link, quorumPacket(QuorumPacketType.REVALIDATE, -1, encode(RevalidateReply, input)));
       case "busy":
-        return links.ping(this.#last);
+        // The long step may be the one that prepares a snapshot, and a PING must not come between SNAP and its data.
+        return links.ping(this.#last, LinkPhase.synced);
       case "tick":
         return this.#tick(nowMs);
     }
@@ -154,7 +157,7 @@ export class ObserverMaster {
     return this.#options.committedLog.last;
   }
 
-  #packet(from: { readonly link: Link; readonly packet: QuorumPacket }): void {
+  #packet(from: { readonly link: Link; readonly packet: BorrowedPacket }): void {
     const { packet, link } = from;
     if (packet.type !== QuorumPacketType.ACKEPOCH || !this.#isAhead(packet.zxid)) {
       return this.#links.packet(link, packet);
