@@ -31,6 +31,7 @@ export {
 } from "./codec.ts";
 export { copyBytes, copyOf } from "./copy.ts";
 export { FrameBuffer } from "./frame-buffer.ts";
+export { peek } from "./peek.ts";
 export { ProtocolError } from "./protocol-error.ts";
 export { Reader } from "./reader.ts";
 export { asciiWrite, utf8Length, utf8Read, utf8Write } from "./utf8.ts";

@@ -34,7 +34,7 @@ export interface BuildAuthOptions {
 export async function buildAuth({ config, environment, logger }: BuildAuthOptions): Promise<ServerAuth> {
   const providers: AuthProvider[] = [new IpProvider()];
   if (config.digestAuthEnabled) {
-    const hash = (bytes: Uint8Array) => createHash(config.digestAlgorithm).update(bytes).digest();
+    const hash = (bytes: Uint8Array) => createHash(config.digestAlgorithm).update(bytes).digest("base64");
     providers.push(new DigestProvider({ hash, superDigest: config.superDigest }));
   }
   if (config.hasSaslScheme) {

@@ -1,7 +1,7 @@
 // Validates the TLS settings as a group: each TLS port needs a key store, and every requested feature must be
 // supported. The `tls` module reads the files when the server starts.
 
-import { type ConfigInput, locationOf } from "./config-input.ts";
+import { type ConfigInput, locationOf, refuseSetting } from "./config-input.ts";
 import type { TlsSettings } from "./tls-settings.ts";
 
 /** The accepted protocol names. "TLS" is Java's name for the latest version. */
@@ -34,15 +34,12 @@ export function checkTls(input: ConfigInput): void {
 }
 
 function checkTlsSettings(
-  { file, given, errors, warnings }: ConfigInput,
+  input: ConfigInput,
   side: { readonly prefix: string; readonly requiredBy: string; readonly settings: TlsSettings },
 ): void {
   const { prefix, requiredBy, settings } = side;
-  const refuse = (name: string, message: string, hint: string): void => {
-    const value = given.get(`${prefix}${name}`);
-    const where = value === undefined ? { file, line: undefined, key: `${prefix}${name}` } : locationOf(value);
-    errors.push({ ...where, message, hint });
-  };
+  const { file, warnings } = input;
+  const refuse = (name: string, message: string, hint: string) => refuseSetting(input, prefix + name, message, hint);
   if (settings.contextSupplier !== undefined) {
     refuse("context.supplier.class", "a Java class, which this server cannot run", `Write ${prefix}keyStore.location.`);
   } else if (settings.keyStore === undefined) {

@@ -48,3 +48,10 @@ export interface ConfigInput {
 export function locationOf(value: RawValue): Pick<ConfigProblem, "file" | "line" | "key"> {
   return { file: value.file, line: value.line, key: value.key };
 }
+
+/** Reports an error at the line that sets `name`, or for the whole file if it is not set. */
+export function refuseSetting(input: ConfigInput, name: string, message: string, hint: string): void {
+  const value = input.given.get(name);
+  const where = value === undefined ? { file: input.file, line: undefined, key: name } : locationOf(value);
+  input.errors.push({ ...where, message, hint });
+}

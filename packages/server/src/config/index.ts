@@ -10,7 +10,6 @@ export { isJdkSecurityProperty, isSecuritySetting, isServerProperty } from "./ja
 export { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "./java-regex.ts";
 export { type EnsembleLink, ensembleLinks, retention } from "./kinds.ts";
 export {
-  defaultConfig,
   type Override,
   type ParseConfigOptions,
   type ParsedConfig,

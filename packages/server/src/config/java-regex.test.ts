@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "./java-regex.ts";
-import { defaultConfig } from "./parse-config.ts";
+import { parseConfig } from "./parse-config.ts";
 
 const replaceAll = (pattern: string, replacement: string) =>
   compileJavaReplacement(compileJavaRegex(pattern), { replacement, all: true });
@@ -61,12 +61,17 @@ test("a pattern that Java rejects, or that has no exact translation, is refused"
 });
 
 test("the patterns for certificate names use Java's syntax", () => {
-  const config = defaultConfig([
-    { name: "ssl.x509.clientCertIdSanMatchRegex", value: "\\A\\Qspiffe://a.b/\\E" },
-    { name: "ssl.x509.clientCertIdSanExtractRegex", value: "/(\\p{Alnum}+)\\z" },
-  ]);
+  const config = parseConfig({
+    overrides: [
+      { name: "ssl.x509.clientCertIdSanMatchRegex", value: "\\A\\Qspiffe://a.b/\\E" },
+      { name: "ssl.x509.clientCertIdSanExtractRegex", value: "/(\\p{Alnum}+)\\z" },
+    ],
+  }).config;
   assert.equal(config.certIdSanMatchRegex.test("spiffe://a.b/bob"), true);
   assert.equal(config.certIdSanMatchRegex.test("spiffe://axb/bob"), false);
   assert.equal(config.certIdSanExtractRegex.exec("spiffe://a.b/bob")?.[1], "bob");
-  assert.throws(() => defaultConfig([{ name: "ssl.x509.clientCertIdSanMatchRegex", value: "\\bx" }]), /translated/);
+  assert.throws(
+    () => parseConfig({ overrides: [{ name: "ssl.x509.clientCertIdSanMatchRegex", value: "\\bx" }] }).config,
+    /translated/,
+  );
 });

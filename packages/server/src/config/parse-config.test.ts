@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConfigError, type ConfigProblem, formatProblem } from "./config-error.ts";
-import { defaultConfig, type Override, parseConfig } from "./parse-config.ts";
+import { type Override, parseConfig } from "./parse-config.ts";
 import { removedSettings } from "./removed-settings.ts";
 import type { ServerConfig } from "./server-config.ts";
 import { allSettings, unimplementedSettings } from "./settings.ts";
@@ -25,7 +25,7 @@ function parseError(text: string, overrides: readonly Override[] = []): ConfigEr
 }
 
 test("without a file, a server listens on loopback and keeps its data in ./data", () => {
-  const config = defaultConfig();
+  const config = parseConfig({}).config;
   assert.equal(config.clientPortAddress, "127.0.0.1");
   assert.equal(config.clientPort, 2181);
   assert.equal(config.dataDir, "./data");
@@ -441,7 +441,7 @@ test("a setting for an unimplemented feature causes a warning, standalone and in
   const myid = { file: "/zk/myid", text: "1" };
   for (const setting of unimplementedSettings) {
     const value = ["true", "false", "7", "0.5", "/some/file", "PEM"].find((text) => {
-      return text !== (setting.off ?? setting.default) && "value" in setting.kind.parse(text);
+      return text !== setting.default && "value" in setting.kind.parse(text);
     });
     for (const mode of ["", `${ensemble}initLimit=5\nsyncLimit=5\n`]) {
       const text = `clientPort=2181\ndataDir=/zk\n${mode}${setting.name}=${value}\n`;

@@ -150,11 +150,6 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
   return { config, warnings };
 }
 
-/** Returns the configuration of a server without a zoo.cfg: 127.0.0.1:2181, data in ./data, and all other defaults. */
-export function defaultConfig(overrides: readonly Override[] = []): ServerConfig {
-  return parseConfig({ overrides }).config;
-}
-
 // Problems without a line number, such as those on the command line, sort last.
 function byLine(left: ConfigProblem, right: ConfigProblem): number {
   return (left.line ?? Number.MAX_SAFE_INTEGER) - (right.line ?? Number.MAX_SAFE_INTEGER);
@@ -375,8 +370,7 @@ function checkUnsupported(state: ParseState): void {
 }
 
 function requestsFeature(setting: Setting, value: unknown): boolean {
-  const off = setting.off ?? setting.default;
-  if (off === undefined) return true;
-  const parsed = setting.kind.parse(off);
+  if (setting.default === undefined) return true;
+  const parsed = setting.kind.parse(setting.default);
   return "problem" in parsed || String(parsed.value) !== String(value);
 }

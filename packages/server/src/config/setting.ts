@@ -32,8 +32,6 @@ export interface Setting<T = unknown> {
   readonly status: Status;
   /** For `unimplemented`: the name of the feature, to follow "belongs to" in a warning. */
   readonly feature?: string;
-  /** For `unimplemented`: the value that leaves the feature off and so causes no warning. Defaults to `default`. */
-  readonly off?: string;
   /** Alternative names that Apache also accepts. */
   readonly aliases?: readonly string[];
   /**
@@ -68,7 +66,7 @@ export type CompactRow = readonly [
   kind: Kind<unknown>,
   defaultText: string | undefined,
   doc: string,
-  extras?: { readonly form?: Form; readonly off?: string; readonly aliases?: readonly string[] },
+  extras?: { readonly form?: Form },
 ];
 
 export function unimplemented(feature: string, form: Form, rows: readonly CompactRow[]): Setting[] {

@@ -246,11 +246,10 @@ test("the 20 most useful settings exist, and are supported and stable", () => {
 
 test("every default parses without a warning", () => {
   for (const setting of allSettings) {
-    for (const text of [setting.default, setting.off]) {
-      if (text === undefined) continue;
-      const parsed = setting.kind.parse(text);
-      assert.ok("value" in parsed && parsed.note === undefined, `${setting.name}=${text}`);
-    }
+    const text = setting.default;
+    if (text === undefined) continue;
+    const parsed = setting.kind.parse(text);
+    assert.ok("value" in parsed && parsed.note === undefined, `${setting.name}=${text}`);
   }
 });
 

@@ -11,8 +11,9 @@ import {
 } from "../tree/index.ts";
 import { type DiscoverySource, type ExtendedCaller, readsExtensionsNode, readVirtualNode } from "./discovery.ts";
 import { EventHistory } from "./event-history.ts";
-import { KeeperChecks } from "./keeper-checks.ts";
+import { answerCheck } from "./keeper-checks.ts";
 import { KeeperReads } from "./keeper-reads.ts";
+import { readPart } from "./keeper-request.ts";
 import { prepareKeeperWrite } from "./keeper-writes.ts";
 import type { OutcomeHistory } from "./outcome-history.ts";
 import { PagedChildren } from "./paged-children.ts";
@@ -70,7 +71,6 @@ export class Extensions implements DiscoverySource {
   readonly #tree: DataTree;
   readonly #isReadOnly: boolean;
   readonly #reads: Reads;
-  readonly #keeperChecks: KeeperChecks;
   readonly #keeperReads: KeeperReads;
   readonly #support: TermSupport;
   readonly #pagedChildren: PagedChildren;
@@ -91,8 +91,7 @@ export class Extensions implements DiscoverySource {
     const { hasCapableLeader } = support;
     this.#streams = new WriteStreams({ hasCapableLeader, outcomes, maxReplyBytes: config.maxBufferBytes, stats });
     this.#reads = reads;
-    this.#keeperChecks = new KeeperChecks({ tree, auth });
-    this.#keeperReads = new KeeperReads({ tree, auth, maxNodes: config.listMaxNodes, ...replyLimits });
+    this.#keeperReads = new KeeperReads({ tree, auth, reads, maxNodes: config.listMaxNodes, ...replyLimits });
     this.#support = support;
     this.#pagedChildren = new PagedChildren({ tree, reads, maxBufferBytes: config.maxBufferBytes });
   }
@@ -174,7 +173,7 @@ export class Extensions implements DiscoverySource {
         return this.#getData(caller, reader, writer);
       case ExtendedOp.checkNotExists:
       case ExtendedOp.checkStat:
-        return this.#keeperChecks.check(type, caller, reader);
+        return answerCheck(readPart(type, reader), caller, this.#tree.nodes, this.#reads);
       case OpCode.multiRead:
         if (caller.dialect === "apache") return this.#reads.execute(type, caller, reader, writer);
         return this.#keeperReads.multiRead(caller, reader, writer);

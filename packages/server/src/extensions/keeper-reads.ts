@@ -1,11 +1,21 @@
 import { type BorrowedBytes, type BorrowedReader, ProtocolError, utf8Read, type Writer } from "@vivarium/core/jute";
-import { ErrorCode, ExtendedOp, ListFilter, MultiHeader, OpCode, opName, STAT_BYTES } from "@vivarium/core/protocol";
+import {
+  ErrorCode,
+  ExtendedOp,
+  ListFilter,
+  MultiHeader,
+  OpCode,
+  opName,
+  Perms,
+  STAT_BYTES,
+} from "@vivarium/core/protocol";
 import {
   type AuthRegistry,
   NONE,
   type NodeId,
   type NodeStore,
   type ReadableTree,
+  type Reads,
   writeChildren,
   writeData,
   writeStat,
@@ -16,6 +26,7 @@ import { ListAccess } from "./list-access.ts";
 export interface KeeperReadsOptions {
   readonly tree: ReadableTree;
   readonly auth: AuthRegistry;
+  readonly reads: Reads;
   /** `listMaxNodes`. */
   readonly maxNodes: number;
   readonly getChildrenMaxBytes: number;
@@ -37,6 +48,7 @@ interface Read {
 
 /** The state of one request, which all parts of a multiRead share. */
 interface Execution {
+  readonly caller: ExtendedCaller;
   readonly request: BorrowedBytes;
   readonly writer: Writer;
   readonly access: ListAccess;
@@ -77,7 +89,7 @@ export class KeeperReads {
   list(type: number, caller: ExtendedCaller, reader: BorrowedReader, writer: Writer): number {
     const execution = this.#begin(caller, reader, writer);
     const err = this.#execute(parseRead(type, reader), execution);
-    this.#setWatches(caller, execution);
+    this.#setWatches(execution);
     return err;
   }
 
@@ -98,17 +110,17 @@ export class KeeperReads {
       if (!isKeeper) writer.int(err);
     }
     MultiHeader.write(writer, { type: -1, done: true, err: -1 });
-    this.#setWatches(caller, execution);
+    this.#setWatches(execution);
     return ErrorCode.OK;
   }
 
   #begin(caller: ExtendedCaller, reader: BorrowedReader, writer: Writer): Execution {
     const access = new ListAccess(this.#options, caller.authInfo);
     const maxLength = writer.length + this.#options.multiReadMaxBytes;
-    return { request: reader.bytes, writer, access, maxLength, watched: [] };
+    return { caller, request: reader.bytes, writer, access, maxLength, watched: [] };
   }
 
-  #setWatches({ watcher }: ExtendedCaller, { request, watched }: Execution): void {
+  #setWatches({ caller: { watcher }, request, watched }: Execution): void {
     const { watches } = this.#options.tree;
     for (const { type, pathStart, pathEnd } of watched) {
       const path = utf8Read(request, pathStart, pathEnd);
@@ -123,7 +135,8 @@ export class KeeperReads {
     if (read.filter > ListFilter.ephemeral) return ErrorCode.BADARGUMENTS;
     if (type === OpCode.exists && request.subarray(pathStart, pathEnd).includes(0)) return ErrorCode.BADARGUMENTS;
     const node = this.#nodes.find(request, pathStart, pathEnd);
-    let err = execution.access.check(node);
+    // This does not count towards `listMaxNodes`, because the size of the request already limits it.
+    let err = this.#options.reads.checkAccess(node, Perms.READ, execution.caller);
     if (err === ErrorCode.OK) err = this.#writeResult(read, node, execution);
     const awaitsCreation = type === OpCode.exists && err === ErrorCode.NONODE;
     if (read.watch && (err === ErrorCode.OK || awaitsCreation)) execution.watched.push(read);

@@ -45,24 +45,17 @@ export function isKeeperPart(type: number): boolean {
 }
 
 /**
- * Whether a multi has one of Keeper's operations before its end or its first malformed part. This runs for every multi
- * of a connection that has opted in, so it decodes nothing. The reader's position is unchanged.
+ * Whether a multi has one of Keeper's operations. This runs for every multi of a connection that has opted in, so it
+ * decodes nothing.
+ * @throws ProtocolError if a part before that operation is malformed
  */
-export function hasKeeperPart(reader: BorrowedReader): boolean {
-  const { offset } = reader;
-  try {
-    for (let type = reader.int(); !reader.bool(); type = reader.int()) {
-      if (isKeeperPart(type)) return true;
-      reader.skip(HEADER_ERROR_BYTES);
-      if (!skipApachePart(type, reader)) break;
-    }
-    return false;
-  } catch (error) {
-    if (error instanceof ProtocolError) return false;
-    throw error;
-  } finally {
-    reader.offset = offset;
+export function hasKeeperPart(_type: number, reader: BorrowedReader): boolean {
+  for (let type = reader.int(); !reader.bool(); type = reader.int()) {
+    if (isKeeperPart(type)) return true;
+    reader.skip(HEADER_ERROR_BYTES);
+    if (!skipApachePart(type, reader)) break;
   }
+  return false;
 }
 
 /** Returns false if a multi does not allow this type. */

@@ -1,6 +1,6 @@
 import { ProtocolError } from "@vivarium/core/jute";
-import { ErrorCode, type Id, Perms } from "@vivarium/core/protocol";
-import { type AuthRegistry, NONE, type NodeId, OPEN_ACL_ID, type ReadableTree } from "../tree/index.ts";
+import { type Id, Perms } from "@vivarium/core/protocol";
+import { type AuthRegistry, type NodeId, OPEN_ACL_ID, type ReadableTree } from "../tree/index.ts";
 
 // The cost of permission checks, in units of one listed node.
 const ACL_ENTRY_COST = 8;
@@ -29,15 +29,6 @@ export class ListAccess {
     this.#authInfo = authInfo;
   }
 
-  /** Checks a node that the request names. Returns NONODE, NOAUTH or OK. The request's size already limits this work. */
-  check(node: NodeId): number {
-    if (node === NONE) return ErrorCode.NONODE;
-    const { nodes, roles } = this.#tree;
-    if (!this.#aclGrants(nodes.aclId(node))) return ErrorCode.NOAUTH;
-    if (roles === null) return ErrorCode.OK;
-    return this.#auth.checkRoles(roles, nodes.path(node), Perms.READ, this.#authInfo) ? ErrorCode.OK : ErrorCode.NOAUTH;
-  }
-
   /**
    * Returns a function that tells whether the caller may read a child of `parent`. Both throw a ProtocolError when the
    * request exceeds `listMaxNodes`.
@@ -59,16 +50,13 @@ export class ListAccess {
     this.#verdictByAclId ??= new Map();
     let verdict = this.#verdictByAclId.get(aclId);
     if (verdict === undefined) {
-      this.#spend(ACL_ENTRY_COST * this.#tree.acls.get(aclId).length);
-      verdict = this.#aclGrants(aclId);
+      const acl = this.#tree.acls.get(aclId);
+      this.#spend(ACL_ENTRY_COST * acl.length);
+      verdict = this.#auth.checkACL(acl, Perms.READ, this.#authInfo);
       this.#verdictByAclId.set(aclId, verdict);
     }
     return verdict;
   };
-
-  #aclGrants(aclId: number): boolean {
-    return aclId === OPEN_ACL_ID || this.#auth.checkACL(this.#tree.acls.get(aclId), Perms.READ, this.#authInfo);
-  }
 
   #roleGrants(path: string): boolean {
     const { roles } = this.#tree;

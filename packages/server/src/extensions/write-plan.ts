@@ -1,4 +1,4 @@
-import { type BorrowedReader, type CopyingWriter, ProtocolError, Reader, Writer } from "@vivarium/core/jute";
+import { type BorrowedReader, type CopyingWriter, peek, Reader, Writer } from "@vivarium/core/jute";
 import { ErrorCode, ExtendedOp, isEphemeral, OpCode, resultsOfParts } from "@vivarium/core/protocol";
 import { NONE, type TxnResult } from "../tree/index.ts";
 import type { Dialect } from "./discovery.ts";
@@ -9,18 +9,11 @@ import { hasKeeperPart, isKeeperPart, type Part, readParts } from "./keeper-requ
  * its connection has opted in. The reader's position is unchanged.
  */
 export function planWrite(type: number, dialect: Dialect, reader: BorrowedReader): WritePlan | null {
-  const isExtended = type === OpCode.multi ? dialect !== "apache" && hasKeeperPart(reader) : isKeeperPart(type);
+  const isExtended =
+    type === OpCode.multi ? dialect !== "apache" && peek(type, reader, hasKeeperPart) : isKeeperPart(type);
   if (!isExtended) return null;
-  const { offset } = reader;
-  try {
-    return new WritePlan(type, readParts(type, reader));
-  } catch (error) {
-    // The leader decodes the request again and reports the error.
-    if (error instanceof ProtocolError) return new WritePlan(type, []);
-    throw error;
-  } finally {
-    reader.offset = offset;
-  }
+  // If the request is malformed, the leader decodes it again and reports the error.
+  return new WritePlan(type, peek(type, reader, readParts) ?? []);
 }
 
 /**

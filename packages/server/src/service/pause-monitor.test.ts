@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectLogs, VirtualClock } from "@vivarium/core/runtime";
-import { defaultConfig } from "../config/index.ts";
+import { parseConfig } from "../config/index.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
 import { watchForPauses } from "./pause-monitor.ts";
 
@@ -16,7 +16,7 @@ test("a pause is logged with its duration, at the level that the thresholds sele
     defer: clock.defer.bind(clock),
   };
   const stats = new ServerStats();
-  const config = defaultConfig();
+  const config = parseConfig({}).config;
   const stop = watchForPauses({ config, clock: pausingClock, logger, stats });
   for (const pauseMs of [0, 900, 2000, 20_000]) {
     pausedMs += pauseMs;

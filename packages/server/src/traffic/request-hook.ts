@@ -1,4 +1,4 @@
-import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
+import { type BorrowedReader, peek } from "@vivarium/core/jute";
 import {
   ExtendedMultiReadRequest,
   ExtendedOp,
@@ -70,19 +70,15 @@ export interface PathOperation {
  * The operations in a request. One without a path has "/". `reader` must be at the start of the body and is left there.
  */
 export function operationsOf(type: number, reader: BorrowedReader): PathOperation[] {
-  const { offset } = reader;
-  try {
-    if (beginsWithPath.has(type)) return [{ type, path: reader.ustring() }];
-    if (type !== OpCode.multi && type !== OpCode.multiRead) return [{ type, path: "/" }];
-    const parts = type === OpCode.multi ? MultiRequest.read(reader) : ExtendedMultiReadRequest.read(reader);
-    return parts.length === 0 ? [{ type, path: "/" }] : parts;
-  } catch (error) {
-    // The code that executes the request reports the malformed body.
-    if (!(error instanceof ProtocolError)) throw error;
-    return [{ type, path: "/" }];
-  } finally {
-    reader.offset = offset;
-  }
+  // The code that executes the request reports a malformed body.
+  const operations = peek(type, reader, readOperations) ?? [];
+  return operations.length === 0 ? [{ type, path: "/" }] : operations;
+}
+
+function readOperations(type: number, reader: BorrowedReader): PathOperation[] {
+  if (beginsWithPath.has(type)) return [{ type, path: reader.ustring() }];
+  if (type === OpCode.multi) return MultiRequest.read(reader);
+  return type === OpCode.multiRead ? ExtendedMultiReadRequest.read(reader) : [];
 }
 
 /** The paths of {@link operationsOf}. */

@@ -101,7 +101,7 @@ class MiniServer {
     const rules = { extendedTypes: true, emulate353Ttl: false };
     const onDigestMismatch = (zxid: number) => this.mismatches.push(zxid);
     this.tree = new DataTree({ ...rules, digest: true, onDigestMismatch });
-    const hash = (bytes: Uint8Array) => createHash("sha1").update(bytes).digest();
+    const hash = (bytes: Uint8Array) => createHash("sha1").update(bytes).digest("base64");
     this.auth = new AuthRegistry([new DigestProvider({ hash }), new IpProvider()]);
     this.reads = new Reads({ tree: this.tree, auth: this.auth });
     this.prepare = new Prepare({

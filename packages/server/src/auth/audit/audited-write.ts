@@ -2,7 +2,7 @@
  * Builds the audit events of a write. The request is decoded on arrival, because its buffer has been reused by the time
  * the result is known. @see AuditHelper
  */
-import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
+import { type BorrowedReader, peek } from "@vivarium/core/jute";
 import {
   type ACL,
   CreateMode,
@@ -16,7 +16,7 @@ import {
   MultiRequest,
   OpCode,
   opName,
-  Perms,
+  permsText,
   SetACLRequest,
   SetDataRequest,
 } from "@vivarium/core/protocol";
@@ -37,29 +37,14 @@ export interface AuditedWrite extends Pick<AuditEvent, "operation" | "znode" | "
 }
 
 const typeNames = new Map(Object.entries(CreateMode).map(([name, mode]) => [mode as number, name.toLowerCase()]));
-const permissionLetters = [
-  [Perms.CREATE, "c"],
-  [Perms.DELETE, "d"],
-  [Perms.READ, "r"],
-  [Perms.WRITE, "w"],
-  [Perms.ADMIN, "a"],
-] as const;
 
 /**
  * Decodes a write, or returns undefined if the request is not audited. `reader` must be at the request body, and its
  * offset is preserved.
  */
 export function readAudited(type: number, reader: BorrowedReader): AuditedWrite | undefined {
-  const { offset } = reader;
-  try {
-    return read(type, reader);
-  } catch (error) {
-    // The request handler reports the malformed request.
-    if (!(error instanceof ProtocolError)) throw error;
-    return undefined;
-  } finally {
-    reader.offset = offset;
-  }
+  // The request handler reports a malformed request.
+  return peek(type, reader, read);
 }
 
 function read(type: number, reader: BorrowedReader): AuditedWrite | undefined {
@@ -101,8 +86,7 @@ const auditedCreate = ({ path, flags }: { path: string; flags: number }): Audite
 });
 
 function aclText({ perms, id }: ACL): string {
-  const text = permissionLetters.map(([bit, letter]) => ((perms & bit) === 0 ? "" : letter)).join("");
-  return `${id.scheme}:${id.id}:${text}`;
+  return `${id.scheme}:${id.id}:${permsText(perms)}`;
 }
 
 /** Returns the node type of each create in a multi. TTL nodes are omitted, as in Apache ZooKeeper. */

@@ -4,11 +4,10 @@ import { test } from "node:test";
 import { type ACL, CREATOR_ALL_ACL, ErrorCode, type Id, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
 import { IpProvider, ipId } from "../../auth/ip-provider.ts";
 import { AuthRegistry, maskDigests, withIds } from "./auth-registry.ts";
-import { base64 } from "./base64.ts";
 import { DigestProvider } from "./digest-provider.ts";
 import { SaslProvider } from "./sasl-provider.ts";
 
-const sha1 = (bytes: Uint8Array) => createHash("sha1").update(bytes).digest();
+const sha1 = (bytes: Uint8Array) => createHash("sha1").update(bytes).digest("base64");
 const SUPER = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 const digest = new DigestProvider({ hash: sha1, superDigest: SUPER });
 const registry = new AuthRegistry([digest, new IpProvider()]);
@@ -25,9 +24,9 @@ test("digest: produces known hashes, recognizes the superuser, and accepts any u
     { scheme: "digest", id: SUPER },
   ]);
   assert.deepEqual(registry.authenticate("digest", bytes("bob"), context), [
-    { scheme: "digest", id: `bob:${sha1(bytes("bob")).toString("base64")}` },
+    { scheme: "digest", id: `bob:${sha1(bytes("bob"))}` },
   ]);
-  assert.equal(digest.digest("bob:a:b"), `bob:${sha1(bytes("bob:a:b")).toString("base64")}`);
+  assert.equal(digest.digest("bob:a:b"), `bob:${sha1(bytes("bob:a:b"))}`);
   assert.equal(registry.authenticate("nosuch", bytes("x"), context), undefined);
 });
 
@@ -45,13 +44,6 @@ test("sasl: matches by name, super matches every entry, and auth packets cannot 
   assert.deepEqual([sasl.isValid("bob"), sasl.isValid("a@b@c")], [true, false]);
   assert.equal(new SaslProvider({ isName: () => true }).matches("bob", "undefined"), false);
   assert.equal(new AuthRegistry([sasl]).authenticate("sasl", bytes("bob"), context), undefined);
-});
-
-test("base64 agrees with Node.js for every length of the last group", () => {
-  for (let size = 0; size < 20; size++) {
-    const sample = Uint8Array.from({ length: size }, (_, i) => (i * 97 + 250) & 0xff);
-    assert.equal(base64(sample), Buffer.from(sample).toString("base64"));
-  }
 });
 
 test("digest: an ID in an ACL is valid only if it has two parts", () => {

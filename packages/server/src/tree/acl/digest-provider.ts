@@ -1,11 +1,10 @@
 import { utf8Length, utf8Read, utf8Write } from "@vivarium/core/jute";
 import type { Id } from "@vivarium/core/protocol";
 import type { AuthProvider } from "./auth-provider.ts";
-import { base64 } from "./base64.ts";
 
 export interface DigestProviderOptions {
-  /** The hash function: SHA-1, or the algorithm in `zookeeper.DigestAuthenticationProvider.digestAlg`. */
-  hash: (bytes: Uint8Array) => Uint8Array;
+  /** Returns a hash in Base64: SHA-1, or the algorithm in `zookeeper.DigestAuthenticationProvider.digestAlg`. */
+  hash: (bytes: Uint8Array) => string;
   /** The superuser's ID, "user:hash" (`zookeeper.DigestAuthenticationProvider.superDigest`). */
   superDigest?: string | undefined;
 }
@@ -20,7 +19,7 @@ export class DigestProvider implements AuthProvider {
   readonly scheme = "digest";
   readonly isAuthenticated = true;
   readonly isLiteral = true;
-  readonly #hash: (bytes: Uint8Array) => Uint8Array;
+  readonly #hash: (bytes: Uint8Array) => string;
   readonly #superDigest: string | undefined;
 
   constructor(options: DigestProviderOptions) {
@@ -38,7 +37,7 @@ export class DigestProvider implements AuthProvider {
   digest(userAndPassword: string): string {
     const bytes = new Uint8Array(utf8Length(userAndPassword));
     utf8Write(userAndPassword, bytes, 0);
-    return `${this.userName(userAndPassword)}:${base64(this.#hash(bytes))}`;
+    return `${this.userName(userAndPassword)}:${this.#hash(bytes)}`;
   }
 
   /** Requires exactly two parts. Trailing colons are ignored, as in Java's String.split. */

@@ -12,7 +12,7 @@ import { KeyProvider } from "./key-provider.ts";
 import { Roles, RolesError } from "./roles.ts";
 import { X509Provider } from "./x509-provider.ts";
 
-const hash = (bytes: Uint8Array) => createHash("sha1").update(bytes).digest();
+const hash = (bytes: Uint8Array) => createHash("sha1").update(bytes).digest("base64");
 const x509 = new X509Provider({ superUser: undefined, alternativeName: null });
 const registry = new AuthRegistry([new DigestProvider({ hash }), new KeyProvider(), x509]);
 const context = { remoteAddress: "10.0.0.1" };

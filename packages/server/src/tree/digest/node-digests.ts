@@ -41,11 +41,6 @@ export class NodeDigests {
     return extra === at.NO_EXTRA ? this.computePrefixCrc(id) : extras.int(extra, at.PREFIX_CRC) >>> 0;
   }
 
-  /** Computes the prefix checksum of the node at `path[0, pathEnd)` from its stored data. */
-  prefixCrcOf(id: NodeId, path: Uint8Array, pathEnd: number): number {
-    return this.isEnabled ? this.withData(id, this.crc32(path, 0, pathEnd, 0) | 0) >>> 0 : 0;
-  }
-
   /** Continues the checksum of a node's path over its stored data. Both checksums are signed. */
   withData(id: NodeId, pathCrc: number): number {
     if (!this.isEnabled) return 0;
@@ -65,7 +60,7 @@ export class NodeDigests {
     const pathEnd = pathLength(memory, id);
     const path = memory.scratch(pathEnd);
     copyPath(memory, id, path, 0);
-    return this.prefixCrcOf(id, path, pathEnd);
+    return this.withData(id, this.crc32(path, 0, pathEnd, 0) | 0) >>> 0;
   }
 
   /**

@@ -1,5 +1,5 @@
 import { unreachable } from "@vivarium/core/base";
-import { type BorrowedReader, ProtocolError, Reader } from "@vivarium/core/jute";
+import { type BorrowedReader, ProtocolError, peek, Reader } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
   ErrorCode,
@@ -103,7 +103,8 @@ export class Prepare {
     const bodyBytes =
       type === OpCode.closeSession ? this.#records.ephemeralPathBytes(request.sessionId) : request.reader.remaining;
     const op = isSingleWrite(type) ? tryReadWriteOp(request) : null;
-    if (op === undefined || (type === OpCode.reconfig && !isReconfig(request.reader))) return undefined;
+    if (op === undefined || (type === OpCode.reconfig && peek(type, request.reader, readReconfig) === undefined))
+      return undefined;
     this.#begin(request, timeMs, bodyBytes);
     return this.#end(op === null ? this.#prepareBody(request) : this.#validator.perform(op, request, this.#draft));
   }
@@ -124,10 +125,7 @@ export class Prepare {
    * transaction in order to respond to its client.
    */
   refuse(request: WriteRequest, timeMs: number, err: number): Prepared {
-    const { sessionId: clientId, cxid, type } = request;
-    const header: TxnHeader = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type };
-    this.#records.refresh();
-    this.#draft.begin(header, 0);
+    this.#begin(request, timeMs, 0);
     return this.#draft.refused(err);
   }
 
@@ -221,19 +219,7 @@ function tryReadNextMultiOp({ reader }: WriteRequest): WriteOp | null | undefine
   }
 }
 
-/** Whether the reader holds a valid ReconfigRequest. The reader's position is unchanged. */
-function isReconfig(reader: BorrowedReader): boolean {
-  const at = reader.offset;
-  try {
-    ReconfigRequest.read(reader);
-    return true;
-  } catch (error) {
-    if (error instanceof ProtocolError) return false;
-    throw error;
-  } finally {
-    reader.offset = at;
-  }
-}
+const readReconfig = (_type: number, reader: BorrowedReader) => ReconfigRequest.read(reader);
 
 function multiError(body: TxnBody): number {
   if (body.type !== OpCode.multi) return ErrorCode.OK;

@@ -1,5 +1,5 @@
 /** Decodes write requests from the wire format. */
-import { type BorrowedBytes, type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
+import { type BorrowedBytes, type BorrowedReader, ProtocolError, peek } from "@vivarium/core/jute";
 import {
   type ACL,
   CreateMode,
@@ -165,18 +165,14 @@ function withTypeFromFlags(op: WriteOp): WriteOp {
  */
 export function createsEphemeral(type: number, reader: BorrowedReader): boolean {
   if (!isPlainCreate(type) && type !== OpCode.multi) return false;
-  const at = reader.offset;
-  try {
-    if (type !== OpCode.multi) return isEphemeralCreate(readWriteOp(type, reader));
-    let isFound = false;
-    for (let op = readNextMultiOp(reader); op !== null; op = readNextMultiOp(reader)) isFound ||= isEphemeralCreate(op);
-    return isFound;
-  } catch (error) {
-    if (error instanceof ProtocolError) return false;
-    throw error;
-  } finally {
-    reader.offset = at;
-  }
+  return peek(type, reader, readsEphemeralCreate) ?? false;
+}
+
+function readsEphemeralCreate(type: number, reader: BorrowedReader): boolean {
+  if (type !== OpCode.multi) return isEphemeralCreate(readWriteOp(type, reader));
+  let isFound = false;
+  for (let op = readNextMultiOp(reader); op !== null; op = readNextMultiOp(reader)) isFound ||= isEphemeralCreate(op);
+  return isFound;
 }
 
 function isEphemeralCreate({ type, flags }: WriteOp): boolean {

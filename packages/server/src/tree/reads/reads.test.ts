@@ -40,7 +40,7 @@ import type { WatchEvent } from "../watches/watch-index.ts";
 import { WatchTable } from "../watches/watch-table.ts";
 import { type Caller, type ReadableTree, Reads } from "./reads.ts";
 
-const digest = new DigestProvider({ hash: (bytes) => createHash("sha1").update(bytes).digest() });
+const digest = new DigestProvider({ hash: (bytes) => createHash("sha1").update(bytes).digest("base64") });
 const bob: Id = { scheme: "digest", id: digest.digest("bob:secret") };
 const UNKNOWN = 99;
 

@@ -23,7 +23,7 @@ export class NodeFixture {
     const parent = this.nodes.find(bytes, 0, nameStart - 1);
     const hashState = this.parts.index.stateOf(bytes, 0, bytes.length);
     const id = this.changes.insert(parent, bytes, nameStart, bytes.length, content, hashState);
-    const crc = this.parts.digests.prefixCrcOf(id, bytes, bytes.length);
+    const crc = this.parts.digests.computePrefixCrc(id);
     this.changes.initStat(id, aclId, owner, { zxid, time: 1000 }, crc);
     return id;
   }

@@ -25,7 +25,7 @@ import type { WriteRules } from "../prepare/write-rules.ts";
 
 export const localIpId: Id = { scheme: "ip", id: "127.0.0.1" };
 export const digestProvider = new DigestProvider({
-  hash: (bytes) => createHash("sha1").update(bytes).digest(),
+  hash: (bytes) => createHash("sha1").update(bytes).digest("base64"),
 });
 
 /** The fields of a request. Defaults: no data, the open ACL, flags 0 and version -1. */
