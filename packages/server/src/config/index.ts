@@ -19,12 +19,12 @@ export {
 export { type NameMapping, readPrincipal, saslId } from "./principal.ts";
 export { PropertiesSyntaxError, type PropertyEntry, parseProperties, withoutEntries } from "./properties.ts";
 export type { RateRule } from "./rate-rules.ts";
-export { configurationPage, settingsHelp } from "./reference-page.ts";
 export { isOnlyVoter, TRUNCATED_DYNAMIC_FILE } from "./resolve-membership.ts";
 export { jaasPath, type KerberosLogin, type QuorumLogin, type SaslLogin } from "./resolve-sasl.ts";
 export type { ServerConfig } from "./server-config.ts";
 export { serverNamesOf } from "./server-names.ts";
 export type { Setting, Status } from "./setting.ts";
 export { allSettings, findSetting, shownValue } from "./settings.ts";
+export { settingsHelp } from "./settings-help.ts";
 export type { TlsSettings } from "./tls-settings.ts";
 export type { TokenSettings } from "./token-settings.ts";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { configurationPage, mostUsefulSettings, settingsHelp } from "./reference-page.ts";
 import { allSettings, findSetting, ignoredSettings } from "./settings.ts";
+import { settingsHelp } from "./settings-help.ts";
+import { configurationPage, mostUsefulSettings } from "./testing/reference-page.ts";
 
 // Apache ZooKeeper 3.9.5's settings and defaults, taken from its source code independently of our table. `-` means no
 // default.

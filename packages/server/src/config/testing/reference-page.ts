@@ -1,8 +1,9 @@
-// Renders the settings table as docs/reference/configuration.md and as the output of `vivarium server --help-settings`.
+// Renders the settings table as docs/reference/configuration.md, for scripts/configuration-page.mjs and its test.
 
-import { removedSettings } from "./removed-settings.ts";
-import { isOwn, type Setting } from "./setting.ts";
-import { ignoredSettings, settingPatterns, settingsByArea, unimplementedSettings } from "./settings.ts";
+import { removedSettings } from "../removed-settings.ts";
+import { isOwn, type Setting } from "../setting.ts";
+import { ignoredSettings, settingPatterns, settingsByArea } from "../settings.ts";
+import { byFeature, description } from "../settings-help.ts";
 
 /** The settings that most deployments need, each with a summary for the top of the page. */
 export const mostUsefulSettings: readonly (readonly [name: string, purpose: string])[] = [
@@ -48,28 +49,6 @@ export function configurationPage(): string {
     ),
     removedSection(),
   ].join("\n\n")}\n`;
-}
-
-/** Returns the supported settings, formatted for a terminal. */
-export function settingsHelp(): string {
-  const lines = [
-    "Settings for zoo.cfg and --set name=value. Full reference: https://unpkg.com/vivarium/docs/reference/configuration.md",
-    "A minor release may change or remove a setting that is marked unstable.",
-  ];
-  for (const [area, group] of Object.entries(settingsByArea)) {
-    lines.push("", `${area}:`);
-    for (const setting of Object.values<Setting>(group)) {
-      const facts = [setting.kind.label, defaultText(setting)];
-      if (isOwn(setting)) facts.push("Vivarium only");
-      if (setting.isUnstable) facts.push("unstable");
-      lines.push(`  ${setting.name}  (${facts.join("; ")})`, `      ${description(setting)}`);
-    }
-  }
-  lines.push("", "Key patterns:");
-  for (const { name, doc } of settingPatterns) lines.push(`  ${name}`, `      ${doc.replaceAll("`", "")}`);
-  const features = byFeature().map(([feature]) => feature);
-  lines.push("", `Validated but not implemented: the settings for ${features.join(", ")}.`);
-  return lines.join("\n");
 }
 
 const introduction = `<!-- Generated from packages/server/src/config by \`npm run build && node scripts/configuration-page.mjs\`. Edit the tables there. -->
@@ -150,10 +129,6 @@ function section(heading: string, settings: readonly Setting[]): string {
   return `${heading}\n\n${[head, ...rows].join("\n")}`;
 }
 
-function description({ doc, whenToChange }: Setting): string {
-  return whenToChange === undefined ? doc : `${doc} ${whenToChange}`;
-}
-
 function mostUsefulSection(): string {
   const rows = mostUsefulSettings.map(([name, purpose]) => `| [\`${name}\`](#${anchorOf(name)}) | ${purpose} |`);
   return `## The most useful settings\n\nMost deployments need few settings besides these.\n\n| Name | Purpose |\n|--|--|\n${rows.join("\n")}`;
@@ -179,20 +154,6 @@ function removedSection(): string {
 function patternSection(): string {
   const rows = settingPatterns.map(({ name, doc }) => `| \`${name}\` | ${cell(doc)} |`);
   return `## Key patterns\n\n| Name | Meaning |\n|--|--|\n${rows.join("\n")}`;
-}
-
-function byFeature(): [string, Setting[]][] {
-  const features = new Map<string, Setting[]>();
-  for (const setting of unimplementedSettings) {
-    const name = setting.feature ?? "other";
-    features.set(name, [...(features.get(name) ?? []), setting]);
-  }
-  return [...features];
-}
-
-function defaultText(setting: Setting): string {
-  if (setting.default === undefined) return "no default";
-  return `default ${setting.default === "" ? "empty" : setting.default}`;
 }
 
 function cell(text: string): string {
