@@ -1,6 +1,7 @@
+/** ClickHouse Keeper's checks: CheckNotExists (op 501) and CheckStat (op 504). */
 import { ErrorCode, Perms, pathProblem, type Stat } from "@vivarium/core/protocol";
 import { type Caller, NONE, type NodeStore, type Reads } from "../tree/index.ts";
-import { type Part } from "./keeper-request.ts";
+import type { Part } from "./keeper-request.ts";
 
 /**
  * Evaluates a check of a node that the caller may read, and returns an ErrorCode.

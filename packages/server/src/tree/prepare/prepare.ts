@@ -125,7 +125,10 @@ export class Prepare {
    * transaction in order to respond to its client.
    */
   refuse(request: WriteRequest, timeMs: number, err: number): Prepared {
-    this.#begin(request, timeMs, 0);
+    const { sessionId: clientId, cxid, type } = request;
+    const header: TxnHeader = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type };
+    this.#records.refresh();
+    this.#draft.begin(header, 0);
     return this.#draft.refused(err);
   }
 
