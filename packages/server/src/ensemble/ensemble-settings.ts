@@ -27,13 +27,6 @@ export interface EnsembleSettings {
    */
   readonly redialAfterMs: number;
   readonly maxNotificationIntervalMs: number;
-  /** Whether a learner may be synced from the log on disk at all. */
-  readonly syncFromDisk: boolean;
-  /**
-   * The maximum numbers of concurrent SNAP and DIFF syncs. An observer whose sync would exceed a limit is disconnected
-   * and retries.
-   */
-  readonly concurrentSyncs: { readonly snap: number; readonly diff: number };
   /** The largest packet accepted from another server. */
   readonly maxPacketBytes: number;
   readonly timeouts: {
@@ -67,8 +60,6 @@ export function ensembleSettings(config: ServerConfig): EnsembleSettings {
     observerMasterPort: (config.observerMasterPort ?? 0) > 0 ? config.observerMasterPort : undefined,
     redialAfterMs: config.reachabilityCheckEnabled ? config.reachabilityCheckTimeoutMs : Number.POSITIVE_INFINITY,
     maxNotificationIntervalMs: maxNotificationIntervalMs(config),
-    syncFromDisk: config.snapshotSizeFactor >= 0,
-    concurrentSyncs: { snap: config.maxConcurrentSnapSyncs, diff: config.maxConcurrentDiffSyncs },
     maxPacketBytes: Math.max(MAX_PACKET_BYTES, 2 * config.maxBufferBytes + PACKET_HEADER_BYTES),
     timeouts: {
       initTimeoutMs: initLimit * tickTimeMs,

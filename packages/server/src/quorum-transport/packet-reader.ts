@@ -30,8 +30,7 @@ export const SKIPPED_IDENTITIES: readonly Id[] = Object.freeze([]);
  *
  *   int type | long zxid | buffer data | vector<Id> authinfo
  */
-export class PacketReader {
-  readonly #queue = new ByteQueue();
+export class PacketReader extends ByteQueue {
   /** The size limit for the next packet, in bytes. */
   maxPacketBytes: number;
   /** The minimum number of bytes needed to complete the next packet. */
@@ -41,34 +40,13 @@ export class PacketReader {
 
   /** @param maxPacketBytes the largest packet, in bytes. */
   constructor(maxPacketBytes: number) {
+    super();
     this.maxPacketBytes = maxPacketBytes;
-  }
-
-  /** The unread bytes, for reading data that is not a packet, such as a snapshot. */
-  get reader(): Reader {
-    return this.#queue.reader;
-  }
-
-  get heldBytes(): number {
-    return this.#queue.heldBytes;
-  }
-
-  append(chunk: Uint8Array): void {
-    this.#queue.append(chunk);
-  }
-
-  /** Copies any unread bytes out of the appended chunk, so that its memory can be reused. */
-  keep(): void {
-    this.#queue.keep();
-  }
-
-  clear(): void {
-    this.#queue.clear();
   }
 
   /** The next packet, or undefined until all of it has arrived. @throws ProtocolError */
   next(): QuorumPacket | undefined {
-    const { reader } = this.#queue;
+    const { reader } = this;
     if (this.#skipping !== null) return this.#skipIdentities(reader);
     if (reader.remaining < this.#neededBytes) return undefined;
     const size = this.#sizeAt(reader);
@@ -106,7 +84,7 @@ export class PacketReader {
 
   /** Like `next`, but returns undefined if the next packet has another type. Call it only after a packet. @throws ProtocolError */
   nextOfType(type: number): QuorumPacket | undefined {
-    const { view, offset, remaining } = this.#queue.reader;
+    const { view, offset, remaining } = this.reader;
     return remaining >= 4 && view.getInt32(offset) === type ? this.next() : undefined;
   }
 

@@ -245,12 +245,7 @@ export class PacketStream {
   /** Flushes pending packets, then closes the connection. */
   close(reason: string): void {
     if (this.#closeReason !== null) return;
-    this.#closeReason = reason;
-    this.#readTimer?.cancel();
-    this.#output.end(reason);
-    this.#incomingSnapshot?.reject(new Error(reason));
-    this.#incomingSnapshot = null;
-    this.#input.clear();
+    this.#end(reason);
     this.#connection.resume();
     this.#connection.end();
     const linger = this.#clock.setTimer(LINGER_MS, () => this.#connection.destroy());
@@ -357,15 +352,19 @@ export class PacketStream {
 
   #onConnectionClosed(error: Error | null): void {
     const reason = error?.message ?? "the connection was closed";
+    this.#output.discard();
+    this.#end(reason);
+    this.#onBeforeClose();
+    this.onClose(reason);
+  }
+
+  #end(reason: string): void {
     this.#closeReason = reason;
     this.#readTimer?.cancel();
-    this.#output.discard();
     this.#output.end(reason);
     this.#incomingSnapshot?.reject(new Error(reason));
     this.#incomingSnapshot = null;
     this.#input.clear();
-    this.#onBeforeClose();
-    this.onClose(reason);
   }
 
   #armReadTimer(): void {

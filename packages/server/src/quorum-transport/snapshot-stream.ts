@@ -23,8 +23,8 @@ export class SnapshotStreamParser {
   readonly #content: SnapshotContentParser;
   #isContentRead = false;
 
-  constructor(sink: SnapshotSink, maxRecordBytes?: number) {
-    this.#content = new SnapshotContentParser(sink, maxRecordBytes);
+  constructor(sink: SnapshotSink) {
+    this.#content = new SnapshotContentParser(sink);
   }
 
   /**

@@ -9,7 +9,6 @@ import {
   type QuorumPacket,
   QuorumPacketType,
   quorumPacket,
-  RevalidateReply,
   type Zxid,
   zxidCounter,
 } from "@vivarium/core/protocol";
@@ -20,8 +19,8 @@ import { Discovery } from "./discovery.ts";
 import type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import { LinkPhase } from "./learner-link.ts";
-import { LearnerLinks } from "./learner-links.ts";
-import type { LearnerCounts, LearnerStatus, Link } from "./link-io.ts";
+import { type ConnectedLearners, LearnerLinks } from "./learner-links.ts";
+import type { Link } from "./link-io.ts";
 import { OwnLog } from "./own-log.ts";
 import { PendingSyncs } from "./pending-syncs.ts";
 import { Proposals } from "./proposals.ts";
@@ -174,23 +173,13 @@ export class Leader {
     return this.#options.committedLog.last;
   }
 
-  /** The number of proposals that are not committed yet. */
-  get outstanding(): number {
-    return this.#proposals.length;
-  }
-
   get outstandingBytes(): number {
     return this.#proposals.bytes;
   }
 
   /** Whether a quorum has acknowledged a proposal that waits only because commits are held. */
   get hasHeldCommit(): boolean {
-    return this.#holdsCommits && this.outstanding > 0 && this.#proposals.isAcknowledged(this.#proposals.first);
-  }
-
-  /** The status of a link's learner for flow control, or undefined if the link is closed. */
-  learnerOn(link: Link): LearnerStatus | undefined {
-    return this.#links.statusOf(link);
+    return this.#holdsCommits && this.#proposals.length > 0 && this.#proposals.isAcknowledged(this.#proposals.first);
   }
 
   /**
@@ -211,28 +200,8 @@ export class Leader {
     );
   }
 
-  get learnerCounts(): LearnerCounts {
-    return this.#links.counts;
-  }
-
-  /** The links of the synced observers. */
-  get observers(): Link[] {
-    return this.#links.observers;
-  }
-
-  /** The links of the serving learners that announced this capability. */
-  activeWith(capability: number): Link[] {
-    return this.#links.activeWith(capability);
-  }
-
-  /** The server ID of a link's learner, or undefined before its FOLLOWERINFO or OBSERVERINFO. */
-  serverOf(link: Link): number | undefined {
-    return this.#links.serverOf(link);
-  }
-
-  /** Whether a link's learner has announced Vivarium's protocol extension. */
-  hasExtension(link: Link): boolean {
-    return this.#links.hasExtension(link);
+  get learners(): ConnectedLearners {
+    return this.#links;
   }
 
   /** When the next `tick` is due. */
@@ -258,19 +227,13 @@ export class Leader {
     switch (input.type) {
       case "start":
         return this.#start();
-      case "connected":
-        return links.connected(input.link);
       case "packet":
         links.packet(input.link, input.packet);
         if (this.isActive && !this.#mayCompleteQuorum(input.packet)) return;
-        if (links.higherEpoch > this.#yieldingToEpoch) this.#yieldToHigherEpoch();
+        this.#yieldToHigherEpoch();
         if (this.#hasSyncedPeer) this.#updateOracle({ alone: false });
         else this.#advance();
         return;
-      case "requests":
-        return links.requests(input.link, input.packets);
-      case "commonPoint":
-        return links.commonPoint(input.link, input.point);
       case "disconnected":
         links.disconnected(input.link);
         this.#commit();
@@ -302,22 +265,16 @@ export class Leader {
       case "holdCommits":
         this.#holdsCommits = input.isHeld;
         return this.#commit();
-      case "logRead":
-        return links.logRead(input.link, input.entries);
-      case "snapshotSent":
-        return links.snapshotSent(input.link);
-      case "syncProgress":
-        return links.syncProgress(input.link, input.bytes);
       case "sync":
         return this.#sync(input.link, input.id);
-      case "revalidated":
-        return links.send(input.link, revalidation(input));
       case "transfer":
         return this.#beginTransfer(input.timeoutMs, input.staysUp);
       case "busy":
         return links.ping(this.#lastProposed);
       case "tick":
         return this.#tick();
+      default:
+        return links.handle(input);
     }
   }
 
@@ -630,8 +587,4 @@ export class Leader {
     this.#options.committedLog.keepAfter = Number.POSITIVE_INFINITY;
     this.#outputs.push({ type: "stepDown", reason, ...(successor === undefined ? {} : { successor }) });
   }
-}
-
-function revalidation(reply: { sessionId: bigint; valid: boolean }): QuorumPacket {
-  return quorumPacket(QuorumPacketType.REVALIDATE, -1, encode(RevalidateReply, reply));
 }

@@ -15,6 +15,7 @@ import {
   quorumPacket,
   quorumPacketName,
   type Refusal,
+  RevalidateReply,
   RevalidateRequest,
   readLearnerExtension,
   readLearnerInfo,
@@ -29,13 +30,19 @@ import type { LogEntry } from "./committed-log.ts";
 import { LearnerFeed } from "./learner-feed.ts";
 import { LearnerLink, LinkPhase } from "./learner-link.ts";
 import { LearnerSync } from "./learner-sync.ts";
-import type { LearnerCounts, LearnerStatus, Link, LinkOptions } from "./link-io.ts";
+import type { LearnerCounts, LearnerStatus, Link, LinkInput, LinkOptions } from "./link-io.ts";
 import { Outbox } from "./outbox.ts";
 import { PingRounds } from "./ping-rounds.ts";
 import type { Proposals } from "./proposals.ts";
 import { SyncRate } from "./sync-rate.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
+
+/** What the driver of a leader or an observer master may read about its learners. */
+export type ConnectedLearners = Pick<
+  LearnerLinks,
+  "counts" | "observers" | "activeWith" | "serverOf" | "hasExtension" | "statusOf"
+>;
 
 /**
  * The learner connections of a leader or an observer master. Runs the protocol with each learner and detects timeouts.
@@ -183,10 +190,12 @@ export class LearnerLinks {
     return serverId < 0 ? undefined : serverId;
   }
 
+  /** Whether a link's learner has announced Vivarium's protocol extension. */
   hasExtension(link: Link): boolean {
     return (this.#links.get(link)?.extension ?? null) !== null;
   }
 
+  /** The status of a link's learner for flow control, or undefined if the link is closed. */
   statusOf(link: Link): LearnerStatus | undefined {
     const learner = this.#links.get(link);
     if (learner === undefined) return undefined;
@@ -200,7 +209,27 @@ export class LearnerLinks {
     };
   }
 
-  connected(link: Link): void {
+  /** Handles the inputs that a leader and an observer master treat alike. */
+  handle(input: Exclude<LinkInput, { type: "packet" | "disconnected" | "busy" | "tick" }>): void {
+    switch (input.type) {
+      case "connected":
+        return this.#connected(input.link);
+      case "requests":
+        return this.#requests(input.link, input.packets);
+      case "commonPoint":
+        return this.#commonPoint(input.link, input.point);
+      case "logRead":
+        return this.#logRead(input.link, input.entries);
+      case "snapshotSent":
+        return this.#snapshotSent(input.link);
+      case "syncProgress":
+        return this.#syncProgress(input.link, input.bytes);
+      case "revalidated":
+        return this.send(input.link, quorumPacket(QuorumPacketType.REVALIDATE, -1, encode(RevalidateReply, input)));
+    }
+  }
+
+  #connected(link: Link): void {
     this.#links.set(
       link,
       new LearnerLink(link, { nowMs: this.#outbox.nowMs, deadlineMs: this.#outbox.nowMs + this.#syncTimeoutMs() }),
@@ -245,7 +274,7 @@ export class LearnerLinks {
     const learner = this.#links.get(link);
     if (learner === undefined) return;
     try {
-      this.#handle(learner, packet);
+      this.#handlePacket(learner, packet);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#close(link, error.message);
@@ -253,7 +282,7 @@ export class LearnerLinks {
   }
 
   /** Handles consecutive REQUEST packets. */
-  requests(link: Link, packets: readonly QuorumPacket[]): void {
+  #requests(link: Link, packets: readonly QuorumPacket[]): void {
     const learner = this.#links.get(link);
     if (learner === undefined) return;
     if (learner.phase !== LinkPhase.active) return this.#close(link, "REQUEST is not expected now");
@@ -270,7 +299,7 @@ export class LearnerLinks {
     }
   }
 
-  #handle(learner: LearnerLink, packet: QuorumPacket): void {
+  #handlePacket(learner: LearnerLink, packet: QuorumPacket): void {
     const synced = learner.phase >= LinkPhase.synced;
     this.#resetTimeout(learner);
     switch (packet.type) {
@@ -290,7 +319,7 @@ export class LearnerLinks {
         this.#outbox.push({ type: "touch", link: learner.link, serverId: learner.serverId, data: packet.data });
         return;
       case QuorumPacketType.REQUEST:
-        return this.requests(learner.link, [packet]);
+        return this.#requests(learner.link, [packet]);
       case QuorumPacketType.REVALIDATE:
         if (synced) return this.#revalidate(learner, packet);
         break;
@@ -420,7 +449,7 @@ export class LearnerLinks {
     this.#retainLogWhileReading();
   }
 
-  logRead(link: Link, entries: readonly LogEntry[] | null): void {
+  #logRead(link: Link, entries: readonly LogEntry[] | null): void {
     const learner = this.#links.get(link);
     if (learner?.phase !== LinkPhase.reading) return;
     learner.deadlineMs = this.#outbox.nowMs + this.#syncTimeoutMs();
@@ -432,13 +461,13 @@ export class LearnerLinks {
     if (refusal !== null) this.#close(link, refusal);
   }
 
-  snapshotSent(link: Link): void {
+  #snapshotSent(link: Link): void {
     const learner = this.#links.get(link);
     if (learner?.phase === LinkPhase.syncing) learner.deadlineMs = this.#outbox.nowMs + this.#syncTimeoutMs();
   }
 
   /** Postpones the timeouts of a learner that has read `bytes` more of its sync. */
-  syncProgress(link: Link, bytes: number): void {
+  #syncProgress(link: Link, bytes: number): void {
     const learner = this.#links.get(link);
     if (learner === undefined) return;
     const { nowMs } = this.#outbox;
@@ -495,7 +524,7 @@ export class LearnerLinks {
   }
 
   /** Records the point at which this link's learner can compare its history with this server's. */
-  commonPoint(link: Link, point: CommonPoint | null): void {
+  #commonPoint(link: Link, point: CommonPoint | null): void {
     const learner = this.#links.get(link);
     if (learner !== undefined) learner.commonPoint = point;
   }

@@ -1,5 +1,5 @@
 import { invariant } from "@vivarium/core/base";
-import { encode, ProtocolError } from "@vivarium/core/jute";
+import { ProtocolError } from "@vivarium/core/jute";
 import {
   type ClusterId,
   copyOfPacket,
@@ -7,14 +7,13 @@ import {
   type QuorumPacket,
   QuorumPacketType,
   quorumPacket,
-  RevalidateReply,
   type Zxid,
   zxidCounter,
 } from "@vivarium/core/protocol";
 import { type Admission, identityRefusal } from "./admission.ts";
 import type { CommittedEntry } from "./learner-io.ts";
-import { LearnerLinks } from "./learner-links.ts";
-import type { LearnerCounts, Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
+import { type ConnectedLearners, LearnerLinks } from "./learner-links.ts";
+import type { Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
 import { Proposals } from "./proposals.ts";
 
 export interface ObserverMasterOptions extends LinkOptions {
@@ -84,27 +83,8 @@ export class ObserverMaster {
     committedLog.keepAfter = committedLog.last;
   }
 
-  get counts(): LearnerCounts {
-    return this.#links.counts;
-  }
-
-  /** The links of the synced observers. */
-  get observers(): Link[] {
-    return this.#links.observers;
-  }
-
-  /** The links of the serving learners that announced this capability. */
-  activeWith(capability: number): Link[] {
-    return this.#links.activeWith(capability);
-  }
-
-  serverOf(link: Link): number | undefined {
-    return this.#links.serverOf(link);
-  }
-
-  /** Whether a link's observer has announced Vivarium's protocol extension. */
-  hasExtension(link: Link): boolean {
-    return this.#links.hasExtension(link);
+  get learners(): ConnectedLearners {
+    return this.#links;
   }
 
   get deadlineMs(): number {
@@ -121,32 +101,20 @@ export class ObserverMaster {
   #handle(input: ObserverMasterInput, nowMs: number): void {
     const links = this.#links;
     switch (input.type) {
-      case "connected":
-        return links.connected(input.link);
       case "packet":
         return this.#packet(input);
-      case "requests":
-        return links.requests(input.link, input.packets);
-      case "commonPoint":
-        return links.commonPoint(input.link, input.point);
       case "disconnected":
         return links.disconnected(input.link);
       case "committed":
         return this.#committed(input);
-      case "logRead":
-        return links.logRead(input.link, input.entries);
-      case "snapshotSent":
-        return links.snapshotSent(input.link);
-      case "syncProgress":
-        return links.syncProgress(input.link, input.bytes);
       case "synced":
         return links.send(input.link, quorumPacket(QuorumPacketType.SYNC, 0));
-      case "revalidated":
-        return links.send(input.link, quorumPacket(QuorumPacketType.REVALIDATE, -1, encode(RevalidateReply, input)));
       case "busy":
         return links.ping(this.#last);
       case "tick":
         return this.#tick(nowMs);
+      default:
+        return links.handle(input);
     }
   }
 

@@ -1,20 +1,12 @@
 import { type DigestReport, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
-import type { Clock, LogThrottle, Timer } from "@vivarium/core/runtime";
-import type { ServerConfig } from "../../config/index.ts";
-import type { ServerStats } from "../../metrics/index.ts";
-import type { Database } from "../../service/index.ts";
+import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { DigestScan, RecomputedDigest } from "../../tree/index.ts";
-import { digestVerdict, type Membership, quorumDigest } from "../../zab/index.ts";
-import type { EndOfTerm } from "../term/term.ts";
+import { digestVerdict, quorumDigest } from "../../zab/index.ts";
+import type { TermOptions } from "../term/term.ts";
 
-export interface DigestParticipantOptions {
-  readonly config: ServerConfig;
+export interface DigestParticipantOptions
+  extends Pick<TermOptions, "config" | "stats" | "log" | "database" | "membership" | "endTerm"> {
   readonly clock: Clock;
-  readonly stats: ServerStats;
-  readonly log: LogThrottle;
-  readonly database: Database;
-  readonly membership: Membership;
-  endTerm(end: EndOfTerm): void;
 }
 
 /** Carries a member's requests and reports to the leader, which coordinates the comparison. */

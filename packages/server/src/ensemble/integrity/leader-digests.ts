@@ -1,4 +1,5 @@
 import {
+  Capability,
   DigestMessage,
   DigestMessageKind,
   type DigestReport,
@@ -10,6 +11,7 @@ import {
 import type { LogThrottle } from "@vivarium/core/runtime";
 import {
   aliasOf,
+  type ConnectedLearners,
   DigestComparison,
   type DigestComparisonInput,
   type DigestComparisonOutput,
@@ -22,10 +24,8 @@ export interface LeaderDigestsOptions extends DigestParticipantOptions {
   readonly alarms: LogThrottle;
   /** The last zxid assigned to a transaction. The leader has sent no COMMIT for a later zxid. */
   lastZxid(): Zxid;
-  /** The links of the serving learners that support comparisons. */
-  links(): readonly Link[];
-  serverOf(link: Link): number | undefined;
-  /** Sends a packet on all those links. */
+  readonly learners: ConnectedLearners;
+  /** Sends a packet to the serving learners that support comparisons. */
   broadcast(packet: QuorumPacket): void;
   /** Called at most once, when the leader's tree is not confirmed in time. Must end the term. */
   resign(): void;
@@ -95,7 +95,7 @@ export class LeaderDigests {
 
   /** Called when the leader sends a snapshot of its tree over this link. */
   onSnapshotSend(link: Link): void {
-    const serverId = this.#options.serverOf(link);
+    const serverId = this.#options.learners.serverOf(link);
     if (this.#isSuspect && serverId !== undefined) this.#serversWithCopiedTree.add(serverId);
   }
 
@@ -142,8 +142,8 @@ export class LeaderDigests {
   /** The learners whose reports count, with their server IDs. */
   #eligibleLearners(): Map<Link, number> {
     const witnesses = new Map<Link, number>();
-    for (const link of this.#options.links()) {
-      const serverId = this.#options.serverOf(link);
+    for (const link of this.#options.learners.activeWith(Capability.digestComparison)) {
+      const serverId = this.#options.learners.serverOf(link);
       if (serverId !== undefined && !this.#hasCopiedTree(serverId)) witnesses.set(link, serverId);
     }
     return witnesses;

@@ -1,10 +1,6 @@
-import type { MemoryAccount } from "@vivarium/core/base";
 import type { Clock, Timer } from "@vivarium/core/runtime";
-import type { ServerConfig } from "../../config/index.ts";
 import { FlowControl, type Leader, type LearnerBacklog, THROTTLE_THRESHOLD } from "../../zab/index.ts";
-import type { EnsembleSettings } from "../ensemble-settings.ts";
-import type { MemberLog } from "../member-log.ts";
-import type { ReplicationLimits } from "../replication-limits.ts";
+import type { TermOptions } from "../term/term.ts";
 import type { LearnerStreams } from "./learner-streams.ts";
 
 /**
@@ -13,13 +9,9 @@ import type { LearnerStreams } from "./learner-streams.ts";
  */
 const POLL_MS = 5;
 
-export interface LeaderFlowOptions {
-  readonly config: ServerConfig;
-  readonly settings: EnsembleSettings;
+export interface LeaderFlowOptions
+  extends Pick<TermOptions, "config" | "settings" | "limits" | "buffers" | "memberLog"> {
   readonly clock: Clock;
-  readonly limits: ReplicationLimits;
-  readonly buffers: MemoryAccount;
-  readonly memberLog: MemberLog;
   readonly leader: Leader;
   readonly streams: LearnerStreams;
   /** The size of the forwarded requests that wait to be proposed. */
@@ -69,7 +61,7 @@ export class LeaderFlow {
   #backlogs(): LearnerBacklog[] {
     const { leader, streams } = this.#options;
     return [...streams.entries()].flatMap(([link, { queuedBytes, progressMs, closeReason }]) => {
-      const status = leader.learnerOn(link);
+      const status = leader.learners.statusOf(link);
       if (status === undefined || closeReason !== null) return [];
       const bytes = Math.max(0, queuedBytes - (status.isFollower ? leader.outstandingBytes : 0));
       return [{ ...status, link, bytes, progressMs }];

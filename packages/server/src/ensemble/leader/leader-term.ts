@@ -1,7 +1,6 @@
 import { internalSizes } from "@vivarium/core/base";
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import {
-  Capability,
   CLUSTER_ID_BYTES,
   ErrorCode,
   ExtendedOp,
@@ -144,7 +143,7 @@ export class LeaderTerm implements Term {
     this.#work = new TermWork(peer.termination);
     this.#times = new ProposalTimes(peer.stats);
     this.#flushTimes = new FlushTimes(peer.stats);
-    const { config, settings, environment, database } = peer;
+    const { config, environment, database } = peer;
     const { clock } = environment;
     this.#heartbeats = new HeartbeatSchedule(config.tickTimeMs);
     this.#sessions = new SessionTracker({
@@ -164,10 +163,7 @@ export class LeaderTerm implements Term {
     this.#leader = new Leader({
       ...machineOptions(peer),
       sessionSecret: this.#sessionSecret,
-      membership: peer.membership,
-      syncFromDisk: settings.syncFromDisk,
       gapBefore: () => database.digestAlarm.gapBefore,
-      concurrentSyncs: settings.concurrentSyncs,
       maxEpochJump: config.maxEpochJump,
       identity: {
         clusterId: peer.identity.clusterId,
@@ -183,12 +179,11 @@ export class LeaderTerm implements Term {
       onIdle: () => this.#onIdle(),
       copyInput: withCopiedPacket,
     });
-    const digestLinks = () => this.#leader.activeWith(Capability.digestComparison);
+    const { learners } = this.#leader;
     this.#digests = new LeaderDigests({
       ...peer,
       clock,
-      links: digestLinks,
-      serverOf: (link) => this.#leader.serverOf(link),
+      learners,
       lastZxid: () => this.#zxid,
       broadcast: (packet) => this.#streams.broadcastDigest(packet),
       resign: () => {
@@ -203,17 +198,14 @@ export class LeaderTerm implements Term {
         this.#driver.input(input);
         if (input.type === "disconnected") this.#digests.disconnected(input.link);
       },
-      isVoter: (link) => this.#leader.learnerOn(link)?.isVoter === true,
-      digestLinks,
+      learners,
       digestReceived: (link, packet) => this.#digests.onPacket(link, packet),
-      counts: () => this.#leader.learnerCounts,
-      serverOf: (link) => this.#leader.serverOf(link),
       reportedSessions: this.#reportedSessions,
       onPacket: (link, { type, zxid }) => {
         if (type === QuorumPacketType.ACK) this.#recordAck(link, zxid);
       },
       onWrite: (link, packets, waitedMs) => {
-        const serverId = this.#leader.serverOf(link);
+        const serverId = learners.serverOf(link);
         // Any peer can claim any ID, so only members get a series.
         if (serverId === undefined || !peer.membership.members.has(serverId)) return;
         peer.stats.recordLearnerWrite(serverId, packets, waitedMs);
@@ -335,12 +327,12 @@ export class LeaderTerm implements Term {
   }
 
   get observers(): ObserverLink[] {
-    return this.#streams.observerStats(this.#leader.observers);
+    return this.#streams.observerStats();
   }
 
   get metrics(): LeaderMetrics {
     return {
-      ...this.#leader.learnerCounts,
+      ...this.#leader.learners.counts,
       pendingSyncs: this.#syncs.size,
       proposalSizes: this.#sizes,
     };
@@ -352,7 +344,7 @@ export class LeaderTerm implements Term {
   }
 
   #recordAck(link: Link, zxid: Zxid): void {
-    const serverId = this.#leader.serverOf(link);
+    const serverId = this.#leader.learners.serverOf(link);
     if (serverId !== undefined) this.#times.acked(serverId, zxid, this.#turnMs);
   }
 
@@ -409,7 +401,7 @@ export class LeaderTerm implements Term {
    */
   #refuseSnapshot(link: Link): void {
     const { environment, config, membership } = this.#peer;
-    const serverId = this.#leader.serverOf(link);
+    const serverId = this.#leader.learners.serverOf(link);
     this.#streams.close(link, `it needs a snapshot or a DIFF across a possible gap, but ${UNCONFIRMED}`);
     if (this.#server !== null || serverId === undefined || !membership.voters.includes(serverId)) return;
     this.#refusedLearners.add(serverId);
@@ -570,11 +562,11 @@ export class LeaderTerm implements Term {
       log.warn(TOO_MANY_IDENTITIES, { session: `0x${sessionHex(sessionId)}` });
       return ErrorCode.AUTHFAILED;
     }
-    if (packet.zxid !== RELAYED_FOR_APACHE && this.#leader.hasExtension(link)) return ErrorCode.OK;
+    if (packet.zxid !== RELAYED_FOR_APACHE && this.#leader.learners.hasExtension(link)) return ErrorCode.OK;
     const load = {
       inFlightBytes: this.#server?.committer.queuedBytes ?? 0,
       limitBytes: this.#peer.limits.inFlightBytes,
-      isFromVoter: this.#leader.learnerOn(link)?.isVoter === true,
+      isFromVoter: this.#leader.learners.statusOf(link)?.isVoter === true,
     };
     if (!exceedsWriteLimit(packet, load)) return ErrorCode.OK;
     stats.throttledOps++;

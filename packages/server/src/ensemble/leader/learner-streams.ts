@@ -1,5 +1,6 @@
 import { ProtocolError } from "@vivarium/core/jute";
 import {
+  Capability,
   copyOfPacket,
   type QuorumExtension,
   type QuorumPacket,
@@ -11,41 +12,30 @@ import {
   zxidCounter,
   zxidEpoch,
 } from "@vivarium/core/protocol";
-import type { Clock, LogThrottle } from "@vivarium/core/runtime";
-import type { ServerConfig } from "../../config/index.ts";
-import type { ServerStats } from "../../metrics/index.ts";
+import type { Clock } from "@vivarium/core/runtime";
 import type { PacketStream } from "../../quorum-transport/index.ts";
-import type { Database, ObserverLink } from "../../service/index.ts";
+import type { ObserverLink } from "../../service/index.ts";
 import {
   aliasOf,
-  type LearnerCounts,
+  type ConnectedLearners,
   type Link,
   type LinkInput,
   type LinkOutput,
   type LogEntry,
 } from "../../zab/index.ts";
-import type { EnsembleSettings } from "../ensemble-settings.ts";
 import type { HistoryMarks } from "../integrity/history-marks.ts";
-import type { MemberLog } from "../member-log.ts";
-import type { ReplicationLimits } from "../replication-limits.ts";
 import { OutgoingSync } from "../sync/outgoing-sync.ts";
 import { assertDurableBeforeSent } from "../term/durable-before-sent.ts";
+import type { TermOptions } from "../term/term.ts";
 import type { TermWork } from "../term/term-work.ts";
 import type { ReportedSessions } from "./reported-sessions.ts";
 
 /** The state machine outputs that only affect a connection. */
 export type StreamOutput = Exclude<LinkOutput, { type: "request" | "touch" | "revalidate" }>;
 
-export interface LearnerStreamsOptions {
-  readonly config: ServerConfig;
-  readonly settings: EnsembleSettings;
+export interface LearnerStreamsOptions
+  extends Pick<TermOptions, "config" | "settings" | "stats" | "log" | "alarms" | "limits" | "database" | "memberLog"> {
   readonly clock: Clock;
-  readonly stats: ServerStats;
-  readonly log: LogThrottle;
-  readonly alarms: LogThrottle;
-  readonly limits: ReplicationLimits;
-  readonly database: Database;
-  readonly memberLog: MemberLog;
   readonly work: TermWork;
 }
 
@@ -53,17 +43,11 @@ export interface LearnerStreamsOptions {
 export interface LinkHandlers {
   /** Passes an input to the state machine's driver. */
   input(input: LinkInput): void;
-  counts(): LearnerCounts;
-  /** Returns the server ID of the learner on a link. */
-  serverOf(link: Link): number | undefined;
-  /** Whether the learner on a link has identified itself as a voting member. */
-  isVoter(link: Link): boolean;
+  readonly learners: ConnectedLearners;
   /** Set only for an observer master: the current epoch, in which an observer may be ahead of the master. */
   readonly followedEpoch?: number;
-  /** The links of the serving learners that take part in digest comparisons. */
-  digestLinks(): readonly Link[];
   /**
-   * Handles a DIGEST packet from one of those learners. The state machine does not receive it. @throws ProtocolError
+   * Handles a DIGEST packet from a learner that takes part in comparisons. The state machine does not receive it. @throws ProtocolError
    */
   digestReceived(link: Link, packet: QuorumPacket): void;
   /** Called for each packet except REQUEST, before the state machine receives it. */
@@ -206,8 +190,12 @@ export class LearnerStreams {
     for (const [link, packet] of deferred) this.#onLearnerInfo(link, packet);
   }
 
+  get #digestLinks(): Link[] {
+    return this.#handlers.learners.activeWith(Capability.digestComparison);
+  }
+
   #digestReceived(link: Link, packet: QuorumPacket): void {
-    if (!this.#handlers.digestLinks().includes(link)) return this.close(link, "DIGEST is not expected now");
+    if (!this.#digestLinks.includes(link)) return this.close(link, "DIGEST is not expected now");
     try {
       this.#handlers.digestReceived(link, packet);
     } catch (error) {
@@ -218,7 +206,7 @@ export class LearnerStreams {
 
   /** Sends a DIGEST packet to the learners that support digest comparisons. */
   broadcastDigest(packet: QuorumPacket): void {
-    this.#send(this.#handlers.digestLinks(), packet);
+    this.#send(this.#digestLinks, packet);
   }
 
   /**
@@ -236,7 +224,12 @@ export class LearnerStreams {
 
   /** Whether a server's sync waits for a read of this server's log on disk. */
   isReadingLogFor(serverId: number): boolean {
-    return [...this.#reading].some((link) => (this.#handlers.serverOf(link) ?? this.#serverIds.get(link)) === serverId);
+    const { learners } = this.#handlers;
+    return [...this.#reading].some((link) => (learners.serverOf(link) ?? this.#serverIds.get(link)) === serverId);
+  }
+
+  #isVoter(link: Link): boolean {
+    return this.#handlers.learners.statusOf(link)?.isVoter === true;
   }
 
   isOpen(link: Link): boolean {
@@ -260,12 +253,13 @@ export class LearnerStreams {
    */
   shedNonVoters(): void {
     const { limits, config } = this.#options;
-    const { isVoter } = this.#handlers;
     // The limit always leaves space for one learner's sync and for the largest request, however small
     // replicationMemoryLimit is.
     const limitBytes = 2 * (limits.backlogBytes + limits.catchUpBytes + config.maxBufferBytes);
     if (this.bufferedBytes <= limitBytes) return;
-    const nonVoters = [...this.#streams].filter(([link, { closeReason }]) => closeReason === null && !isVoter(link));
+    const nonVoters = [...this.#streams].filter(
+      ([link, { closeReason }]) => closeReason === null && !this.#isVoter(link),
+    );
     let totalBytes = nonVoters.reduce((sum, [, stream]) => sum + bytesOf(stream), 0);
     const reason = `the connections of non-voting servers hold ${totalBytes} bytes, the limit is ${limitBytes} (replicationMemoryLimit), and this one holds the most`;
     for (const [link, stream] of nonVoters.sort(([, first], [, second]) => bytesOf(second) - bytesOf(first))) {
@@ -283,7 +277,7 @@ export class LearnerStreams {
     if (!isThrottled && this.#paused.size === 0) return;
     for (const [link, stream] of this.#streams) {
       // A peer that has not sent a packet yet may turn out to be a voter.
-      if (isThrottled && stream.packetsReceived > 0 && !this.#handlers.isVoter(link)) {
+      if (isThrottled && stream.packetsReceived > 0 && !this.#isVoter(link)) {
         this.#paused.add(link);
         stream.pause();
       } else if (this.#paused.delete(link)) {
@@ -300,11 +294,12 @@ export class LearnerStreams {
     stream.abort(reason);
   }
 
-  /** Returns the connection stats for the admin command `observers`. */
-  observerStats(links: readonly Link[]): ObserverLink[] {
-    return links.flatMap((link) => {
+  /** Returns the connection stats of the synced observers, for the admin command `observers`. */
+  observerStats(): ObserverLink[] {
+    const { learners } = this.#handlers;
+    return learners.observers.flatMap((link) => {
       const stream = this.#streams.get(link);
-      const serverId = this.#handlers.serverOf(link);
+      const serverId = learners.serverOf(link);
       return stream === undefined || serverId === undefined ? [] : [{ serverId, ...stream.stats }];
     });
   }
@@ -359,10 +354,10 @@ export class LearnerStreams {
   /** @param type DIFF, TRUNC or SNAP */
   #beginSync(link: Link, type: number): void {
     const { config, clock, log, stats, database } = this.#options;
-    const { input, counts, serverOf } = this.#handlers;
+    const { input, learners } = this.#handlers;
     if (type !== QuorumPacketType.SNAP) {
       stats.diffsSent++;
-      stats.diffSyncsInFlight.add(counts().diffSyncsInProgress);
+      stats.diffSyncsInFlight.add(learners.counts.diffSyncsInProgress);
     }
     const stream = this.#streams.get(link);
     if (stream === undefined) return;
@@ -371,7 +366,7 @@ export class LearnerStreams {
       log,
       tickTimeMs: config.tickTimeMs,
       stream,
-      serverId: serverOf(link),
+      serverId: learners.serverOf(link),
       mode: quorumPacketName(type),
       snapshotBytes: type === QuorumPacketType.SNAP ? database.tree.snapshotBytes : 0,
       onProgress: (bytes) => input({ type: "syncProgress", link, bytes }),
@@ -398,10 +393,10 @@ export class LearnerStreams {
     const stream = this.#streams.get(link);
     if (stream === undefined) return;
     const { database, stats, work } = this.#options;
-    const { input, counts } = this.#handlers;
+    const { input, learners } = this.#handlers;
     const source = database.tree.snapshotSource();
     stats.snapshotsSent++;
-    stats.snapshotSyncsInFlight.add(counts().snapSyncsInProgress);
+    stats.snapshotSyncsInFlight.add(learners.counts.snapSyncsInProgress);
     work.track(stream.sendSnapshot(source), {
       done: () => input({ type: "snapshotSent", link }),
       failed: (error) => stream.close(`the snapshot could not be sent: ${error.message}`),

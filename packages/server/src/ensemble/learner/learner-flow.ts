@@ -1,13 +1,8 @@
-import type { MemoryAccount } from "@vivarium/core/base";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { Learner } from "../../zab/index.ts";
-import type { MemberLog } from "../member-log.ts";
-import type { ReplicationLimits } from "../replication-limits.ts";
+import type { TermOptions } from "../term/term.ts";
 
-export interface LearnerFlowOptions {
-  readonly limits: ReplicationLimits;
-  readonly buffers: MemoryAccount;
-  readonly memberLog: MemberLog;
+export interface LearnerFlowOptions extends Pick<TermOptions, "limits" | "buffers" | "memberLog"> {
   readonly machine: Learner;
   readonly stream: PacketStream;
 }

@@ -9,32 +9,28 @@ import {
   sessionHex,
 } from "@vivarium/core/protocol";
 import { type QuorumListener, SKIPPED_IDENTITIES } from "../../quorum-transport/index.ts";
-import type { ObserverLink, SessionSecret } from "../../service/index.ts";
+import type { ObserverLink } from "../../service/index.ts";
 import {
   type CommittedEntry,
   type Link,
   type LinkOutput,
-  type Membership,
   ObserverMaster,
   type ObserverMasterInput,
 } from "../../zab/index.ts";
-import type { MemberIdentity } from "../integrity/member-identity.ts";
 import { canRefuse, failingRequest, RELAYED_FOR_APACHE, TOO_MANY_IDENTITIES } from "../leader/forwarded-limits.ts";
 import { LearnerStreams, type LearnerStreamsOptions, withCopiedPacket } from "../leader/learner-streams.ts";
 import { ReportedSessions } from "../leader/reported-sessions.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { machineOptions } from "../term/machine-epochs.ts";
-import type { LearnerConnections } from "./learner-connections.ts";
+import type { TermOptions } from "../term/term.ts";
 import type { Forwarding } from "./learner-path.ts";
 import type { LearnerSessions } from "./learner-sessions.ts";
 
-export interface ObserverPortOptions extends LearnerStreamsOptions {
+export interface ObserverPortOptions
+  extends LearnerStreamsOptions,
+    Pick<TermOptions, "membership" | "identity" | "sessionSecret" | "connections"> {
   /** Applies the committed transactions that wait in the committer's queue. */
   applyCommitted(): void;
-  readonly membership: Membership;
-  readonly identity: MemberIdentity;
-  readonly sessionSecret: SessionSecret;
-  readonly connections: LearnerConnections;
   /** The setting `observerMasterPort`. */
   readonly port: number;
   readonly epoch: number;
@@ -100,16 +96,11 @@ export class ObserverPort {
   }
 
   #serve(listener: QuorumListener): Service {
-    const { settings, clock, membership, identity, sessionSecret, epoch, hasExtensions, hasDigestComparison } =
-      this.#options;
-    const { syncFromDisk, concurrentSyncs } = settings;
+    const { clock, identity, sessionSecret, epoch, hasExtensions, hasDigestComparison } = this.#options;
     const machine = new ObserverMaster({
       ...machineOptions(this.#options),
       capabilities: ownCapabilities(hasExtensions) & ~(hasDigestComparison ? 0 : Capability.digestComparison),
       epoch,
-      membership,
-      syncFromDisk,
-      concurrentSyncs,
       clusterId: () => identity.clusterId,
       sessionSecret: sessionSecret.current,
     });
@@ -120,15 +111,11 @@ export class ObserverPort {
       perform: (output) => this.#perform(output),
       copyInput: withCopiedPacket,
     });
-    const input = (input: ObserverMasterInput): void => driver.input(input);
     const streams = new LearnerStreams(this.#options, {
-      input,
-      counts: () => machine.counts,
-      serverOf: (link) => machine.serverOf(link),
-      isVoter: () => false,
+      input: (input) => driver.input(input),
+      learners: machine.learners,
       followedEpoch: epoch,
       reportedSessions: this.#reportedSessions,
-      digestLinks: () => machine.activeWith(Capability.digestComparison),
       digestReceived: (_, packet) => this.#options.digestReceived(packet),
     });
     return { listener, machine, driver, streams };
@@ -136,9 +123,7 @@ export class ObserverPort {
 
   /** The synced observers, for the admin command `observers`. */
   get observers(): ObserverLink[] {
-    const service = this.#service;
-    if (service === null) return [];
-    return service.streams.observerStats(service.machine.observers);
+    return this.#service?.streams.observerStats() ?? [];
   }
 
   /** See {@link LearnerStreams.hasLearner}. */
@@ -260,6 +245,10 @@ export class ObserverPort {
       log.warn(TOO_MANY_IDENTITIES, { session: `0x${sessionHex(header.sessionId)}` });
       return forwarding.request(failingRequest(header), []);
     }
-    forwarding.request(request, authinfo ?? [], this.#service?.machine.hasExtension(link) ? -1 : RELAYED_FOR_APACHE);
+    forwarding.request(
+      request,
+      authinfo ?? [],
+      this.#service?.machine.learners.hasExtension(link) ? -1 : RELAYED_FOR_APACHE,
+    );
   }
 }

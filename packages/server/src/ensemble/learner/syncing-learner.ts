@@ -1,31 +1,25 @@
 import { type Refusal, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import type { LogThrottle } from "@vivarium/core/runtime";
-import type { Termination } from "../../service/index.ts";
 import { DamagedDataError } from "../../storage/index.ts";
 import type { LearnerInput, LearnerOutput, Vote } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
 import type { HistoryMarks } from "../integrity/history-marks.ts";
-import { type MemberIdentity, SEPARATE_HISTORIES_ADVICE } from "../integrity/member-identity.ts";
+import { SEPARATE_HISTORIES_ADVICE } from "../integrity/member-identity.ts";
 import type { MemberRepair } from "../integrity/member-repair.ts";
-import type { MemberLog } from "../member-log.ts";
 import { IncomingSync, type IncomingSyncOptions } from "../sync/incoming-sync.ts";
-import type { EndOfTerm } from "../term/term.ts";
+import type { TermOptions } from "../term/term.ts";
 import type { TermWork } from "../term/term-work.ts";
 
 export type Repair = Pick<MemberRepair, "isWaiting" | "minLeaderEpoch" | "isLeaderCurrent" | "verifyCluster">;
 
-export interface SyncingLearnerOptions extends Omit<IncomingSyncOptions, "onReceived"> {
-  readonly alarms: LogThrottle;
-  readonly termination: Termination;
-  readonly memberLog: MemberLog;
-  readonly identity: MemberIdentity;
+export interface SyncingLearnerOptions
+  extends Omit<IncomingSyncOptions, "onReceived">,
+    Pick<TermOptions, "alarms" | "termination" | "memberLog" | "identity" | "endTerm"> {
   readonly repair: Repair | null;
   readonly vote: Vote;
   readonly election: Pick<ElectionDriver, "decline">;
   readonly work: TermWork;
   /** Passes an input to the state machine's driver. */
   input(input: LearnerInput): void;
-  endTerm(end: EndOfTerm): void;
 }
 
 type SyncOutput = LearnerOutput & {

@@ -3,24 +3,12 @@
  */
 
 import { type ClusterId, ownCapabilities } from "@vivarium/core/protocol";
-import type { ServerConfig } from "../../config/index.ts";
-import type { Database, SessionSecret } from "../../service/index.ts";
-import type { Membership } from "../../zab/index.ts";
-import type { EnsembleSettings } from "../ensemble-settings.ts";
-import type { MemberIdentity } from "../integrity/member-identity.ts";
-import type { MemberLog } from "../member-log.ts";
-import type { MembershipApplier } from "../membership/membership-applier.ts";
+import type { TermOptions } from "./term.ts";
 import type { TermWork } from "./term-work.ts";
 
-export interface MachineSources {
-  readonly config: ServerConfig;
-  readonly settings: EnsembleSettings;
-  readonly membership: Membership;
-  readonly database: Database;
-  readonly memberLog: MemberLog;
-}
+export type MachineSources = Pick<TermOptions, "config" | "settings" | "membership" | "database" | "memberLog">;
 
-/** Returns the state machine options for a new term: this server's ID, epochs, last zxid and timeouts. */
+/** Returns the state machine options for a new term: this server's ID, epochs, last zxid, timeouts and limits. */
 export function machineOptions({ config, settings, membership, database, memberLog }: MachineSources) {
   const { acceptedEpoch, currentEpoch } = database.storage.epochs;
   const committedLog = memberLog.committed;
@@ -34,6 +22,9 @@ export function machineOptions({ config, settings, membership, database, memberL
     snapshotBytes: () => database.tree.snapshotBytes,
     leaderDetector: config.leaderDetector,
     learnerDetector: config.learnerDetector,
+    syncFromDisk: config.snapshotSizeFactor >= 0,
+    concurrentSyncs: { snap: config.maxConcurrentSnapSyncs, diff: config.maxConcurrentDiffSyncs },
+    membership,
     acceptedEpoch,
     currentEpoch,
     lastZxid: committedLog.last,
@@ -52,12 +43,7 @@ export interface StoredEpoch {
 }
 
 /** The owners of the files that are written together with an epoch. */
-export interface EpochFileOwners {
-  readonly database: Database;
-  readonly identity: MemberIdentity;
-  readonly sessionSecret: SessionSecret;
-  readonly membershipApplier: MembershipApplier;
-}
+export type EpochFileOwners = Pick<TermOptions, "database" | "identity" | "sessionSecret" | "membershipApplier">;
 
 export interface StoreEpochOptions {
   readonly work: TermWork;

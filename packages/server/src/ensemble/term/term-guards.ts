@@ -1,12 +1,8 @@
 /** Checks that end a term early: a stalled leadership handover, a futile wait, and a disk that is too far behind. */
 
 import type { Clock, Timer } from "@vivarium/core/runtime";
-import type { ServerConfig } from "../../config/index.ts";
 import type { TermWatch } from "../../zab/index.ts";
-import type { MemberLog } from "../member-log.ts";
-import type { EndOfTerm, Term } from "./term.ts";
-
-type EndTerm = (end: EndOfTerm) => void;
+import type { Term, TermOptions } from "./term.ts";
 
 /**
  * Falls back to an election if a term that began with a leadership handover has no epoch after about one tick.
@@ -17,7 +13,7 @@ type EndTerm = (end: EndOfTerm) => void;
  */
 export function watchHandover(
   term: Term,
-  { clock, config, endTerm }: { clock: Clock; config: ServerConfig; endTerm: EndTerm },
+  { clock, config, endTerm }: { clock: Clock } & Pick<TermOptions, "config" | "endTerm">,
 ): void {
   const { tickTimeMs, observerReconnectDelayMs } = config;
   const reconnectMs = term.name === "observer" ? observerReconnectDelayMs : 0;
@@ -55,15 +51,8 @@ export function watchTerm(
  * hangs, even if it is the leader, so that member's unflushed entries would eventually fill its memory. The next term
  * begins once the log is drained.
  */
-export function leaveIfDiskIsBehind({
-  memberLog,
-  config,
-  endTerm,
-}: {
-  memberLog: MemberLog;
-  config: ServerConfig;
-  endTerm: EndTerm;
-}): void {
+export function leaveIfDiskIsBehind(term: Pick<TermOptions, "memberLog" | "config" | "endTerm">): void {
+  const { memberLog, config, endTerm } = term;
   if (memberLog.unflushedBytes <= config.maxUnflushedBytes) return;
   endTerm({ reason: "this server's disk is behind by more than maxUnflushedBytes", reload: false });
 }
