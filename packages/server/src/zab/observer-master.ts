@@ -12,6 +12,7 @@ import {
 } from "@vivarium/core/protocol";
 import { type Admission, identityRefusal } from "./admission.ts";
 import type { CommittedEntry } from "./learner-io.ts";
+import { LinkPhase } from "./learner-link.ts";
 import { type ConnectedLearners, LearnerLinks } from "./learner-links.ts";
 import type { Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
 import { Proposals } from "./proposals.ts";
@@ -110,7 +111,8 @@ export class ObserverMaster {
       case "synced":
         return links.send(input.link, quorumPacket(QuorumPacketType.SYNC, 0));
       case "busy":
-        return links.ping(this.#last);
+        // The long step may be the one that prepares a snapshot, and a PING must not come between SNAP and its data.
+        return links.ping(this.#last, LinkPhase.synced);
       case "tick":
         return this.#tick(nowMs);
       default:
