@@ -31,7 +31,6 @@ import { TermCycle } from "./term-cycle.ts";
 
 /** What a member has from the moment at which it has locked its data directory. */
 interface OpenedFiles {
-  readonly database: Database;
   readonly repair: MemberRepair;
   readonly membershipApplier: MembershipApplier;
 }
@@ -82,7 +81,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
   status(): ServerStatus {
     const membership = this.#membership;
     const server = this.port.listener.service === null ? null : this.server;
-    const { database, repair, membershipApplier } = this.#files ?? {};
+    const { repair, membershipApplier } = this.#files ?? {};
     const { identity, sessionSecret, cycle } = this.#loaded ?? {};
     const { term, election } = cycle ?? {};
     return {
@@ -92,7 +91,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       serverId: membership.id,
       outOfService:
         (this.isStopping ? "the server is stopping" : undefined) ??
-        database?.digestAlarm.outOfServiceReason ??
+        this.openDatabase?.digestAlarm.outOfServiceReason ??
         joinReasons(repair?.explanation, term?.syncDescription) ??
         identity?.exclusion ??
         (server === null ? election?.foreignLeader : undefined),
@@ -126,7 +125,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
   }
 
   get database(): Database {
-    return this.#files?.database ?? unreachable("the database is open before it is used");
+    return this.openDatabase ?? unreachable("the database is open before it is used");
   }
 
   get #cycle(): TermCycle | undefined {
@@ -179,12 +178,13 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       moveElectionPort: async () => this.#cycle?.election.rebind(),
       fail,
     });
-    return { database, repair, membershipApplier };
+    return { repair, membershipApplier };
   }
 
   /** Loads the data, and builds the parts that depend on it. */
-  async #load({ database, repair, membershipApplier }: OpenedFiles, auth: ServerAuth): Promise<LoadedMember> {
+  async #load({ repair, membershipApplier }: OpenedFiles, auth: ServerAuth): Promise<LoadedMember> {
     const { config, environment, logger } = this.options;
+    const { database } = this;
     const settings = this.#settings;
     const membership = this.#membership;
     const { clock } = environment;
@@ -277,7 +277,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
     await cycle?.stop(transferLeadership);
     await this.port.close(async () => {
       await this.#files?.membershipApplier.drained();
-      await this.#files?.database.storage.drained();
+      await this.openDatabase?.storage.drained();
       cycle?.term?.server?.committer.flush();
     });
     await cycle?.end();

@@ -42,11 +42,6 @@ export interface DialOptions {
   onFail: (problem: string) => void;
 }
 
-export interface Dial {
-  /** Aborts the attempt. Neither callback is called afterwards. */
-  cancel(): void;
-}
-
 /** The pause before an address that has failed is tried again. It doubles after each failure. */
 const FIRST_RETRY_MS = 5;
 
@@ -54,11 +49,7 @@ const FIRST_RETRY_MS = 5;
  * Connects to all addresses of a server in parallel. Keeps the first connection that completes its handshake and closes
  * the others. The callbacks are never called synchronously.
  */
-export function dial(options: DialOptions): Dial {
-  return new ParallelDial(options);
-}
-
-class ParallelDial implements Dial {
+export class Dial {
   readonly #options: DialOptions;
   readonly #pending = new Map<Connection, DialTarget>();
   /** The timer of the next attempt for each address. */
@@ -73,6 +64,7 @@ class ParallelDial implements Dial {
     for (const target of options.addresses) this.#connect(target);
   }
 
+  /** Aborts the attempt. Neither callback is called afterwards. */
   cancel(): void {
     for (const target of this.#options.addresses) this.#abandon(target);
   }

@@ -9,7 +9,7 @@ import {
 import type { Clock, Connection, Handshake, LogThrottle, Network } from "@vivarium/core/runtime";
 import { FairPool, IDLE_CONNECTION_MS, isWildcardAddress, plainHandshake } from "@vivarium/core/runtime";
 import { AwaitedGreeting } from "./awaited-greeting.ts";
-import { type Dial, type DialTarget, dial, electionAddresses, isHostName, remoteEnd, withIp } from "./dial.ts";
+import { Dial, type DialTarget, electionAddresses, isHostName, remoteEnd, withIp } from "./dial.ts";
 import { ElectionChannel } from "./election-channel.ts";
 import { listenForPeers, type PeerListeners } from "./listen-for-peers.ts";
 import { listenWithRetry } from "./listen-with-retry.ts";
@@ -349,7 +349,7 @@ export class ElectionTransport {
     }
     const overlaps = attemptIntervalMs !== undefined && usable.some(({ host }) => isHostName(host));
     const startMs = clock.monotonicMs();
-    peer.dial = dial({
+    peer.dial = new Dial({
       ...(overlaps && { redial: { clock, intervalMs: attemptIntervalMs } }),
       handshake: this.#outgoingHandshake,
       network,

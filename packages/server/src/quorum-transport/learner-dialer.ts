@@ -1,6 +1,6 @@
 import type { Member } from "@vivarium/core/protocol";
 import type { Clock, Connection, Handshake, Logger, Network } from "@vivarium/core/runtime";
-import { dial, quorumAddresses, withIp } from "./dial.ts";
+import { Dial, quorumAddresses, withIp } from "./dial.ts";
 import { PacketStream, type PacketStreamLimits } from "./packet-stream.ts";
 
 export interface DialLeaderOptions extends PacketStreamLimits {
@@ -67,7 +67,7 @@ function dialOnce(options: DialLeaderOptions, timeoutMs: number): Promise<Packet
       attempt.cancel();
       finish(CANCELLED);
     };
-    const attempt = dial({
+    const attempt = new Dial({
       ...(handshake && { handshake }),
       ...(redialMs !== undefined && { redial: { clock, intervalMs: redialMs } }),
       network,

@@ -127,25 +127,21 @@ export class StandaloneServer extends BaseServer implements RunningServer {
 
   #beginService(database: Database, auth: ServerAuth, firstId: bigint): ZooKeeperServer {
     const { config, logger, environment } = this.options;
-    const { clock, random, memory, traffic } = environment;
     const { tree } = database;
     const ids = new SessionIds({
       first: firstId,
       isTaken: (id) => tree.sessions.has(id),
     });
     const sessions = new SessionTracker({ ...config, ids, listening: this.port.listener.listening });
-    sessions.adopt(tree.sessions, clock.monotonicMs());
+    sessions.adopt(tree.sessions, environment.clock.monotonicMs());
     const server = new ZooKeeperServer({
+      ...environment,
       config,
       tree,
       auth,
       audit: this.audit.trail,
       listener: this.port.listener,
       stats: this.stats,
-      clock,
-      random,
-      memory,
-      traffic,
       logger,
       clusterId: () => this.#clusterId,
       outcomes: database.outcomes,

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
 import { type Connection, handshakeExceptions } from "@vivarium/core/runtime";
-import { dial as dialPeer } from "../quorum-transport/dial.ts";
+import { Dial } from "../quorum-transport/dial.ts";
 import { openHandshakes } from "./open-handshakes.ts";
 import {
   breakNextVerification,
@@ -303,7 +303,7 @@ test("a certificate for a remembered IP address does not pass for the host name 
     ["192.0.2.1", /its certificate is not for 192\.0\.2\.1 \(/],
   ] as const) {
     const outcome = new Promise<string>((resolve) => {
-      dialPeer({
+      new Dial({
         network,
         addresses: [{ host, port: port.port, ip: "127.0.0.1" }],
         timeoutMs: 60_000,

@@ -149,11 +149,6 @@ export class Learner {
     return this.#queuedPackets.length > 0;
   }
 
-  /** The last zxid emitted as `commit`, or the tree's initial zxid. */
-  get lastCommitted(): Zxid {
-    return this.#history.delivered;
-  }
-
   /**
    * When the next `tick` is due. There is no deadline during disk operations. While a snapshot loads, the driver
    * enforces the read timeout.

@@ -136,7 +136,10 @@ export class ElectionDriver {
       perform: (output) => this.#perform(output),
     });
     const changed = () => this.#driver.input({ type: "oracle" });
-    this.#oracle = OracleFile.of({ ...environment, path: config.oraclePath, logger, membership, changed });
+    const { oraclePath: path } = config;
+    const { oracle } = membership;
+    this.#oracle =
+      path === undefined || oracle === null ? null : new OracleFile({ ...environment, path, oracle, logger, changed });
   }
 
   /** Returns the history that a voter reported in its latest LOOKING notification. */

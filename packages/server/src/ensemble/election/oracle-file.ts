@@ -1,7 +1,7 @@
 import { isProgrammingError } from "@vivarium/core/base";
 import type { Clock, Disk, Logger, Timer } from "@vivarium/core/runtime";
 import { readSmallFile } from "../../storage/index.ts";
-import type { Membership, Oracle } from "../../zab/index.ts";
+import type { Oracle } from "../../zab/index.ts";
 
 const POLL_INTERVAL_MS = 100;
 const READ_TIMEOUT_MS = 500;
@@ -28,18 +28,8 @@ export class OracleFile {
   #timer: Timer | null = null;
   #isStopped = false;
 
-  private constructor(options: OracleFileOptions) {
+  constructor(options: OracleFileOptions) {
     this.#options = options;
-  }
-
-  /** Creates the poller for the oracle file. Returns null if no oracle is configured. */
-  static of(
-    options: Omit<OracleFileOptions, "oracle" | "path"> & { path: string | undefined; membership: Membership },
-  ): OracleFile | null {
-    const { path, membership } = options;
-    return path === undefined || membership.oracle === null
-      ? null
-      : new OracleFile({ ...options, path, oracle: membership.oracle });
   }
 
   start(): void {
