@@ -1,3 +1,4 @@
+import { BorrowedReader } from "@vivarium/core/jute";
 import { requiredSchemes } from "../auth/index.ts";
 import type { ClientConnection } from "../connections/index.ts";
 import type { ServerInService, ServerStatus } from "../service/index.ts";
@@ -160,7 +161,7 @@ function answer(context: FourLetterWordContext, name: string): Answer {
 function takeTraceMask(connection: ClientConnection): boolean {
   const bytes = connection.receiveBuffer.frames.pending >= 12 ? connection.receiveBuffer.frames.take(12) : undefined;
   if (bytes === undefined) return false;
-  trace.mask = new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(4);
+  trace.mask = new BorrowedReader(bytes, 4).long();
   return true;
 }
 

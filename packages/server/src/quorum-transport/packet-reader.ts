@@ -1,6 +1,6 @@
 import { unreachable } from "@vivarium/core/base";
-import { copyOf, ProtocolError, type Reader } from "@vivarium/core/jute";
-import { type Id, MAX_IDENTITIES, QuorumPacket, QuorumPacketType } from "@vivarium/core/protocol";
+import { type BorrowedReader, copyOf, ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedPacket, type Id, MAX_IDENTITIES, QuorumPacket, QuorumPacketType } from "@vivarium/core/protocol";
 import { ByteQueue } from "./byte-queue.ts";
 
 const DATA_OFFSET = 4 + 8 + 4;
@@ -45,8 +45,8 @@ export class PacketReader extends ByteQueue {
   }
 
   /** The next packet, or undefined until all of it has arrived. @throws ProtocolError */
-  next(): QuorumPacket | undefined {
-    const { reader } = this;
+  next(): BorrowedPacket | undefined {
+    const reader: BorrowedReader = this.reader;
     if (this.#skipping !== null) return this.#skipIdentities(reader);
     if (reader.remaining < this.#neededBytes) return undefined;
     const size = this.#sizeAt(reader);
@@ -56,7 +56,7 @@ export class PacketReader extends ByteQueue {
   }
 
   /** Reads a REQUEST up to its count of identities, which has arrived. */
-  #beginSkipping(reader: Reader): QuorumPacket | undefined {
+  #beginSkipping(reader: BorrowedReader): BorrowedPacket | undefined {
     const type = reader.int();
     const zxid = reader.number();
     const borrowed = reader.bufferView();
@@ -67,7 +67,7 @@ export class PacketReader extends ByteQueue {
   }
 
   /** Discards the identities that have arrived, and returns their packet after the last one. */
-  #skipIdentities(reader: Reader): QuorumPacket | undefined {
+  #skipIdentities(reader: BorrowedReader): BorrowedPacket | undefined {
     const skipping = this.#skipping ?? unreachable("identities are skipped only within a packet");
     for (;;) {
       const bytes = Math.min(skipping.bytes, reader.remaining);
@@ -83,13 +83,13 @@ export class PacketReader extends ByteQueue {
   }
 
   /** Like `next`, but returns undefined if the next packet has another type. Call it only after a packet. @throws ProtocolError */
-  nextOfType(type: number): QuorumPacket | undefined {
+  nextOfType(type: number): BorrowedPacket | undefined {
     const { view, offset, remaining } = this.reader;
     return remaining >= 4 && view.getInt32(offset) === type ? this.next() : undefined;
   }
 
   /** The size of the next packet, or a lower bound if its length fields have not all arrived, or `EXCESSIVE`. */
-  #sizeAt(reader: Reader): number {
+  #sizeAt(reader: BorrowedReader): number {
     const { view, offset, remaining } = reader;
     if (remaining < 4) return 4;
     const type = view.getInt32(offset);

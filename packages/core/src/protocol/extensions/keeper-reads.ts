@@ -4,6 +4,7 @@ import {
   bufferView,
   byte,
   type Codec,
+  type CopyingCodec,
   type Infer,
   int,
   ProtocolError,
@@ -65,14 +66,14 @@ export type ReadPartResult =
   | { [Type in keyof Parts]: { type: Type } & Infer<Parts[Type]["result"]> }[keyof Parts]
   | { type: typeof OpCode.error; err: number };
 
-function codecsOf(type: number): { request: Codec<object>; result: Codec<object> } {
-  const codecs = (PARTS as Record<number, { request: Codec<object>; result: Codec<object> }>)[type];
+function codecsOf(type: number): { request: CopyingCodec<object>; result: Codec<object> } {
+  const codecs = (PARTS as Record<number, { request: CopyingCodec<object>; result: Codec<object> }>)[type];
   if (codecs === undefined) throw new ProtocolError(`${opName(type)} cannot be part of a multiRead`);
   return codecs;
 }
 
 /** A multiRead from a connection that has opted in to the extensions. */
-export const ExtendedMultiReadRequest: Codec<ReadPart[]> = {
+export const ExtendedMultiReadRequest: CopyingCodec<ReadPart[]> = {
   write(writer, parts) {
     for (const part of parts) {
       MultiHeader.write(writer, { type: part.type, done: false, err: -1 });
