@@ -1,5 +1,5 @@
 import { unreachable } from "@vivarium/core/base";
-import { type BorrowedReader, copyOf, ProtocolError, type Reader } from "@vivarium/core/jute";
+import { type BorrowedReader, copyOf, ProtocolError } from "@vivarium/core/jute";
 import { type BorrowedPacket, type Id, MAX_IDENTITIES, QuorumPacket, QuorumPacketType } from "@vivarium/core/protocol";
 import { ByteQueue } from "./byte-queue.ts";
 

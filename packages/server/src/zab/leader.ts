@@ -7,7 +7,6 @@ import {
   MAX_COUNTER,
   MAX_EPOCH,
   makeZxid,
-  type QuorumPacket,
   QuorumPacketType,
   quorumPacket,
   type Zxid,
