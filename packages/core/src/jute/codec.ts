@@ -1,4 +1,5 @@
-import type { Borrowed, BorrowedBytes, BorrowedReader } from "./borrowed.ts";
+import type { Borrowed, BorrowedReader } from "./borrowed.ts";
+import type { BorrowedBytes } from "./borrowed-bytes.ts";
 import { ProtocolError } from "./protocol-error.ts";
 import { Reader } from "./reader.ts";
 import { Writer } from "./writer.ts";

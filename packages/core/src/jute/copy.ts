@@ -1,4 +1,4 @@
-import type { BorrowedBytes } from "./borrowed.ts";
+import type { BorrowedBytes } from "./borrowed-bytes.ts";
 
 /**
  * Returns a copy of `bytes[start, end)`. `bytes.slice` is not enough, because on a Node.js Buffer it returns a view.

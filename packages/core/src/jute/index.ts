@@ -2,11 +2,11 @@
 
 export {
   type Borrowed,
-  type BorrowedBytes,
   type BorrowedFrames,
   BorrowedReader,
   type CopyingWriter,
 } from "./borrowed.ts";
+export type { BorrowedBytes } from "./borrowed-bytes.ts";
 export { BufferPool, pooledSize } from "./buffer-pool.ts";
 export {
   bool,

@@ -6,7 +6,7 @@
  * paths may not contain that character.
  */
 
-import type { BorrowedBytes } from "./borrowed.ts";
+import type { BorrowedBytes } from "./borrowed-bytes.ts";
 
 interface Utf8Decoder {
   decode(bytes: BorrowedBytes): string;
