@@ -118,13 +118,13 @@ function streamResponse(
   chunks: Generator<string, void, void>,
   { clock, scheduler }: ServerInService,
 ): void {
-  const task = scheduler.task(() => {
+  const step = (): boolean => {
     if (connection.state !== "answering") return false;
     if (!connection.sendBuffer.needsBackpressure()) return sendPiece(connection, name, chunks);
-    clock.setTimer(SLOW_READER_MS, task.schedule);
+    clock.setTimer(SLOW_READER_MS, () => scheduler.addJob(step));
     return false;
-  });
-  if (sendPiece(connection, name, chunks)) task.schedule();
+  };
+  if (sendPiece(connection, name, chunks)) scheduler.addJob(step);
 }
 
 /** Sends the next piece of a long response. Returns whether more remains. */

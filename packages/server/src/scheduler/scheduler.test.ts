@@ -1,4 +1,4 @@
-// cspell:ignore aaabbb abbbbb
+// cspell:ignore aaabbb abbbbb abbb jkjaaa
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "@vivarium/core/runtime";
@@ -72,25 +72,33 @@ test("deferred work has a separate budget, which new work inside a task does not
 });
 
 /** Each task is given as the durations of its steps. In `turns`, a letter is a step, and a space ends a turn. */
-const SHARING: { title: string; tasks: Record<string, number[]>; turns: string }[] = [
+const SHARING: { title: string; jobs?: Record<string, number[]>; tasks: Record<string, number[]>; turns: string }[] = [
   { title: "a single task gets all the time", tasks: { a: [2, 2, 2, 2] }, turns: "aaa a" },
   { title: "tasks share the time equally", tasks: { a: [1, 1, 1, 1], b: [1, 1, 1, 1] }, turns: "aaabbb ab" },
   { title: "unused time goes to the next task", tasks: { a: [1], b: [1, 1, 1, 1, 1, 1] }, turns: "abbbbb b" },
-  { title: "a slow task does not starve another", tasks: { a: [50, 50], b: [1, 1, 1] }, turns: "ab ab b" },
+  { title: "a slow task does not starve another", tasks: { a: [50, 50], b: [1, 1, 1, 1] }, turns: "abbb ab" },
+  {
+    title: "all jobs together get one share",
+    jobs: { j: [1, 1], k: [1, 1] },
+    tasks: { a: [1, 1, 1, 1] },
+    turns: "jkjaaa ka",
+  },
 ];
 
-for (const { title, tasks, turns } of SHARING) {
+for (const { title, jobs = {}, tasks, turns } of SHARING) {
   test(title, () => {
     const clock = new BusyClock();
     const deferred: (() => void)[] = [];
     const scheduler = new Scheduler({ monotonicMs: () => clock.workedMs, defer: (turn) => deferred.push(turn) });
     let steps = "";
+    const stepOf = (name: string, durations: number[]) => (): boolean => {
+      steps += name;
+      clock.workedMs += durations.shift() ?? assert.fail("a finished task was run");
+      return durations.length > 0;
+    };
+    for (const [name, durations] of Object.entries(jobs)) scheduler.addJob(stepOf(name, durations));
     for (const [name, durations] of Object.entries(tasks)) {
-      const task = scheduler.task(() => {
-        steps += name;
-        clock.workedMs += durations.shift() ?? assert.fail("a finished task was run");
-        return durations.length > 0;
-      });
+      const task = scheduler.task(stepOf(name, durations));
       task.schedule();
       task.schedule();
     }

@@ -20,7 +20,8 @@ export interface Task {
  *   new work:        begin ─► work until isExhausted ─► end         what does not fit is left to a task
  *   deferred work:   task.schedule ─► ... ─► step, step, ...        the waiting tasks share the time equally
  *
- * Every waiting task runs at least one step per turn. Time that a task does not use goes to the tasks after it.
+ * Every waiting task gets its share of each turn, even if a task before it has overrun. Time that a task does not use
+ * goes to the tasks after it.
  *
  * Node.js does not signal the end of a turn. Once a turn has done significant work, a deferred callback marks its end.
  * Until then all elapsed time counts, including socket reads. Quiet turns schedule nothing.
@@ -36,6 +37,12 @@ export interface Task {
 export class Scheduler {
   readonly #clock: Pick<Clock, "defer" | "monotonicMs">;
   readonly #waiting = new Fifo<() => void>();
+  readonly #jobs = new Fifo<() => boolean>();
+  readonly #jobTask = this.task(() => {
+    const step = this.#jobs.shift();
+    if (step?.()) this.#jobs.push(step);
+    return this.#jobs.length > 0;
+  });
   #startMs = 0;
   #deadlineMs = 0;
   /** When the time for all tasks of this turn ends. With an integer initial value, V8 allocates a number per turn. */
@@ -75,6 +82,15 @@ export class Scheduler {
     return { schedule };
   }
 
+  /**
+   * Calls `step` in later turns until it returns false. All jobs take turns within one task, so clients that start many
+   * of them do not reduce the share of the other tasks.
+   */
+  addJob(step: () => boolean): void {
+    this.#jobs.push(step);
+    this.#jobTask.schedule();
+  }
+
   /** Starts newly arrived work. Returns false if this turn has no time left for it. */
   begin(nowMs: number): boolean {
     this.#startMs = nowMs;
@@ -112,7 +128,7 @@ export class Scheduler {
     for (let index = 0; index < count; index++) {
       const nowMs = this.#clock.monotonicMs();
       if (index === 0) this.#tasksEndMs = nowMs + DEFERRED_WORK_MS;
-      this.#deadlineMs = nowMs + (this.#tasksEndMs - nowMs) / (count - index);
+      this.#deadlineMs = nowMs + Math.max(DEFERRED_WORK_MS / count, (this.#tasksEndMs - nowMs) / (count - index));
       this.#waiting.shift()?.();
     }
     this.#isDeadlineFixed = false;
