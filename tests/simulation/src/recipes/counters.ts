@@ -99,6 +99,8 @@ export const idBlocks: RecipeTest = {
       const id = await withinDeadline(context, (options) => blocks.next(options));
       recordResult(`id ${id} for ${uniqueName(context)}`);
     });
+    // Wait for all of them even if one times out. Otherwise they pile up, until contention slows the run to a crawl.
+    await Promise.allSettled(requests);
     await Promise.all(requests);
   },
   check: (committedHistory, results) => {

@@ -88,8 +88,12 @@ export const transactRecreated: RecipeTest = {
     const { zk, rng, committedHistory, recordResult } = context;
     if (rng.chance(0.6)) return zk.multi().delete(RECREATED).create(RECREATED).commit();
     const id = uniqueName(context);
+    let { connects } = zk.counters;
     const unsubscribe = zk.onSessionEvent(({ type }) => {
-      if (type === "connected") recordResult(`${id} ${committedHistory.lastZxid}`);
+      // After a process pause, a client also reports "connected" on the connection that it had.
+      if (type !== "connected" || zk.counters.connects === connects) return;
+      connects = zk.counters.connects;
+      recordResult(`${id} ${committedHistory.lastZxid}`);
     });
     const overwrite = async (tx: OptimisticTransaction): Promise<void> => {
       const node = await tx.get(RECREATED);
