@@ -50,7 +50,7 @@ test("TLS and SASL options become client options, with passwords from a file or 
     [`-client-configuration ${java} host:1`, /keyStore\.location: \/me\.jks cannot be used/],
   ];
   for (const [args, message] of rejected)
-    await assert.rejects(identity(args), { name: "ShellUsageError", message }, args);
+    await assert.rejects(identity(args), { name: "UsageError", message }, args);
   await rm(folder, { recursive: true });
 });
 
@@ -113,7 +113,7 @@ test("Java's system properties select the SASL login, and no security property i
       { VIVARIUM_PASSWORD: "given" },
       java,
     );
-    if (result instanceof RegExp) await assert.rejects(options, { name: "ShellUsageError", message: result });
+    if (result instanceof RegExp) await assert.rejects(options, { name: "UsageError", message: result });
     else assert.deepEqual(await options, result, properties.join(" "));
     assert.match(warnings.join("\n"), warning, properties.join(" "));
   }

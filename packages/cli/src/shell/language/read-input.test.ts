@@ -80,7 +80,7 @@ test("invalid arguments are reported with the usage and an example", () => {
   for (const [args, message] of lines) {
     assert.throws(
       () => readInput(make, args.split(" ").filter(Boolean), resolver),
-      { name: "ShellUsageError", message },
+      { name: "UsageError", message },
       args,
     );
   }
