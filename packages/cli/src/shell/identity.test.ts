@@ -49,8 +49,7 @@ test("TLS and SASL options become client options, with passwords from a file or 
     ["--token-file /no/such host:1", /ENOENT/],
     [`-client-configuration ${java} host:1`, /keyStore\.location: \/me\.jks cannot be used/],
   ];
-  for (const [args, message] of rejected)
-    await assert.rejects(identity(args), { name: "UsageError", message }, args);
+  for (const [args, message] of rejected) await assert.rejects(identity(args), { name: "UsageError", message }, args);
   await rm(folder, { recursive: true });
 });
 
