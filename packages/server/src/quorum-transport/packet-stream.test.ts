@@ -217,6 +217,28 @@ test("the read timeout closes the connection, and restarts on each packet and af
   assert.deepEqual(events.slice(5), ["closed: nothing was received for 300 ms"]);
 });
 
+test("a long step just before the check of the read timeout does not count as the peer's silence", async () => {
+  const fixture = new TransportFixture();
+  const { clock } = fixture;
+  const virtualMs = clock.monotonicMs.bind(clock);
+  let busyMs = 0;
+  clock.monotonicMs = () => virtualMs() + busyMs;
+  const { stream, raw } = await fixture.stream();
+  const events = recordEvents(stream);
+  stream.setReadTimeout(1000);
+  // This runs after the stream's timer and before its deferred check.
+  clock.setTimer(1000, () => {
+    busyMs = 5000;
+    clock.defer(() => raw.connection.write(bytesOf(packet("PING", 2))));
+  });
+  await fixture.settle(900);
+  raw.connection.write(bytesOf(packet("COMMIT", 1)));
+  await fixture.settle(100);
+  assert.deepEqual([events, stream.closeReason], [["COMMIT 1", "PING 2"], null]);
+  await fixture.settle(1000);
+  assert.equal(stream.closeReason, "nothing was received for 1000 ms");
+});
+
 test("a paused stream delivers no packets, and delivers them in order when resumed", async () => {
   const fixture = new TransportFixture();
   const { stream, raw } = await fixture.stream();

@@ -370,15 +370,19 @@ export class PacketStream {
   #armReadTimer(): void {
     const timeoutMs = this.#readTimeoutMs;
     if (timeoutMs === 0 || this.#closeReason !== null || this.#readTimer !== null || this.#isConnectionPaused) return;
-    const leftMs = this.#lastReadMs + timeoutMs - this.#clock.monotonicMs();
-    // Defer the check, so that data which arrived while this process was busy is read first.
-    this.#readTimer = this.#clock.setTimer(leftMs, () => this.#clock.defer(() => this.#checkReadTimeout()));
+    const leftMs = Math.max(0, this.#lastReadMs + timeoutMs - this.#clock.monotonicMs());
+    // Defer the check, so that data which arrived while this process was busy is read first. The time after the timer
+    // fires does not count, because a long step can run between that read and the check.
+    this.#readTimer = this.#clock.setTimer(leftMs, () => {
+      const firedMs = this.#clock.monotonicMs();
+      this.#clock.defer(() => this.#checkReadTimeout(firedMs));
+    });
   }
 
-  #checkReadTimeout(): void {
+  #checkReadTimeout(firedMs: number): void {
     this.#readTimer = null;
     if (this.#isConnectionPaused || this.#readTimeoutMs === 0 || this.#closeReason !== null) return;
-    const silentMs = this.#clock.monotonicMs() - this.#lastReadMs;
+    const silentMs = firedMs - this.#lastReadMs;
     if (silentMs >= this.#readTimeoutMs) return this.#fail(`nothing was received for ${Math.round(silentMs)} ms`);
     this.#armReadTimer();
   }
