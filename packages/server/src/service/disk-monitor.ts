@@ -149,15 +149,19 @@ export class DiskMonitor {
 
   #schedule(): void {
     if (this.#timer !== null || this.isStalled || this.#pending.size === 0) return;
-    // Deferred, so that operations that completed while this process was paused are handled first.
-    const check = (): void => this.#clock.defer(() => this.#check());
+    // Deferred, so that operations that completed while this process was paused are handled first. The time after the
+    // timer fires does not count, because a long step can run just before the check.
+    const check = (): void => {
+      const firedMs = this.#clock.monotonicMs();
+      this.#clock.defer(() => this.#check(firedMs));
+    };
     this.#timer = this.#clock.setTimer(Math.max(1, this.limitMs - this.#longestWaitMs), check, { background: true });
   }
 
-  #check(): void {
+  #check(firedMs: number): void {
     this.#timer = null;
     const oldest = this.#oldest;
-    if (oldest === undefined || this.#longestWaitMs < this.limitMs) return this.#schedule();
+    if (oldest === undefined || firedMs - oldest.startMs < this.limitMs) return this.#schedule();
     this.#stalledSinceMs = oldest.startMs;
     this.#logger.warn("the disk is stalled: an operation has not completed; check the volume and the kernel log", {
       path: oldest.path,
