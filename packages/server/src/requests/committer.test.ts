@@ -43,10 +43,10 @@ test("a callback runs after the commits before it, and before those after it", a
   bed.kill();
 });
 
-test("flush ignores the time budget, and can leave a part of the queue for later turns", async () => {
+test("shrinkTo ignores the time budget, and leaves a part of the queue for later turns", async () => {
   const { bed, committer, tree } = await start();
   committer.commit(QUEUED);
-  committer.flush(1000);
+  committer.shrinkTo(1000);
   assert.equal(committer.length, 3);
   await bed.clock.run(1);
   assert.equal(tree.lastProcessedZxid, QUEUED);

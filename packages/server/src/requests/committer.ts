@@ -141,14 +141,16 @@ export class Committer {
     this.#server.endOfTurn();
   }
 
-  /**
-   * Applies committed transactions now, whatever the time budget.
-   * @param keepBytes stop when the queue takes no more than about this much memory. Default: apply all.
-   */
-  flush(keepBytes = 0): void {
-    if (this.#memoryBytes <= keepBytes) return;
+  /** Applies all committed transactions now, whatever the time budget. */
+  flush(): void {
+    this.shrinkTo(0);
+  }
+
+  /** Applies committed transactions now, whatever the time budget, until the queue takes at most this much memory. */
+  shrinkTo(limitBytes: number): void {
+    if (this.#memoryBytes <= limitBytes) return;
     if (this.#state === "idle") this.#committedMs = this.#server.clock.monotonicMs();
-    this.#applyBatch(keepBytes);
+    this.#applyBatch(limitBytes);
   }
 
   get #memoryBytes(): number {
@@ -169,8 +171,8 @@ export class Committer {
     this.#isStopped = true;
   }
 
-  /** @param keepBytes see `flush`; null to stop when the time budget is exhausted */
-  #applyBatch(keepBytes: number | null): void {
+  /** @param limitBytes see `shrinkTo`; null to stop when the time budget is exhausted */
+  #applyBatch(limitBytes: number | null): void {
     if (this.#state === "applying") return;
     this.#state = "idle";
     let next = this.#nextCommitted();
@@ -183,7 +185,7 @@ export class Committer {
       this.#applyNext(next);
       this.#notifyWaiters();
       const mayBeSlow = count % APPLY_SLICE === 0 || next.entry.length > LIGHT_WRITE_BYTES;
-      isEnough = keepBytes === null ? mayBeSlow && this.#scheduler.isExhausted() : this.#memoryBytes <= keepBytes;
+      isEnough = limitBytes === null ? mayBeSlow && this.#scheduler.isExhausted() : this.#memoryBytes <= limitBytes;
       next = this.#nextCommitted();
     }
     meter.endBatch();

@@ -240,7 +240,7 @@ export class ServingLearner {
     committer.commit(txn.header.zxid);
     // No client may read a tree that still lacks transactions of which its fuzzy snapshot has parts.
     if (this.#isExactDue || tree.exactness.isLoading) committer.flush();
-    else committer.flush(Math.min(internalSizes.heavyWriteWindowBytes, this.#options.limits.outstandingBytes));
+    else committer.shrinkTo(Math.min(internalSizes.heavyWriteWindowBytes, this.#options.limits.outstandingBytes));
   }
 
   /** The time since the leader created the transaction, according to the wall clocks. */
