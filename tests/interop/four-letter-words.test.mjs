@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { unsupportedMetrics } from "../../packages/server/dist/metric-tables/unsupported-metrics.js";
+import { unsupportedMetrics } from "../../packages/server/dist/metric-tables/testing/unsupported-metrics.js";
 import { IndependentClient } from "./lib/independent-client.mjs";
 import { fourLetterWord, sleep } from "./lib/net.mjs";
 import { assertNoProblems, servers } from "./lib/suite.mjs";

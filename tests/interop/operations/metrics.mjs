@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../../packages/client/dist/index.js";
-import { unsupportedMetrics } from "../../../packages/server/dist/metric-tables/unsupported-metrics.js";
+import { unsupportedMetrics } from "../../../packages/server/dist/metric-tables/testing/unsupported-metrics.js";
 import { startApache } from "../lib/apache.mjs";
 import { aptSource, must, needPrograms, run } from "../lib/command.mjs";
 import { IndependentClient } from "../lib/independent-client.mjs";

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { metricDefinitions } from "./all-metrics.ts";
-import { metricsPage } from "./metrics-page.ts";
-import { unsupportedMetrics } from "./unsupported-metrics.ts";
+import { metricsPage } from "./testing/metrics-page.ts";
+import { unsupportedMetrics } from "./testing/unsupported-metrics.ts";
 
 const packageFile = (path: string) => new URL(`../../${path}`, import.meta.url);
 

@@ -1,5 +1,5 @@
-import { metricDefinitions } from "./all-metrics.ts";
-import type { MetricDefinition } from "./metric.ts";
+import { metricDefinitions } from "../all-metrics.ts";
+import type { MetricDefinition } from "../metric.ts";
 import { unsupportedMetrics } from "./unsupported-metrics.ts";
 
 /** Renders the metric definitions as docs/reference/metrics.md. */
