@@ -22,16 +22,14 @@ export type ContentStage = "sessions" | "acls" | "nodes" | "end";
  */
 export class SnapshotContentParser {
   readonly #sink: SnapshotSink;
-  readonly #maxRecordBytes: number;
   readonly #current = new SnapshotNode(new Uint8Array(0));
   #stage: ContentStage = "sessions";
   /** The number of records remaining in this stage; -1 until the count is read. */
   #left = -1;
   nodeCount = 0;
 
-  constructor(sink: SnapshotSink, maxRecordBytes: number = MAX_SNAPSHOT_RECORD_BYTES) {
+  constructor(sink: SnapshotSink) {
     this.#sink = sink;
-    this.#maxRecordBytes = maxRecordBytes;
   }
 
   get stage(): ContentStage {
@@ -145,6 +143,7 @@ export class SnapshotContentParser {
   }
 
   #checkLength(size: number, minimum: number): void {
-    if (size < minimum || size > this.#maxRecordBytes) throw new ProtocolError(`unreasonable length ${size} in a node`);
+    if (size < minimum || size > MAX_SNAPSHOT_RECORD_BYTES)
+      throw new ProtocolError(`unreasonable length ${size} in a node`);
   }
 }

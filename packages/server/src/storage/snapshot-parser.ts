@@ -30,7 +30,6 @@ export class SnapshotParser {
   /** The last processed zxid at the time the snapshot was finished; null if the file does not record it. */
   lastProcessedZxid: Zxid | null = null;
 
-  /** @param maxRecordBytes the size limit for a node's path or data */
   constructor(sink: SnapshotSink) {
     this.#sink = sink;
     this.#content = new SnapshotContentParser(sink);
