@@ -27,7 +27,10 @@ export interface ObserverMasterOptions extends LinkOptions {
 
 export type ObserverMasterInput =
   | LinkInput
-  /** The tree has applied this transaction, and it is in the committed log. The rest of that log follows at once. */
+  /**
+   * This transaction is in the committed log, but the tree may not have applied it yet. The rest of that log follows at
+   * once.
+   */
   | (Omit<CommittedEntry, "type"> & { readonly type: "committed" })
   /** The leader has answered a sync request that arrived on this link. */
   | { readonly type: "synced"; readonly link: Link };
