@@ -73,8 +73,8 @@ for (const latencyMs of [0, 3, 30]) {
         await fixture.settle(1000);
         for (const [id, { transport, received }] of servers) {
           assert.deepEqual([...new Set(received)].sort(), ["1: vote 1", "2: vote 2", "3: vote 3"], `${order} at ${id}`);
-          for (const other of [1, 2, 3]) assert.equal(transport.isConnected(other), other !== id);
-          assert.equal(transport.haveDelivered(), true);
+          // No server is dialling or waiting to be dialled back by now, so a reachable server is connected.
+          for (const other of [1, 2, 3]) assert.equal(transport.mayBeReachable(other), other !== id);
           assert.ok(received.length <= 6, `${received}`);
         }
         for (const { transport } of servers.values()) await transport.close();
@@ -143,15 +143,13 @@ test("the server with the smaller ID sends its greeting, disconnects, and waits 
   assert.equal(endpoints.length, 1);
   assert.equal(endpoints[0]?.hex, Buffer.from(greeting(1)).toString("hex"));
   assert.equal(endpoints[0]?.hasEnded, true);
-  assert.equal(transport.haveDelivered(), false);
   const dialBack = fixture.dial(hostOf(3), 1, ELECTION_PORT);
   dialBack.connection.write(greeting(3));
   await fixture.settle();
   assert.equal(dialBack.hex, Buffer.from(framed("c")).toString("hex"), "only the latest message");
-  assert.equal(transport.haveDelivered(), true);
   dialBack.connection.destroy();
   await fixture.settle();
-  assert.equal(transport.isConnected(3), false);
+  assert.equal(transport.mayBeReachable(3), false);
   transport.connectAll();
   await fixture.settle();
   assert.equal(endpoints.length, 2);
@@ -226,9 +224,11 @@ test("a server cancels its pending dial when the peer dials it", async () => {
   transport.send(3, payload("vote"));
   await fixture.settle(10);
   Object.assign(fixture.network, { latencyMs: () => 1 });
-  fixture.dial(hostOf(3), 1, ELECTION_PORT).connection.write(greeting(3));
+  const incoming = fixture.dial(hostOf(3), 1, ELECTION_PORT);
+  incoming.connection.write(greeting(3));
   await fixture.settle(20);
-  assert.equal(transport.isConnected(3), true);
+  assert.equal(incoming.hex, Buffer.from(framed("vote")).toString("hex"));
+  assert.equal(incoming.isClosed, false);
   await fixture.settle(100);
   assert.deepEqual(endpoints, []);
 });
@@ -251,7 +251,9 @@ test("a new connection replaces the old one, and a different host with the same 
   assert.deepEqual(fixture.warnings, [
     "a server's election connection now comes from another host: is its myid used twice?",
   ]);
-  assert.equal(transport.isConnected(2), true);
+  transport.send(2, payload("vote"));
+  await fixture.settle();
+  assert.equal(endpoints[2]?.hex, Buffer.from(framed("vote")).toString("hex"));
 });
 
 test("a peer with this server's ID is refused, and its address is logged", async () => {
@@ -333,7 +335,7 @@ for (const [description, bytes, problem] of malformed) {
     good.connection.write(framed("still here"));
     await fixture.settle();
     assert.deepEqual(received, ["2: still here"]);
-    assert.equal(transport.isConnected(3), false);
+    assert.equal(transport.mayBeReachable(3), false);
   });
 }
 
@@ -413,12 +415,15 @@ test("a slow reader gets the latest message and skips intermediate ones", async 
   raw.connection.pause();
   const big = "x".repeat(70_000);
   for (const content of [big, "b", "c", "d"]) transport.send(2, payload(content));
-  assert.equal(transport.haveDelivered(), false);
   await fixture.settle();
   raw.connection.resume();
   await fixture.settle();
   assert.equal(raw.hex, Buffer.concat([framed(big), framed("d")]).toString("hex"));
-  assert.equal(transport.haveDelivered(), true);
+  transport.forgetVotes();
+  const next = fixture.dial(hostOf(2), 1, ELECTION_PORT);
+  next.connection.write(greeting(2));
+  await fixture.settle();
+  assert.deepEqual([raw.isClosed, next.hex], [true, ""], "no message is left to send on a new connection");
 });
 
 test("a message to the server itself is delivered asynchronously", async () => {
@@ -428,7 +433,7 @@ test("a message to the server itself is delivered asynchronously", async () => {
   assert.deepEqual(received, []);
   await fixture.settle();
   assert.deepEqual(received, ["2: mine"]);
-  assert.equal(transport.haveDelivered(), false, "there is no peer");
+  assert.equal(transport.mayBeReachable(2), false, "the server does not dial itself");
   transport.send(2, payload("late"));
   await transport.close();
   await fixture.settle();
@@ -583,7 +588,7 @@ test("a closed transport does not send, receive or dial", async () => {
   await fixture.settle(6000);
   assert.deepEqual(server1.received, ["3: before"]);
   assert.deepEqual(server3.received, []);
-  assert.equal(server3.transport.isConnected(1), false);
+  assert.equal(server3.transport.mayBeReachable(1), false);
 });
 
 test("a greeting that is followed by a login is refused once when too many logins are in progress", async () => {

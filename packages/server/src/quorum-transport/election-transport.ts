@@ -285,18 +285,6 @@ export class ElectionTransport {
     this.#forgetUnknown(peer);
   }
 
-  /**
-   * Whether at least one peer has no unsent message. If so, the election is waiting for responses, not for connections.
-   */
-  haveDelivered(): boolean {
-    for (const { unsentMessage } of this.#peers.values()) if (unsentMessage === null) return true;
-    return false;
-  }
-
-  isConnected(serverId: number): boolean {
-    return this.#peers.get(serverId)?.channel != null;
-  }
-
   /** Whether the server is connected, is being dialled, or has been asked to dial back. */
   mayBeReachable(serverId: number): boolean {
     const peer = this.#peers.get(serverId);
