@@ -278,12 +278,13 @@ export class TxnLogWriter {
     if (forceSync) {
       if (group.startsFile) await this.#options.disk.syncDirectory(this.#options.directory);
       this.#lastDurable = group.lastZxid;
+      // This code runs only when the event loop is free, so the time can be longer than the fsync itself.
       const tookMs = clock.monotonicMs() - before;
       onSynced({ tookMs, entries: group.count, waitedMs: before - group.openedMs });
       const durationMs = Math.round(tookMs);
       if (durationMs > fsyncWarningThresholdMs) {
         onWarning(
-          `syncing ${bytes.length} bytes to ${file.path} took ${durationMs} ms, so every write waited that long; is the disk shared or failing?`,
+          `syncing ${bytes.length} bytes to ${file.path} took ${durationMs} ms, so every write waited that long; is the disk shared or failing? The time also includes any large transaction or pause of the process (garbage collection, CPU throttling) that blocked the event loop`,
         );
       }
     }
