@@ -107,6 +107,17 @@ async function compareSessions(members) {
   return problems;
 }
 
+/** Repeats the comparison if a transaction fell into it. The session of a client that was killed can expire at any time. */
+async function compareSessionsAtOneZxid(members) {
+  const zxids = () => Promise.all(members.map((member) => member.zxid()));
+  const { problems } = await until("a moment without transactions", async () => {
+    const before = await zxids();
+    const problems = await compareSessions(members);
+    return new Set([...before, ...(await zxids())]).size === 1 && { problems };
+  });
+  return problems;
+}
+
 async function mismatches(members) {
   const counts = await Promise.all(
     members.map(async (member) => ({
@@ -128,7 +139,7 @@ export async function compareMembers(ensemble) {
   const { members } = ensemble;
   const leader = await ensemble.leader();
   const since = await waitForCatchUp(members, leader.port);
-  const sessions = await compareSessions(members);
+  const sessions = await compareSessionsAtOneZxid(members);
   const trees = await Promise.all(members.map(treeOf));
   if (hasApache(members)) for (const tree of trees) eraseKnownDifferences(tree);
   const differences = trees.flatMap((tree, at) =>

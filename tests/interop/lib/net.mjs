@@ -1,33 +1,12 @@
 // Small network helpers: free ports and four-letter words.
 
-import { connect, createServer } from "node:net";
+import { connect } from "node:net";
+import { freePorts } from "../../support/dist/processes/free-ports.js";
 
-/** Returns a free TCP port on 127.0.0.1 that this function has not returned recently. */
+/** Returns a free TCP port on 127.0.0.1. No other socket gets it, even if its server binds it much later. */
 export async function freePort() {
-  for (;;) {
-    const port = await unboundPort();
-    if (recentPorts.includes(port)) continue;
-    if (recentPorts.push(port) > REMEMBERED_PORTS) recentPorts.shift();
-    return port;
-  }
-}
-
-/**
- * Recently returned ports, which `freePort` skips. The operating system can offer the same unbound port twice: among 30
- * ports, that happens in about 5% of runs.
- */
-const recentPorts = [];
-const REMEMBERED_PORTS = 1000;
-
-function unboundPort() {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.on("error", reject);
-    server.listen(0, "127.0.0.1", () => {
-      const { port } = server.address();
-      server.close(() => resolve(port));
-    });
-  });
+  const [port] = await freePorts(1);
+  return port;
 }
 
 /**

@@ -4,14 +4,16 @@ import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { freePort } from "../../support/dist/processes/free-ports.js";
 import { must, needPrograms } from "../lib/command.mjs";
-import { freePort, until } from "../lib/net.mjs";
+import { until } from "../lib/net.mjs";
 
 export const REALM = "VIVARIUM.TEST";
 
 /** @returns {Promise<{env: NodeJS.ProcessEnv, config: string, keyTab: (principal: string, name?: string) => Promise<string>, freeze: () => void, stop: () => void}>} */
 export async function startKdc(dir, { lifetime = "1h" } = {}) {
   await needPrograms(["krb5kdc", "kdb5_util", "kadmin.local", "kinit"], ["krb5-kdc", "krb5-admin-server", "krb5-user"]);
+  // Not a reserved port, because the KDC also binds the UDP port, which holds the reservation.
   const port = await freePort();
   const config = join(dir, "krb5.conf");
   writeFileSync(
