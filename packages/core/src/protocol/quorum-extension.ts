@@ -74,6 +74,8 @@ const FIELDS = {
   isDiskStalled: { tag: 14, codec: bool },
   /** In a notification from a leader or observer master: whether the recipient is connected to it as a learner. */
   hasLearner: { tag: 15, codec: bool },
+  /** In a notification: the sender is in a long synchronous step, and may be silent on its quorum connections. */
+  isBusy: { tag: 16, codec: bool },
 } as const;
 
 type FieldName = keyof typeof FIELDS;

@@ -295,7 +295,9 @@ for (const { name, prefix, ephemerals, request } of TRANSACTIONS) {
       };
       const xid = writer.send(request);
       await until(target, () => writer.replyTo(xid) !== undefined);
-      assert.deepEqual([...heartbeats.values()], Array(receivers).fill(NODES / 2 - 1));
+      // Each heartbeat but the first is accompanied by a notification.
+      const count = NODES / 2 - 1;
+      assert.deepEqual([...heartbeats.values()], Array(receivers).fill(2 * count - 1));
       await target.end();
     });
   }
@@ -320,3 +322,52 @@ for (const { name, prefix, ephemerals, request } of TRANSACTIONS) {
     await target.end();
   });
 }
+
+/**
+ * Blocks all members with a multi. As with TLS, each member's first heartbeats leave, and its later writes to other
+ * members are held back for `heldMs`.
+ */
+async function blockWithHeldWrites(heldMs: number): Promise<Ensemble> {
+  let latencyMs = (_from: string, _to: string): number => 0;
+  const target = await member(({ leader }) => leader, {
+    ...OBSERVER_MASTERS,
+    latencyMs: (from, to) => latencyMs(from, to),
+  });
+  const { ensemble } = target;
+  const writer = await writerOf(target);
+  for (const blocked of ensemble.up) await slowWatcher(targetOf(ensemble, blocked), "n");
+  const sizeBefore = target.tree().nodes.size;
+  const releaseMs = ensemble.clock.monotonicMs() + heldMs;
+  const memberAt = (host: string) => ensemble.up.find((candidate) => candidate.host === host);
+  latencyMs = (from, to) => {
+    const isHeld = memberAt(to) !== undefined && (memberAt(from)?.tree.nodes.size ?? 0) > sizeBefore + NODES / 2;
+    return isHeld ? Math.max(0, releaseMs - ensemble.clock.monotonicMs()) : 0;
+  };
+  writer.send(createAll("n"));
+  return ensemble;
+}
+
+const termEnds = ({ members }: Ensemble): number =>
+  members.flatMap((member) => member.logged("warn")).filter((message) => message.startsWith("looking for")).length;
+
+// syncLimit is 5 seconds, and initLimit is 10.
+for (const { heldMs, causesElection } of [
+  { heldMs: 9000, causesElection: false },
+  { heldMs: 17_000, causesElection: true },
+]) {
+  test(`heartbeats that are held back for ${heldMs} ms cause ${causesElection ? "an" : "no"} election`, async () => {
+    const ensemble = await blockWithHeldWrites(heldMs);
+    await ensemble.run(heldMs + 1000);
+    assert.equal(termEnds(ensemble) > 0, causesElection);
+    await ensemble.end();
+  });
+}
+
+test("after a long step, followers wait for a silent leader only for syncLimit", async () => {
+  const ensemble = await blockWithHeldWrites(0);
+  await ensemble.run(1000);
+  const { leader, followers } = ensemble;
+  ensemble.isolate(leader);
+  await ensemble.until("a follower leads", () => followers.some(({ role }) => role === "leader"), 7000);
+  await ensemble.end();
+});

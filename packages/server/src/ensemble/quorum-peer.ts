@@ -156,7 +156,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       ...this.options,
       stats: this.stats,
       onFlushed: supervised((zxid) => this.#cycle?.term?.flushed(zxid), this.termination.fault),
-      whileBusy: () => this.#cycle?.term?.sendHeartbeat(),
+      whileBusy: () => this.#cycle?.longSteps.whileBusy(),
       onFatal: fail,
       checkBeforePurge: async (tree) => checkAgainstData(config, tree),
     });

@@ -12,6 +12,7 @@ import type { ForwardedCxids } from "./learner/forwarded-cxids.ts";
 import { LearnerConnections } from "./learner/learner-connections.ts";
 import { LearnerTerm } from "./learner/learner-term.ts";
 import { ObserverMasters } from "./learner/observer-masters.ts";
+import { LongSteps } from "./long-steps.ts";
 import type { PeerHandshakes } from "./peer-handshakes.ts";
 import { ReadOnlyService } from "./read-only-service.ts";
 import { type ReplicationLimits, replicationLimits } from "./replication-limits.ts";
@@ -85,6 +86,7 @@ const STATE_NAMES = { 1: "following", 2: "leading", 3: "observing" } as const;
  */
 export class TermCycle {
   readonly election: ElectionDriver;
+  readonly longSteps: LongSteps;
   readonly #options: TermCycleOptions;
   readonly #member: MemberParts;
   readonly #observerMasters: ObserverMasters;
@@ -121,6 +123,13 @@ export class TermCycle {
     });
     this.#backoff = new ElectionBackoff({ ...environment, ...config, membership });
     this.#abstention = new Abstention(config.tickTimeMs);
+    this.longSteps = new LongSteps({
+      clock: environment.clock,
+      tickTimeMs: config.tickTimeMs,
+      initTimeoutMs: settings.timeouts.initTimeoutMs,
+      sendHeartbeat: () => this.term?.sendHeartbeat(),
+      notifyPeers: () => this.#notifyPeers(),
+    });
     this.election = new ElectionDriver({
       ...member,
       handshakes,
@@ -137,11 +146,13 @@ export class TermCycle {
       elected: (state, vote) => this.#onElected(state, vote),
       membershipChanged: () => member.membershipApplier.apply(),
       notified: (from, notification) => {
+        if (membership.members.has(from)) this.longSteps.onNotification(from, notification);
         if (this.#phase.name === "inTerm") this.#phase.watch.onNotification(from, notification);
       },
       termFields: (to) => ({
         isDiskStalled: diskMonitor.isStalled || undefined,
         hasLearner: this.term?.hasLearner(to),
+        isBusy: this.longSteps.isAnnounced || undefined,
       }),
     });
   }
@@ -185,6 +196,16 @@ export class TermCycle {
     logger.info("looking for a leader", { server: this.#member.membership.id, ...port.logFields });
     this.#unavailableSinceMs = this.#nowMs;
     this.#lookForLeader();
+  }
+
+  /** Sends a notification to the Vivarium servers with which the current term has a quorum connection. */
+  #notifyPeers(): void {
+    const { term, election } = this;
+    const { id: ownId, members } = this.#member.membership;
+    for (const id of members.keys()) {
+      const isPeer = id !== ownId && (term?.masterId === id || term?.hasLearner(id));
+      if (isPeer && election.isPollable(id)) election.announce(id);
+    }
   }
 
   // Elections
@@ -263,6 +284,7 @@ export class TermCycle {
       ...this.#member,
       connections: this.#connections,
       limits: this.#limits,
+      isBusy: (serverId) => this.longSteps.isBusy(serverId),
       serve: (server, epoch, onServing) => {
         if (this.#phase === phase) this.#serve(phase, { server, epoch, onServing });
       },

@@ -56,7 +56,7 @@ export interface ElectionDriverOptions {
   /** Called for each notification from a server whose history is compatible with this server's. */
   notified(from: number, notification: Notification): void;
   /** Returns what a notification to that server says about this server's disk and term. */
-  termFields(to: number): Pick<QuorumExtension, "isDiskStalled" | "hasLearner">;
+  termFields(to: number): Pick<QuorumExtension, "isDiskStalled" | "hasLearner" | "isBusy">;
 }
 
 /**
@@ -177,10 +177,15 @@ export class ElectionDriver {
     this.#upgradePollTimer = this.#clock.setTimer(UPGRADE_POLL_INTERVAL_MS, poll, { background: true });
   }
 
+  /** Sends this server's notification to another server. */
+  announce(to: number): void {
+    this.#driver.input({ type: "announce", to });
+  }
+
   /** Sends this server's notification to another server, and asks for one in return. */
   poll(to: number): void {
     this.#polled.add(to);
-    this.#driver.input({ type: "announce", to });
+    this.announce(to);
   }
 
   /** Whether a server responds to `poll`. True if it has sent no notification yet. */
@@ -241,7 +246,7 @@ export class ElectionDriver {
     if (this.#redialTimer !== null || !(isLookingByName || this.#probesVoters)) return;
     const redial = (): void => {
       this.#redialTimer = null;
-      for (const to of this.unreachedVoters ?? []) this.#driver.input({ type: "announce", to });
+      for (const to of this.unreachedVoters ?? []) this.announce(to);
       if (this.#machine.state === ServerState.LOOKING) this.#transport.connectByName();
       this.#scheduleRedial();
     };
@@ -336,7 +341,7 @@ export class ElectionDriver {
     // This reply cannot ask for another one, because its recipient has now answered.
     if (!notification.extension?.wantsReply) return;
     this.#askingServer = from;
-    this.#driver.input({ type: "announce", to: from });
+    this.announce(from);
     this.#askingServer = null;
   }
 

@@ -43,7 +43,6 @@ import type { ElectionDriver } from "../election/election-driver.ts";
 import { LeaderDigests } from "../integrity/leader-digests.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { proposedMembership } from "../membership/membership-applier.ts";
-import { HeartbeatSchedule } from "../term/heartbeat-schedule.ts";
 import { machineOptions, storeEpoch } from "../term/machine-epochs.ts";
 import { FlushTimes, ProposalSizes, ProposalTimes } from "../term/proposal-metrics.ts";
 import { reusableThroughZxid } from "../term/reusable-through-zxid.ts";
@@ -110,7 +109,6 @@ export class LeaderTerm implements Term {
   readonly #syncs = new Map<number, () => void>();
   readonly #work: TermWork;
   readonly #sizes = new ProposalSizes();
-  readonly #heartbeats: HeartbeatSchedule;
   readonly #sessionSecret: string | undefined;
   readonly #times: ProposalTimes;
   readonly #flushTimes: FlushTimes;
@@ -145,7 +143,6 @@ export class LeaderTerm implements Term {
     this.#flushTimes = new FlushTimes(peer.stats);
     const { config, environment, database } = peer;
     const { clock } = environment;
-    this.#heartbeats = new HeartbeatSchedule(config.tickTimeMs);
     this.#sessions = new SessionTracker({
       ...config,
       ids: peer.servers.sessionIds,
@@ -230,7 +227,6 @@ export class LeaderTerm implements Term {
 
   /** Pings the learners while a long synchronous operation blocks the event loop. */
   sendHeartbeat(): void {
-    if (!this.#heartbeats.isDue(this.#nowMs)) return;
     this.#driver.interrupt({ type: "busy" });
     this.#streams.flush();
   }

@@ -21,7 +21,6 @@ import { SessionExpiry } from "../../sessions/index.ts";
 import type { CommittedEntry, Learner, LearnerInput, LearnerOutput } from "../../zab/index.ts";
 import { LearnerDigests } from "../integrity/learner-digests.ts";
 import type { MachineDriver } from "../machine-driver.ts";
-import { HeartbeatSchedule } from "../term/heartbeat-schedule.ts";
 import { FlushTimes } from "../term/proposal-metrics.ts";
 import type { TermOptions } from "../term/term.ts";
 import { leaveIfDiskIsBehind } from "../term/term-guards.ts";
@@ -63,7 +62,6 @@ export class ServingLearner {
   readonly #digests: LearnerDigests;
   /** Expires local sessions; null if they are disabled. */
   readonly #expiry: SessionExpiry | null;
-  readonly #heartbeats: HeartbeatSchedule;
   readonly #flushTimes: FlushTimes;
   readonly #relayTimer: SampledTimer;
   readonly #lag = new Lag();
@@ -75,10 +73,9 @@ export class ServingLearner {
   #isExactDue = false;
 
   constructor(options: ServingLearnerOptions) {
-    const { config, environment, stats, servers, limits, cxids, machine, driver, stream } = options;
+    const { environment, stats, servers, limits, cxids, machine, driver, stream } = options;
     const { clock } = environment;
     this.#options = options;
-    this.#heartbeats = new HeartbeatSchedule(config.tickTimeMs);
     this.#flushTimes = new FlushTimes(stats);
     this.#relayTimer = new SampledTimer(clock);
     this.#sessions = new LearnerSessions({
@@ -282,8 +279,7 @@ export class ServingLearner {
    * be mistaken for the response to the leader's next ping.
    */
   sendHeartbeat(): void {
-    const { environment, machine, driver, stream } = this.#options;
-    if (!this.#heartbeats.isDue(environment.clock.monotonicMs())) return;
+    const { machine, driver, stream } = this.#options;
     // This server is not reading, so the leader's silence does not count.
     driver.interrupt({ type: "alive" });
     stream.send(quorumPacket(QuorumPacketType.ACK, makeZxid(machine.epoch, 0)));

@@ -6,10 +6,10 @@ import { type ClusterId, ownCapabilities } from "@vivarium/core/protocol";
 import type { TermOptions } from "./term.ts";
 import type { TermWork } from "./term-work.ts";
 
-export type MachineSources = Pick<TermOptions, "config" | "settings" | "membership" | "database" | "memberLog">;
+export type MachineSources = Pick<TermOptions, "config" | "settings" | "membership" | "database" | "memberLog" | "isBusy">;
 
 /** Returns the state machine options for a new term: this server's ID, epochs, last zxid, timeouts and limits. */
-export function machineOptions({ config, settings, membership, database, memberLog }: MachineSources) {
+export function machineOptions({ config, settings, membership, database, memberLog, isBusy }: MachineSources) {
   const { acceptedEpoch, currentEpoch } = database.storage.epochs;
   const committedLog = memberLog.committed;
   return {
@@ -20,6 +20,7 @@ export function machineOptions({ config, settings, membership, database, memberL
     syncLimit: settings.syncLimit,
     syncMinBytesPerSecond: config.syncMinBytesPerSecond,
     snapshotBytes: () => database.tree.snapshotBytes,
+    isBusy,
     leaderDetector: config.leaderDetector,
     learnerDetector: config.learnerDetector,
     syncFromDisk: config.snapshotSizeFactor >= 0,
