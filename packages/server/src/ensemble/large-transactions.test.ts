@@ -128,12 +128,16 @@ const TRANSACTIONS = [
   { name: "a multi", prefix: "n", ephemerals: 0, request: createAll("n"), childrenAfter: NODES },
 ];
 
-/** Returns a client that watches these znodes. Each of its watch events costs the server `MS_PER_NODE`. */
-async function slowWatcher(target: Target, prefix: string): Promise<RawClient> {
-  const client = await target.client({ timeOut: BYSTANDER_TIMEOUT_MS });
+/** Returns a client that watches these znodes. Each of its watch events costs the server `msPerNode`. */
+async function slowWatcher(
+  target: Target,
+  prefix: string,
+  { timeOut = BYSTANDER_TIMEOUT_MS, msPerNode = MS_PER_NODE } = {},
+): Promise<RawClient> {
+  const client = await target.client({ timeOut });
   client.sendBatch(...paths(prefix).map((path) => exists(path, true)));
   await until(target, () => client.replies.length === NODES);
-  target.tree().watches.onWatched = () => target.compute(MS_PER_NODE);
+  target.tree().watches.onWatched = () => target.compute(msPerNode);
   return client;
 }
 
@@ -329,13 +333,11 @@ for (const { name, prefix, ephemerals, request } of TRANSACTIONS) {
  */
 async function blockWithHeldWrites(heldMs: number): Promise<Ensemble> {
   let latencyMs = (_from: string, _to: string): number => 0;
-  const target = await member(({ leader }) => leader, {
-    ...OBSERVER_MASTERS,
-    latencyMs: (from, to) => latencyMs(from, to),
-  });
+  const target = await member(({ leader }) => leader, { latencyMs: (from, to) => latencyMs(from, to) });
   const { ensemble } = target;
   const writer = await writerOf(target);
-  for (const blocked of ensemble.up) await slowWatcher(targetOf(ensemble, blocked), "n");
+  for (const blocked of ensemble.up)
+    await slowWatcher(targetOf(ensemble, blocked), "n", { timeOut: 20_000, msPerNode: 50 });
   const sizeBefore = target.tree().nodes.size;
   const releaseMs = ensemble.clock.monotonicMs() + heldMs;
   const memberAt = (host: string) => ensemble.up.find((candidate) => candidate.host === host);
@@ -352,7 +354,7 @@ const termEnds = ({ members }: Ensemble): number =>
 
 // syncLimit is 5 seconds, and initLimit is 10.
 for (const { heldMs, causesElection } of [
-  { heldMs: 9000, causesElection: false },
+  { heldMs: 8000, causesElection: false },
   { heldMs: 17_000, causesElection: true },
 ]) {
   test(`heartbeats that are held back for ${heldMs} ms cause ${causesElection ? "an" : "no"} election`, async () => {

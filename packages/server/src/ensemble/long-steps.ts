@@ -80,8 +80,12 @@ export class LongSteps {
     else this.#busyUntilMs.delete(from);
   }
 
-  /** Whether another server is in a long step, so that its silence must not count. */
-  isBusy(serverId: number): boolean {
+  /**
+   * Whether a long step explains another server's silence. That includes a step of this server, whose pings may have
+   * been held back.
+   */
+  excuses(serverId: number): boolean {
+    if (this.#isAnnounced) return true;
     const untilMs = this.#busyUntilMs.get(serverId);
     return untilMs !== undefined && this.#options.clock.monotonicMs() < untilMs;
   }

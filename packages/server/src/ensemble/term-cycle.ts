@@ -284,7 +284,7 @@ export class TermCycle {
       ...this.#member,
       connections: this.#connections,
       limits: this.#limits,
-      isBusy: (serverId) => this.longSteps.isBusy(serverId),
+      isExcused: (serverId) => this.longSteps.excuses(serverId),
       serve: (server, epoch, onServing) => {
         if (this.#phase === phase) this.#serve(phase, { server, epoch, onServing });
       },

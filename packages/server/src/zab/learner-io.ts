@@ -17,8 +17,8 @@ export interface LearnerOptions {
   readonly syncMinBytesPerSecond?: number;
   /** The timeout for packets from the leader after the learner has acknowledged NEWLEADER, in ticks. */
   readonly syncLimit: number;
-  /** Whether the leader or observer master has announced a long step. Its silence then does not count. Default: no. */
-  readonly isMasterBusy?: () => boolean;
+  /** Whether a long step explains the silence of the leader or observer master, which then does not count. Default: no. */
+  readonly isMasterExcused?: () => boolean;
   /** A failure detector that may suspect the leader before syncLimit expires. Used only while serving clients. */
   readonly leaderDetector?: DetectorChoice | undefined;
   readonly acceptedEpoch: number;

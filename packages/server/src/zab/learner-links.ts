@@ -564,9 +564,9 @@ export class LearnerLinks {
    *   that a stall of shared storage does not cost the leader its quorum.
    */
   closeTimedOut(flushedThrough: Zxid = NEVER): void {
-    const { tickTimeMs, syncLimit, isBusy } = this.#options;
+    const { tickTimeMs, syncLimit, isExcused } = this.#options;
     for (const learner of [...this.#links.values()]) {
-      if (isBusy?.(learner.serverId)) this.#resetTimeout(learner);
+      if (isExcused?.(learner.serverId)) this.#resetTimeout(learner);
       if (this.#outbox.nowMs >= learner.deadlineMs) this.#close(learner.link, timeoutReason(learner));
       else if (this.#outbox.nowMs >= (learner.liveness?.deadlineMs ?? NEVER)) {
         this.#close(learner.link, `server ${learner.serverId} is silent, and failureDetector.learners suspects it`);

@@ -242,7 +242,7 @@ export class Learner {
         return this.#send(QuorumPacketType.REVALIDATE, -1, encode(RevalidateRequest, input));
       case "tick":
         if (this.#nowMs < this.deadlineMs) return;
-        if (this.#options.isMasterBusy?.()) return this.#resetTimeout();
+        if (this.#options.isMasterExcused?.()) return this.#resetTimeout();
         if (this.#deadlineMs !== this.#liveness?.deadlineMs) return this.#stepDown("the leader is silent");
         return this.#stepDown("the leader is silent, and failureDetector.leader suspects it");
     }

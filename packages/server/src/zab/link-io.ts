@@ -27,8 +27,8 @@ export interface LinkOptions {
   readonly snapshotBytes?: () => number;
   /** The timeout, in ticks, for a learner's next packet and for the ACK of a proposal. */
   readonly syncLimit: number;
-  /** Whether a learner has announced a long step. Its silence then does not count. Default: no. */
-  readonly isBusy?: (serverId: number) => boolean;
+  /** Whether a long step explains a learner's silence, which then does not count. Default: no. */
+  readonly isExcused?: (serverId: number) => boolean;
   /** A failure detector that may suspect a learner before syncLimit expires. Used only after UPTODATE. */
   readonly learnerDetector?: DetectorChoice | undefined;
   /**

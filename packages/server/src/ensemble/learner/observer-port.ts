@@ -28,7 +28,7 @@ import type { LearnerSessions } from "./learner-sessions.ts";
 
 export interface ObserverPortOptions
   extends LearnerStreamsOptions,
-    Pick<TermOptions, "membership" | "identity" | "sessionSecret" | "connections" | "isBusy"> {
+    Pick<TermOptions, "membership" | "identity" | "sessionSecret" | "connections" | "isExcused"> {
   /** Applies the committed transactions that wait in the committer's queue. */
   applyCommitted(): void;
   /** The setting `observerMasterPort`. */

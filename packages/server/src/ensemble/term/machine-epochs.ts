@@ -6,10 +6,13 @@ import { type ClusterId, ownCapabilities } from "@vivarium/core/protocol";
 import type { TermOptions } from "./term.ts";
 import type { TermWork } from "./term-work.ts";
 
-export type MachineSources = Pick<TermOptions, "config" | "settings" | "membership" | "database" | "memberLog" | "isBusy">;
+export type MachineSources = Pick<
+  TermOptions,
+  "config" | "settings" | "membership" | "database" | "memberLog" | "isExcused"
+>;
 
 /** Returns the state machine options for a new term: this server's ID, epochs, last zxid, timeouts and limits. */
-export function machineOptions({ config, settings, membership, database, memberLog, isBusy }: MachineSources) {
+export function machineOptions({ config, settings, membership, database, memberLog, isExcused }: MachineSources) {
   const { acceptedEpoch, currentEpoch } = database.storage.epochs;
   const committedLog = memberLog.committed;
   return {
@@ -20,7 +23,7 @@ export function machineOptions({ config, settings, membership, database, memberL
     syncLimit: settings.syncLimit,
     syncMinBytesPerSecond: config.syncMinBytesPerSecond,
     snapshotBytes: () => database.tree.snapshotBytes,
-    isBusy,
+    isExcused,
     leaderDetector: config.leaderDetector,
     learnerDetector: config.learnerDetector,
     syncFromDisk: config.snapshotSizeFactor >= 0,

@@ -53,8 +53,8 @@ export interface MemberParts {
 export interface TermOptions extends MemberParts {
   readonly connections: LearnerConnections;
   readonly limits: ReplicationLimits;
-  /** Whether another server has announced a long step, so that its silence must not count. */
-  isBusy(serverId: number): boolean;
+  /** Whether a long step explains another server's silence, which then must not count. */
+  isExcused(serverId: number): boolean;
   /**
    * Starts accepting clients once the term is established.
    * @param onServing called when clients are accepted, which an unconfirmed tree delays
