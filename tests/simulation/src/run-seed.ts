@@ -60,6 +60,8 @@ const BACKUP_RETRY_MS = 500;
 const MAX_EVENTS = 2_000_000;
 const PREPARE_MS = 60_000;
 const SLOWEST_MS = 9000;
+/** The most that `fastFailover` adds to the timeout of a session. */
+const LEASE_EXTENSION_MS = 3000;
 /** The time allowed for an election. After many failed elections, servers resend their votes only once a minute. */
 const ELECTION_MS = 120_000;
 /**
@@ -213,10 +215,11 @@ class SeedRun {
     };
   }
 
-  /** The longest time that a follower keeps serving after it loses contact with its leader. */
+  /** The longest time that a follower keeps serving after it loses contact with its leader. Leases make up for it. */
   get #leaderLagMs(): number {
     const { syncLimit, tickTimeMs } = this.#swarm;
-    return this.#options.servers === 1 ? 0 : (syncLimit + 1) * tickTimeMs + this.#slowestMs;
+    const { servers, detectors } = this.#options;
+    return servers === 1 || detectors === "fastFailover" ? 0 : (syncLimit + 1) * tickTimeMs + this.#slowestMs;
   }
 
   /** The longest time that a slow fsync from the fault phase can still delay work after the faults have ended. */
@@ -226,7 +229,8 @@ class SeedRun {
 
   /** After this time every session without a client has expired, and every server has logged that. */
   get #quietMs(): number {
-    return longestSessionMs(this.#swarm) + 3 * this.#swarm.tickTimeMs + this.#slowestMs;
+    const leaseMs = this.#options.detectors === "none" ? 0 : LEASE_EXTENSION_MS;
+    return longestSessionMs(this.#swarm) + leaseMs + 3 * this.#swarm.tickTimeMs + this.#slowestMs;
   }
 
   // --- Events during the run

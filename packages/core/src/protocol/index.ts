@@ -12,6 +12,7 @@ export * from "./extensions/keeper-writes.ts";
 export * from "./extensions/paged-children.ts";
 export * from "./extensions/watch-replay.ts";
 export * from "./extensions/write-stream.ts";
+export * from "./lease.ts";
 export * from "./membership.ts";
 export * from "./multi.ts";
 export * from "./notification.ts";

@@ -46,6 +46,8 @@ export const Capability = {
   cumulativePackets: 1 << 6,
   /** The server knows version 2 of a transaction's checksum. If both ends announce it, the common point has that version. */
   stableChecksums: 1 << 7,
+  /** The server has `fastFailover` enabled: it grants leases to its learners, and requests one as a learner. */
+  leases: 1 << 8,
 } as const;
 
 /** The optional fields. Never reuse a tag. */
@@ -87,9 +89,11 @@ export type QuorumExtension = { readonly capabilities: number } & {
 /** Every capability of this version. */
 export const OWN_CAPABILITIES = Object.values(Capability).reduce((all: number, bit) => all | bit, 0);
 
-/** The capabilities that a server announces, depending on whether it offers the protocol extensions. */
-export function ownCapabilities(hasProtocolExtensions: boolean): number {
-  return hasProtocolExtensions ? OWN_CAPABILITIES : OWN_CAPABILITIES & ~Capability.protocolExtensions;
+/** The capabilities that a server with these settings announces. */
+export function ownCapabilities(settings: { extensionsEnabled: boolean; fastFailover: boolean }): number {
+  const withoutExtensions = settings.extensionsEnabled ? 0 : Capability.protocolExtensions;
+  const withoutLeases = settings.fastFailover ? 0 : Capability.leases;
+  return OWN_CAPABILITIES & ~withoutExtensions & ~withoutLeases;
 }
 
 /** The ASCII bytes "VIVA", which mark the start of the extension. */

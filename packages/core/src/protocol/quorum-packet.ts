@@ -83,6 +83,8 @@ export const QuorumPacketType = {
    * server ID of the next leader.
    */
   HANDOVER: 102,
+  /** Sent only if both ends have announced `Capability.leases`. zxid: -1. data: LeaseRequest or LeaseGrant. */
+  LEASE: 103,
 } as const;
 
 const names = new Map<number, string>(Object.entries(QuorumPacketType).map(([name, type]) => [type, name]));

@@ -205,6 +205,14 @@ export const ensembleSettings = {
     whenToChange:
       "Enable it if servers change their IP addresses and there is no NAT between them, as in a Kubernetes pod network.",
   }),
+  fastFailover: withDefault("fastFailover", {
+    form: "both",
+    kind: strictFlag,
+    default: "false",
+    doc: "Whether a hung or partitioned server is replaced after 2 seconds instead of syncLimit. It applies once every voter and observer has it. A server then responds to clients only under a lease.",
+    whenToChange:
+      "Set it on every server, unless they pause for seconds or the round trip between them exceeds 200 ms (docs/operations/failure-detection.md).",
+  }),
   leaderTransferTimeoutMs: withDefault("leaderTransferTimeoutMs", {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),

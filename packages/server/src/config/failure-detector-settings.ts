@@ -10,19 +10,6 @@ const kind: Kind<DetectorChoice> = {
 };
 
 export const detectorSettings = {
-  leaderDetector: optional("failureDetector.leader", {
-    form: "property",
-    kind,
-    doc: "Failure detector with which a follower or observer abandons an unresponsive leader before syncLimit expires. Example: phi marginMs=200.",
-    whenToChange:
-      "Set it, together with failureDetector.learners, to fail over from a hung leader sooner (docs/operations/failure-detection.md).",
-  }),
-  learnerDetector: optional("failureDetector.learners", {
-    form: "property",
-    kind,
-    doc: "Failure detector with which the leader disconnects an unresponsive follower or observer before syncLimit expires.",
-    whenToChange: "Set it whenever failureDetector.leader is set, with the same or a smaller margin.",
-  }),
   connectionDetector: optional("failureDetector.connections", {
     form: "property",
     kind,

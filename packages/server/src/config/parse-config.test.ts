@@ -392,7 +392,6 @@ test("questionable settings cause a warning, not an error", () => {
     ["digest.enabled=yes", /"yes": is treated as false/],
     ["forceSync=false", /"false": is treated as yes/],
     ["forceSync=no", /a power failure can lose them/],
-    ["failureDetector.leader=phi", /set failureDetector.learners too/],
     ["skipACL=yes", /no ACL is checked/],
     ["closeSessionTxn.enabled=false", /always lists its ephemerals/],
     ["snapshot.trust.empty=true", /set it back/],

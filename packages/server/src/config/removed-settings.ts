@@ -13,6 +13,8 @@ export const removedSettings: ReadonlyMap<string, string> = new Map([
   ["writeResolutionMaxOutcomes", "A client can recover up to 10,000 lost replies after a connection loss."],
   ["childrenPageMaxBytes", "A page of children ends at 128 KiB. A client can ask for smaller pages."],
   ["connectAttemptIntervalMs", "Attempts to connect to a server's host name start every 250 ms."],
+  ["failureDetector.leader", "To replace a hung leader before syncLimit, set fastFailover=true on every server."],
+  ["failureDetector.learners", "To drop a hung follower before syncLimit, set fastFailover=true on every server."],
   ["admin.maxConnectionsPerClient", "One client may have 128 of the connections that admin.maxConnections allows."],
   [
     "gateway.maxConnectionsPerClient",

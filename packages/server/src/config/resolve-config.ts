@@ -272,11 +272,6 @@ function warnAboutRisks({ values, given, warnings }: ConfigInput): void {
   };
   if (!values.forceSync)
     warn("forceSync", "writes are acknowledged before they are on disk; a power failure can lose them");
-  if (values.leaderDetector !== undefined && values.learnerDetector === undefined) {
-    const risk =
-      "during a network partition, clients of the old leader may still assume that they hold locks that the new leader has reassigned";
-    warn("failureDetector.leader", `set failureDetector.learners too: otherwise ${risk}`, { isSameOnApache: false });
-  }
   if (values.enforceAuthEnabled && values.enforceAuthSchemes.some((scheme) => ["digest", "ip"].includes(scheme))) {
     warn(
       "enforce.auth.schemes",

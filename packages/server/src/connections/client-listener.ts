@@ -18,6 +18,7 @@ import type { ListeningTime } from "../sessions/index.ts";
 import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 import { ConnectionExpiry, type IdleLimits } from "./connection-expiry.ts";
+import type { Lease } from "./lease.ts";
 import { ListenerHeartbeat } from "./listener-heartbeat.ts";
 import { OutputQueue } from "./output-queue.ts";
 import { ParkedConnections } from "./parked-connections.ts";
@@ -41,6 +42,8 @@ export interface ListenerLimits extends IdleLimits {
 export interface ClientService {
   readonly mayReceiveEvent: ConnectionHost["mayReceiveEvent"];
   readonly watchBytesOf: ConnectionHost["watchBytesOf"];
+  /** Null if this term needs no lease to serve. */
+  readonly lease: Lease | null;
   /**
    * Checks the first frame for a variant of the ConnectRequest. Returns false if the connection has been refused, or if
    * more bytes must arrive first.
@@ -458,7 +461,7 @@ export class ClientListener implements ConnectionHost {
       const first = connection.receiveBuffer.frames.peekInt();
       if (first === undefined || this.#host.fourLetterWord(connection, first)) return;
       if (first >>> 16 === TLS_HANDSHAKE) throw new ProtocolError(TLS_REFUSED);
-      if (this.#parked.tryPark(connection)) return;
+      if (this.#parked.tryPark(connection) || this.service?.lease?.holdsBack(connection, nowMs)) return;
       if (!connection.receiveBuffer.frames.next()) return;
       if (this.service?.readHandshake(connection) === false) return;
       connection.countReceived();

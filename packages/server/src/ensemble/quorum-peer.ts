@@ -106,6 +106,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
         awaitedVoters: cycle?.election.awaitedVoters(cycle.role !== null) ?? [],
         unreachedVoters: election?.unreachedVoters,
         lagMs: term?.lagMs ?? 0,
+        hasShortTimeouts: term?.hasShortTimeouts ?? false,
         observers: term?.observers,
         leader: term?.metrics,
         repair: repair?.status ?? { state: "none", recentAttempts: 0 },

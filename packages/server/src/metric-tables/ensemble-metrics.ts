@@ -9,6 +9,12 @@ export const ensembleMetrics: readonly MetricDefinition[] = [
     "Voting members of the ensemble.",
     ({ ensemble }) => ensemble?.membership.voters.length,
   ),
+  gauge(
+    "fast_failover",
+    "",
+    "1 while this server gives up on a silent peer after 2 seconds, because every member has set fastFailover. Otherwise 0.",
+    ({ ensemble }) => (ensemble ? Number(ensemble.hasShortTimeouts) : undefined),
+  ),
   counter("looking_count", "elections", "Times this server has entered leader election.", "lookingCount"),
   summary("election_time", "ms", "Duration of leader elections.", "electionTime"),
   summary(

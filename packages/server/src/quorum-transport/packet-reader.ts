@@ -9,6 +9,7 @@ const EXTENSION_TYPES: readonly number[] = [
   QuorumPacketType.DIGEST,
   QuorumPacketType.CLUSTERID,
   QuorumPacketType.HANDOVER,
+  QuorumPacketType.LEASE,
 ];
 /** The first four bytes of a quorum SASL packet. */
 const SASL_MAGIC_HIGH = 0x5f243501;

@@ -32,6 +32,9 @@ const MAX_QUEUED_BYTES = 256 << 20;
 /** How long a peer has to read the remaining data after `close`, in milliseconds. */
 const LINGER_MS = 1000;
 
+/** The read timeout is counted in this many steps. A pause of this process, however long, is only one of them. */
+const READ_TIMEOUT_STEPS = 8;
+
 /** A batch ends at this many packets or bytes of data. These limits bound the work that `pause` cannot interrupt. */
 const MAX_BATCH_PACKETS = 64;
 const MAX_BATCH_BYTES = 16 << 10;
@@ -99,7 +102,10 @@ export class PacketStream {
   #isConnectionPaused = false;
   #closeReason: string | null = null;
   #readTimeoutMs = 0;
+  #isExcused: (() => boolean) | undefined;
   #lastReadMs: number;
+  /** How much of the read timeout had passed at its last step. */
+  #silentMs = 0;
   #readTimer: Timer | null = null;
 
   /** @param options.connection must not have delivered any data yet; the stream sets its callbacks */
@@ -221,10 +227,16 @@ export class PacketStream {
     });
   }
 
-  /** Sets and restarts the read timeout, in milliseconds; 0 disables it. Time spent paused does not count. */
-  setReadTimeout(timeoutMs: number): void {
+  /**
+   * Sets and restarts the read timeout, in milliseconds; 0 disables it. Time in which this stream or this process is
+   * paused does not count.
+   *
+   * @param isExcused restarts the timeout whenever it returns true
+   */
+  setReadTimeout(timeoutMs: number, isExcused?: () => boolean): void {
     this.#readTimeoutMs = timeoutMs;
-    this.#lastReadMs = this.#clock.monotonicMs();
+    this.#isExcused = isExcused;
+    this.#restartReadTimeout();
     this.#readTimer?.cancel();
     this.#readTimer = null;
     this.#armReadTimer();
@@ -274,7 +286,7 @@ export class PacketStream {
   }
 
   #onData(chunk: BorrowedBytes): void {
-    this.#lastReadMs = this.#clock.monotonicMs();
+    this.#restartReadTimeout();
     this.#totalReceivedBytes += chunk.length;
     this.#input.append(chunk);
     const before = this.#packetsReceived;
@@ -303,7 +315,7 @@ export class PacketStream {
     if (shouldPause === this.#isConnectionPaused) return;
     this.#isConnectionPaused = shouldPause;
     if (shouldPause) return this.#connection.pause();
-    this.#lastReadMs = this.#clock.monotonicMs();
+    this.#restartReadTimeout();
     this.#armReadTimer();
     this.#connection.resume();
   }
@@ -367,23 +379,32 @@ export class PacketStream {
     this.#input.clear();
   }
 
+  #restartReadTimeout(): void {
+    this.#lastReadMs = this.#clock.monotonicMs();
+    this.#silentMs = 0;
+  }
+
   #armReadTimer(): void {
     const timeoutMs = this.#readTimeoutMs;
     if (timeoutMs === 0 || this.#closeReason !== null || this.#readTimer !== null || this.#isConnectionPaused) return;
-    const leftMs = Math.max(0, this.#lastReadMs + timeoutMs - this.#clock.monotonicMs());
-    // Defer the check, so that data which arrived while this process was busy is read first. The time after the timer
-    // fires does not count, because a long step can run between that read and the check.
-    this.#readTimer = this.#clock.setTimer(leftMs, () => {
-      const firedMs = this.#clock.monotonicMs();
-      this.#clock.defer(() => this.#checkReadTimeout(firedMs));
-    });
+    const stepMs = Math.ceil(Math.min(timeoutMs / READ_TIMEOUT_STEPS, timeoutMs - this.#silentMs));
+    // Defer the check, so that data which arrived while this process was busy is read first.
+    const timer = this.#clock.setTimer(stepMs, () =>
+      this.#clock.defer(() => {
+        if (this.#readTimer === timer) this.#checkReadTimeout(stepMs);
+      }),
+    );
+    this.#readTimer = timer;
   }
 
-  #checkReadTimeout(firedMs: number): void {
+  #checkReadTimeout(stepMs: number): void {
     this.#readTimer = null;
-    if (this.#isConnectionPaused || this.#readTimeoutMs === 0 || this.#closeReason !== null) return;
-    const silentMs = firedMs - this.#lastReadMs;
-    if (silentMs >= this.#readTimeoutMs) return this.#fail(`nothing was received for ${Math.round(silentMs)} ms`);
-    this.#armReadTimer();
+    if (this.#isConnectionPaused || this.#closeReason !== null) return;
+    const silentMs = Math.min(this.#silentMs + stepMs, this.#clock.monotonicMs() - this.#lastReadMs);
+    this.#silentMs = this.#isExcused?.() ? 0 : silentMs;
+    if (this.#silentMs < this.#readTimeoutMs) return this.#armReadTimer();
+    this.#fail(`nothing was received for ${Math.round(this.#readTimeoutMs)} ms`);
+    // A silent peer would not close its end either.
+    this.#connection.destroy();
   }
 }

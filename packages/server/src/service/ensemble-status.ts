@@ -23,6 +23,8 @@ export interface EnsembleStatus {
   readonly masterId: number | null;
   /** How long this learner has been behind the leader's proposals; 0 if it is caught up or is the leader. */
   readonly lagMs: number;
+  /** Whether the short timeouts of `fastFailover` apply. */
+  readonly hasShortTimeouts: boolean;
   /** The settings `initLimit` and `syncLimit`, in ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;

@@ -20,6 +20,7 @@ import {
   type ClientService,
   type ConnectionKind,
   ConnectionThrottle,
+  Lease,
   type PendingRequest,
   WATCH_HEAP_SHARE,
   WatchLimit,
@@ -81,6 +82,8 @@ export interface ZooKeeperServerOptions {
   establishedZxid?: Zxid;
   /** In an ensemble: the most memory that the writes in flight from this server may take, in bytes. Default: no limit. */
   writeWindowBytes?: number;
+  /** Whether the server takes requests only while its `lease` lasts. Default false. */
+  needsLease?: boolean;
   /** Returns the current cluster ID. Default: none. */
   clusterId?: () => ClusterId | null;
 }
@@ -115,6 +118,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.#path.submit(internalWrite(id, OpCode.closeSession, new Uint8Array(0)), null, null),
   );
   readonly extensions: Extensions;
+  readonly lease: Lease | null;
   readonly committer: Committer;
   readonly dispatcher: RequestDispatcher;
   readonly connectionThrottle: ConnectionThrottle;
@@ -141,6 +145,8 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     tree.watches.onWatched = (type, watchers) => this.stats.recordWatchersNotified(type, watchers);
     this.listener = listener;
     this.scheduler = listener.scheduler;
+    const resume = (connection: ClientConnection): void => listener.postpone(connection);
+    this.lease = options.needsLease ? new Lease({ log: this.log, resume }) : null;
     const limitBytes = Math.floor(WATCH_HEAP_SHARE * options.memory.heapBytes);
     this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, log: this.log });
     this.startedMs = clock.monotonicMs();
@@ -152,7 +158,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       stats: options.stats,
       clock,
       dataOf: (path) => dataOf(tree, path),
-      resume: (connection) => listener.postpone(connection),
+      resume,
       warn: (message, fields) => this.log.warn(message, fields),
     });
     const { auth } = this;
@@ -275,6 +281,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.dispatcher.closing(connection);
     this.#authenticator.forget(connection);
     this.#watchLimit.forget(connection);
+    this.lease?.forget(connection);
     const { session } = connection;
     if (session !== null && this.#bySession.get(session.id) === connection) this.#bySession.delete(session.id);
   }
@@ -357,14 +364,17 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
 
   /**
    * Resets the session and connection timeouts. Only complete requests count, at their arrival time; otherwise a client
-   * that trickles bytes could hold its locks forever. Returns false for a closing session, because a reply would
-   * suggest to its client that the session is alive.
+   * that trickles bytes could hold its locks forever. Returns false for a session that is or may be closing, because
+   * a reply would suggest to its client that the session is alive.
    */
   #touchSession(connection: ClientConnection, atMs: number): boolean {
     const { session } = connection;
-    if (session === null || !this.sessions.touch(session, session.timeoutMs, atMs)) return false;
-    this.listener.touch(connection, atMs);
-    return true;
+    if (session === null) return false;
+    const isLive = this.sessions.touch(session, session.timeoutMs, atMs);
+    if (isLive) this.listener.touch(connection, atMs);
+    else if (!session.closing)
+      connection.close("the session has been idle for its timeout, and must be validated again");
+    return isLive;
   }
 
   // Construction of components
@@ -381,6 +391,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       authenticator: this.#authenticator,
       traffic,
       extensions,
+      lease: this.lease,
       submit: (connection, request, reader) => {
         const { session, authInfo } = connection;
         if (session === null) return;

@@ -25,7 +25,7 @@ export interface SessionPolicy {
   create(timeoutMs: number, nowMs: number): Session;
   /** Resumes a session with a new timeout. `answer` is called once, possibly asynchronously. */
   resume(resumption: Resumption, answer: (session: ResumeResult) => void): void;
-  /** Records client activity. Returns false if the session is closing and must not be served. */
+  /** Records client activity. Returns false if the session must not be served, because it is or may be closing. */
   touch(session: Session, timeoutMs: number, nowMs: number): boolean;
   /** Keeps the session from expiring for `forMs`, because the server is not reading from its client. */
   keepAlive(session: Session, forMs: number, nowMs: number): void;

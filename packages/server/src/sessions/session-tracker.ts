@@ -65,9 +65,12 @@ export class SessionTracker implements SessionPolicy {
     return this.#sessions.get(id);
   }
 
-  /** Tracks sessions recovered from disk. Each gets its full timeout. */
-  adopt(timeouts: ReadonlyMap<bigint, number>, nowMs: number): void {
-    for (const [id, timeoutMs] of timeouts) this.track(id, timeoutMs, nowMs);
+  /** Tracks sessions recovered from disk. Each gets its full timeout, and `extraMs` more. */
+  adopt(timeouts: ReadonlyMap<bigint, number>, nowMs: number, extraMs = 0): void {
+    for (const [id, timeoutMs] of timeouts) {
+      const session = this.track(id, timeoutMs, nowMs);
+      if (extraMs > 0) this.keepAlive(session, timeoutMs + extraMs, nowMs);
+    }
   }
 
   create(timeoutMs: number, nowMs: number): Session {

@@ -204,11 +204,17 @@ export class Leader {
     return this.#links;
   }
 
+  /** The latest time at which a quorum is known to have followed this leader. No later leader was active before it. */
+  confirmedMs(nowMs: number): number {
+    return this.#links.pings.confirmedMs(nowMs);
+  }
+
   /** When the next `tick` is due. */
   get deadlineMs(): number {
     const successionMs = this.isActive && !this.#holdsCommits ? this.#succession.deadlineMs : Number.POSITIVE_INFINITY;
     const transferMs = (this.isActive ? this.#transfer?.deadlineMs : undefined) ?? Number.POSITIVE_INFINITY;
-    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, successionMs, transferMs);
+    const pingMs = this.#phase === LeaderPhase.ended ? Number.POSITIVE_INFINITY : this.#links.nextPingMs;
+    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, successionMs, transferMs, pingMs);
   }
 
   step(input: LeaderInput, nowMs: number): LeaderOutput[] {
@@ -513,7 +519,7 @@ export class Leader {
       );
     }
     if (this.#nowMs >= this.#succession.deadlineMs) this.#commit();
-    if (this.#nowMs < this.#nextHalfTickMs) return;
+    if (this.#nowMs < this.#nextHalfTickMs) return this.#links.pingIfDue(this.#lastProposed);
     this.#nextHalfTickMs = this.#nowMs + this.#options.tickTimeMs / 2;
     this.#halfTicks++;
     this.#links.closeTimedOut(this.#ownLog.flushedThrough);

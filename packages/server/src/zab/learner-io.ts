@@ -1,5 +1,4 @@
 /** Options, inputs and outputs of the Learner state machine (a follower or an observer). */
-import type { DetectorChoice } from "@vivarium/core/failure-detector";
 import type { ClusterId, Id, QuorumExtension, QuorumPacket, Refusal, Role, Zxid } from "@vivarium/core/protocol";
 import type { CommittedLog } from "./committed-log.ts";
 
@@ -19,8 +18,6 @@ export interface LearnerOptions {
   readonly syncLimit: number;
   /** Whether a long step explains the silence of the leader or observer master, which then does not count. Default: no. */
   readonly isMasterExcused?: () => boolean;
-  /** A failure detector that may suspect the leader before syncLimit expires. Used only while serving clients. */
-  readonly leaderDetector?: DetectorChoice | undefined;
   readonly acceptedEpoch: number;
   readonly currentEpoch: number;
   /** The last logged zxid. The whole log must be durable and applied to the tree. */

@@ -1,4 +1,3 @@
-import type { LivenessMonitor } from "@vivarium/core/failure-detector";
 import { Capability, type CommonPoint, hasCapability, type QuorumExtension, type Zxid } from "@vivarium/core/protocol";
 import type { Link } from "./link-io.ts";
 
@@ -66,10 +65,12 @@ export class LearnerLink {
   /** The connection is closed if no packet arrives by this time. */
   deadlineMs: number;
   /**
-   * The failure detector, which can declare the learner failed before `deadlineMs`. Set at UPTODATE if a failure
-   * detector is configured.
+   * When a recent PING that the learner has answered was sent. The learner was in this term at that time or later, and
+   * has reported all session activity up to it.
    */
-  liveness: LivenessMonitor | undefined;
+  answeredPingMs = Number.NEGATIVE_INFINITY;
+  /** The unanswered PING that sets `answeredPingMs` next. One is timed at a time. */
+  #timedPing: { readonly round: number; readonly sentMs: number } | null = null;
   /**
    * The unacknowledged proposal that is being timed, and the newest proposal, which is timed next. See Apache's
    * SyncLimitCheck.
@@ -99,13 +100,13 @@ export class LearnerLink {
   onPacket(nowMs: number): void {
     this.lastReceivedMs = nowMs;
     this.#pingedMs = Number.POSITIVE_INFINITY;
-    this.liveness?.recordResponse(nowMs);
   }
 
   /** Records the start of a PING round. A learner answers PING only after UPTODATE. */
-  onPingSent(nowMs: number): void {
-    if (this.phase === LinkPhase.active) this.#pingedMs = Math.min(this.#pingedMs, nowMs);
-    this.liveness?.recordPing(nowMs);
+  onPingSent(round: number, nowMs: number): void {
+    if (this.phase !== LinkPhase.active) return;
+    this.#pingedMs = Math.min(this.#pingedMs, nowMs);
+    this.#timedPing ??= { round, sentMs: nowMs };
   }
 
   /**
@@ -157,7 +158,11 @@ export class LearnerLink {
 
   /** Counts a PING response. PINGs sent before UPTODATE get no response. */
   onPingResponse(): void {
-    if (this.phase === LinkPhase.active) this.answeredRound = Math.max(this.answeredRound, this.roundBefore) + 1;
+    if (this.phase !== LinkPhase.active) return;
+    this.answeredRound = Math.max(this.answeredRound, this.roundBefore) + 1;
+    if (this.#timedPing === null || this.answeredRound < this.#timedPing.round) return;
+    this.answeredPingMs = this.#timedPing.sentMs;
+    this.#timedPing = null;
   }
 
   get hasUnacknowledgedProposal(): boolean {

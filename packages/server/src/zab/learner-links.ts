@@ -1,4 +1,3 @@
-import { LivenessMonitor } from "@vivarium/core/failure-detector";
 import { encode, int, ProtocolError } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
@@ -42,7 +41,15 @@ const NEVER = Number.POSITIVE_INFINITY;
 /** What the driver of a leader or an observer master may read about its learners. */
 export type ConnectedLearners = Pick<
   LearnerLinks,
-  "counts" | "observers" | "activeWith" | "serverOf" | "hasExtension" | "statusOf"
+  | "counts"
+  | "observers"
+  | "activeWith"
+  | "serverOf"
+  | "hasExtension"
+  | "statusOf"
+  | "serverIds"
+  | "supports"
+  | "answeredPingMs"
 >;
 
 /**
@@ -72,6 +79,7 @@ export class LearnerLinks {
   /** Syncs the learners. Null until currentEpoch is durable, because no learner may be synced before that. */
   #sync: LearnerSync | null = null;
   #isActive = false;
+  #lastPingMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LinkOptions, proposals: Proposals, admission: Admission) {
     this.#admission = admission;
@@ -109,6 +117,16 @@ export class LearnerLinks {
   /** The connection of a server that has sent FOLLOWERINFO or OBSERVERINFO. */
   linkOf(serverId: number): Readonly<LearnerLink> | undefined {
     return this.#byServer.get(serverId);
+  }
+
+  /** The servers that have sent FOLLOWERINFO or OBSERVERINFO. */
+  get serverIds(): number[] {
+    return [...this.#byServer.keys()];
+  }
+
+  /** See {@link LearnerLink.answeredPingMs}. */
+  answeredPingMs(link: Link): number {
+    return this.#links.get(link)?.answeredPingMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** Whether a connected server has announced this capability. */
@@ -513,12 +531,12 @@ export class LearnerLinks {
 
   activateAll(): void {
     this.#isActive = true;
+    this.#lastPingMs = Number.NEGATIVE_INFINITY;
     for (const learner of this.#links.values()) if (learner.phase === LinkPhase.synced) this.#activate(learner);
   }
 
   #activate(learner: LearnerLink): void {
-    const { tickTimeMs, syncLimit, learnerDetector } = this.#options;
-    learner.liveness = learnerDetector && new LivenessMonitor(learnerDetector, tickTimeMs / 2);
+    const { tickTimeMs, syncLimit } = this.#options;
     learner.onUpToDateSent(this.pings.round, this.#outbox.nowMs);
     learner.deadlineMs = this.#outbox.nowMs + syncLimit * tickTimeMs;
     this.send(learner.link, quorumPacket(QuorumPacketType.UPTODATE, -1));
@@ -549,10 +567,22 @@ export class LearnerLinks {
     }
   }
 
+  /** When `pingIfDue` must next be called. */
+  get nextPingMs(): number {
+    const { pingIntervalMs } = this.#options;
+    return pingIntervalMs === undefined || !this.#isActive ? NEVER : this.#lastPingMs + pingIntervalMs;
+  }
+
+  /** Starts a PING round if `pingIntervalMs` has passed since the last one. */
+  pingIfDue(lastProposed: Zxid): void {
+    if (this.#outbox.nowMs >= this.nextPingMs) this.ping(lastProposed, LinkPhase.active);
+  }
+
   /** Starts a PING round (the leader's heartbeat) with the learners that have reached `minPhase`. */
   ping(lastProposed: Zxid, minPhase: LinkPhase = LinkPhase.syncing): void {
     this.pings.begin();
-    for (const learner of this.#links.values()) learner.onPingSent(this.#outbox.nowMs);
+    this.#lastPingMs = this.#outbox.nowMs;
+    for (const learner of this.#links.values()) learner.onPingSent(this.pings.round, this.#outbox.nowMs);
     const to = [...this.#links.values()].filter(({ phase }) => phase >= minPhase).map(({ link }) => link);
     if (to.length > 0) this.#outbox.send(to, quorumPacket(QuorumPacketType.PING, lastProposed));
   }
@@ -568,9 +598,7 @@ export class LearnerLinks {
     for (const learner of [...this.#links.values()]) {
       if (isExcused?.(learner.serverId)) this.#resetTimeout(learner);
       if (this.#outbox.nowMs >= learner.deadlineMs) this.#close(learner.link, timeoutReason(learner));
-      else if (this.#outbox.nowMs >= (learner.liveness?.deadlineMs ?? NEVER)) {
-        this.#close(learner.link, `server ${learner.serverId} is silent, and failureDetector.learners suspects it`);
-      } else if (learner.phase >= LinkPhase.active && learner.lags(this.#outbox.nowMs, syncLimit * tickTimeMs)) {
+      else if (learner.phase >= LinkPhase.active && learner.lags(this.#outbox.nowMs, syncLimit * tickTimeMs)) {
         if (learner.hasLoggedThrough(flushedThrough)) learner.restartProposalTimers(this.#outbox.nowMs);
         else this.#close(learner.link, `server ${learner.serverId} did not log a proposal within ${syncLimit} ticks`);
       }

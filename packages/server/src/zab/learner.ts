@@ -1,5 +1,4 @@
 import { Fifo, internalSizes, invariant, unreachable } from "@vivarium/core/base";
-import { LivenessMonitor } from "@vivarium/core/failure-detector";
 import { encode, number, ProtocolError, utf8Read } from "@vivarium/core/jute";
 import {
   Capability,
@@ -96,7 +95,6 @@ export class Learner {
   #acknowledges: boolean;
   readonly #unacked = new Fifo<Zxid>();
   readonly #syncs = new Fifo<number>();
-  readonly #liveness: LivenessMonitor | undefined;
   #deadlineMs = NEVER;
   readonly #syncRate: SyncRate;
   /** The deadline that only bytes of the sync postpone; see {@link SyncRate}. */
@@ -110,7 +108,6 @@ export class Learner {
     this.#options = options;
     this.#acknowledges = options.role !== Role.observer;
     this.#history = new LearnerHistory(lastZxid, committedLog);
-    this.#liveness = options.leaderDetector && new LivenessMonitor(options.leaderDetector, options.tickTimeMs / 2);
     this.#syncRate = new SyncRate(options.syncMinBytesPerSecond);
     committedLog.keepAfter = NEVER;
     committedLog.ignoresCount = false;
@@ -243,8 +240,7 @@ export class Learner {
       case "tick":
         if (this.#nowMs < this.deadlineMs) return;
         if (this.#options.isMasterExcused?.()) return this.#resetTimeout();
-        if (this.#deadlineMs !== this.#liveness?.deadlineMs) return this.#stepDown("the leader is silent");
-        return this.#stepDown("the leader is silent, and failureDetector.leader suspects it");
+        return this.#stepDown("the leader is silent");
     }
   }
 
@@ -260,9 +256,6 @@ export class Learner {
   #resetTimeout(): void {
     const { tickTimeMs, initLimit, syncLimit } = this.#options;
     this.#deadlineMs = this.#nowMs + tickTimeMs * (this.#phase < LearnerPhase.synced ? initLimit : syncLimit);
-    if (this.#liveness === undefined || !this.isServing) return;
-    this.#liveness.recordActivity(this.#nowMs);
-    this.#deadlineMs = Math.min(this.#deadlineMs, this.#liveness.deadlineMs);
   }
 
   #packet(packet: QuorumPacket): void {

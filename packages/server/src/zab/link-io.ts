@@ -1,6 +1,5 @@
 /** Options, inputs and outputs shared by the servers that have learners: the leader and observer masters. */
 
-import type { DetectorChoice } from "@vivarium/core/failure-detector";
 import type { BorrowedBytes } from "@vivarium/core/jute";
 import type { BorrowedPacket, CommonPoint, QuorumPacket, Zxid } from "@vivarium/core/protocol";
 import type { CommittedLog, LogEntry } from "./committed-log.ts";
@@ -29,8 +28,8 @@ export interface LinkOptions {
   readonly syncLimit: number;
   /** Whether a long step explains a learner's silence, which then does not count. Default: no. */
   readonly isExcused?: (serverId: number) => boolean;
-  /** A failure detector that may suspect a learner before syncLimit expires. Used only after UPTODATE. */
-  readonly learnerDetector?: DetectorChoice | undefined;
+  /** The longest time between two PINGs to the learners that have been sent UPTODATE, if half a tick is too long. */
+  readonly pingIntervalMs?: number | undefined;
   /**
    * The recently committed transactions in memory, shared by the successive roles of one server. When a role starts,
    * this log ends at the last logged zxid.

@@ -92,6 +92,14 @@ export class SimNetwork implements Link {
     return count;
   }
 
+  /** Resets the ends that `a` has of its connections to `b`, as a firewall may. `b` notices only if it can hear `a`. */
+  resetOneEnd(a: MachineHandle, b: MachineHandle): void {
+    for (const connection of [...this.#connections]) {
+      const { localAddress: local, remoteAddress: remote } = connection;
+      if (local === a.address && remote === b.address) connection.destroy(new Error("read ECONNRESET"));
+    }
+  }
+
   /** Closes the listeners and connections of a process that has exited. */
   closeAll(machine: MachineHandle): void {
     this.#forgetListeners(machine);

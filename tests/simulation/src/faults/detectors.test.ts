@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
-import { DETECTOR_KINDS } from "@vivarium/core/failure-detector";
 import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
 import { Machine } from "../environment/machine.ts";
 import { failureReport, replayCommand } from "../failure-report.ts";
@@ -59,25 +58,6 @@ async function partitionedClient(cluster: SimulatedCluster, options: ClientOptio
     isClosed: () => server.running.server.connectionOf(id) === undefined,
     isExpired: () => cluster.leader.running.server.sessions.get(id) === undefined,
   };
-}
-
-for (const [setting, within] of [
-  ...DETECTOR_KINDS.map((kind) => [`leader=${kind}`, [40, 170]] as const),
-  ["leader=phi marginMs=5000", [890, 1010]],
-  ["leader=phi warmUp=1000", [890, 1010]],
-  ["learners=phi", [40, 210]],
-  ["learners=phi marginMs=5000", [890, 1110]],
-] as const) {
-  test(`${setting}: a partitioned peer is detected after ${within.join(" to ")} ms`, async () => {
-    const cluster = await openWarmedUpCluster(`failureDetector.${setting}`);
-    const [follower, , leader] = cluster.firstThree;
-    cluster.partition(follower, leader);
-    await happensWithin(
-      cluster,
-      within,
-      () => cluster.countLogs(setting.startsWith("leader") ? follower : leader, "is silent") > 0,
-    );
-  });
 }
 
 for (const { marginMs, hasRequest, within } of [

@@ -4,13 +4,13 @@ import type { Simulation } from "../environment/simulation.ts";
 import type { SwarmOptions } from "./swarm.ts";
 
 /**
- * The failure detectors of a run: none (the default), a random kind for each `failureDetector.*` setting, or the same
- * kind everywhere.
+ * The failure detection of a run: Apache's timeouts (the default), `fastFailover` on every server, a random choice for
+ * each setting and server, or the same kind of detector everywhere.
  */
-export const DETECTORS = ["none", "random", ...DETECTOR_KINDS] as const;
+export const DETECTORS = ["none", "fastFailover", "random", ...DETECTOR_KINDS] as const;
 export type DetectorsChoice = (typeof DETECTORS)[number];
 
-const DETECTOR_TARGETS = ["leader", "learners", "connections", "sessions"];
+const DETECTOR_TARGETS = ["connections", "sessions"];
 /** With "random", the share of settings that get no detector. Servers with and without detectors must interoperate. */
 const NO_DETECTOR_SHARE = 1 / 6;
 const TIMERS_MS = 10;
@@ -35,10 +35,15 @@ export class Detectors {
 
   /** Returns the failure detector lines for the zoo.cfg of one server. */
   ofServer(name: string): string[] {
-    return DETECTOR_TARGETS.flatMap((target) => {
+    const lines = DETECTOR_TARGETS.flatMap((target) => {
       const text = this.#draw(`${name} for ${target}`, this.#pingMs);
       return text === undefined ? [] : [`failureDetector.${target}=${text}`];
     });
+    const isFast =
+      this.#choice === "random"
+        ? !this.#sim.rng("detectors").chance(NO_DETECTOR_SHARE)
+        : this.#choice === "fastFailover";
+    return isFast ? [...lines, "fastFailover=true"] : lines;
   }
 
   /** Returns the failure detector option for one client. */
@@ -51,7 +56,7 @@ export class Detectors {
   }
 
   #draw(owner: string, healthyMs: number): string | undefined {
-    if (this.#choice === "none") return undefined;
+    if (this.#choice === "none" || this.#choice === "fastFailover") return undefined;
     const rng = this.#sim.rng("detectors");
     if (this.#choice === "random" && rng.chance(NO_DETECTOR_SHARE)) return undefined;
     const kind = this.#choice === "random" ? rng.pick(DETECTOR_KINDS) : this.#choice;

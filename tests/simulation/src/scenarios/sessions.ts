@@ -32,7 +32,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a leader tracks only the sessions created in its term",
         file: "ensemble/leader/leader-term.ts",
-        from: "sessions.adopt(server.tree.sessions, this.#nowMs);",
+        from: "sessions.adopt(server.tree.sessions, this.#nowMs, timing === null ? 0 : EARLIER_LEASES_MS);",
         to: "",
         fails: /the session has expired: not within/,
       },

@@ -80,10 +80,8 @@ export class ElectionDriver {
   /** Null until the election port is open. */
   #reachability: Reachability | null = null;
   #redialTimer: Timer | null = null;
-  /** The members whose latest notification did not announce the protocol extensions. */
-  readonly #withoutExtensions = new Set<number>();
-  /** The members whose latest notification had no extension at all. They ignore a request for a reply. */
-  readonly #ignoresPolls = new Set<number>();
+  /** The extension of each member's latest notification; null if that had none. */
+  readonly #extensions = new Map<number, QuorumExtension | null>();
   /** The voters whose next notification from this server asks for a reply. */
   readonly #polled = new Set<number>();
   /** The server whose request for a reply is being answered. See `surveyMembers`. */
@@ -162,7 +160,16 @@ export class ElectionDriver {
 
   /** Whether a voter runs Apache ZooKeeper or has the protocol extensions disabled, according to its latest notification. */
   get hasVoterWithoutExtensions(): boolean {
-    return this.#membership.voters.some((id) => this.#withoutExtensions.has(id));
+    return this.#membership.voters.some((id) => this.#lacksExtensions(id));
+  }
+
+  #lacksExtensions(serverId: number): boolean {
+    return this.#extensions.has(serverId) && !this.hasAnnounced(serverId, Capability.protocolExtensions);
+  }
+
+  /** Whether a member's latest notification has announced this capability. */
+  hasAnnounced(serverId: number, capability: number): boolean {
+    return hasCapability(this.#extensions.get(serverId), capability);
   }
 
   /** A voter that restarts notifies only the other voters, so an observer has to ask. */
@@ -171,7 +178,7 @@ export class ElectionDriver {
     if (this.#upgradePollTimer !== null || !isNeeded || !this.hasVoterWithoutExtensions) return;
     const poll = (): void => {
       this.#upgradePollTimer = null;
-      for (const to of this.#membership.voters.filter((id) => this.#withoutExtensions.has(id))) this.poll(to);
+      for (const to of this.#membership.voters.filter((id) => this.#lacksExtensions(id))) this.poll(to);
       this.#scheduleUpgradePoll();
     };
     this.#upgradePollTimer = this.#clock.setTimer(UPGRADE_POLL_INTERVAL_MS, poll, { background: true });
@@ -190,7 +197,7 @@ export class ElectionDriver {
 
   /** Whether a server responds to `poll`. True if it has sent no notification yet. */
   isPollable(serverId: number): boolean {
-    return !this.#ignoresPolls.has(serverId);
+    return this.#extensions.get(serverId) !== null;
   }
 
   /** Stops reporting the leader of the term that has ended. */
@@ -331,10 +338,8 @@ export class ElectionDriver {
     }
     if (problem === null) this.#transport.confirm(from);
     this.#reachability?.recordAnswer(from);
-    if (hasCapability(notification.extension, Capability.protocolExtensions)) this.#withoutExtensions.delete(from);
-    else if (this.#membership.members.has(from)) this.#withoutExtensions.add(from);
-    if (notification.extension) this.#ignoresPolls.delete(from);
-    else if (this.#membership.members.has(from)) this.#ignoresPolls.add(from);
+    if (this.#membership.members.has(from)) this.#extensions.set(from, notification.extension ?? null);
+    else this.#extensions.delete(from);
     this.#scheduleUpgradePoll();
     if (problem === null) this.#options.notified(from, screened.notification);
     this.#driver.input({ type: "notification", from, ...screened });
@@ -347,7 +352,7 @@ export class ElectionDriver {
 
   #notify(to: number, notification: Notification): void {
     const extension = {
-      capabilities: ownCapabilities(this.#config.extensionsEnabled),
+      capabilities: ownCapabilities(this.#config),
       clusterId: this.#options.voter().clusterId ?? undefined,
       serverId: this.#membership.id,
       history: to === this.#askingServer ? this.#options.history() : undefined,

@@ -72,7 +72,7 @@ export async function surveyMembers(
     peerEpoch: NO_VOTE,
     version: NOTIFICATION_VERSION,
     config: membership.notificationText,
-    extension: { capabilities: ownCapabilities(config.extensionsEnabled), serverId: id, wantsReply: true },
+    extension: { capabilities: ownCapabilities(config), serverId: id, wantsReply: true },
   });
   for (let waitedMs = 0; waitedMs < SURVEY_TIMEOUT_MS && !others.every(isFinal); waitedMs += RESEND_INTERVAL_MS) {
     for (const to of others) if (!isFinal(to)) transport.send(to, question);

@@ -41,6 +41,8 @@ import {
 } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
 import { LeaderDigests } from "../integrity/leader-digests.ts";
+import { LeaderLease } from "../lease/leader-lease.ts";
+import { EARLIER_LEASES_MS } from "../lease/lease-timing.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { proposedMembership } from "../membership/membership-applier.ts";
 import { machineOptions, storeEpoch } from "../term/machine-epochs.ts";
@@ -82,7 +84,7 @@ const EMPTY = new Uint8Array(0);
 export interface LeaderTermOptions extends TermOptions {
   readonly listener: ClientListener;
   readonly diskMonitor: DiskMonitor;
-  readonly election: Pick<ElectionDriver, "historyOf">;
+  readonly election: Pick<ElectionDriver, "historyOf" | "hasAnnounced">;
 }
 
 /**
@@ -124,6 +126,7 @@ export class LeaderTerm implements Term {
   #server: ZooKeeperServer | null = null;
   #path: FencedPath<ClientConnection, PendingRequest> | null = null;
   #forwardedQueue: ForwardedQueue | null = null;
+  #lease: LeaderLease | null = null;
   #expiry: SessionExpiry | null = null;
   #containerReaper: ContainerReaper | null = null;
   #nextSync = 1;
@@ -148,14 +151,6 @@ export class LeaderTerm implements Term {
       ids: peer.servers.sessionIds,
       listening: peer.listener.listening,
     });
-    this.#reportedSessions = new ReportedSessions({
-      tickTimeMs: config.tickTimeMs,
-      exists: (id) => this.#sessions.get(id) !== undefined,
-      keepAlive: (id, { remainingMs }) => {
-        const session = this.#sessions.get(id);
-        if (session !== undefined) this.#sessions.keepAlive(session, remainingMs, this.#nowMs);
-      },
-    });
     this.#sessionSecret = peer.sessionSecret.propose(peer.identity.clusterId);
     this.#leader = new Leader({
       ...machineOptions(peer),
@@ -177,6 +172,16 @@ export class LeaderTerm implements Term {
       copyInput: withCopiedPacket,
     });
     const { learners } = this.#leader;
+    this.#reportedSessions = new ReportedSessions({
+      tickTimeMs: config.tickTimeMs,
+      leaseTiming: peer.settings.leaseTiming,
+      learners,
+      exists: (id) => this.#sessions.get(id) !== undefined,
+      keepAlive: (id, { remainingMs }) => {
+        const session = this.#sessions.get(id);
+        if (session !== undefined) this.#sessions.keepAlive(session, remainingMs, this.#nowMs);
+      },
+    });
     this.#digests = new LeaderDigests({
       ...peer,
       clock,
@@ -197,6 +202,7 @@ export class LeaderTerm implements Term {
       },
       learners,
       digestReceived: (link, packet) => this.#digests.onPacket(link, packet),
+      leaseGrantor: () => this.#lease?.grantor,
       reportedSessions: this.#reportedSessions,
       onPacket: (link, { type, zxid }) => {
         if (type === QuorumPacketType.ACK) this.#recordAck(link, zxid);
@@ -279,6 +285,7 @@ export class LeaderTerm implements Term {
 
   #onIdle(): void {
     this.#server?.committer.applyCommitted();
+    this.#lease?.renew();
     this.#server?.endOfTurn();
     if (this.#leader.isLeaving) this.#transfer?.onLeaving(this.#leader.successor);
     if (this.#leader.isLeaving) this.#peer.listener.awaitSuccessor();
@@ -316,6 +323,10 @@ export class LeaderTerm implements Term {
 
   hasLearner(serverId: number): boolean {
     return this.#streams.hasLearner(serverId);
+  }
+
+  get hasShortTimeouts(): boolean {
+    return this.#lease?.hasShortTimeouts ?? false;
   }
 
   get masterId(): number {
@@ -439,10 +450,14 @@ export class LeaderTerm implements Term {
   #activate(epoch: number): void {
     const sessions = this.#sessions;
     const { servers, limits, database, memberLog } = this.#peer;
+    const timing = this.#peer.settings.leaseTiming;
     const server = servers.forTerm(epoch, sessions, {
       writeWindowBytes: limits.writeWindowBytes,
       hasCapableLeader: true,
+      needsLease: timing !== null,
     });
+    const { clock, lease } = server;
+    this.#lease = timing && lease && new LeaderLease({ ...this.#peer, clock, timing, lease, leader: this.#leader });
     const { local } = server.sessions;
     this.#zxid = this.#leader.nextZxid - 1;
     const checkSession: (write: OwnedWrite, isEphemeral: boolean) => number =
@@ -467,7 +482,7 @@ export class LeaderTerm implements Term {
     this.#path = new FencedPath(path, { sessions, stats: server.stats });
     server.path = this.#path;
     this.#forwardedQueue = new ForwardedQueue({
-      clock: server.clock,
+      clock,
       stats: server.stats,
       scheduler: server.scheduler,
       turn: server.listener.turn,
@@ -479,7 +494,7 @@ export class LeaderTerm implements Term {
       isConnected: ({ link }) => this.#streams.isOpen(link),
       endOfTurn: () => server.endOfTurn(),
     });
-    sessions.adopt(server.tree.sessions, this.#nowMs);
+    sessions.adopt(server.tree.sessions, this.#nowMs, timing === null ? 0 : EARLIER_LEASES_MS);
     server.tree.markExact();
     this.#peer.database.resumeSnapshots();
     this.#digests.activate(epoch);

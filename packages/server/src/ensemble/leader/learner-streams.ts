@@ -25,6 +25,7 @@ import {
   type LogEntry,
 } from "../../zab/index.ts";
 import type { HistoryMarks } from "../integrity/history-marks.ts";
+import type { LeaseGrantor } from "../lease/lease-grantor.ts";
 import { OutgoingSync } from "../sync/outgoing-sync.ts";
 import { assertDurableBeforeSent } from "../term/durable-before-sent.ts";
 import type { TermOptions } from "../term/term.ts";
@@ -51,6 +52,8 @@ export interface LinkHandlers {
    * Handles a DIGEST packet from a learner that takes part in comparisons. The state machine does not receive it. @throws ProtocolError
    */
   digestReceived(link: Link, packet: BorrowedPacket): void;
+  /** Returns the recipient of LEASE packets; undefined if this server grants no leases, or not yet. */
+  leaseGrantor(): LeaseGrantor | undefined;
   /** Called for each packet except REQUEST, before the state machine receives it. */
   onPacket?(link: Link, packet: BorrowedPacket): void;
   /** Called when queued packets have been written to a connection; see `PacketStream.onWrite`. */
@@ -125,6 +128,7 @@ export class LearnerStreams {
     let hasLearnerInfo = false;
     stream.onPacket = (packet) => {
       if (packet.type === QuorumPacketType.DIGEST) return this.#digestReceived(link, packet);
+      if (packet.type === QuorumPacketType.LEASE) return this.#leaseRequested(link, stream, packet);
       onPacket?.(link, packet);
       const isLearnerInfo =
         packet.type === QuorumPacketType.FOLLOWERINFO || packet.type === QuorumPacketType.OBSERVERINFO;
@@ -149,6 +153,7 @@ export class LearnerStreams {
       this.#deferred.delete(link);
       this.#serverIds.delete(link);
       this.#reading.delete(link);
+      this.#handlers.leaseGrantor()?.forget(stream);
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
       reportedSessions.disconnected(link, this.#options.clock.monotonicMs());
     };
@@ -207,6 +212,15 @@ export class LearnerStreams {
       if (!(error instanceof ProtocolError)) throw error;
       this.close(link, error.message);
     }
+  }
+
+  /** @throws ProtocolError, which closes the stream */
+  #leaseRequested(link: Link, stream: PacketStream, packet: BorrowedPacket): void {
+    const { learners, leaseGrantor } = this.#handlers;
+    const serverId = learners.serverOf(link);
+    if (serverId === undefined || !learners.activeWith(Capability.leases).includes(link))
+      throw new ProtocolError("LEASE is not expected now");
+    leaseGrantor()?.onRequest(stream, serverId, packet);
   }
 
   /** Sends a DIGEST packet to the learners that support digest comparisons. */
@@ -323,8 +337,8 @@ export class LearnerStreams {
     switch (output.type) {
       case "send":
         this.#send(output.to, output.packet);
-        // Write a ping immediately. The failure detector starts timing the response now, so a pause of this process
-        // before the end of the event-loop turn would be blamed on the learner.
+        // Write a ping immediately. Its response is timed from now, so a pause of this process before the end of the
+        // event-loop turn would be blamed on the learner.
         if (output.packet.type === QuorumPacketType.PING) this.flush();
         return;
       case "sendSnapshot":

@@ -1,14 +1,13 @@
-import { ListeningClock } from "../../sessions/index.ts";
-import type { Link } from "../../zab/index.ts";
-
-/**
- * The longest time between two ping responses, in ticks, that does not count as a stall. Learners are pinged every half
- * tick, and a response may be a quarter tick late.
- */
-const MAX_GAP_TICKS = 3 / 4;
+import { Capability } from "@vivarium/core/protocol";
+import type { ConnectedLearners, Link } from "../../zab/index.ts";
+import type { LeaseTiming } from "../lease/lease-timing.ts";
+import { PingClock, type ReportClock, ResponseClock } from "./report-clocks.ts";
 
 export interface ReportedSessionsOptions {
   readonly tickTimeMs: number;
+  /** Null if this server grants no leases. */
+  readonly leaseTiming: LeaseTiming | null;
+  readonly learners: ConnectedLearners;
   /** Whether the session still exists. Sessions that have ended are forgotten. */
   exists(sessionId: bigint): boolean;
   /**
@@ -19,14 +18,9 @@ export interface ReportedSessionsOptions {
 }
 
 interface Learner {
-  readonly listening: ListeningClock;
-  /**
-   * The sessions that the learner has reported, with their deadlines on the `listening` clock, which stops while the
-   * learner is stalled.
-   */
+  readonly clock: ReportClock;
+  /** The sessions that the learner has reported, with their deadlines on that clock. */
   readonly sessions: Map<bigint, { readonly timeoutMs: number; readonly dueMs: number }>;
-  /** The stall time by which the timeouts of those sessions have already been extended. */
-  creditedMs: number;
 }
 
 /**
@@ -52,13 +46,15 @@ export class ReportedSessions {
    * response.
    */
   onPingResponse(link: Link, nowMs: number): void {
-    this.#learner(link, nowMs).listening.heartbeat(nowMs);
+    this.#learner(link, nowMs).clock.onPingResponse(nowMs, this.#options.learners.answeredPingMs(link));
   }
 
   /** Records that the learner has reported this session as active. */
   recordActiveSession(link: Link, { id, timeoutMs }: { id: bigint; timeoutMs: number }, nowMs: number): void {
-    const { listening, sessions } = this.#learner(link, nowMs);
-    sessions.set(id, { timeoutMs, dueMs: listening.at(nowMs) + timeoutMs });
+    const { clock, sessions } = this.#learner(link, nowMs);
+    const remainingMs = timeoutMs + clock.marginMs;
+    sessions.set(id, { timeoutMs, dueMs: clock.reportedAt(nowMs) + remainingMs });
+    if (clock.marginMs > 0) this.#options.keepAlive(id, { remainingMs, timeoutMs });
   }
 
   /** Calls `keepAlive` for the sessions of each learner that has stalled since the last call. */
@@ -68,32 +64,39 @@ export class ReportedSessions {
 
   /**
    * Forgets a learner whose connection has closed. First extends its sessions by any remaining stall time, so that its
-   * clients have the rest of their timeouts to reach another server.
+   * clients have the rest of their timeouts to reach another server. A learner with a lease may respond to them until that
+   * ends, so they get a full timeout from then.
    */
   disconnected(link: Link, nowMs: number): void {
     const learner = this.#learners.get(link);
     if (learner === undefined) return;
     this.#learners.delete(link);
     this.#credit(learner, nowMs);
+    const { leaseMs } = learner.clock;
+    if (leaseMs === null) return;
+    for (const [id, { timeoutMs }] of learner.sessions) {
+      const remainingMs = Math.ceil(leaseMs + timeoutMs);
+      this.#options.keepAlive(id, { remainingMs, timeoutMs: remainingMs });
+    }
   }
 
-  #credit(learner: Learner, nowMs: number): void {
+  #credit({ clock, sessions }: Learner, nowMs: number): void {
     const { exists, keepAlive } = this.#options;
-    const stalledMs = learner.listening.stalledMs(nowMs);
-    const hasStalled = stalledMs > learner.creditedMs;
-    learner.creditedMs = stalledMs;
-    const listenedMs = learner.listening.at(nowMs);
-    for (const [id, { timeoutMs, dueMs }] of learner.sessions) {
-      if (dueMs <= listenedMs || !exists(id)) learner.sessions.delete(id);
-      else if (hasStalled) keepAlive(id, { remainingMs: dueMs - listenedMs, timeoutMs });
+    const hasStalled = clock.takeStall(nowMs);
+    const completeMs = clock.completeUntil(nowMs);
+    for (const [id, { timeoutMs, dueMs }] of sessions) {
+      if (dueMs <= completeMs || !exists(id)) sessions.delete(id);
+      else if (hasStalled) keepAlive(id, { remainingMs: dueMs - completeMs, timeoutMs });
     }
   }
 
   #learner(link: Link, nowMs: number): Learner {
     let learner = this.#learners.get(link);
     if (learner === undefined) {
-      const listening = new ListeningClock({ maxGapMs: this.#options.tickTimeMs * MAX_GAP_TICKS, nowMs });
-      learner = { listening, sessions: new Map(), creditedMs: 0 };
+      const { tickTimeMs, leaseTiming, learners } = this.#options;
+      const hasLease = leaseTiming !== null && learners.activeWith(Capability.leases).includes(link);
+      const clock = hasLease ? new PingClock(leaseTiming, nowMs) : new ResponseClock(tickTimeMs, nowMs);
+      learner = { clock, sessions: new Map() };
       this.#learners.set(link, learner);
     }
     return learner;

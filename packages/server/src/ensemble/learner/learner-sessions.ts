@@ -1,3 +1,4 @@
+import type { Clock } from "@vivarium/core/runtime";
 import {
   newSession,
   type ResumeResult,
@@ -9,6 +10,11 @@ import {
 
 export interface LearnerSessionsOptions {
   readonly ids: SessionIds;
+  /**
+   * Set if this server has a lease. It then stops serving a session that has been idle for its timeout (`dueMs`), which
+   * the leader may be expiring at that moment.
+   */
+  readonly leaseClock?: Clock | undefined;
   /** Sends REVALIDATE to the leader. The response is passed to `revalidated`. */
   sendRevalidate(sessionId: bigint, timeoutMs: number): void;
 }
@@ -59,7 +65,7 @@ export class LearnerSessions implements SessionPolicy {
   #add(id: bigint, timeoutMs: number): Session {
     const session = this.#sessions.get(id) ?? newSession({ id, timeoutMs, isLocal: false });
     this.#sessions.set(id, session);
-    this.touch(session, timeoutMs);
+    this.#renew(session, timeoutMs);
     return session;
   }
 
@@ -87,14 +93,21 @@ export class LearnerSessions implements SessionPolicy {
   }
 
   touch(session: Session, timeoutMs: number): boolean {
-    session.timeoutMs = timeoutMs;
-    this.recordTouch(session.id, timeoutMs);
+    const nowMs = this.#options.leaseClock?.monotonicMs();
+    if (nowMs !== undefined && nowMs >= session.dueMs) return false;
+    this.#renew(session, timeoutMs, nowMs);
     return true;
+  }
+
+  #renew(session: Session, timeoutMs: number, nowMs = this.#options.leaseClock?.monotonicMs()): void {
+    session.timeoutMs = timeoutMs;
+    if (nowMs !== undefined) session.dueMs = Math.floor(nowMs) + timeoutMs;
+    this.recordTouch(session.id, timeoutMs);
   }
 
   /** Extends the session by a full timeout, because the protocol cannot request a shorter extension. */
   keepAlive(session: Session): void {
-    this.recordTouch(session.id, session.timeoutMs);
+    this.touch(session, session.timeoutMs);
   }
 
   /**
@@ -115,7 +128,7 @@ export class LearnerSessions implements SessionPolicy {
 
   take(session: Session): void {
     this.#sessions.set(session.id, session);
-    this.touch(session, session.timeoutMs);
+    this.#renew(session, session.timeoutMs);
   }
 
   remove(id: bigint): void {

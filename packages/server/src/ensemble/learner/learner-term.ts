@@ -163,12 +163,11 @@ export class LearnerTerm implements Term {
     this.#phase = syncing;
     stream.onPacket = (packet) => {
       this.#serving?.markExactIfDue();
-      if (packet.type !== QuorumPacketType.DIGEST) {
-        this.#retain(packet);
-        this.#driver.input({ type: "packet", packet });
-      } else if (!this.#isEnded) {
-        this.#serving?.digestReceived(packet);
-      }
+      if (this.#isEnded) return;
+      if (packet.type === QuorumPacketType.DIGEST) return this.#serving?.digestReceived(packet);
+      if (packet.type === QuorumPacketType.LEASE) return this.#serving?.leaseGranted(packet);
+      this.#retain(packet);
+      this.#driver.input({ type: "packet", packet });
     };
     stream.batching = {
       types: [QuorumPacketType.PROPOSAL, QuorumPacketType.INFORM],
@@ -271,6 +270,10 @@ export class LearnerTerm implements Term {
 
   get lagMs(): number {
     return this.#serving?.lagMs ?? 0;
+  }
+
+  get hasShortTimeouts(): boolean {
+    return this.#serving?.hasShortTimeouts ?? false;
   }
 
   get observers() {
@@ -396,6 +399,7 @@ export class LearnerTerm implements Term {
       work: this.#work,
       machine: this.#machine,
       driver: this.#driver,
+      masterId: id,
       stream,
       isConnectedToLeader: id === this.leaderId,
     });

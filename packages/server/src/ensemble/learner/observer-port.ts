@@ -20,6 +20,7 @@ import {
 import { canRefuse, failingRequest, RELAYED_FOR_APACHE, TOO_MANY_IDENTITIES } from "../leader/forwarded-limits.ts";
 import { LearnerStreams, type LearnerStreamsOptions, withCopiedPacket } from "../leader/learner-streams.ts";
 import { ReportedSessions } from "../leader/reported-sessions.ts";
+import type { LeaseGrantor } from "../lease/lease-grantor.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { machineOptions } from "../term/machine-epochs.ts";
 import type { TermOptions } from "../term/term.ts";
@@ -40,6 +41,8 @@ export interface ObserverPortOptions
   readonly hasDigestComparison: boolean;
   readonly forwarding: Forwarding;
   readonly sessions: LearnerSessions;
+  /** Undefined if this follower has no lease. */
+  readonly leaseGrantor: LeaseGrantor | undefined;
   /** Handles a DIGEST packet from an observer. @throws ProtocolError */
   digestReceived(packet: BorrowedPacket): void;
 }
@@ -52,6 +55,7 @@ interface Service {
   readonly machine: ObserverMaster;
   readonly driver: MachineDriver<ObserverMasterInput, LinkOutput>;
   readonly streams: LearnerStreams;
+  readonly reportedSessions: ReportedSessions;
 }
 
 /**
@@ -66,19 +70,12 @@ interface Service {
 export class ObserverPort {
   readonly #options: ObserverPortOptions;
   readonly #reader = new BorrowedReader(EMPTY);
-  readonly #reportedSessions: ReportedSessions;
   /** The listener, state machine and connections that serve the observers; null until the port is open. */
   #service: Service | null = null;
   #isEnded = false;
 
   constructor(options: ObserverPortOptions) {
-    const { config, database, sessions } = options;
     this.#options = options;
-    this.#reportedSessions = new ReportedSessions({
-      tickTimeMs: config.tickTimeMs,
-      exists: (id) => database.tree.sessions.has(id),
-      keepAlive: (id, { timeoutMs }) => sessions.recordTouch(id, timeoutMs),
-    });
   }
 
   /** Resolves when the port is open or the term has ended. */
@@ -97,9 +94,14 @@ export class ObserverPort {
 
   #serve(listener: QuorumListener): Service {
     const { clock, identity, sessionSecret, epoch, hasExtensions, hasDigestComparison } = this.#options;
+    const { config, settings, database, sessions, leaseGrantor } = this.#options;
+    const capabilities = ownCapabilities({
+      extensionsEnabled: hasExtensions,
+      fastFailover: leaseGrantor !== undefined,
+    });
     const machine = new ObserverMaster({
       ...machineOptions(this.#options),
-      capabilities: ownCapabilities(hasExtensions) & ~(hasDigestComparison ? 0 : Capability.digestComparison),
+      capabilities: capabilities & ~(hasDigestComparison ? 0 : Capability.digestComparison),
       epoch,
       clusterId: () => identity.clusterId,
       sessionSecret: sessionSecret.current,
@@ -111,14 +113,23 @@ export class ObserverPort {
       perform: (output) => this.#perform(output),
       copyInput: withCopiedPacket,
     });
+    const reportedSessions = new ReportedSessions({
+      tickTimeMs: config.tickTimeMs,
+      leaseTiming: leaseGrantor === undefined ? null : settings.leaseTiming,
+      learners: machine.learners,
+      // With leases, a session is tracked before its createSession is committed.
+      exists: (id) => leaseGrantor !== undefined || database.tree.sessions.has(id),
+      keepAlive: (id, { timeoutMs }) => sessions.recordTouch(id, timeoutMs),
+    });
     const streams = new LearnerStreams(this.#options, {
       input: (input) => driver.input(input),
       learners: machine.learners,
       followedEpoch: epoch,
-      reportedSessions: this.#reportedSessions,
+      reportedSessions,
+      leaseGrantor: () => leaseGrantor,
       digestReceived: (_, packet) => this.#options.digestReceived(packet),
     });
-    return { listener, machine, driver, streams };
+    return { listener, machine, driver, streams, reportedSessions };
   }
 
   /** The synced observers, for the admin command `observers`. */
@@ -161,7 +172,7 @@ export class ObserverPort {
    * next ping response. The leader cannot detect such a stall itself. See {@link ReportedSessions}.
    */
   creditStalls(): void {
-    this.#reportedSessions.creditStalls(this.#nowMs);
+    this.#service?.reportedSessions.creditStalls(this.#nowMs);
   }
 
   get #nowMs(): number {
@@ -194,7 +205,7 @@ export class ObserverPort {
         return this.#closeIfMalformed(output.link, () => this.#touch(output.link, output.data));
       case "revalidate": {
         const { link, sessionId, timeOut } = output;
-        this.#reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, this.#nowMs);
+        this.#service?.reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, this.#nowMs);
         return sessions.revalidate(sessionId, timeOut, (valid) =>
           this.#respond({ type: "revalidated", link, sessionId, valid }),
         );
@@ -210,10 +221,10 @@ export class ObserverPort {
 
   #touch(link: Link, data: BorrowedBytes | null): void {
     const nowMs = this.#nowMs;
-    this.#reportedSessions.onPingResponse(link, nowMs);
+    this.#service?.reportedSessions.onPingResponse(link, nowMs);
     for (const { sessionId, timeOut } of readSessionTouches(data)) {
       this.#options.sessions.recordTouch(sessionId, timeOut);
-      this.#reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, nowMs);
+      this.#service?.reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, nowMs);
     }
   }
 
@@ -241,6 +252,10 @@ export class ObserverPort {
     if (header.type === OpCode.sync) {
       // The answer must not wait for this server's tree, because later commits are passed on without waiting.
       return forwarding.sync(request, authinfo ?? [], () => this.#respond({ type: "synced", link }));
+    }
+    if (header.type === OpCode.createSession && this.#reader.remaining >= 4) {
+      const session = { id: header.sessionId, timeoutMs: this.#reader.int() };
+      this.#service?.reportedSessions.recordActiveSession(link, session, this.#nowMs);
     }
     if (authinfo === SKIPPED_IDENTITIES && canRefuse(header.type)) {
       log.warn(TOO_MANY_IDENTITIES, { session: `0x${sessionHex(header.sessionId)}` });

@@ -20,6 +20,7 @@ import type { ZooKeeperServer } from "../../service/index.ts";
 import { SessionExpiry } from "../../sessions/index.ts";
 import type { CommittedEntry, Learner, LearnerInput, LearnerOutput } from "../../zab/index.ts";
 import { LearnerDigests } from "../integrity/learner-digests.ts";
+import { LearnerLease } from "../lease/learner-lease.ts";
 import type { MachineDriver } from "../machine-driver.ts";
 import { FlushTimes } from "../term/proposal-metrics.ts";
 import type { TermOptions } from "../term/term.ts";
@@ -43,6 +44,8 @@ export interface ServingLearnerOptions extends TermOptions {
   readonly work: TermWork;
   readonly machine: Learner;
   readonly driver: MachineDriver<LearnerInput, LearnerOutput>;
+  /** The leader or observer master, and the connection to it. */
+  readonly masterId: number;
   readonly stream: PacketStream;
   /** False if `stream` leads to an observer master. */
   readonly isConnectedToLeader: boolean;
@@ -60,6 +63,8 @@ export class ServingLearner {
   readonly #forwarding: Forwarding;
   readonly #path: LearnerPath;
   readonly #digests: LearnerDigests;
+  /** Null unless both this server and its master have `fastFailover` enabled. */
+  readonly #lease: LearnerLease | null;
   /** Expires local sessions; null if they are disabled. */
   readonly #expiry: SessionExpiry | null;
   readonly #flushTimes: FlushTimes;
@@ -73,20 +78,25 @@ export class ServingLearner {
   #isExactDue = false;
 
   constructor(options: ServingLearnerOptions) {
-    const { environment, stats, servers, limits, cxids, machine, driver, stream } = options;
+    const { settings, environment, stats, servers, limits, cxids, machine, driver, stream } = options;
     const { clock } = environment;
     this.#options = options;
     this.#flushTimes = new FlushTimes(stats);
     this.#relayTimer = new SampledTimer(clock);
+    const timing = hasCapability(machine.leaderExtension, Capability.leases) ? settings.leaseTiming : null;
     this.#sessions = new LearnerSessions({
       ids: servers.sessionIds,
+      leaseClock: timing === null ? undefined : clock,
       sendRevalidate: (sessionId, timeOut) => driver.input({ type: "revalidate", sessionId, timeOut }),
     });
     const server = servers.forTerm(machine.epoch, this.#sessions, {
       writeWindowBytes: limits.writeWindowBytes,
       hasCapableLeader: this.#hasCapableLeader,
+      needsLease: timing !== null,
     });
     this.server = server;
+    const { lease } = server;
+    this.#lease = timing && lease && new LearnerLease({ ...options, ...settings.timeouts, clock, timing, lease });
     this.#forwarding = {
       get consumesImmediately() {
         return driver.isIdle;
@@ -116,6 +126,10 @@ export class ServingLearner {
     return this.#observerPort;
   }
 
+  get hasShortTimeouts(): boolean {
+    return this.#lease?.hasShortTimeouts ?? false;
+  }
+
   get lagMs(): number {
     return this.#lag.ms(this.server.lastZxid, this.server.nowMs);
   }
@@ -138,6 +152,7 @@ export class ServingLearner {
   /** Starts accepting clients. This may end the term instead. */
   begin(): void {
     const { database, machine, serve } = this.#options;
+    this.#lease?.start();
     this.#awaitExactTree();
     serve(this.server, machine.epoch, () => this.#serveObservers());
     if (!this.#hasDigestComparison && database.digestAlarm.state !== "closed") this.#requestLeaderDigest();
@@ -148,6 +163,7 @@ export class ServingLearner {
     this.server.committer.flush();
     this.server.committer.stop();
     this.#digests.end();
+    this.#lease?.stop();
     this.#expiry?.stop();
   }
 
@@ -190,6 +206,7 @@ export class ServingLearner {
       epoch: machine.epoch,
       forwarding: this.#forwarding,
       sessions: this.#sessions,
+      leaseGrantor: this.#lease?.grantor,
       hasExtensions: config.extensionsEnabled && this.#hasCapableLeader,
       hasDigestComparison: this.#hasDigestComparison,
       applyCommitted: () => this.server.committer.flush(),
@@ -265,6 +282,11 @@ export class ServingLearner {
       if (!(error instanceof ProtocolError)) throw error;
       this.#options.stream.close(error.message);
     }
+  }
+
+  /** @throws ProtocolError if the packet is malformed */
+  leaseGranted(packet: BorrowedPacket): void {
+    this.#lease?.onGrant(packet);
   }
 
   /** Handles the leader's PING. Returns the sessions that were active since the last one. */

@@ -17,15 +17,14 @@ export function machineOptions({ config, settings, membership, database, memberL
   const committedLog = memberLog.committed;
   return {
     id: membership.id,
-    capabilities: ownCapabilities(config.extensionsEnabled),
+    capabilities: ownCapabilities(config),
     tickTimeMs: config.tickTimeMs,
     initLimit: settings.initLimit,
     syncLimit: settings.syncLimit,
     syncMinBytesPerSecond: config.syncMinBytesPerSecond,
     snapshotBytes: () => database.tree.snapshotBytes,
     isExcused,
-    leaderDetector: config.leaderDetector,
-    learnerDetector: config.learnerDetector,
+    pingIntervalMs: settings.leaseTiming?.heartbeatMs,
     syncFromDisk: config.snapshotSizeFactor >= 0,
     concurrentSyncs: { snap: config.maxConcurrentSnapSyncs, diff: config.maxConcurrentDiffSyncs },
     membership,

@@ -107,6 +107,8 @@ export interface Term {
   readonly syncDescription?: string | undefined;
   /** How long this server has been behind its leader. */
   readonly lagMs: number;
+  /** Whether the short timeouts of `fastFailover` apply. */
+  readonly hasShortTimeouts: boolean;
   /** The ID of the server that this one syncs from: its own ID if it leads, and null until it is connected. */
   readonly masterId: number | null;
   /** The synced observers that this server serves; undefined if it does not serve observers. */
