@@ -11,6 +11,7 @@ dataLogDir=$ZOO_DATA_LOG_DIR
 admin.enableServer=${ZOO_ADMINSERVER_ENABLED:-true}
 autopurge.purgeInterval=${ZOO_AUTOPURGE_PURGEINTERVAL:-0}
 autopurge.snapRetainCount=${ZOO_AUTOPURGE_SNAPRETAINCOUNT:-3}
+fastFailover=${ZOO_FAST_FAILOVER:-true}
 initLimit=${ZOO_INIT_LIMIT:-5}
 maxClientCnxns=${ZOO_MAX_CLIENT_CNXNS:-60}
 standaloneEnabled=${ZOO_STANDALONE_ENABLED:-true}

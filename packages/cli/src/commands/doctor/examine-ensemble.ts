@@ -16,6 +16,7 @@ import { inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { compareMembers } from "./compare-members.ts";
 import { countersOf, reportedCounterFindings } from "./counter-findings.ts";
+import { examineLiveFailover } from "./failover.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding, plural } from "./finding.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
 import { sampleMembers } from "./member-states.ts";
@@ -79,6 +80,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
       diagnoseMissingAddresses(members),
       diagnoseMissingResponses(servers, unidentified),
       examineLivePasswords(members),
+      examineLiveFailover(members),
       examineVersions(members),
     ];
     parts.push(await compareMembers(states, { identity, limit: maxNodes }));

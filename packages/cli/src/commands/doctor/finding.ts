@@ -27,7 +27,7 @@ export interface Diagnosis {
    */
   readonly unchecked?: readonly string[];
   /**
-   * Security weaknesses that are kept for compatibility; absent if there are none. They are shown as warnings, and do not
+   * Weaknesses that are kept for compatibility; absent if there are none. They are shown as warnings, and do not
    * affect the outcome, because an ensemble with Apache members cannot remove them.
    */
   readonly advisories?: readonly Finding[];

@@ -84,6 +84,7 @@ export class EnsembleDirectory {
       "tickTime=2000",
       "initLimit=10",
       "syncLimit=5",
+      "fastFailover=true",
       // A backslash is an escape character in zoo.cfg.
       `dataDir=${this.#directoryOf(id).replaceAll(sep, "/")}`,
       "reconfigEnabled=true",
