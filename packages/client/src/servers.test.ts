@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Stat } from "@vivarium/core/protocol";
-import { type ConnectOptions, MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
+import { type MemoryNetwork, SeededRandom } from "@vivarium/core/runtime";
 import { type ClientOptions, ZooKeeper } from "./index.ts";
-import { startHarness } from "./testing/harness.ts";
+import { startHarness, startNamedServers } from "./testing/harness.ts";
 import { ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
 test("dns-srv: resolves the record at startup and after each failed round", async () => {
@@ -77,36 +77,6 @@ test("on a network without lookup, each attempt connects by host name", async ()
   assert.ok(lookups.length >= 4, lookups.join());
   assert.deepEqual([...new Set(lookups)].sort(), ["::1 2182", "zk.example.org 2181"]);
 });
-
-const ADDRESSES = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
-
-/** Starts a server at each of `ADDRESSES`. The name "zk" has all of them at first, and "slow" is never resolved. */
-async function startNamedServers() {
-  const clock = new VirtualClock();
-  const network = new MemoryNetwork({ clock });
-  const servers = await Promise.all(ADDRESSES.map((address) => ScriptedServer.start({ network, address })));
-  const records = new Map([["zk", ADDRESSES]]);
-  const attempts: ConnectOptions[] = [];
-  const lookup = async (name: string): Promise<string[]> => {
-    if (name === "slow") await new Promise(() => undefined);
-    return records.get(name) ?? Promise.reject(new Error("ENOTFOUND"));
-  };
-  const connect = (target: ConnectOptions) => {
-    attempts.push(target);
-    const [host = target.host] = target.addresses ?? records.get(target.host) ?? [];
-    return network.host("10.0.1.1").connect({ host, port: target.port });
-  };
-  const open = (hosts: string, seed: number, options: ClientOptions = {}): ZooKeeper =>
-    new ZooKeeper(hosts, {
-      sessionTimeoutMs: 6000,
-      renewSession: false,
-      clock,
-      network: { connect, lookup },
-      random: new SeededRandom(seed),
-      ...options,
-    });
-  return { clock, servers, records, attempts, open };
-}
 
 function hang(server: ScriptedServer | undefined): void {
   Object.assign(server ?? {}, { handshake: "hangs", responds: false, respondsToPings: false });

@@ -12,7 +12,7 @@ import {
   SessionExpiredError,
   ZooKeeper,
 } from "./index.ts";
-import { startHarness } from "./testing/harness.ts";
+import { pauseProcess, startHarness } from "./testing/harness.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 
 const last = (events: SessionEvent[]) => events.at(-1);
@@ -332,12 +332,6 @@ test("after a process pause, maybeExpired is emitted before buffered requests ar
   assert.equal(sentBefore, 0);
   assert.equal(server.received.length, 1);
 });
-
-/** Simulates a blocked event loop: the clock advances without running timers or delivering packets. */
-function pauseProcess(clock: { monotonicMs(): number }, ms: number): void {
-  const now = clock.monotonicMs.bind(clock);
-  clock.monotonicMs = () => now() + ms;
-}
 
 test("a call waits for a connection, but not past its deadline", async () => {
   const { server, run, zk } = await startHarness();

@@ -51,6 +51,8 @@ export class ScriptedServer {
   readOnly = false;
   /** The response to the four-letter word `isro`. */
   isro = "rw";
+  /** The response to the four-letter word `srvr`. */
+  srvr = "Zxid: 0x0\nMode: follower\nNode count: 5\n";
   /** If false, requests are recorded but get no response. */
   responds = true;
   respondsToPings = true;
@@ -66,6 +68,7 @@ export class ScriptedServer {
   readonly #timeoutMs: number;
   readonly #scripts = new Map<string, (request: ReceivedRequest, connection: ServerConnection) => void>();
   #listener: Listener | undefined;
+  #isFrozen = false;
   #nextSession = 0x100000000000001n;
 
   private constructor(timeoutMs: number) {
@@ -77,6 +80,7 @@ export class ScriptedServer {
     const server = new ScriptedServer(timeoutMs);
     server.#listener = await network.host(address).listen({ port }, (connection) => {
       server.connections.push(new ServerConnection(server, connection));
+      if (server.#isFrozen) connection.pause();
     });
     return server;
   }
@@ -95,6 +99,12 @@ export class ScriptedServer {
   /** Overrides the response to one operation. */
   on(op: string, script: (request: ReceivedRequest, connection: ServerConnection) => void): void {
     this.#scripts.set(op, script);
+  }
+
+  /** A frozen server reads nothing, like a stopped process whose operating system still accepts connections. */
+  setFrozen(isFrozen: boolean): void {
+    this.#isFrozen = isFrozen;
+    for (const connection of this.connections) connection.setPaused(isFrozen);
   }
 
   stop(): Promise<void> {
@@ -171,8 +181,9 @@ export class ServerConnection {
 
   #onData(chunk: Uint8Array): void {
     const frames = this.#frames;
-    if (!this.#hasConnectRequest && Buffer.from(chunk).toString("latin1") === "isro") {
-      this.#connection.write(Buffer.from(this.#server.isro));
+    const word = this.#hasConnectRequest ? "" : Buffer.from(chunk).toString("latin1");
+    if (word === "isro" || word === "srvr") {
+      this.#connection.write(Buffer.from(this.#server[word]));
       this.#connection.end();
       return;
     }
@@ -242,6 +253,15 @@ export class ServerConnection {
 
   writeRaw(bytes: Uint8Array): void {
     this.#connection.write(bytes);
+  }
+
+  get isClosed(): boolean {
+    return this.#connection.isClosed === true;
+  }
+
+  setPaused(isPaused: boolean): void {
+    if (isPaused) this.#connection.pause();
+    else this.#connection.resume();
   }
 
   close(): void {
