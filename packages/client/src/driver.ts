@@ -3,6 +3,7 @@ import type { Clock, Connection, Timer } from "@vivarium/core/runtime";
 import { runDetached } from "./caller-context.ts";
 import type { Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
+import type { Probe } from "./hang-detector.ts";
 import type { Target } from "./host-list.ts";
 import { Login } from "./login.ts";
 import type { Settings } from "./options.ts";
@@ -17,6 +18,10 @@ const MIN_OUTPUT_BYTES = 1024;
 const MAX_OUTPUT_BYTES = 64 * 1024;
 /** An output buffer that grew beyond this size is released after the write. */
 const MAX_RETAINED_OUTPUT_BYTES = 1024 * 1024;
+/** The limit for the response to a probe. That of `srvr` is about 300 bytes. */
+const MAX_PROBE_RESPONSE_BYTES = 4096;
+/** The error codes which mean that nothing at the server's address has reacted. */
+const UNREACHABLE = new Set(["ETIMEDOUT", "EHOSTUNREACH", "EHOSTDOWN", "ENETUNREACH"]);
 
 /**
  * Performs I/O for the session machine, with one connection and one timer.
@@ -41,6 +46,8 @@ export class Driver implements MachineDriver, GuardedSession {
    * ignored.
    */
   #attempt = 0;
+  /** The connections of the probes in flight. The set is created on demand, because most clients never probe. */
+  #probes: Set<Connection> | undefined;
   #login: Login | undefined;
   #timer: Timer | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
@@ -191,6 +198,7 @@ export class Driver implements MachineDriver, GuardedSession {
     this.#login?.end();
     this.#login = undefined;
     connection?.destroy();
+    for (const probe of this.#probes ?? []) probe.destroy();
   }
 
   logIn(token: Uint8Array): void {
@@ -207,31 +215,43 @@ export class Driver implements MachineDriver, GuardedSession {
     );
   }
 
-  /** Sends the four-letter word `isro` on a separate connection. The server responds with "rw" or "ro". */
-  probe(host: Host, timeoutMs: number): void {
-    const lookup = this.#lookUp(host);
-    if (lookup === undefined) return this.#probe(host, timeoutMs);
-    const probeAll = (addresses: string[]): void => {
-      if (this.machine.isTerminated) return;
-      for (const target of this.machine.hosts.targetsOf(host, addresses)) this.#probe(target, timeoutMs);
+  probe(probe: Probe): void {
+    const lookup = this.#lookUp(probe.host);
+    if (lookup === undefined) return this.#probe(probe, probe.host);
+    const attempt = this.#attempt;
+    const probeResolved = (addresses: string[]): void => {
+      if (attempt !== this.#attempt) return;
+      const targets = this.machine.hosts.targetsOf(probe.host, addresses);
+      for (const target of probe.toAllAddresses ? targets : targets.slice(0, 1)) this.#probe(probe, target);
     };
     // A failed lookup is like an unreachable server: the next probe tries again.
-    lookup.then(probeAll, () => undefined);
+    lookup.then(probeResolved, () => undefined);
   }
 
-  #probe(host: Target, timeoutMs: number): void {
-    const connection = this.#network.connect({ ...host });
-    const timer = this.#clock.setTimer(timeoutMs, () => connection.destroy(), { background: true });
+  #probe({ word, timeoutMs, onResult }: Probe, target: Target): void {
+    const attempt = this.#attempt;
+    const connection = this.#network.connect({ ...target });
+    this.#probes ??= new Set();
+    this.#probes.add(connection);
     let response = "";
-    connection.onConnect = () => connection.write(Buffer.from("isro"));
+    let isTimedOut = false;
+    const timeOut = (): void => {
+      isTimedOut = true;
+      connection.destroy();
+    };
+    const timer = this.#clock.setTimer(timeoutMs, timeOut, { background: true });
+    connection.onConnect = () => connection.write(Buffer.from(word));
     connection.onData = (chunk) => {
       response += Buffer.from(chunk).toString("latin1");
+      if (response.length > MAX_PROBE_RESPONSE_BYTES) connection.destroy();
     };
     connection.onEnd = () => connection.destroy();
-    connection.onClose = () => {
+    connection.onClose = (error: NodeJS.ErrnoException | null) => {
       timer.cancel();
-      if (response !== "rw") return;
-      this.machine.foundReadWrite(host, this.nowMs);
+      this.#probes?.delete(connection);
+      if (attempt !== this.#attempt) return;
+      const isSilent = response === "" && (isTimedOut || UNREACHABLE.has(error?.code ?? ""));
+      onResult(isSilent ? undefined : response, target, this.nowMs);
       this.#arm();
     };
   }
@@ -313,8 +333,8 @@ export class Driver implements MachineDriver, GuardedSession {
     if (connection.bufferedBytes > 0 || output.bytes.length > MAX_RETAINED_OUTPUT_BYTES) this.#replaceOutputBuffer();
     else output.reset();
     this.machine.sent(full && connection.bufferedBytes > 0, nowMs);
-    // Sending starts the failure detector's wait for a response, so the timer may now have to fire earlier.
-    if (this.#usesFailureDetector) this.#arm();
+    // Sending starts the wait for a response, so the timer may now have to fire earlier.
+    if (this.#usesFailureDetector || this.machine.hangCheckAtMs < this.#timerAtMs) this.#arm();
     this.#flushSoon();
   };
 

@@ -290,6 +290,11 @@ export class Exchange {
 
   // --- receiving
 
+  /** Whether a request or ping is waiting for its response. */
+  get expectsResponse(): boolean {
+    return this.queue.inFlight > 0 || this.#pingSentMs !== undefined;
+  }
+
   append(chunk: Uint8Array): void {
     this.counters.receivedBytes += chunk.length;
     this.#frames.append(chunk);

@@ -50,7 +50,7 @@ export class HostList {
   }
 
   /** The most recently tried server. */
-  get current(): Host | undefined {
+  get current(): Target | undefined {
     return this.#current;
   }
 
@@ -118,15 +118,27 @@ export class HostList {
     return others.length === 0 ? undefined : others[this.#random.int(others.length)];
   }
 
-  /** Makes this server the target of the next attempt. */
+  /** Whether the client knows another address than the current one. */
+  get hasAlternative(): boolean {
+    return this.#hosts.length > 1 || this.#hasSeveralAddresses;
+  }
+
+  /** Returns one of the entries that have another address than the current one. Successive indexes cycle through them. */
+  alternative(index: number): Host | undefined {
+    const others = this.#hosts.filter((host) => this.#hasSeveralAddresses || !isSameHost(host, this.#current));
+    return others[index % others.length];
+  }
+
+  /** Makes this server the first of the next round, and the current server the last. */
   prefer(target: Target): void {
-    const at = this.#indexOf(target);
-    if (at !== -1) this.#next = at;
+    const rank = (host: Host): number => (isSameHost(host, target) ? -1 : Number(isSameHost(host, this.#current)));
+    this.#hosts = this.#hosts.toSorted((a, b) => rank(a) - rank(b));
+    this.#next = 0;
     this.#preferredAddress = target.addresses?.[0];
   }
 
-  #indexOf({ host, port }: Host): number {
-    return this.#hosts.findIndex((entry) => entry.host === host && entry.port === port);
+  #indexOf(host: Host): number {
+    return this.#hosts.findIndex((entry) => isSameHost(entry, host));
   }
 
   connected(): void {
@@ -181,6 +193,15 @@ export class HostList {
     }
     return shuffled;
   }
+}
+
+function isSameHost(a: Host, b: Host | undefined): boolean {
+  return a.host === b?.host && a.port === b.port;
+}
+
+/** Whether two targets are the same address of the same entry. */
+export function isSameTarget(a: Target, b: Target | undefined): boolean {
+  return isSameHost(a, b) && a.addresses?.[0] === b?.addresses?.[0];
 }
 
 function isSameFamily(a: string, b: string): boolean {

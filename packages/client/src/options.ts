@@ -58,7 +58,8 @@ export interface ClientOptions {
   giveUpAfterMs?: number;
   /**
    * Fails over to another server as soon as this detector suspects the current one, for example `{ kind: "phi",
-   * marginMs: 500 }`. The client always fails over after 2/3 of the session timeout without a response.
+   * marginMs: 500 }`. Without it, the client leaves a hung server after 5 s if another server responds to probes.
+   * It always fails over after 2/3 of the session timeout without a response.
    * @see docs/operations/failure-detection.md
    */
   failureDetector?: DetectorChoice;

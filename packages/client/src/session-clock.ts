@@ -95,10 +95,10 @@ export class SessionClock {
     return Math.min(MAX_BACKOFF_MS, partMs);
   }
 
-  /** Returns the timeout for one attempt: the session's remaining time divided among the `hosts` untried servers. */
-  attemptTimeoutMs(nowMs: number, hosts: number): number {
+  /** Returns the timeout for one attempt, which may use the fraction `share` of the session's remaining time. */
+  attemptTimeoutMs(nowMs: number, share: number): number {
     const leftMs = this.safeUntilMs - nowMs;
-    return leftMs > 0 ? Math.max(MIN_ATTEMPT_TIMEOUT_MS, leftMs / hosts) : Number.POSITIVE_INFINITY;
+    return leftMs > 0 ? Math.max(MIN_ATTEMPT_TIMEOUT_MS, leftMs * share) : Number.POSITIVE_INFINITY;
   }
 
   get pingAtMs(): number {

@@ -9,7 +9,8 @@ import { formatHost, type Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
 import { AuthFailedError, ClosedError, type ErrorContext, SessionExpiredError } from "./errors.ts";
 import { Exchange, type ExchangeOptions, type ExchangeOwner, type Handshake } from "./exchange.ts";
-import { HostList, type Target } from "./host-list.ts";
+import { HangDetector, type Probe } from "./hang-detector.ts";
+import { HostList, isSameTarget, type Target } from "./host-list.ts";
 import { operations } from "./operations.ts";
 import { Request } from "./request.ts";
 import { connectionLost } from "./request-failures.ts";
@@ -40,14 +41,13 @@ export interface MachineOptions extends ExchangeOptions {
 export interface MachineDriver {
   /** Opens a connection. The driver calls `resolved` if it looks up a name, and then `opened` or `dropped`. */
   connect(host: Target, timeoutMs: number): void;
-  /** Closes the connection. The driver must deliver no more events from it, but may flush `output` first. */
+  /** Closes the connection and all probes. The driver must deliver no more events from them, but may flush `output` first. */
   disconnect(): void;
   /**
    * Computes the response to a SASL token (empty at first). The driver then calls `loginResponded` or `loginFailed`.
    */
   logIn(token: Uint8Array): void;
-  /** Checks on a separate connection whether a server has a quorum. If so, the driver calls `foundReadWrite`. */
-  probe(host: Host, timeoutMs: number): void;
+  probe(probe: Probe): void;
   event(event: SessionEvent): void;
 }
 
@@ -89,6 +89,9 @@ export class SessionMachine implements ExchangeOwner {
   readonly #driver: MachineDriver;
   readonly #backoff: Backoff;
   readonly #clock: SessionClock;
+  readonly #hangDetector: HangDetector;
+  /** The server that the client left because it hung, until the next connection is open. */
+  #hungServer: Target | undefined;
   #phase: Phase = "idle";
   #state: SessionState = "connecting";
   /** Whether the server has accepted the first SASL token on this connection. */
@@ -118,6 +121,7 @@ export class SessionMachine implements ExchangeOwner {
     this.hosts = new HostList(random);
     this.#backoff = new Backoff(random, options.backoff);
     this.#clock = new SessionClock(options.giveUpAfterMs, options.failureDetector);
+    this.#hangDetector = new HangDetector(this.hosts, (probe) => driver.probe(probe));
     this.#exchange = new Exchange(options, this);
     if (options.session !== undefined) {
       this.#sessionId = options.session.id;
@@ -177,10 +181,17 @@ export class SessionMachine implements ExchangeOwner {
     return this.#clock.timeoutMs > 0 && this.#phase !== "terminated" && this.#state !== "connecting";
   }
 
+  /** When the client next checks whether its server hangs. Sending can make this earlier than the last `wakeAtMs`. */
+  get hangCheckAtMs(): number {
+    return this.#phase === "open" ? this.#hangDetector.tickAtMs : NEVER;
+  }
+
   /** Returns when the driver must next call `tick`. The machine remembers this time to detect process pauses. */
   wakeAtMs(): number {
     let at = Math.min(this.#phaseEndsMs, this.#exchange.queue.earliestDeadlineMs, this.#exchange.resolver.deadlineMs);
-    if (this.#phase === "open") at = Math.min(at, this.#clock.pingAtMs, this.#clock.unresponsiveAtMs, this.#probeAtMs);
+    if (this.#phase === "open") {
+      at = Math.min(at, this.#clock.pingAtMs, this.#clock.unresponsiveAtMs, this.#probeAtMs, this.hangCheckAtMs);
+    }
     if (this.#hasSession) {
       if (this.#state !== "maybeExpired") at = Math.min(at, this.#clock.safeUntilMs);
       else if (!this.#isServerConnected) at = Math.min(at, this.#clock.giveUpAtMs);
@@ -245,6 +256,7 @@ export class SessionMachine implements ExchangeOwner {
       return;
     }
     if (this.#phase !== "open") return;
+    this.#hangDetector.restart(this.#exchange.expectsResponse, nowMs);
     this.#confirmSessionAlive(nowMs);
     if (this.#exchange.queue.inFlight > 0 && this.output.length === 0) this.#clock.recordPendingResponses(nowMs);
     if (this.#exchange.queue.waiting > 0) this.#exchange.sendQueued(nowMs);
@@ -254,6 +266,7 @@ export class SessionMachine implements ExchangeOwner {
   sending(nowMs: number): void {
     this.#checkClock(nowMs);
     this.#clock.recordSend(nowMs);
+    this.#hangDetector.recordSend(nowMs);
   }
 
   /** Called after `output` was flushed. If `full`, requests stay queued until `drained` (backpressure). */
@@ -287,13 +300,6 @@ export class SessionMachine implements ExchangeOwner {
    */
   loginFailed(error: Error, nowMs: number): void {
     if (this.#phase === "login") this.#drop(new Error(`SASL: ${error.message}`, { cause: error }), nowMs);
-  }
-
-  /** Called when a probe found a server with a quorum. A read-only session moves to it. */
-  foundReadWrite(host: Target, nowMs: number): void {
-    if (this.#phase !== "open" || !this.#readOnly) return;
-    this.hosts.prefer(host);
-    this.#drop(new Error(`${formatHost(host)} has a quorum, and this server has none`), nowMs);
   }
 
   tick(nowMs: number): void {
@@ -382,7 +388,10 @@ export class SessionMachine implements ExchangeOwner {
 
   #nextAttemptTimeoutMs(nowMs: number): number {
     const { hostTimeoutMs } = this.#options;
-    const shareMs = this.#isResumable ? this.#clock.attemptTimeoutMs(nowMs, this.hosts.untried + 1) : hostTimeoutMs;
+    // A hung server gets only the minimum, because the others may finish an election at any time.
+    const isHung = this.#hungServer !== undefined && isSameTarget(this.#hungServer, this.hosts.current);
+    const share = isHung ? 0 : 1 / (this.hosts.untried + 1);
+    const shareMs = this.#isResumable ? this.#clock.attemptTimeoutMs(nowMs, share) : hostTimeoutMs;
     return Math.min(hostTimeoutMs, Math.round(shareMs));
   }
 
@@ -421,6 +430,8 @@ export class SessionMachine implements ExchangeOwner {
     this.#phaseEndsMs = NEVER;
     this.#openedMs = nowMs;
     this.hosts.connected();
+    this.#hangDetector.opened();
+    this.#hungServer = undefined;
     this.#exchange.counters.connects++;
     this.#exchange.open(nowMs, resumed);
     this.#probeDelayMs = PROBE_MS.first;
@@ -428,11 +439,21 @@ export class SessionMachine implements ExchangeOwner {
     this.#emitConnected(resumed);
   }
 
-  #probe(nowMs: number): void {
+  /** Looks for a server with a quorum. A read-only session moves to it. */
+  #probeForReadWrite(nowMs: number): void {
     this.#probeDelayMs = Math.min(this.#probeDelayMs * 2, PROBE_MS.longest);
     this.#probeAtMs = nowMs + this.#probeDelayMs;
     const host = this.hosts.candidate();
-    if (host !== undefined) this.#driver.probe(host, this.#options.hostTimeoutMs);
+    if (host === undefined) return;
+    const onResult: Probe["onResult"] = (response, target, atMs) => {
+      if (response === "rw") this.#moveTo(target, `${formatHost(target)} has a quorum, and this server has none`, atMs);
+    };
+    this.#driver.probe({ host, word: "isro", timeoutMs: this.#options.hostTimeoutMs, toAllAddresses: true, onResult });
+  }
+
+  #moveTo(target: Target, reason: string, nowMs: number): void {
+    this.hosts.prefer(target);
+    this.#drop(new Error(reason), nowMs);
   }
 
   #emitConnected(resumed: boolean): void {
@@ -490,9 +511,15 @@ export class SessionMachine implements ExchangeOwner {
 
   #tickOpen(nowMs: number): void {
     const failoverReason = this.#clock.checkUnresponsive(nowMs);
-    if (failoverReason !== undefined) this.#drop(new Error(failoverReason), nowMs);
-    else if (nowMs >= this.#clock.pingAtMs) this.#exchange.ping(nowMs);
-    if (nowMs >= this.#probeAtMs) this.#probe(nowMs);
+    if (failoverReason !== undefined) return this.#drop(new Error(failoverReason), nowMs);
+    const running = this.#hangDetector.tick(this.timeoutMs, nowMs);
+    if (running !== undefined) {
+      this.#hungServer = this.hosts.current;
+      const reason = `the server responds neither to requests nor to a probe, but ${formatHost(running)} does`;
+      return this.#moveTo(running, reason, nowMs);
+    }
+    if (nowMs >= this.#clock.pingAtMs) this.#exchange.ping(nowMs);
+    if (nowMs >= this.#probeAtMs) this.#probeForReadWrite(nowMs);
   }
 
   #handlePhaseTimeout(nowMs: number): void {
