@@ -1,6 +1,5 @@
 // `npm run detectors`: measures every failure detector on simulated networks, and generates the tables and plots in
 // docs/operations/failure-detection.md. A fixed seed makes the results the same on every machine.
-import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
@@ -16,7 +15,7 @@ if (values.help) {
 }
 
 setup();
-const { drawCurves, FAILOVER_MARGINS_MS, replaceBetweenMarks } = await import("../benchmarks/dist/comparison/index.js");
+const { drawCurves, replaceBetweenMarks } = await import("../benchmarks/dist/comparison/index.js");
 const { createDetector, LivenessMonitor } = await import("../packages/core/dist/failure-detector/index.js");
 const { NETWORKS, trace } = await import("../packages/core/dist/failure-detector/testing/networks.js");
 const { qualityOf } = await import("../packages/core/dist/failure-detector/testing/quality.js");
@@ -113,7 +112,7 @@ const sections = NETWORKS.map(({ name, about, network }) => {
 const pairs = NETWORKS.map(({ name, network }) => {
   const heartbeats = trace(network, TRACE);
   const [fixed, phi] = ["fixed", "phi"].map((kind) => tuneMargin({ kind }, heartbeats, onConnections));
-  return { name, heartbeats, fixed, phi };
+  return { name, fixed, phi };
 });
 const pairTable = [
   "| network | fixed: margin, ms | detection, ms | mistakes an hour | availability | phi: margin, ms | detection, ms | mistakes an hour | availability |",
@@ -122,29 +121,12 @@ const pairTable = [
     ({ name, fixed, phi }) => `| ${name} | ${fixed.marginMs} | ${cells(fixed)} | ${phi.marginMs} | ${cells(phi)} |`,
   ),
 ].join("\n");
-
-const bursts = pairs.find(({ name }) => name === "Bursts");
-const { short, careful } = FAILOVER_MARGINS_MS;
-const rateOf = (kind, marginMs) => onConnections({ kind, marginMs }, bursts.heartbeats).mistakesPerHour;
-assert.equal(
-  careful,
-  bursts.fixed.marginMs,
-  "FAILOVER_MARGINS_MS.careful must equal the tuned margin of the fixed timeout",
-);
-assert.ok(
-  rateOf("phi", short) <= rateOf("fixed", careful),
-  "with FAILOVER_MARGINS_MS, phi must not have more false positives than the fixed timeout",
-);
-const describeRate = (kind, marginMs) => `\`${kind} marginMs=${marginMs}\` ${rateOf(kind, marginMs).toFixed(2)}`;
-const connectionsSection = `${pairTable}
-
-Mistakes per hour with bursts, for the settings of the failover benchmark: ${describeRate("phi", short)}, ${describeRate("fixed", careful)}, ${describeRate("fixed", short)}.`;
-console.log(connectionsSection);
+console.log(pairTable);
 
 const page = join(root, "docs", "operations", "failure-detection.md");
 const before = readFileSync(page, "utf8");
 const withSections = replaceBetweenMarks(before, sections.join("\n\n"), "detectors");
-const after = replaceBetweenMarks(withSections, connectionsSection, "connections");
+const after = replaceBetweenMarks(withSections, pairTable, "connections");
 if (!values.check) writeFileSync(page, after);
 else if (after !== before) {
   console.error("docs/operations/failure-detection.md is out of date. Run npm run detectors.");

@@ -10,7 +10,6 @@ export { type Plan, runSuites } from "./run-suites.ts";
 export { columnNames, combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
 export { stallReader } from "./stall-reader.ts";
 export { scales } from "./suite.ts";
-export { FAILOVER_MARGINS_MS } from "./suites/failover.ts";
 export { suites } from "./suites/index.ts";
 export { goalRows, otherRows } from "./summary.ts";
 export { table } from "./table.ts";
