@@ -25,8 +25,7 @@ async function build(cache) {
   if (existsSync(programs)) return programs;
   if (which("go") === undefined) {
     throw new Error(
-      "the etcd suite builds etcd from source, but `go` is not on the PATH. " +
-        "Install Go 1.26 or later from https://go.dev/dl/, or leave etcd out of --only.",
+      "etcd is built from source, but `go` is not on the PATH. Install Go 1.26 or later from https://go.dev/dl/.",
     );
   }
   console.log("bench: building etcd, which takes a few minutes the first time");
@@ -92,7 +91,7 @@ async function runLoad(program, servers, { connections, window, readPercent, siz
   return JSON.parse((await must(program, args)).stdout);
 }
 
-/** etcd does not speak the ZooKeeper protocol, so this target works only in the "etcd" suite. */
+/** etcd does not speak the ZooKeeper protocol, so this target works only in the "etcd" and "failover" suites. */
 export async function etcd(cache) {
   const programs = await build(cache);
   const { stdout } = await must(join(programs, "etcd"), ["--version"]);
@@ -101,7 +100,7 @@ export async function etcd(cache) {
     role: "etcd",
     async startEtcd(size) {
       const { servers, end } = await startCluster(join(programs, "etcd"), size);
-      return { end, load: (load) => runLoad(join(programs, "etcdload"), servers, load) };
+      return { servers, end, load: (load) => runLoad(join(programs, "etcdload"), servers, load) };
     },
   };
 }

@@ -80,8 +80,13 @@ function readRuns(file) {
   }
 }
 
-/** Creates the targets that the suites need. Some have to be built first, so the others are not created. */
-async function selectTargets(selectedSuites, { targets: only, compare, earlier = EARLIER_COMMIT }) {
+/**
+ * Creates the targets that the suites need. Some have to be built first, so the others are not created.
+ *
+ * If etcd cannot be built, it is left out and `onEtcdMissing` gets the error, unless the command line asks for etcd.
+ */
+async function selectTargets(selectedSuites, { targets: only, compare, earlier = EARLIER_COMMIT }, onEtcdMissing) {
+  const requiresEtcd = only?.split(",").includes("etcd") || selectedSuites.some(({ name }) => name === "etcd");
   const candidate = () => vivarium({ stallReader });
   const otherVersion = (role, source) => () => vivarium({ stallReader, role, ...checkoutOf(source) });
   const factories =
@@ -91,7 +96,7 @@ async function selectTargets(selectedSuites, { targets: only, compare, earlier =
           baseline: apache,
           earlier: otherVersion("earlier", earlier),
           bare: () => bare({ stallReader }),
-          etcd: () => etcd(cache),
+          etcd: () => (requiresEtcd ? etcd(cache) : etcd(cache).catch(onEtcdMissing)),
         }
       : { candidate, baseline: otherVersion("baseline", compare) };
   const roles = Object.keys(factories);
@@ -102,7 +107,8 @@ async function selectTargets(selectedSuites, { targets: only, compare, earlier =
   if (!chosen.includes("candidate")) exitWithUsageError("--targets must include candidate.");
   const isNeeded = (role) => chosen.includes(role) && selectedSuites.some((suite) => suite.roles.includes(role));
   try {
-    return await Promise.all(roles.filter(isNeeded).map((role) => factories[role]()));
+    const targets = await Promise.all(roles.filter(isNeeded).map((role) => factories[role]()));
+    return targets.filter((target) => target !== undefined);
   } catch (error) {
     return exitWithUsageError(error.message);
   }
@@ -111,9 +117,14 @@ async function selectTargets(selectedSuites, { targets: only, compare, earlier =
 async function measure(values) {
   const scale = scaleOf(values);
   const selectedSuites = selectSuites(values.only);
-  const targets = await selectTargets(selectedSuites, values);
+  let isEtcdMissing = false;
+  const targets = await selectTargets(selectedSuites, values, (error) => {
+    console.error(`bench: leaving etcd out: ${error.message}`);
+    isEtcdMissing = true;
+  });
   const about = { date: new Date().toISOString(), machine: machine(), commit: commitOf(root), scale };
   const collector = new ResultsCollector(about, targets);
+  if (isEtcdMissing) collector.remark("failover", "failover: etcd was left out, because it could not be built with Go");
   const display = new Display();
   const failures = [];
   await runSuites({
@@ -149,11 +160,18 @@ function scaleOf({
   znodes,
   "large-znodes": largeZnodes,
   ephemerals,
+  minutes: stabilityMinutes,
   "warm-up": warmUpSeconds,
 }) {
-  const overrides = Object.entries({ rounds, seconds, znodes, largeZnodes, ephemerals, warmUpSeconds }).filter(
-    ([, value]) => value !== undefined,
-  );
+  const overrides = Object.entries({
+    rounds,
+    seconds,
+    znodes,
+    largeZnodes,
+    ephemerals,
+    stabilityMinutes,
+    warmUpSeconds,
+  }).filter(([, value]) => value !== undefined);
   return {
     ...(quick ? scales.quick : scales.full),
     ...Object.fromEntries(overrides.map(([name, value]) => [name, Number(value)])),

@@ -44,6 +44,7 @@ function withStalls(server, reader) {
     pid: server.pid,
     port: server.port,
     dataDir: server.dataDir,
+    output: () => server.output,
     stop: () => server.stop({ graceMs: 60_000 }),
     kill: () => server.kill(),
     longestStall: async () => reader?.longestStall(server.pid),
@@ -106,8 +107,8 @@ async function apacheShells(hosts) {
  * reads its event-loop stalls (see stall-reader.ts).
  */
 function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp, shell, more = {} }) {
-  const options = (reader) =>
-    reader === undefined ? more : { ...more, env: reader.env, nodeFlags: [...reader.nodeFlags] };
+  const options = (reader, nodeFlags = []) =>
+    reader === undefined ? more : { ...more, env: reader.env, nodeFlags: [...reader.nodeFlags, ...nodeFlags] };
   return {
     name,
     role,
@@ -123,10 +124,10 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
       const lines = { ...config, ...settings };
       return withStalls(await start({ config: lines, wait: false, dataDir, ...options(reader), ...heap }), reader);
     },
-    async startEnsemble(settings = {}, { observers = 0 } = {}) {
+    async startEnsemble(settings = {}, { observers = 0, nodeFlags } = {}) {
       const dir = makeDirectory();
       const readers = Array.from({ length: 3 + observers }, (_, index) => readerOf(dir, `stall-${index + 1}`));
-      const vivarium = (sid) => (kind === "vivarium" ? options(readers[sid - 1]) : {});
+      const vivarium = (sid) => (kind === "vivarium" ? options(readers[sid - 1], nodeFlags) : {});
       const ensemble = await startEnsemble({
         kind: () => kind,
         dir,

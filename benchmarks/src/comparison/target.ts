@@ -14,6 +14,8 @@ export interface RunningServer {
   readonly dataDir: string;
   /** Returns the longest event-loop stall since the previous call, or undefined if this server is not instrumented. */
   longestStall(): Promise<Stall | undefined>;
+  /** Returns the end of what the process has written to its standard output and standard error. */
+  output(): string;
   /** Stops the process gracefully. */
   stop(): Promise<unknown>;
   /** Stops the process with SIGKILL, unless it has already exited. */
@@ -35,6 +37,11 @@ export interface LoadedCluster {
   load(load: Load): Promise<{ ops_s: number; cpu_us: number; generator_cpu_us: number }>;
   /** Stops the processes and removes their data. */
   end(): Promise<unknown>;
+}
+
+export interface EtcdCluster extends LoadedCluster {
+  /** The members. `port` serves both gRPC and the HTTP gateway. */
+  readonly servers: readonly Pick<RunningServer, "pid" | "port">[];
 }
 
 /**
@@ -81,10 +88,16 @@ export interface Target {
    * `heapMegabytes` raises the heap limit of a JVM.
    */
   start(dataDir?: string, settings?: Settings, more?: { readonly heapMegabytes?: number }): Promise<RunningServer>;
-  /** Starts a three-server ensemble with these additional settings, and waits until it serves clients. */
-  startEnsemble(settings?: Settings, more?: { readonly observers?: number }): Promise<RunningEnsemble>;
+  /**
+   * Starts a three-server ensemble with these additional settings, and waits until it serves clients. `nodeFlags` are
+   * passed to the Node.js processes of Vivarium.
+   */
+  startEnsemble(
+    settings?: Settings,
+    more?: { readonly observers?: number; readonly nodeFlags?: readonly string[] },
+  ): Promise<RunningEnsemble>;
   /** Starts an etcd cluster of this size, and waits until it serves clients. etcd only. */
-  startEtcd?(size: number): Promise<LoadedCluster>;
+  startEtcd?(size: number): Promise<EtcdCluster>;
   /** Runs one recipe benchmark in a separate process against the given server. Returns the results by name. */
   runRecipe(
     task: RecipeTask,

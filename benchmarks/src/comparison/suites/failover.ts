@@ -1,82 +1,147 @@
-import { setTimeout as wait } from "node:timers/promises";
-import { createEmptyNode, LoadSession, milliseconds } from "../../../../packages/cli/dist/load-generator/index.js";
-import { loadServers } from "../load-server.ts";
-import { hostsOf, network, untilServing } from "../server-probes.ts";
-import { halfTheRounds, type RunContext, type Suite } from "../suite.ts";
-import type { Settings } from "../target.ts";
-
-const LOAD = { connections: 30, window: 20, sizeBytes: 1024, readPercent: 50 };
-/** Idle time after the load. The load and this pause together give a failure detector enough heartbeats to warm up. */
-const IDLE_MS = 3000;
+import { CreateMode, OpCode, SetDataRequest } from "@vivarium/core/protocol";
+import {
+  fillerData,
+  LoadSession,
+  milliseconds,
+  withTimeout,
+} from "../../../../packages/cli/dist/load-generator/index.js";
+import { connectTo, FAST_FAILOVER, SAMPLE_TIMING, untilFastFailoverApplies } from "../fast-failover.ts";
+import { HOST, network } from "../server-probes.ts";
+import { allRounds, type RunContext, type Suite } from "../suite.ts";
+import type { EtcdCluster, RunningServer } from "../target.ts";
+import { writePauseMs } from "../write-pause.ts";
 
 /**
- * The failure detector margins (the extra time allowed for a late heartbeat) at which the detectors are comparable.
- * Under bursts of congestion, the phi detector with the `short` margin has no more false positives than a fixed timeout
- * with the `careful` margin. `npm run detectors` checks this.
+ * The time after which the writer gives up and tries the other member. A member may never answer a request that it
+ * received during the failover, so the measured pause can be too long by this much.
  */
-export const FAILOVER_MARGINS_MS = { short: 100, careful: 964 };
+const ATTEMPT_TIMEOUT_MS = 250;
+const STATUS_TIMEOUT_MS = 5000;
+const DATA = fillerData(1);
 
-function detectorConfig(kind: string, marginMs: number): { title: string; settings: Settings } {
-  const title = `${kind} marginMs=${marginMs}`;
-  return { title, settings: { syncLimit: 5, "failureDetector.leader": `${title} warmUp=3` } };
-}
-
-const CONFIGURATIONS = [
-  { key: "usual", title: "syncLimit=5", settings: { syncLimit: 5 } },
-  { key: "shortest", title: "syncLimit=1", settings: { syncLimit: 1 } },
-  { key: "phi", ...detectorConfig("phi", FAILOVER_MARGINS_MS.short) },
-  { key: "careful", ...detectorConfig("fixed", FAILOVER_MARGINS_MS.careful) },
-  { key: "hasty", ...detectorConfig("fixed", FAILOVER_MARGINS_MS.short) },
-];
+/** A stopped process closes no connections, like a frozen virtual machine, so only a timeout detects the failure. */
+const FAULTS = [
+  { key: "killed", title: "is killed", signal: "SIGKILL" },
+  { key: "hung", title: "hangs", signal: "SIGSTOP" },
+] as const;
 
 /**
- * Measures failover time, from a leader failure to the next write, for several failure detectors. The leader gets
- * SIGSTOP instead of SIGKILL: like a machine that loses power, it closes no connections, so only a timeout detects the
- * failure. It is stopped right after a write, which is the worst case for every detector.
- *
- * Detection times are comparable only at equal false-positive rates. Measuring a rate takes a day, so the margins come
- * from a simulated day with bursts of congestion. The real network here has no congestion, and any false positive,
- * under load or idle, fails the run.
+ * Measures how long writes stop after the leader fails. The writer uses only the other two members, so the pause is
+ * that of the ensemble. A further measurement includes the time that `@vivarium/client` takes to leave a hung leader.
+ * Each measurement has its own ensemble.
  */
 export const failover: Suite = {
   name: "failover",
-  about: "three servers: failover time after the leader stops responding, with fixed timeouts and with phi",
-  roles: ["candidate"],
-  rounds: halfTheRounds,
+  about: "three servers: the pause in writes after the leader is killed or hangs, with fastFailover (etcd needs Go)",
+  roles: ["candidate", "baseline", "etcd"],
+  rounds: allRounds,
   async run(context) {
-    for (const { key, title, settings } of CONFIGURATIONS) {
-      const tookMs = await failoverMs(context, title, settings);
-      context.record(milliseconds(`failover.${key}`, `failover with ${title}, no false positives`, tookMs));
+    const { target, record, setStatus } = context;
+    for (const { key, title, signal } of FAULTS) {
+      setStatus(`the leader ${title}`);
+      const etcd = await target.startEtcd?.(3);
+      const pauseMs = await (etcd === undefined
+        ? withEnsemble(context, (leader, servers) => ensemblePauseMs(leader, servers, signal))
+        : etcdPauseMs(etcd, signal).finally(() => etcd.end()));
+      record(milliseconds(`failover.${key}`, `pause in writes after the leader ${title}`, pauseMs));
     }
+    if (target.role !== "candidate") return;
+    const title = "pause in the writes of a @vivarium/client whose server is the leader that hangs";
+    setStatus(title);
+    record(milliseconds("failover.client", title, await withEnsemble(context, clientPauseMs)));
   },
 };
 
-async function failoverMs(context: RunContext, title: string, settings: Settings): Promise<number> {
-  const ensemble = await context.target.startEnsemble(settings);
-  const followerSessions: LoadSession[] = [];
+async function withEnsemble(
+  { target }: RunContext,
+  measure: (leader: RunningServer, servers: readonly RunningServer[]) => Promise<number>,
+): Promise<number> {
+  const ensemble = await target.startEnsemble(target.isJvm === true ? SAMPLE_TIMING : FAST_FAILOVER);
   try {
     const leader = await ensemble.leader();
-    const followers = ensemble.servers.filter((server) => server !== leader);
-    for (const address of hostsOf(...followers)) followerSessions.push(await LoadSession.open(network, address));
-    await loadServers(context, title, ensemble.servers, LOAD);
-    await wait(IDLE_MS);
-    // A follower that suspects its leader disconnects its clients, so these writes would fail.
-    await Promise.all(followerSessions.map((session) => createEmptyNode(session, "/before"))).catch((cause) => {
-      throw new Error(`false positive with ${title}: a healthy leader was declared dead`, { cause });
-    });
-    process.kill(leader.pid, "SIGSTOP");
-    const diedMs = performance.now();
-    try {
-      // Wait until the followers detect the failure and drop their connections, which fails these writes. A new client
-      // that connected earlier would block too.
-      await Promise.allSettled(followerSessions.map((session) => createEmptyNode(session, "/meanwhile")));
-      await Promise.all(followers.map(({ port }) => untilServing(port, "/after")));
-      return performance.now() - diedMs;
-    } finally {
-      process.kill(leader.pid, "SIGKILL");
-    }
+    // With --compare, the baseline is a commit that may not have the setting.
+    if (target.role === "candidate") await untilFastFailoverApplies(leader);
+    return await measure(leader, ensemble.servers);
   } finally {
-    for (const session of followerSessions) session.drop();
+    // A stopped process does not handle the SIGTERM that `end` sends.
+    await Promise.all(ensemble.servers.map((server) => server.kill()));
     await ensemble.end();
   }
 }
+
+/** After each failed write, the writer opens a new session on the other follower. */
+async function ensemblePauseMs(leader: RunningServer, servers: readonly RunningServer[], signal: NodeJS.Signals) {
+  const followers = servers.filter((server) => server !== leader);
+  const neverAborted = new AbortController().signal;
+  let failures = 0;
+  let session: LoadSession | undefined;
+  const write = async () => {
+    try {
+      const address = { host: HOST, port: portInTurn(followers, failures) };
+      session ??= await LoadSession.open(network, address, { deadlineMs: ATTEMPT_TIMEOUT_MS });
+      const request = { path: "/", data: DATA, version: -1 };
+      const reply = session.call(OpCode.setData, (writer) => SetDataRequest.write(writer, request));
+      await withTimeout(ATTEMPT_TIMEOUT_MS, "setData", neverAborted, reply);
+    } catch (error) {
+      session?.drop();
+      session = undefined;
+      failures++;
+      throw error;
+    }
+  };
+  return writePauseMs(write, () => process.kill(leader.pid, signal)).finally(() => session?.drop());
+}
+
+/** @throws Error if the client loses its session or its ephemeral node. */
+async function clientPauseMs(leader: RunningServer, servers: readonly RunningServer[]): Promise<number> {
+  const client = await connectTo(leader, servers);
+  try {
+    const sessionId = client.session.id;
+    await client.create("/lock", DATA, { mode: CreateMode.EPHEMERAL });
+    const hang = () => {
+      if (client.server !== `${HOST}:${leader.port}`) throw new Error("the client left the leader before it hung");
+      process.kill(leader.pid, "SIGSTOP");
+    };
+    const pauseMs = await writePauseMs(() => client.setData("/", DATA), hang);
+    const owner = (await client.exists("/lock"))?.ephemeralOwner;
+    if (client.session.id !== sessionId || owner !== sessionId) {
+      throw new Error(
+        `expected session ${sessionId} to survive and own /lock, but the client has session ${client.session.id} and the owner is ${owner ?? "none"}`,
+      );
+    }
+    return pauseMs;
+  } finally {
+    await client.close();
+  }
+}
+
+async function etcdPauseMs({ servers }: EtcdCluster, signal: NodeJS.Signals): Promise<number> {
+  const isLeader = await Promise.all(
+    servers.map(async ({ port }) => {
+      const status = await postToEtcd(port, "/v3/maintenance/status", {}, STATUS_TIMEOUT_MS);
+      const { header, leader } = status as { header: { member_id: string }; leader?: string };
+      return leader === header.member_id;
+    }),
+  );
+  const leader = servers[isLeader.indexOf(true)];
+  if (leader === undefined) throw new Error("no etcd member reports that it is the leader");
+  const followers = servers.filter((server) => server !== leader);
+  const put = { key: btoa("key"), value: Buffer.from(DATA).toString("base64") };
+  let failures = 0;
+  const write = () =>
+    postToEtcd(portInTurn(followers, failures), "/v3/kv/put", put, ATTEMPT_TIMEOUT_MS).catch((error) => {
+      failures++;
+      throw error;
+    });
+  return writePauseMs(write, () => process.kill(leader.pid, signal));
+}
+
+/** Calls etcd's gRPC gateway. See https://etcd.io/docs/latest/dev-guide/api_grpc_gateway/. */
+async function postToEtcd(port: number, path: string, body: object, timeoutMs: number): Promise<unknown> {
+  const request = { method: "POST", body: JSON.stringify(body), signal: AbortSignal.timeout(timeoutMs) };
+  const response = await fetch(`http://${HOST}:${port}${path}`, request);
+  if (!response.ok) throw new Error(`etcd answered ${path} with ${response.status}: ${await response.text()}`);
+  return response.json();
+}
+
+const portInTurn = (servers: readonly { port: number }[], turn: number) => servers[turn % servers.length]?.port ?? 0;
