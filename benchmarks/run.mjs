@@ -12,6 +12,7 @@ const options = {
   znodes: { type: "string" },
   "large-znodes": { type: "string" },
   ephemerals: { type: "string" },
+  minutes: { type: "string" },
   "warm-up": { type: "string" },
   targets: { type: "string" },
   earlier: { type: "string" },
@@ -36,7 +37,8 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about an ho
   --seconds S        Duration of each load
   --znodes N         Number of znodes in the "memory" suite
   --large-znodes N   Number of znodes in the "large" suite
-  --ephemerals N     Number of ephemeral nodes in the "transactions" suite
+  --ephemerals N     Number of ephemeral nodes in the "transactions" and "stability" suites
+  --minutes N        Duration of the "stability" suite, which runs only if --only names it
   --warm-up S        Longest warm-up of a server; it ends sooner when the throughput is stable
   --targets ROLE,... Run only these targets: candidate (this checkout), baseline (Apache), earlier, bare (Node.js), etcd
   --earlier COMMIT   The earlier commit to which some goals are relative (default 0f07563), or a built checkout of it

@@ -16,8 +16,10 @@ export interface Scale {
   readonly children: number;
   /** Number of znodes in the "large" suite. */
   readonly largeZnodes: number;
-  /** Number of ephemeral nodes of the session in the "transactions" suite. */
+  /** Number of ephemeral nodes of the session in the "transactions" and "stability" suites. */
   readonly ephemerals: number;
+  /** Duration of the load in the "stability" suite. */
+  readonly stabilityMinutes: number;
 }
 
 export const scales = {
@@ -31,6 +33,7 @@ export const scales = {
     children: 100_000,
     largeZnodes: 10_000_000,
     ephemerals: 600_000,
+    stabilityMinutes: 20,
   },
   quick: {
     rounds: 1,
@@ -42,6 +45,7 @@ export const scales = {
     children: 10_000,
     largeZnodes: 200_000,
     ephemerals: 30_000,
+    stabilityMinutes: 1,
   },
 } as const satisfies Record<string, Scale>;
 

@@ -20,6 +20,7 @@ import { recipes } from "./recipes.ts";
 import { shellSuites } from "./shell.ts";
 import { snapshots } from "./snapshots.ts";
 import { speed } from "./speed.ts";
+import { stability } from "./stability.ts";
 import { start } from "./start.ts";
 import { handshakes, tls } from "./tls.ts";
 import { workloadSuites } from "./workloads.ts";
@@ -42,6 +43,7 @@ export const suites: readonly Suite[] = [
   observers,
   changes,
   failover,
+  stability,
   opening,
   start,
   ...workloadSuites,

@@ -12,7 +12,7 @@ import {
 import { repeatDuring } from "../repeat-during.ts";
 import { hostsOf, network, untilServing } from "../server-probes.ts";
 import { oneRound, type RunContext, type Suite } from "../suite.ts";
-import type { RunningServer } from "../target.ts";
+import type { RunningServer, Settings } from "../target.ts";
 
 /** The multi has one create for this many ephemeral nodes of the session. */
 const EPHEMERALS_PER_CREATE = 6;
@@ -32,7 +32,7 @@ export const largeTransactions: Suite = {
   rounds: oneRound,
   async run(context) {
     const { target } = context;
-    const settings = { "jute.maxbuffer": Math.max(DEFAULT_MAX_REQUEST_BYTES, createsOf(context) * CREATE_BYTES) };
+    const settings = largeTransactionSettings(context);
     const server = await target.start(undefined, settings);
     try {
       await untilServing(server.port);
@@ -51,6 +51,11 @@ export const largeTransactions: Suite = {
 };
 
 const createsOf = ({ scale }: RunContext) => Math.ceil(scale.ephemerals / EPHEMERALS_PER_CREATE);
+
+/** Returns the settings with which a server accepts the transactions of this suite. */
+export const largeTransactionSettings = (context: RunContext): Settings => ({
+  "jute.maxbuffer": Math.max(DEFAULT_MAX_REQUEST_BYTES, createsOf(context) * CREATE_BYTES),
+});
 
 interface Deployment {
   /** The prefix of the result keys. */
@@ -78,7 +83,8 @@ async function measureBoth(context: RunContext, deployment: Deployment): Promise
   });
 }
 
-async function prepareClose({ scale, setStatus }: RunContext, session: LoadSession): Promise<Transaction> {
+/** Creates the ephemeral nodes of `session`, and returns the transaction that closes it. */
+export async function prepareClose({ scale, setStatus }: RunContext, session: LoadSession): Promise<Transaction> {
   const { ephemerals } = scale;
   setStatus("creating ephemeral nodes");
   const parent = await createEmptyNode(session, "/ephemerals");
@@ -149,7 +155,7 @@ async function statOf(session: LoadSession, path: string): Promise<Stat> {
 }
 
 /** Waits until the server of each session has caught up with the leader, and checks the number of children there. */
-async function expectChildren(sessions: readonly LoadSession[], path: string, expected: number): Promise<void> {
+export async function expectChildren(sessions: readonly LoadSession[], path: string, expected: number): Promise<void> {
   for (const session of sessions) {
     await session.call(OpCode.sync, (writer) => writer.ustring(path));
     const { numChildren } = await statOf(session, path);
