@@ -4,7 +4,7 @@ import { runDetached } from "./caller-context.ts";
 import type { Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
 import type { Probe } from "./hang-detector.ts";
-import type { Target } from "./host-list.ts";
+import { isSameTarget, type Target } from "./host-list.ts";
 import { Login } from "./login.ts";
 import type { Settings } from "./options.ts";
 import { CredentialRenewal } from "./renewal.ts";
@@ -18,7 +18,7 @@ const MIN_OUTPUT_BYTES = 1024;
 const MAX_OUTPUT_BYTES = 64 * 1024;
 /** An output buffer that grew beyond this size is released after the write. */
 const MAX_RETAINED_OUTPUT_BYTES = 1024 * 1024;
-/** The limit for the response to a probe. That of `srvr` is about 300 bytes. */
+/** The size limit for the response to a probe. The response to `srvr` is about 300 bytes. */
 const MAX_PROBE_RESPONSE_BYTES = 4096;
 /** The error codes which mean that nothing at the server's address has reacted. */
 const UNREACHABLE = new Set(["ETIMEDOUT", "EHOSTUNREACH", "EHOSTDOWN", "ENETUNREACH"]);
@@ -221,8 +221,10 @@ export class Driver implements MachineDriver, GuardedSession {
     const attempt = this.#attempt;
     const probeResolved = (addresses: string[]): void => {
       if (attempt !== this.#attempt) return;
-      const targets = this.machine.hosts.targetsOf(probe.host, addresses);
-      for (const target of probe.toAllAddresses ? targets : targets.slice(0, 1)) this.#probe(probe, target);
+      const { hosts } = this.machine;
+      const all = hosts.targetsOf(probe.host, addresses);
+      const others = all.filter((target) => !isSameTarget(target, hosts.current));
+      for (const target of probe.toAllAddresses ? all : others.slice(0, 1)) this.#probe(probe, target);
     };
     // A failed lookup is like an unreachable server: the next probe tries again.
     lookup.then(probeResolved, () => undefined);

@@ -5,7 +5,7 @@ export interface Probe {
   readonly host: Target;
   readonly word: "isro" | "srvr";
   readonly timeoutMs: number;
-  /** Whether to probe every address of a name. By default the driver probes the one that it would connect to. */
+  /** Whether to probe every address of a name. By default the driver probes one, and not the current one. */
   readonly toAllAddresses?: boolean;
   /**
    * Called when the probe of one address has ended, but not after the session's connection was closed.
@@ -31,7 +31,8 @@ const SERVING = /^Mode: (leader|follower|observer|standalone)$/m;
 
 /** The probes of other servers since the client's own server fell silent. */
 interface Rounds {
-  count: number;
+  /** The index of the next server to probe, for `HostList.alternative`. */
+  nextIndex: number;
   /** The number of consecutive rounds with a response. */
   responses: number;
   /** The number of consecutive rounds without one, including the current round until its response arrives. */
@@ -100,7 +101,7 @@ export class HangDetector {
     if (rounds?.serving !== undefined && rounds.responses >= ROUNDS_TO_LEAVE) return rounds.serving;
     this.#probeOwnServer(sessionTimeoutMs);
     if (rounds === undefined) {
-      this.#rounds = { count: 0, responses: 0, misses: 0, serving: undefined };
+      this.#rounds = { nextIndex: 0, responses: 0, misses: 0, serving: undefined };
       this.#tickAtMs = nowMs + PROMPT_MS;
     } else {
       this.#probeOtherServer(rounds, nowMs);
@@ -120,7 +121,7 @@ export class HangDetector {
   }
 
   #probeOtherServer(rounds: Rounds, sentMs: number): void {
-    const host = rounds.serving ?? this.#hosts.alternative(rounds.count++);
+    const host = rounds.serving ?? this.#hosts.alternative(rounds.nextIndex++);
     if (rounds.misses > 0) rounds.responses = 0;
     rounds.serving = undefined;
     this.#tickAtMs = sentMs + ROUND_MS * 2 ** rounds.misses++;

@@ -31,7 +31,7 @@ export class HostList {
   #otherAddresses: Target[] = [];
   /** Whether the current server's name has several addresses. */
   #hasSeveralAddresses = false;
-  /** The address of the last connection. The client left it for a reason, so it is tried late. */
+  /** The address of the last connection or abandoned attempt. The client left it for a reason, so it is tried late. */
   #lastAddress: string | undefined;
   #preferredAddress: string | undefined;
   /** Attempts since the round began. */
@@ -123,18 +123,23 @@ export class HostList {
     return this.#hosts.length > 1 || this.#hasSeveralAddresses;
   }
 
-  /** Returns one of the entries that have another address than the current one. Successive indexes cycle through them. */
+  /**
+   * Returns an entry that has another address than the current one. Successive indexes cycle through these entries. The
+   * current name comes last, because all of its addresses may belong to one server.
+   */
   alternative(index: number): Host | undefined {
-    const others = this.#hosts.filter((host) => this.#hasSeveralAddresses || !isSameHost(host, this.#current));
+    const others = this.#hosts.filter((host) => !isSameHost(host, this.#current));
+    if (this.#hasSeveralAddresses) others.push(...this.#hosts.filter((host) => isSameHost(host, this.#current)));
     return others[index % others.length];
   }
 
-  /** Makes this server the first of the next round, and the current server the last. */
+  /** Starts a new round, with `target` as the first server and the current server as the last. */
   prefer(target: Target): void {
     const rank = (host: Host): number => (isSameHost(host, target) ? -1 : Number(isSameHost(host, this.#current)));
     this.#hosts = this.#hosts.toSorted((a, b) => rank(a) - rank(b));
     this.#next = 0;
     this.#preferredAddress = target.addresses?.[0];
+    this.#startRound();
   }
 
   #indexOf(host: Host): number {
@@ -142,6 +147,10 @@ export class HostList {
   }
 
   connected(): void {
+    this.#startRound();
+  }
+
+  #startRound(): void {
     this.#tried = 0;
     this.#otherAddresses = [];
     this.#lastAddress = this.#current?.addresses?.[0];

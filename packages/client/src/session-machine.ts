@@ -41,12 +41,16 @@ export interface MachineOptions extends ExchangeOptions {
 export interface MachineDriver {
   /** Opens a connection. The driver calls `resolved` if it looks up a name, and then `opened` or `dropped`. */
   connect(host: Target, timeoutMs: number): void;
-  /** Closes the connection and all probes. The driver must deliver no more events from them, but may flush `output` first. */
+  /**
+   * Closes the connection and all probes. The driver must deliver no more events from them, but may flush `output`
+   * first.
+   */
   disconnect(): void;
   /**
    * Computes the response to a SASL token (empty at first). The driver then calls `loginResponded` or `loginFailed`.
    */
   logIn(token: Uint8Array): void;
+  /** Sends a four-letter word on a separate connection. The driver then calls `probe.onResult`. */
   probe(probe: Probe): void;
   event(event: SessionEvent): void;
 }
