@@ -15,10 +15,10 @@ export interface Probe {
 }
 
 const NEVER = Number.POSITIVE_INFINITY;
-/** How long the client waits for a response before it probes its own server. */
-const SILENCE_MS = 1500;
+/** How long the client waits for a response before it sends the first probe. */
+export const SILENCE_MS = 1500;
 /** A running server responds to a probe within this time. A timer that is later than this shows a client pause. */
-const PROMPT_MS = 500;
+export const PROMPT_MS = 500;
 /** The interval between probes of other servers. It doubles with each probe that gets no response. */
 const ROUND_MS = 1000;
 /**
@@ -27,7 +27,7 @@ const ROUND_MS = 1000;
  */
 const ROUNDS_TO_LEAVE = 3;
 /** Matches the response to `srvr` of a server that can resume a session. */
-const SERVING = /^Mode: (leader|follower|observer|standalone)$/m;
+export const SERVING = /^Mode: (leader|follower|observer|standalone)$/m;
 
 /** The probes of other servers since the client's own server fell silent. */
 interface Rounds {

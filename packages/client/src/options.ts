@@ -44,7 +44,8 @@ export interface ClientOptions {
   connectTimeoutMs?: number;
   /**
    * How long to wait for one server to establish a session before trying the next, in milliseconds. Default: a third of
-   * the session timeout, clamped to between 1,000 and 10,000.
+   * the session timeout, clamped to between 1,000 and 10,000. The client leaves a hung server after about 2,000 if
+   * another server is serving.
    */
   hostTimeoutMs?: number;
   /**

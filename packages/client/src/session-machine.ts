@@ -4,6 +4,7 @@ import type { Writer } from "@vivarium/core/jute";
 import { ErrorCode, zxidHex } from "@vivarium/core/protocol";
 import type { Random } from "@vivarium/core/runtime";
 import { FIPS_MODE_ADVICE } from "@vivarium/core/sasl";
+import { AttemptMonitor } from "./attempt-monitor.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
 import { formatHost, type Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
@@ -94,6 +95,7 @@ export class SessionMachine implements ExchangeOwner {
   readonly #backoff: Backoff;
   readonly #clock: SessionClock;
   readonly #hangDetector: HangDetector;
+  readonly #attemptMonitor: AttemptMonitor;
   /** The server that the client left because it hung, until the next connection is open. */
   #hungServer: Target | undefined;
   #phase: Phase = "idle";
@@ -125,7 +127,11 @@ export class SessionMachine implements ExchangeOwner {
     this.hosts = new HostList(random);
     this.#backoff = new Backoff(random, options.backoff);
     this.#clock = new SessionClock(options.giveUpAfterMs, options.failureDetector);
-    this.#hangDetector = new HangDetector(this.hosts, (probe) => driver.probe(probe));
+    const sendProbe = (probe: Probe): void => driver.probe(probe);
+    this.#hangDetector = new HangDetector(this.hosts, sendProbe);
+    this.#attemptMonitor = new AttemptMonitor(this.hosts, sendProbe, (serving, nowMs) =>
+      this.#leaveHungServer(serving, nowMs),
+    );
     this.#exchange = new Exchange(options, this);
     if (options.session !== undefined) {
       this.#sessionId = options.session.id;
@@ -185,6 +191,10 @@ export class SessionMachine implements ExchangeOwner {
     return this.#clock.timeoutMs > 0 && this.#phase !== "terminated" && this.#state !== "connecting";
   }
 
+  get #isAwaitingSession(): boolean {
+    return this.#phase === "connecting" || this.#phase === "handshake";
+  }
+
   /** When the client next checks whether its server hangs. Sending can make this earlier than the last `wakeAtMs`. */
   get hangCheckAtMs(): number {
     return this.#phase === "open" ? this.#hangDetector.tickAtMs : NEVER;
@@ -195,6 +205,8 @@ export class SessionMachine implements ExchangeOwner {
     let at = Math.min(this.#phaseEndsMs, this.#exchange.queue.earliestDeadlineMs, this.#exchange.resolver.deadlineMs);
     if (this.#phase === "open") {
       at = Math.min(at, this.#clock.pingAtMs, this.#clock.unresponsiveAtMs, this.#probeAtMs, this.hangCheckAtMs);
+    } else if (this.#isAwaitingSession) {
+      at = Math.min(at, this.#attemptMonitor.tickAtMs);
     }
     if (this.#hasSession) {
       if (this.#state !== "maybeExpired") at = Math.min(at, this.#clock.safeUntilMs);
@@ -312,6 +324,7 @@ export class SessionMachine implements ExchangeOwner {
     this.#checkClock(nowMs);
     if (this.#phase === "open") this.#tickOpen(nowMs);
     else if (nowMs >= this.#phaseEndsMs) this.#handlePhaseTimeout(nowMs);
+    else if (this.#isAwaitingSession) this.#attemptMonitor.tick(nowMs);
     this.#exchange.queue.failTimedOut(nowMs);
     const { resolver } = this.#exchange;
     if (nowMs >= resolver.deadlineMs) resolver.giveUp("no server reported it within resolveTimeoutMs");
@@ -387,6 +400,7 @@ export class SessionMachine implements ExchangeOwner {
     this.#phase = "connecting";
     this.#phaseEndsMs = nowMs + this.#attemptTimeoutMs;
     this.#exchange.counters.connectAttempts++;
+    this.#attemptMonitor.start(nowMs);
     this.#driver.connect(host, this.#attemptTimeoutMs);
   }
 
@@ -404,6 +418,7 @@ export class SessionMachine implements ExchangeOwner {
       this.#handleExpiry("server", nowMs);
       return;
     }
+    this.#attemptMonitor.granted();
     this.#resumed = this.#isResumable && this.#sessionId === response.sessionId;
     this.#sessionId = response.sessionId;
     this.#password = response.password;
@@ -453,6 +468,11 @@ export class SessionMachine implements ExchangeOwner {
       if (response === "rw") this.#moveTo(target, `${formatHost(target)} has a quorum, and this server has none`, atMs);
     };
     this.#driver.probe({ host, word: "isro", timeoutMs: this.#options.hostTimeoutMs, toAllAddresses: true, onResult });
+  }
+
+  #leaveHungServer(serving: Target, nowMs: number): void {
+    const reason = `the server responds neither to requests nor to a probe, but ${formatHost(serving)} does`;
+    this.#moveTo(serving, reason, nowMs);
   }
 
   #moveTo(target: Target, reason: string, nowMs: number): void {
@@ -516,11 +536,10 @@ export class SessionMachine implements ExchangeOwner {
   #tickOpen(nowMs: number): void {
     const failoverReason = this.#clock.checkUnresponsive(nowMs);
     if (failoverReason !== undefined) return this.#drop(new Error(failoverReason), nowMs);
-    const running = this.#hangDetector.tick(this.timeoutMs, nowMs);
-    if (running !== undefined) {
+    const serving = this.#hangDetector.tick(this.timeoutMs, nowMs);
+    if (serving !== undefined) {
       this.#hungServer = this.hosts.current;
-      const reason = `the server responds neither to requests nor to a probe, but ${formatHost(running)} does`;
-      return this.#moveTo(running, reason, nowMs);
+      return this.#leaveHungServer(serving, nowMs);
     }
     if (nowMs >= this.#clock.pingAtMs) this.#exchange.ping(nowMs);
     if (nowMs >= this.#probeAtMs) this.#probeForReadWrite(nowMs);
