@@ -45,7 +45,8 @@ export class Lease {
       this.#options.log.warn("clients had to wait because this server's lease had ended (fastFailover)", {
         connections: this.#held.size,
         withoutLeaseMs: Math.round(nowMs - this.#untilMs),
-        advice: "look for a long transaction, a paused process or a slow network between the servers",
+        advice:
+          "look for a long transaction, a paused process, a slow network between the servers, or a slow disk on this one",
       });
     }
     this.#untilMs = untilMs;

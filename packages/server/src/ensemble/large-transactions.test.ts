@@ -19,7 +19,7 @@ import {
 import { TestBed } from "../service/testing/test-bed.ts";
 import type { DataTree } from "../tree/index.ts";
 import { Ensemble, type EnsembleOptions } from "./testing/ensemble.ts";
-import type { Member } from "./testing/member.ts";
+import type { Member, Settings } from "./testing/member.ts";
 
 const NODES = 20;
 const STEP_MS = 50;
@@ -299,9 +299,7 @@ for (const { name, prefix, ephemerals, request } of TRANSACTIONS) {
       };
       const xid = writer.send(request);
       await until(target, () => writer.replyTo(xid) !== undefined);
-      // Each heartbeat but the first is accompanied by a notification.
-      const count = NODES / 2 - 1;
-      assert.deepEqual([...heartbeats.values()], Array(receivers).fill(2 * count - 1));
+      assert.deepEqual([...heartbeats.values()], Array(receivers).fill(NODES / 2 - 1));
       await target.end();
     });
   }
@@ -327,13 +325,16 @@ for (const { name, prefix, ephemerals, request } of TRANSACTIONS) {
   });
 }
 
+/** With port unification, the members allow for TLS although their connections are plain. */
+const MAY_USE_TLS = { portUnification: true, "ssl.quorum.keyStore.location": "/unused.pem" };
+
 /**
- * Blocks all members with a multi. As with TLS, each member's first heartbeats leave, and its later writes to other
- * members are held back for `heldMs`.
+ * Blocks all members with a multi for a second. As with TLS, each member's first heartbeats leave, and its later writes to
+ * other members are held back for `heldMs`. syncLimit is 5 seconds, and initLimit is 10.
  */
-async function blockWithHeldWrites(heldMs: number): Promise<Ensemble> {
+async function blockWithHeldWrites(heldMs: number, settings: Settings): Promise<Ensemble> {
   let latencyMs = (_from: string, _to: string): number => 0;
-  const target = await member(({ leader }) => leader, { latencyMs: (from, to) => latencyMs(from, to) });
+  const target = await member(({ leader }) => leader, { settings, latencyMs: (from, to) => latencyMs(from, to) });
   const { ensemble } = target;
   const writer = await writerOf(target);
   for (const blocked of ensemble.up)
@@ -349,27 +350,38 @@ async function blockWithHeldWrites(heldMs: number): Promise<Ensemble> {
   return ensemble;
 }
 
-const termEnds = ({ members }: Ensemble): number =>
-  members.flatMap((member) => member.logged("warn")).filter((message) => message.startsWith("looking for")).length;
-
-// syncLimit is 5 seconds, and initLimit is 10.
-for (const { heldMs, causesElection } of [
-  { heldMs: 8000, causesElection: false },
-  { heldMs: 17_000, causesElection: true },
+for (const { description, settings, toleratedMs, fatalMs } of [
+  {
+    description: "fastFailover and TLS",
+    settings: { fastFailover: true, ...MAY_USE_TLS },
+    toleratedMs: 8000,
+    fatalMs: 13_000,
+  },
+  { description: "fastFailover", settings: { fastFailover: true }, toleratedMs: 1000, fatalMs: 3000 },
+  // A follower without a lease would go on serving its clients.
+  { description: "TLS", settings: MAY_USE_TLS, toleratedMs: 3000, fatalMs: 6000 },
 ]) {
-  test(`heartbeats that are held back for ${heldMs} ms cause ${causesElection ? "an" : "no"} election`, async () => {
-    const ensemble = await blockWithHeldWrites(heldMs);
-    await ensemble.run(heldMs + 1000);
-    assert.equal(termEnds(ensemble) > 0, causesElection);
-    await ensemble.end();
-  });
+  for (const heldMs of [toleratedMs, fatalMs]) {
+    const causesElection = heldMs === fatalMs;
+    test(`with ${description}, heartbeats that are held back for ${heldMs} ms cause ${causesElection ? "an" : "no"} election`, async () => {
+      const ensemble = await blockWithHeldWrites(heldMs, settings);
+      await ensemble.run(heldMs + 1000);
+      const warnings = ensemble.members.flatMap((blocked) => blocked.logged("warn"));
+      assert.equal(warnings.includes("looking for a leader again"), causesElection);
+      await ensemble.end();
+    });
+  }
 }
 
-test("after a long step, followers wait for a silent leader only for syncLimit", async () => {
-  const ensemble = await blockWithHeldWrites(0);
-  await ensemble.run(1000);
+test("short steps do not prolong the announcement of a long one", async () => {
+  const ensemble = await blockWithHeldWrites(0, { fastFailover: true, ...MAY_USE_TLS });
   const { leader, followers } = ensemble;
+  const writer = await ensemble.client(leader);
+  for (let round = 0; round < 10; round++) {
+    writer.send(createAll(`short${round}-`));
+    await ensemble.run(50);
+  }
   ensemble.isolate(leader);
-  await ensemble.until("a follower leads", () => followers.some(({ role }) => role === "leader"), 7000);
+  await ensemble.until("a follower leads", () => followers.some(({ role }) => role === "leader"), 3000);
   await ensemble.end();
 });

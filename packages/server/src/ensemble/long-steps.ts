@@ -1,13 +1,13 @@
 import type { Notification } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../config/index.ts";
 
 /** The longest time between two heartbeats of a long step. The interval is an eighth of a tick if that is shorter. */
 const MAX_INTERVAL_MS = 250;
 
 export interface LongStepsOptions {
   readonly clock: Clock;
-  readonly tickTimeMs: number;
-  /** initLimit in milliseconds: how long this server waits for a peer that has announced a long step. */
+  readonly config: Pick<ServerConfig, "tickTimeMs" | "fastFailover" | "sslQuorum" | "portUnification">;
   readonly initTimeoutMs: number;
   /** Sends a heartbeat on each quorum connection. */
   sendHeartbeat(): void;
@@ -20,23 +20,30 @@ export interface LongStepsOptions {
  *
  * The server sends heartbeats on its quorum connections from within the step, which Apache peers understand too. But
  * those may not leave before the step ends: Node.js completes a TLS write, or a write under backpressure, only in a later
- * turn of the event loop, and holds back all writes behind it. The server therefore also announces the step on its
- * election connections, which are idle, so that at least the first notification leaves at once.
+ * turn of the event loop, and holds back all writes behind it.
+ *
+ * With `fastFailover`, the server therefore also announces the step on its election connections. These are idle, so at
+ * least the first notification leaves at once. Without a lease, a server must not wait for longer than syncLimit, because
+ * it serves its clients meanwhile.
  */
 export class LongSteps {
   readonly #options: LongStepsOptions;
   readonly #intervalMs: number;
-  /** By server: until when its announced step excuses its silence. */
-  readonly #busyUntilMs = new Map<number, number>();
+  /** How long a notification excuses its sender. Without TLS, the next one follows after an interval. */
+  readonly #excuseMs: number;
+  readonly #excusedUntilMs = new Map<number, number>();
   /** When the current step began; null between steps. */
   #stepStartMs: number | null = null;
   #heartbeatMs = Number.NEGATIVE_INFINITY;
   #isAnnounced = false;
-  #endTimer: Timer | null = null;
+  /** Set from the end of an announced step until the announcement is withdrawn. */
+  #withdrawal: Timer | null = null;
 
   constructor(options: LongStepsOptions) {
+    const { config, initTimeoutMs } = options;
     this.#options = options;
-    this.#intervalMs = Math.min(options.tickTimeMs / 8, MAX_INTERVAL_MS);
+    this.#intervalMs = Math.min(config.tickTimeMs / 8, MAX_INTERVAL_MS);
+    this.#excuseMs = config.sslQuorum || config.portUnification ? initTimeoutMs : 2 * MAX_INTERVAL_MS;
   }
 
   /** Whether this server's notifications announce a long step. */
@@ -46,18 +53,19 @@ export class LongSteps {
 
   /** Call this regularly from within a step that may be long. */
   whileBusy(): void {
-    const { clock, sendHeartbeat, notifyPeers } = this.#options;
+    const { clock, config, sendHeartbeat, notifyPeers } = this.#options;
     const nowMs = clock.monotonicMs();
     if (this.#stepStartMs === null) {
       this.#stepStartMs = nowMs;
-      this.#endTimer?.cancel();
       clock.defer(() => this.#onStepEnded());
     }
     if (nowMs - this.#heartbeatMs < this.#intervalMs) return;
     this.#heartbeatMs = nowMs;
     sendHeartbeat();
-    if (nowMs - this.#stepStartMs < this.#intervalMs) return;
+    if (!config.fastFailover || nowMs - this.#stepStartMs < this.#intervalMs) return;
     this.#isAnnounced = true;
+    this.#withdrawal?.cancel();
+    this.#withdrawal = null;
     notifyPeers();
   }
 
@@ -68,25 +76,22 @@ export class LongSteps {
     if (!this.#isAnnounced) return;
     const withdraw = (): void => {
       this.#isAnnounced = false;
+      this.#withdrawal = null;
       notifyPeers();
     };
-    this.#endTimer = clock.setTimer(this.#intervalMs, withdraw, { background: true });
+    this.#withdrawal ??= clock.setTimer(this.#intervalMs, withdraw, { background: true });
   }
 
   /** Call this for each notification from a member. */
   onNotification(from: number, { extension }: Notification): void {
-    const { clock, initTimeoutMs } = this.#options;
-    if (extension?.isBusy) this.#busyUntilMs.set(from, clock.monotonicMs() + initTimeoutMs);
-    else this.#busyUntilMs.delete(from);
+    const { clock, config } = this.#options;
+    if (config.fastFailover && extension?.isBusy) this.#excusedUntilMs.set(from, clock.monotonicMs() + this.#excuseMs);
+    else this.#excusedUntilMs.delete(from);
   }
 
-  /**
-   * Whether a long step explains another server's silence. That includes a step of this server, whose pings may have
-   * been held back.
-   */
+  /** Whether another server has announced a long step, which explains its silence. */
   excuses(serverId: number): boolean {
-    if (this.#isAnnounced) return true;
-    const untilMs = this.#busyUntilMs.get(serverId);
+    const untilMs = this.#excusedUntilMs.get(serverId);
     return untilMs !== undefined && this.#options.clock.monotonicMs() < untilMs;
   }
 }

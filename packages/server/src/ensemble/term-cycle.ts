@@ -125,7 +125,7 @@ export class TermCycle {
     this.#abstention = new Abstention(config.tickTimeMs);
     this.longSteps = new LongSteps({
       clock: environment.clock,
-      tickTimeMs: config.tickTimeMs,
+      config,
       initTimeoutMs: settings.timeouts.initTimeoutMs,
       sendHeartbeat: () => this.term?.sendHeartbeat(),
       notifyPeers: () => this.#notifyPeers(),

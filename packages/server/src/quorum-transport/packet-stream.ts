@@ -231,7 +231,7 @@ export class PacketStream {
    * Sets and restarts the read timeout, in milliseconds; 0 disables it. Time in which this stream or this process is
    * paused does not count.
    *
-   * @param isExcused restarts the timeout whenever it returns true
+   * @param isExcused stops the timeout for as long as it returns true
    */
   setReadTimeout(timeoutMs: number, isExcused?: () => boolean): void {
     this.#readTimeoutMs = timeoutMs;
@@ -401,7 +401,7 @@ export class PacketStream {
     this.#readTimer = null;
     if (this.#isConnectionPaused || this.#closeReason !== null) return;
     const silentMs = Math.min(this.#silentMs + stepMs, this.#clock.monotonicMs() - this.#lastReadMs);
-    this.#silentMs = this.#isExcused?.() ? 0 : silentMs;
+    if (!this.#isExcused?.()) this.#silentMs = silentMs;
     if (this.#silentMs < this.#readTimeoutMs) return this.#armReadTimer();
     this.#fail(`nothing was received for ${Math.round(this.#readTimeoutMs)} ms`);
     // A silent peer would not close its end either.

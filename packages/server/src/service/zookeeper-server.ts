@@ -468,7 +468,15 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       },
       resume: (resumption, answer) => {
         this.stats.revalidations++;
-        sessions.resume(resumption, answer);
+        if (this.lease === null) return sessions.resume(resumption, answer);
+        // The next leader knows only the timeout with which the session was created, so no other may be promised.
+        const { id } = resumption;
+        const timeoutMs = (): number => this.tree.sessions.get(id) ?? resumption.timeoutMs;
+        sessions.resume({ ...resumption, timeoutMs: timeoutMs() }, (session) => {
+          // A learner that was behind has applied the createSession by now.
+          if (typeof session !== "string") session.timeoutMs = timeoutMs();
+          answer(session);
+        });
       },
       resumed: (connection, session) => this.#established(connection, session),
       log: (level, message, fields) => this.log[level](message, fields),

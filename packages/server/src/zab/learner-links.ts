@@ -342,6 +342,9 @@ export class LearnerLinks {
       case QuorumPacketType.REVALIDATE:
         if (synced) return this.#revalidate(learner, packet);
         break;
+      case QuorumPacketType.LEASE:
+        if (learner.phase !== LinkPhase.active || !hasCapability(learner.extension, Capability.leases)) break;
+        return this.#outbox.push({ type: "lease", link: learner.link, serverId: learner.serverId, packet });
     }
     throw new ProtocolError(`${quorumPacketName(packet.type)} is not expected now`);
   }
@@ -596,7 +599,8 @@ export class LearnerLinks {
   closeTimedOut(flushedThrough: Zxid = NEVER): void {
     const { tickTimeMs, syncLimit, isExcused } = this.#options;
     for (const learner of [...this.#links.values()]) {
-      if (isExcused?.(learner.serverId)) this.#resetTimeout(learner);
+      if (isExcused?.(learner.serverId))
+        learner.deadlineMs = Math.max(learner.deadlineMs, this.#outbox.nowMs + tickTimeMs);
       if (this.#outbox.nowMs >= learner.deadlineMs) this.#close(learner.link, timeoutReason(learner));
       else if (learner.phase >= LinkPhase.active && learner.lags(this.#outbox.nowMs, syncLimit * tickTimeMs)) {
         if (learner.hasLoggedThrough(flushedThrough)) learner.restartProposalTimers(this.#outbox.nowMs);

@@ -239,8 +239,9 @@ export class Learner {
         return this.#send(QuorumPacketType.REVALIDATE, -1, encode(RevalidateRequest, input));
       case "tick":
         if (this.#nowMs < this.deadlineMs) return;
-        if (this.#options.isMasterExcused?.()) return this.#resetTimeout();
-        return this.#stepDown("the leader is silent");
+        if (!this.#options.isMasterExcused?.()) return this.#stepDown("the leader is silent");
+        this.#deadlineMs = this.#nowMs + this.#options.tickTimeMs;
+        return;
     }
   }
 

@@ -116,6 +116,8 @@ export type LinkOutput =
    * forwards it.
    */
   | { readonly type: "request"; readonly link: Link; readonly serverId: number; readonly packet: BorrowedPacket }
+  /** A learner's request for a lease. */
+  | { readonly type: "lease"; readonly link: Link; readonly serverId: number; readonly packet: BorrowedPacket }
   /** The sessions that were active on a learner. Decode `data` with `readSessionTouches`. */
   | { readonly type: "touch"; readonly link: Link; readonly serverId: number; readonly data: BorrowedBytes | null }
   | {

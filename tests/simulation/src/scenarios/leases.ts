@@ -19,12 +19,10 @@ const BROKEN_PROMISE = /the session expired \d+ ms before its client could expec
 class Holder {
   readonly #cluster: SimulatedCluster;
   readonly #client: RawClient;
-  readonly #timeoutMs: number;
   readonly #sentMs: number[] = [];
   #expiredMs: number | undefined;
 
-  constructor(cluster: SimulatedCluster, client: RawClient, timeoutMs: number) {
-    this.#timeoutMs = timeoutMs;
+  constructor(cluster: SimulatedCluster, client: RawClient) {
     this.#cluster = cluster;
     this.#client = client;
   }
@@ -46,7 +44,9 @@ class Holder {
   async assertExpiresOnTime(): Promise<void> {
     await this.pingFor(6000);
     assert.ok(this.#expiredMs !== undefined, "the session expires");
-    const promisedMs = (this.#sentMs[this.#client.replies.length - 1] ?? Number.NaN) + this.#timeoutMs;
+    const promisedMs =
+      (this.#sentMs[this.#client.replies.length - 1] ?? Number.NaN) +
+      (this.#client.connectResponse?.timeOut ?? Number.NaN);
     const earlyMs = Math.ceil(promisedMs - this.#expiredMs);
     assert.ok(earlyMs <= 0, `the session expired ${earlyMs} ms before its client could expect it`);
   }
@@ -61,7 +61,7 @@ async function open(serverId: number, { settings = [], timeoutMs = SHORT_MS, ...
   const config = (): string[] => ["fastFailover=true", "tickTime=100", "initLimit=200", "syncLimit=100", ...settings];
   const cluster = await SimulatedCluster.open({ ...options, config });
   const server = cluster.servers[serverId - 1] as ServerNode;
-  const holder = new Holder(cluster, await cluster.rawSession(server, null, timeoutMs), timeoutMs);
+  const holder = new Holder(cluster, await cluster.rawSession(server, null, timeoutMs));
   await holder.pingFor(2500);
   assert.ok(!holder.isExpired);
   return { cluster, server, holder, leader: cluster.leader };
@@ -110,7 +110,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a leader grants more than its own lease",
         file: "ensemble/lease/lease-grantor.ts",
-        from: "Math.floor(lease.untilMs - clock.monotonicMs())",
+        from: "lease.untilMs - clock.monotonicMs()",
         to: "timing.leaseMs",
         fails: BROKEN_PROMISE,
       },
@@ -138,6 +138,27 @@ export const scenarios: readonly Scenario[] = [
         file: "ensemble/leader/leader-term.ts",
         from: "timing === null ? 0 : EARLIER_LEASES_MS",
         to: "0",
+        fails: BROKEN_PROMISE,
+      },
+    ],
+  },
+  {
+    about: [],
+    title: "a client resumes its session with a longer timeout, and then the leader is killed",
+    async run() {
+      const { cluster, server, leader } = await open(1, { timeoutMs: LONG_MS });
+      const { session } = await cluster.rawSession(server, null, SHORT_MS);
+      const holder = new Holder(cluster, await cluster.rawSession(server, session, 2 * LONG_MS));
+      await holder.pingFor(100);
+      cluster.kill(leader);
+      await holder.assertExpiresOnTime();
+    },
+    mutants: [
+      {
+        bug: "the server grants the longer timeout",
+        file: "service/zookeeper-server.ts",
+        from: "this.tree.sessions.get(id) ?? resumption.timeoutMs",
+        to: "resumption.timeoutMs",
         fails: BROKEN_PROMISE,
       },
     ],
@@ -210,7 +231,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "an observer master grants more than its own lease",
         file: "ensemble/lease/lease-grantor.ts",
-        from: "Math.floor(lease.untilMs - clock.monotonicMs())",
+        from: "lease.untilMs - clock.monotonicMs()",
         to: "timing.leaseMs",
         fails: BROKEN_PROMISE,
       },

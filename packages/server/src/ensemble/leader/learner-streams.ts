@@ -128,7 +128,6 @@ export class LearnerStreams {
     let hasLearnerInfo = false;
     stream.onPacket = (packet) => {
       if (packet.type === QuorumPacketType.DIGEST) return this.#digestReceived(link, packet);
-      if (packet.type === QuorumPacketType.LEASE) return this.#leaseRequested(link, stream, packet);
       onPacket?.(link, packet);
       const isLearnerInfo =
         packet.type === QuorumPacketType.FOLLOWERINFO || packet.type === QuorumPacketType.OBSERVERINFO;
@@ -214,13 +213,14 @@ export class LearnerStreams {
     }
   }
 
-  /** @throws ProtocolError, which closes the stream */
-  #leaseRequested(link: Link, stream: PacketStream, packet: BorrowedPacket): void {
-    const { learners, leaseGrantor } = this.#handlers;
-    const serverId = learners.serverOf(link);
-    if (serverId === undefined || !learners.activeWith(Capability.leases).includes(link))
-      throw new ProtocolError("LEASE is not expected now");
-    leaseGrantor()?.onRequest(stream, serverId, packet);
+  #leaseRequested({ link, serverId, packet }: StreamOutput & { type: "lease" }): void {
+    const stream = this.#streams.get(link);
+    try {
+      if (stream !== undefined) this.#handlers.leaseGrantor()?.onRequest(stream, serverId, packet);
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      this.close(link, error.message);
+    }
   }
 
   /** Sends a DIGEST packet to the learners that support digest comparisons. */
@@ -349,6 +349,8 @@ export class LearnerStreams {
         return this.close(output.link, output.reason);
       case "refuse":
         return this.#refuse(output.link, output.reason);
+      case "lease":
+        return this.#leaseRequested(output);
     }
   }
 

@@ -1,5 +1,5 @@
 import { ListeningClock } from "../../sessions/index.ts";
-import type { LeaseTiming } from "../lease/lease-timing.ts";
+import { type LeaseTiming, MAX_HEARTBEAT_MS } from "../lease/lease-timing.ts";
 
 /**
  * The longest time between two ping responses, in ticks, that does not count as a stall. Learners are pinged every half
@@ -60,7 +60,7 @@ export class ResponseClock implements ReportClock {
 /**
  * For a learner with a lease. A report is complete only up to the time at which its ping was sent, which holds however
  * long the packets take. The margin covers the age of that ping twice: here, and between an observer master and its
- * observers.
+ * observers, whose heartbeat may be slower.
  */
 export class PingClock implements ReportClock {
   readonly marginMs: number;
@@ -70,7 +70,7 @@ export class PingClock implements ReportClock {
 
   constructor({ heartbeatMs, leaseMs }: LeaseTiming, nowMs: number) {
     this.#maxAgeMs = MAX_PING_AGE_HEARTBEATS * heartbeatMs;
-    this.marginMs = 2 * this.#maxAgeMs;
+    this.marginMs = this.#maxAgeMs + MAX_PING_AGE_HEARTBEATS * MAX_HEARTBEAT_MS;
     this.leaseMs = leaseMs;
     this.#completeUntilMs = nowMs;
   }

@@ -3,13 +3,19 @@ import type { ConnectedLearners, Link } from "../../zab/index.ts";
 import type { LeaseTiming } from "../lease/lease-timing.ts";
 import { PingClock, type ReportClock, ResponseClock } from "./report-clocks.ts";
 
+/** The largest timeout that a ping response can carry. */
+const MAX_TIMEOUT_MS = 2 ** 31 - 1;
+
 export interface ReportedSessionsOptions {
   readonly tickTimeMs: number;
   /** Null if this server grants no leases. */
   readonly leaseTiming: LeaseTiming | null;
   readonly learners: ConnectedLearners;
-  /** Whether the session still exists. Sessions that have ended are forgotten. */
-  exists(sessionId: bigint): boolean;
+  /**
+   * Whether the session exists, or may be about to. Other sessions are forgotten.
+   * @param ageMs the time since its last report
+   */
+  exists(sessionId: bigint, ageMs: number): boolean;
   /**
    * Extends the session so that it does not expire within `remainingMs`, which is its remaining timeout excluding
    * stalls.
@@ -20,7 +26,7 @@ export interface ReportedSessionsOptions {
 interface Learner {
   readonly clock: ReportClock;
   /** The sessions that the learner has reported, with their deadlines on that clock. */
-  readonly sessions: Map<bigint, { readonly timeoutMs: number; readonly dueMs: number }>;
+  readonly sessions: Map<bigint, { readonly timeoutMs: number; readonly dueMs: number; readonly reportedMs: number }>;
 }
 
 /**
@@ -53,7 +59,7 @@ export class ReportedSessions {
   recordActiveSession(link: Link, { id, timeoutMs }: { id: bigint; timeoutMs: number }, nowMs: number): void {
     const { clock, sessions } = this.#learner(link, nowMs);
     const remainingMs = timeoutMs + clock.marginMs;
-    sessions.set(id, { timeoutMs, dueMs: clock.reportedAt(nowMs) + remainingMs });
+    sessions.set(id, { timeoutMs, dueMs: clock.reportedAt(nowMs) + remainingMs, reportedMs: nowMs });
     if (clock.marginMs > 0) this.#options.keepAlive(id, { remainingMs, timeoutMs });
   }
 
@@ -75,7 +81,7 @@ export class ReportedSessions {
     const { leaseMs } = learner.clock;
     if (leaseMs === null) return;
     for (const [id, { timeoutMs }] of learner.sessions) {
-      const remainingMs = Math.ceil(leaseMs + timeoutMs);
+      const remainingMs = Math.min(Math.ceil(leaseMs + timeoutMs), MAX_TIMEOUT_MS);
       this.#options.keepAlive(id, { remainingMs, timeoutMs: remainingMs });
     }
   }
@@ -84,8 +90,8 @@ export class ReportedSessions {
     const { exists, keepAlive } = this.#options;
     const hasStalled = clock.takeStall(nowMs);
     const completeMs = clock.completeUntil(nowMs);
-    for (const [id, { timeoutMs, dueMs }] of sessions) {
-      if (dueMs <= completeMs || !exists(id)) sessions.delete(id);
+    for (const [id, { timeoutMs, dueMs, reportedMs }] of sessions) {
+      if (dueMs <= completeMs || !exists(id, nowMs - reportedMs)) sessions.delete(id);
       else if (hasStalled) keepAlive(id, { remainingMs: dueMs - completeMs, timeoutMs });
     }
   }

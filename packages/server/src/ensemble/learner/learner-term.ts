@@ -118,7 +118,7 @@ export class LearnerTerm implements Term {
       configVersion: peer.membership.version,
       maxEpoch: peer.identity.maxEpoch(vote.peerEpoch),
       electedCluster: peer.electedCluster,
-      isMasterExcused: () => peer.isExcused(this.#connected.id),
+      isMasterExcused: () => this.#serving?.server.lease != null && peer.isExcused(this.#connected.id),
       verifiesLeader: true,
       wantsSnapshot: peer.wantsSnapshot,
     });

@@ -117,8 +117,9 @@ export class ObserverPort {
       tickTimeMs: config.tickTimeMs,
       leaseTiming: leaseGrantor === undefined ? null : settings.leaseTiming,
       learners: machine.learners,
-      // With leases, a session is tracked before its createSession is committed.
-      exists: (id) => leaseGrantor !== undefined || database.tree.sessions.has(id),
+      // With leases, a session must stay tracked while its createSession is being committed.
+      exists: (id, ageMs) =>
+        database.tree.sessions.has(id) || (leaseGrantor !== undefined && ageMs < settings.timeouts.initTimeoutMs),
       keepAlive: (id, { timeoutMs }) => sessions.recordTouch(id, timeoutMs),
     });
     const streams = new LearnerStreams(this.#options, {

@@ -44,7 +44,7 @@ export class LeaseGrantor {
   grant(): void {
     if (this.#requests.size === 0) return;
     const { clock, timing, lease, isExcused } = this.#options;
-    const durationMs = Math.floor(lease.untilMs - clock.monotonicMs());
+    const durationMs = Math.floor(Math.min(lease.untilMs - clock.monotonicMs(), timing.leaseMs));
     if (durationMs <= timing.heartbeatMs) return;
     const hasShortTimeouts = this.#options.hasShortTimeouts();
     for (const [stream, { serverId, sentMs }] of this.#requests) {

@@ -1,4 +1,4 @@
-const MAX_HEARTBEAT_MS = 250;
+export const MAX_HEARTBEAT_MS = 250;
 /** A lease ends two heartbeats before the other members give up on its holder. */
 const LEASE_HEARTBEATS = 6;
 const TIMEOUT_HEARTBEATS = 8;

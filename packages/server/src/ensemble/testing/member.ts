@@ -7,6 +7,7 @@ import {
   MemoryDisk,
   type MemoryNetwork,
   type Network,
+  plainHandshakes,
   SeededRandom,
   type VirtualClock,
 } from "@vivarium/core/runtime";
@@ -171,7 +172,9 @@ export class Member {
       ),
     };
     const random = new SeededRandom(1000 * this.id + this.#startCount++);
-    const environment = { ...serverProcess, disk: this.disk, random, onApplied: (txn: Txn) => this.onApplied(txn) };
+    const onApplied = (txn: Txn): void => this.onApplied(txn);
+    // The in-memory network has no TLS.
+    const environment = { ...serverProcess, disk: this.disk, random, onApplied, handshakes: plainHandshakes };
     const peer = await clock.runUntil(startServer({ config, logger: this.logs.logger, environment }));
     assert.ok(peer instanceof QuorumPeer);
     this.#process = { ...serverProcess, peer };
