@@ -39,11 +39,12 @@ export class ServerProcess {
   #lines = 0;
   #ended = false;
   /** True until the log has shown that TEST_IO_THREADS took effect. */
-  #awaitsIoThreads = TEST_IO_THREADS > 0;
+  #awaitsIoThreads: boolean;
 
   constructor({ dataDir, port, configFile, settings = {}, openFiles, preload }: ServerOptions) {
     this.port = port;
     const allSettings = { ...(TEST_IO_THREADS > 0 && { ioThreads: TEST_IO_THREADS }), ...settings };
+    this.#awaitsIoThreads = TEST_IO_THREADS > 0 && Number(allSettings["ioThreads"]) > 0;
     const settingArgs = Object.entries(allSettings).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
     const file = configFile === undefined ? [] : [configFile];
     const locationArgs = dataDir === undefined ? [] : ["--port", String(port), "--data-dir", dataDir];
