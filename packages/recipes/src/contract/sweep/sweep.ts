@@ -208,15 +208,21 @@ export async function sweep(workload: Workload, fault: Fault, isSelected = (_at:
   }
 }
 
-/** Defines a test for each workload and fault. `CONTRACT` is matched against "<title>, request <number> of". */
+/**
+ * Defines a test for each workload and fault. `CONTRACT` is matched against "<title>, request <number> of".
+ * With `CONTRACT_STRIDE=N`, each fault hits only every Nth request, and consecutive faults hit different ones.
+ */
 export function defineSweep(entry: AnyEntry): void {
   const filter = new RegExp(process.env["CONTRACT"] ?? "");
+  const stride = Number(process.env["CONTRACT_STRIDE"] ?? 1);
+  assert.ok(Number.isInteger(stride) && stride > 0, "CONTRACT_STRIDE must be a positive integer");
   const numbers = Array.from({ length: MAX_REQUESTS }, (_, index) => index + 1);
   for (const workload of workloadsOf(entry)) {
-    for (const fault of FAULTS) {
+    for (const [offset, fault] of FAULTS.entries()) {
       if (fault.needsExtensions && !workload.extensions) continue;
       const title = titleOf(workload, fault);
-      const isSelected = (at: number): boolean => filter.test(`${title}, request ${at} of`);
+      const isSelected = (at: number): boolean =>
+        (at + offset) % stride === 0 && filter.test(`${title}, request ${at} of`);
       if (numbers.some(isSelected)) test(title, () => sweep(workload, fault, isSelected));
     }
   }
