@@ -22,7 +22,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
       },
       { file: "storage/storage.ts", from: 'assertEntryZxid(entry, zxid, "appended to the log");', to: "" },
     ],
-    from: 1897,
+    from: 2318,
     fails: /recovers from its files alone|starts from its own files|logs no error|do not throw/,
     isSuitable: ({ faults, knobs }) =>
       faults.memberChange !== undefined &&
