@@ -48,7 +48,7 @@ const cases: readonly Case[] = [
     options: { runSize: "short", members: "fixed" },
     isSuitable: ({ thinkMs }) => thinkMs === 10,
   },
-  { disabledRules: ["keepUncommittedAtNewLeader"], from: 8 },
+  { disabledRules: ["keepUncommittedAtNewLeader"], from: 14 },
   {
     disabledRules: ["syncJoinsCommittedLog"],
     from: 7777,
