@@ -48,7 +48,7 @@ export type LogFileEnd =
 
 /**
  * Reads one log file in chunks and passes each complete record to `visit`. Returns how the file ends; the caller
- * decides what that means for the whole log.
+ * decides what that means for the whole log. If the file grows meanwhile, the scan ends at its earlier size.
  * @param from a record boundary found by an earlier scan. Default: the start of the file
  */
 export async function scanLogFile(
@@ -229,7 +229,7 @@ class FileWindow {
     while (this.available < targetBytes) {
       const { value: chunk } = await this.#chunks.next();
       if (chunk === undefined) break;
-      this.#append(chunk);
+      this.#append(chunk.subarray(0, left - this.available));
     }
     return this.available >= needed;
   }
