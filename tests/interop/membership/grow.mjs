@@ -55,6 +55,12 @@ async function waitForVoters(ensemble, voters) {
 const moveLeaderStep = "vivarium member transfers leadership";
 
 /**
+ * After a transfer, followers wait for the successor for one tick or five connection attempts, and then start an
+ * election. On a busy machine, an Apache server needs longer than the usual half second to take over.
+ */
+const handoverTimeouts = { tickTime: 2000, leaderConnectDelayDuringRetryMs: 500 };
+
+/**
  * @param {{t: import("node:test").TestContext, kinds: ("apache" | "vivarium")[], verbose?: boolean, long?: boolean}}
  *   options
  *   `kinds` lists the implementations of the six servers
@@ -65,7 +71,7 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
     joiners: 5,
     kind: (sid) => kinds[sid - 1],
     start: false,
-    config,
+    config: { ...config, ...(long && handoverTimeouts) },
     properties: superProperties,
   });
   const [server1, server2, server3, server4, server5, server6] = ensemble.members;

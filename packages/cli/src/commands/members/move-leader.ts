@@ -32,21 +32,23 @@ export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: numbe
     throw new ChangeRefusedError("No server reports being the leader. Run vivarium member list to check the servers.");
   }
   const next = successorIn(view.servers, to);
-  const isNative = await requestTransfer(zk, next, config);
+  let isNative = await requestTransfer(zk, next, config);
   if (!isNative) await demoteAndPromote(zk, view, config, leader);
   let newLeader = await nextLeader(config, view, isNative ? leader : undefined);
   // The new leader may be a Vivarium server, which supports a direct transfer.
-  if (!isNative && to !== undefined && newLeader !== to && (await requestTransfer(zk, to, await zk.getConfig()))) {
-    newLeader = await nextLeader(config, view, newLeader);
+  if (!isNative && to !== undefined && newLeader !== to) {
+    isNative = await requestTransfer(zk, to, await zk.getConfig());
+    if (isNative) newLeader = await nextLeader(config, view, newLeader);
   }
   if (newLeader === leader)
     throw new ChangeRefusedError(
       `Server ${leader} is still the leader, because it lost contact with server ${next} during the transfer. Try again.`,
     );
   if (to === undefined || newLeader === to) return newLeader;
-  throw new ChangeRefusedError(
-    `Server ${newLeader} became the leader instead of server ${to}, because an Apache ZooKeeper leader picks its own successor.`,
-  );
+  const reason = isNative
+    ? "which did not take over in time. Try again"
+    : "because an Apache ZooKeeper leader picks its own successor";
+  throw new ChangeRefusedError(`Server ${newLeader} became the leader instead of server ${to}, ${reason}.`);
 }
 
 /**
