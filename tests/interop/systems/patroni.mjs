@@ -142,7 +142,11 @@ class Databases {
       await rest(primary, "config", "PATCH", { postgresql: { parameters: { work_mem: "5MB" } } });
       for (const node of this.#nodes) assert.equal(await sql(node, "SHOW work_mem"), "5MB");
     });
-    await rest(primary, "switchover", "POST", { leader: primary.name, candidate: replica.name });
+    await rest(primary, "switchover", "POST", { leader: primary.name, candidate: replica.name }).catch((error) => {
+      // Patroni checks the result after one second, in its cached cluster state. If it is still applying the setting,
+      // the cache lacks the request, and Patroni reports a failure although the switchover follows.
+      if (!error.message.includes("Switchover failed")) throw error;
+    });
     await deployment.eventually("a switchover swaps the roles", () =>
       rest(replica, "primary").then(() => this.assertHealthy()),
     );
