@@ -51,14 +51,25 @@ async function waitForVoters(ensemble, voters) {
   });
 }
 
+/** Runs `vivarium member move-leader`, and names the successor if the command can choose it. */
+async function moveLeader(ensemble, voters) {
+  const leader = await ensemble.leader();
+  const followers = voters.filter((sid) => sid !== leader.sid).map((sid) => ensemble.member(sid));
+  // The lowest ID, because an election would choose the highest.
+  const apacheFollower = followers.find(({ kind }) => kind === "apache");
+  // An Apache leader picks its own successor. If that is a Vivarium server, it passes leadership on.
+  const canChoose = leader.kind === "vivarium" || apacheFollower === undefined;
+  const to = canChoose ? [(apacheFollower ?? followers[1]).sid] : [];
+  const commandArgs = ["member", "move-leader", ...to, "--server", ensemble.connectString];
+  const env = { ...process.env, VIVARIUM_AUTH: superUser };
+  await must(process.execPath, [bin, ...commandArgs], { env, timeoutMs: 60_000 });
+  const now = await ensemble.leader();
+  if (now === leader || (canChoose && now.sid !== to[0])) throw new Error(`server ${now.sid} leads`);
+  await waitForVoters(ensemble, voters);
+}
+
 /** The title of the step that runs only with `--long`. */
 const moveLeaderStep = "vivarium member transfers leadership";
-
-/**
- * After a transfer, followers wait for the successor for one tick or five connection attempts, and then start an
- * election. On a busy machine, an Apache server needs longer than the usual half second to take over.
- */
-const handoverTimeouts = { tickTime: 2000, leaderConnectDelayDuringRetryMs: 500 };
 
 /**
  * @param {{t: import("node:test").TestContext, kinds: ("apache" | "vivarium")[], verbose?: boolean, long?: boolean}}
@@ -71,7 +82,8 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
     joiners: 5,
     kind: (sid) => kinds[sid - 1],
     start: false,
-    config: { ...config, ...(long && handoverTimeouts) },
+    // After a transfer, the followers wait one tick for the successor. Allow for Apache on a busy machine.
+    config: { ...config, ...(long && { tickTime: 2000 }) },
     properties: superProperties,
   });
   const [server1, server2, server3, server4, server5, server6] = ensemble.members;
@@ -133,17 +145,8 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
         if ((await ensemble.leader()) === leader) throw new Error("an observer leads");
       },
       [moveLeaderStep]: async () => {
-        const leader = await ensemble.leader();
-        // A Vivarium leader hands over to a given server, even an Apache one. An Apache leader cannot choose its
-        // successor.
-        const next = voters.map((sid) => ensemble.member(sid)).find(({ kind }) => kind !== leader.kind);
-        const to = leader.kind === "vivarium" && next ? [next.sid] : [];
-        const commandArgs = ["member", "move-leader", ...to, "--server", ensemble.connectString];
-        const env = { ...process.env, VIVARIUM_AUTH: superUser };
-        await must(process.execPath, [bin, ...commandArgs], { env, timeoutMs: 60_000 });
-        const now = await ensemble.leader();
-        if (now === leader || (to.length > 0 && now !== next)) throw new Error(`server ${now.sid} leads`);
-        await waitForVoters(ensemble, voters);
+        await moveLeader(ensemble, voters);
+        await moveLeader(ensemble, voters);
       },
       "zkCli replaces the original members": async () => {
         await startMembers(server6);

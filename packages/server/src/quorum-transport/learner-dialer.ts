@@ -22,7 +22,7 @@ export interface DialLeaderOptions extends PacketStreamLimits {
   redialMs?: number;
   /** The maximum number of connection attempts. Default 5. */
   attempts?: number;
-  /** The pause between attempts, in milliseconds (`leaderConnectDelayDuringRetryMs`). Default 100. */
+  /** The pause between attempts, in milliseconds. Default 100. */
   pauseMs?: number;
   /** Cancels the attempt in progress and all later ones. */
   signal?: AbortSignal;

@@ -22,6 +22,8 @@ export type ChangeRequest =
 export interface Change {
   readonly joining: readonly EnsembleMember[];
   readonly leaving: readonly number[];
+  /** The next leader. It has no effect if a joining server has no client port, and an Apache leader rejects it. */
+  readonly leader?: number;
 }
 
 /** A view of an ensemble, with the options that were used to query its servers. */
@@ -169,7 +171,7 @@ export async function makeChange(zk: ZooKeeper, change: Change, before: Ensemble
   // Servers accept a line without a client port, as in a TLS-only ensemble, only as part of a complete membership.
   const request = change.joining.some(({ client }) => client === undefined)
     ? { newMembers: membershipText(membersAfter(change, before.members)) }
-    : { joining: membershipText(change.joining), leaving: change.leaving.join() };
+    : { ...change, joining: membershipText(change.joining), leaving: change.leaving.join() };
   try {
     return await zk.reconfig({ ...request, fromConfig: before.version });
   } catch (error) {

@@ -12,14 +12,22 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { Role } from "@vivarium/core/protocol";
-import { ChangeRefusedError, changeFor, makeChange, type QueriedEnsemble, RETRY_MS } from "./member-changes.ts";
+import {
+  ChangeRefusedError,
+  changeFor,
+  makeChange,
+  type QueriedEnsemble,
+  RETRY_MS,
+  waitUntilServing,
+} from "./member-changes.ts";
 
 /**
  * Transfers leadership to another server.
  *
  * A Vivarium leader accepts a `reconfig` that only names its successor: all members keep their votes, and no election
  * is needed. Apache ZooKeeper has no such request. Its leader is briefly demoted instead, and picks the successor
- * itself.
+ * itself. A transfer to an Apache server also demotes the leader, because Apache ignores the successor in a
+ * reconfiguration that changes no member (QuorumPeer.processReconfig).
  *
  * @param to the new leader; undefined picks the follower with the lowest lag, then the lowest latency
  * @returns the ID of the new leader
@@ -32,23 +40,40 @@ export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: numbe
     throw new ChangeRefusedError("No server reports being the leader. Run vivarium member list to check the servers.");
   }
   const next = successorIn(view.servers, to);
-  let isNative = await requestTransfer(zk, next, config);
-  if (!isNative) await demoteAndPromote(zk, view, config, leader);
-  let newLeader = await nextLeader(config, view, isNative ? leader : undefined);
-  // The new leader may be a Vivarium server, which supports a direct transfer.
-  if (!isNative && to !== undefined && newLeader !== to) {
-    isNative = await requestTransfer(zk, to, await zk.getConfig());
-    if (isNative) newLeader = await nextLeader(config, view, newLeader);
+  let previousLeader = leader;
+  let newLeader = await transfer(zk, view, config, { leader, next });
+  // If Apache has picked a Vivarium server, that one can pass leadership on.
+  if (to !== undefined && newLeader !== to && isApache(view, leader) && !isApache(view, newLeader)) {
+    await waitUntilServing(config, view);
+    previousLeader = newLeader;
+    newLeader = await transfer(zk, view, await zk.getConfig(), { leader: newLeader, next });
   }
   if (newLeader === leader)
     throw new ChangeRefusedError(
       `Server ${leader} is still the leader, because it lost contact with server ${next} during the transfer. Try again.`,
     );
   if (to === undefined || newLeader === to) return newLeader;
-  const reason = isNative
-    ? "which did not take over in time. Try again"
-    : "because an Apache ZooKeeper leader picks its own successor";
-  throw new ChangeRefusedError(`Server ${newLeader} became the leader instead of server ${to}, ${reason}.`);
+  const advice = isApache(view, previousLeader) ? "An Apache ZooKeeper leader picks its own successor." : "Try again.";
+  throw new ChangeRefusedError(`Server ${newLeader} became the leader instead of server ${to}. ${advice}`);
+}
+
+const isApache = ({ servers }: QueriedEnsemble, serverId: number): boolean =>
+  servers.some(({ id, version }) => id === serverId && version !== null && !version.includes("vivarium"));
+
+/** Makes one attempt to transfer leadership, and returns the ID of the server that leads afterwards. */
+async function transfer(
+  zk: ZooKeeper,
+  view: QueriedEnsemble,
+  config: EnsembleConfig,
+  { leader, next }: { leader: number; next: number },
+): Promise<number> {
+  const isDirect = !isApache(view, next) && (await requestTransfer(zk, next, config));
+  if (!isDirect) {
+    const successor = isApache(view, next) && !isApache(view, leader) ? { leader: next } : {};
+    const demotion = { ...changeFor({ action: "demote", id: leader }, config), ...successor };
+    await promote(zk, view, await makeChange(zk, demotion, config), leader);
+  }
+  return nextLeader(config, view, leader);
 }
 
 /**
@@ -85,13 +110,13 @@ async function requestTransfer(zk: ZooKeeper, leader: number, { version }: Ensem
   }
 }
 
-async function demoteAndPromote(
+/** Makes the demoted leader a voter again. */
+async function promote(
   zk: ZooKeeper,
   { queryOptions }: QueriedEnsemble,
-  config: EnsembleConfig,
+  demotedConfig: EnsembleConfig,
   id: number,
 ): Promise<void> {
-  const demotedConfig = await makeChange(zk, changeFor({ action: "demote", id }, config), config);
   const deadlineMs = performance.now() + queryOptions.timeoutMs;
   for (;;) {
     try {
@@ -112,16 +137,20 @@ async function demoteAndPromote(
 const isTransient = (error: unknown): boolean =>
   [NewConfigNoQuorumError, ReconfigInProgressError, ConnectionLossError].some((kind) => error instanceof kind);
 
-/** Waits for a leader other than `before`. On timeout it returns the current leader, or throws if there is none. */
+/**
+ * Waits until another server leads and `before` has stepped down, which can take a tick longer. On timeout it returns
+ * the current leader, or throws if there is none.
+ */
 async function nextLeader(
   { members }: EnsembleConfig,
   { queryOptions }: QueriedEnsemble,
-  before?: number,
+  before: number,
 ): Promise<number> {
   const deadlineMs = performance.now() + queryOptions.timeoutMs;
   for (;;) {
-    const leader = (await viewMembers(members, queryOptions)).find(({ state }) => state === "leader")?.id ?? undefined;
-    if (leader !== undefined && leader !== before) return leader;
+    const leaders = (await viewMembers(members, queryOptions)).filter(({ state }) => state === "leader");
+    const leader = (leaders.find(({ id }) => id !== before) ?? leaders[0])?.id ?? undefined;
+    if (leader !== undefined && leader !== before && leaders.length === 1) return leader;
     if (performance.now() > deadlineMs) {
       if (leader !== undefined) return leader;
       throw new ChangeRefusedError("No leader has been elected yet. Run vivarium member list to check the servers.");
