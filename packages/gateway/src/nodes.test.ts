@@ -146,6 +146,7 @@ test("an ACL is read and replaced, with its own ETag", async (t) => {
   const read = await send("GET", "/v1/acl/a");
   assert.deepEqual(await read.json(), { acl: [{ scheme: "world", id: "anyone", perms: "rwcda" }] });
   const body = JSON.stringify({ acl: [{ scheme: "world", id: "anyone", perms: "ra" }] });
+  assert.equal((await send("PUT", "/v1/acl/a", { body, headers: { "if-match": `"${2 ** 32}"` } })).status, 412);
   const headers = { "if-match": read.headers.get("etag") ?? "" };
   assert.equal((await send("PUT", "/v1/acl/a", { body, headers })).status, 204);
   assert.equal((await send("PUT", "/v1/acl/a", { body, headers })).status, 412);

@@ -56,8 +56,8 @@ test("order=created follows the server's cursor, and omits children created afte
     await zk.delete("/a/late");
     assert.deepEqual([pages.flat(), pages.map(({ length }) => length)], [names, sizes]);
   }
-  for (const query of ["recursive=true", "after=n1"]) {
-    assert.equal((await send("GET", `/v1/children/a?order=created&${query}`)).status, 400);
+  for (const [query, status] of Object.entries({ "recursive=true": 422, "after=n1": 400 })) {
+    assert.equal((await send("GET", `/v1/children/a?order=created&${query}`)).status, status);
   }
 });
 

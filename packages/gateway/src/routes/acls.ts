@@ -57,7 +57,8 @@ const write = route({
 function versionOf(ifMatch: string | undefined): number {
   if (ifMatch === undefined || ifMatch.trim() === "*") return -1;
   const version = /^(?:W\/)?"(\d+)"$/.exec(ifMatch.trim())?.[1];
-  if (version === undefined) throw new Problem(412, `If-Match ${ifMatch} is not a valid ACL ETag.`);
+  if (version === undefined || Number(version) >= 2 ** 31)
+    throw new Problem(412, `If-Match ${ifMatch} is not a valid ACL ETag.`);
   return Number(version);
 }
 

@@ -63,7 +63,7 @@ const list = route({
   async run({ zk, path, query, walks, exchange }) {
     const { limit, after, recursive, include } = query;
     if (recursive && query.order === "created") {
-      throw new Problem(400, "order=created lists the children of one node only; omit either order or recursive");
+      throw new Problem(422, "order=created lists the children of one node only; omit either order or recursive");
     }
     await syncIfRequested(zk, path, query);
     const zxid = zk.session.lastZxid ?? 0;
