@@ -58,7 +58,7 @@ export {
   logHeader,
   logPartChunks,
 } from "./log-parts.ts";
-export { damageAtEnd, intactText, type TornTail, tailOf, tailText } from "./log-tail.ts";
+export { damageAtEnd, hasGrown, intactText, type TornTail, tailOf, tailText } from "./log-tail.ts";
 export {
   clusterIdOf,
   DEFAULT_EPOCH_INCREMENT,

@@ -48,7 +48,7 @@ export async function tailOf(disk: Disk, path: string, end: LogFileEnd): Promise
 }
 
 /** Whether a running server has completed the record at `offset` since the scan. */
-async function hasGrown(disk: Disk, path: string, offset: number): Promise<boolean> {
+export async function hasGrown(disk: Disk, path: string, offset: number): Promise<boolean> {
   return (await scanFile(disk, path, () => false, offset)).kind === "stopped";
 }
 

@@ -96,6 +96,20 @@ test("a log truncated at any offset is read up to there, and the offset is repor
   assert.match(endText(value as never), /the write at byte \d+ was cut off/);
 });
 
+for (const writtenBytes of [0, 20]) {
+  test(`a record of which a running server had written ${writtenBytes} bytes is not damage`, async (t) => {
+    const path = join(await copyOf(t, "ensemble"), "log.100000001");
+    const bytes = await readFile(path);
+    // The start of the record: before its checksum, its length, its header and the length of the path.
+    const goodBytes = bytes.indexOf("/in-ensemble") - 4 - 32 - 4 - 8;
+    await writeFile(path, Buffer.from(bytes).fill(0, goodBytes + writtenBytes));
+    const reading = readLogFile({ disk, path, keep: (_, zxid) => zxid });
+    assert.deepEqual((await reading.next()).value, [0x100000001]);
+    await writeFile(path, bytes);
+    assert.deepEqual((await reading.next()).value, { kind: "complete", goodBytes });
+  });
+}
+
 test("a damaged log is truncated at the damage, and a record with only a wrong checksum can be repaired", async (t) => {
   const folder = await copyOf(t, "ensemble");
   const path = join(folder, "log.100000001");

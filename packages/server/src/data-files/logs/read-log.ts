@@ -2,7 +2,7 @@
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { readTxn, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { type LogFileEnd, scanLogFile, withFile } from "../../storage/index.ts";
+import { hasGrown, type LogFileEnd, scanLogFile, withFile } from "../../storage/index.ts";
 import { inBatches } from "../in-batches.ts";
 
 /** A record with a valid checksum. */
@@ -46,7 +46,9 @@ export function readLogFile<T>({
       if (value !== undefined) push(value);
       return true;
     };
-    return withFile(disk.open(path, "read"), (file) => scanLogFile(withBackpressure(file), visit, from));
+    const end = await withFile(disk.open(path, "read"), (file) => scanLogFile(withBackpressure(file), visit, from));
+    const wasBeingWritten = end.kind !== "complete" && (await hasGrown(disk, path, end.goodBytes));
+    return wasBeingWritten ? { kind: "complete", goodBytes: end.goodBytes } : end;
   });
 }
 
