@@ -22,7 +22,7 @@ export type ChangeRequest =
 export interface Change {
   readonly joining: readonly EnsembleMember[];
   readonly leaving: readonly number[];
-  /** The next leader. It has no effect if a joining server has no client port, and an Apache leader rejects it. */
+  /** The next leader. Only a Vivarium leader accepts it. */
   readonly leader?: number;
 }
 
@@ -166,12 +166,20 @@ export function membershipText(members: readonly EnsembleMember[]): string {
   return members.map((member) => `server.${member.id}=${formatServerLine(member)}`).join();
 }
 
-/** Applies the change only if the membership version is still that of `before`. @throws RequestError */
+/**
+ * Applies the change only if the membership version is still that of `before`.
+ * @throws RequestError, ChangeRefusedError
+ */
 export async function makeChange(zk: ZooKeeper, change: Change, before: EnsembleConfig): Promise<EnsembleConfig> {
   // Servers accept a line without a client port, as in a TLS-only ensemble, only as part of a complete membership.
   const request = change.joining.some(({ client }) => client === undefined)
     ? { newMembers: membershipText(membersAfter(change, before.members)) }
     : { ...change, joining: membershipText(change.joining), leaving: change.leaving.join() };
+  if ("newMembers" in request && change.leader !== undefined) {
+    throw new ChangeRefusedError(
+      `Server ${change.leader} cannot be named as the successor, because the leader's line has no client port. Use vivarium member demote and promote, and the leader picks one.`,
+    );
+  }
   try {
     return await zk.reconfig({ ...request, fromConfig: before.version });
   } catch (error) {

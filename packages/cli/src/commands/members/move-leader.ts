@@ -7,7 +7,6 @@ import {
   NewConfigNoQuorumError,
   ReconfigInProgressError,
   RequestError,
-  type ServerView,
   viewMembers,
   type ZooKeeper,
 } from "@vivarium/client";
@@ -29,7 +28,8 @@ import {
  * itself. A transfer to an Apache server also demotes the leader, because Apache ignores the successor in a
  * reconfiguration that changes no member (QuorumPeer.processReconfig).
  *
- * @param to the new leader; undefined picks the follower with the lowest lag, then the lowest latency
+ * @param to the new leader; undefined picks the follower with the lowest lag, then the lowest latency, and
+ *   prefers Vivarium servers
  * @returns the ID of the new leader
  * @throws ChangeRefusedError if there is no leader, or a different server ends up as leader; RequestError
  */
@@ -39,7 +39,7 @@ export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: numbe
   if (config === undefined || leader === undefined || leader === null) {
     throw new ChangeRefusedError("No server reports being the leader. Run vivarium member list to check the servers.");
   }
-  const next = successorIn(view.servers, to);
+  const next = successorIn(view, to);
   let previousLeader = leader;
   let newLeader = await transfer(zk, view, config, { leader, next });
   // If Apache has picked a Vivarium server, that one can pass leadership on.
@@ -57,7 +57,7 @@ export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: numbe
   throw new ChangeRefusedError(`Server ${newLeader} became the leader instead of server ${to}. ${advice}`);
 }
 
-const isApache = ({ servers }: QueriedEnsemble, serverId: number): boolean =>
+const isApache = ({ servers }: QueriedEnsemble, serverId: number | null): boolean =>
   servers.some(({ id, version }) => id === serverId && version !== null && !version.includes("vivarium"));
 
 /** Makes one attempt to transfer leadership, and returns the ID of the server that leads afterwards. */
@@ -69,8 +69,11 @@ async function transfer(
 ): Promise<number> {
   const isDirect = !isApache(view, next) && (await requestTransfer(zk, next, config));
   if (!isDirect) {
-    const successor = isApache(view, next) && !isApache(view, leader) ? { leader: next } : {};
-    const demotion = { ...changeFor({ action: "demote", id: leader }, config), ...successor };
+    const namesSuccessor = isApache(view, next) && !isApache(view, leader);
+    const demotion = {
+      ...changeFor({ action: "demote", id: leader }, config),
+      ...(namesSuccessor && { leader: next }),
+    };
     await promote(zk, view, await makeChange(zk, demotion, config), leader);
   }
   return nextLeader(config, view, leader);
@@ -80,10 +83,12 @@ async function transfer(
  * Picks the next leader.
  * @throws ChangeRefusedError if `to` cannot lead, or there is no candidate
  */
-function successorIn(servers: readonly ServerView[], to: number | undefined): number {
-  const [best] = servers
+function successorIn(view: QueriedEnsemble, to: number | undefined): number {
+  const { servers } = view;
+  const candidates = servers
     .filter(({ id, state, role }) => state === "follower" && role === Role.participant && (to ?? id) === id)
     .sort((a, b) => (a.lag ?? 0) - (b.lag ?? 0) || (a.responseTimeMs ?? 0) - (b.responseTimeMs ?? 0));
+  const best = candidates.find(({ id }) => !isApache(view, id)) ?? candidates[0];
   if (best !== undefined && best.id !== null) return best.id;
   if (to === undefined)
     throw new ChangeRefusedError("No other voting member is serving, so leadership cannot be transferred.");
