@@ -12,8 +12,14 @@ export async function runTestFiles(files) {
   const directory = process.cwd();
   const environment = { ...process.env };
   for (const file of files) {
+    const failOnExit = () => {
+      console.error(`The process exited during ${file}, so the later files of its group did not run.`);
+      process.exitCode = 1;
+    };
+    process.on("exit", failOnExit);
     // The promise of a top-level suite resolves after its last hook.
     await describe(file, () => import(pathToFileURL(resolve(file))));
+    process.off("exit", failOnExit);
     process.chdir(directory);
     for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];
     Object.assign(process.env, environment);

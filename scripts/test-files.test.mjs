@@ -26,14 +26,15 @@ for (const [path, suite] of [
 
 const LAST_FILE = `test("the last file", () => assert.equal(process.env.CHANGED, undefined));`;
 
-for (const [title, source, exitCode] of [
+for (const [title, source, exitCode, output = /✔ the last file/] of [
   ["changes the environment", `test("", async () => { await delay(1); process.env.CHANGED = "1"; });`, 0],
   ["has a failing test", `test("", () => assert.fail());`, 1],
   ["has a failing hook", `test("", () => {}); after(() => assert.fail());`, 1],
   ["fails to load", "assert.fail();", 1],
   ["has an unhandled rejection", `test("", () => void Promise.reject(new Error()));`, 1],
+  ["exits the process", `test("", () => process.exit(0));`, 1, /exited during \.\/0\.mjs/],
 ]) {
-  test(`a group continues after a file that ${title}, and exits with ${exitCode}`, (t) => {
+  test(`a group whose first file ${title} exits with ${exitCode}`, (t) => {
     const directory = mkdtempSync(join(tmpdir(), "vivarium-group-"));
     t.after(() => rmSync(directory, { recursive: true }));
     const imports = `import assert from "node:assert/strict";
@@ -51,7 +52,7 @@ for (const [title, source, exitCode] of [
       ...writeGroups(files),
     ];
     const { status, stdout } = spawnSync(process.execPath, args, { cwd: directory, env, encoding: "utf8" });
-    assert.match(stdout, /✔ the last file/);
+    assert.match(stdout, output);
     assert.equal(status, exitCode, stdout);
   });
 }

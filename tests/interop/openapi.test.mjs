@@ -37,14 +37,19 @@ test("the gateway conforms to its OpenAPI document", async (t) => {
   const { program, config } = await schemathesis();
   const adminPort = await freePort();
   const server = await startVivarium({
-    config: { tickTime: 500, "admin.enableServer": true, "admin.serverPort": adminPort },
+    config: { tickTime: 500, maxClientCnxns: 0, "admin.enableServer": true, "admin.serverPort": adminPort },
     properties: { "zookeeper.extendedTypesEnabled": true },
   });
-  const gateway = await startGateway(server, ["--admin", `http://127.0.0.1:${adminPort}/commands`]);
+  // Schemathesis opens hundreds of sessions, and would report the 503 at the limit as a server error.
+  const sessionLimit = ["--set", "gateway.maxSessionsPerClient=1000"];
+  const gateway = await startGateway(server, ["--admin", `http://127.0.0.1:${adminPort}/commands`, ...sessionLimit]);
   try {
     const limits = ["--max-examples", String(examples), "--seed", "1", "--exclude-path-regex", "/v1/events"];
     const args = ["--config-file", config, "run", `${gateway.base}/v1/openapi.json`, ...limits];
-    const { code, stdout } = await run(program, args, { cwd: cached("schemathesis") });
+    const { code, stdout } = await run(program, args, {
+      cwd: cached("schemathesis"),
+      timeoutMs: (long ? 30 : 5) * 60_000,
+    });
     assert.equal(code, 0, stdout.slice(-6000));
     t.diagnostic(`${/(\d+) generated/.exec(stdout)?.[1] ?? "0"} requests`);
   } finally {
