@@ -14,15 +14,19 @@ import { long } from "./lib/suite.mjs";
 import { startVivarium } from "./lib/vivarium.mjs";
 
 const VERSION = "4.32.5";
+const VALID_REQUEST_STATUSES = '"2xx", "3xx", 401, 403, 404, 409, 410, 412, 422, 429';
 
 /**
  * The Schemathesis configuration. It allows error statuses for valid requests, because the node or session may be gone,
- * or two parameters may conflict. OpenAPI cannot express that.
+ * or two parameters may conflict. OpenAPI cannot express that, or which strings are valid cursors of a listing.
  */
 const settings = `[checks.positive_data_acceptance]
-expected-statuses = ["2xx", "3xx", 401, 403, 404, 409, 410, 412, 422, 429]
+expected-statuses = [${VALID_REQUEST_STATUSES}]
 [checks.negative_data_rejection]
 expected-statuses = ["4xx"]
+[[operations]]
+include-name = "GET /v1/children/{path}"
+checks.positive_data_acceptance.expected-statuses = [400, ${VALID_REQUEST_STATUSES}]
 `;
 
 async function schemathesis() {

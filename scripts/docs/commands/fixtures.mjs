@@ -123,7 +123,7 @@ export const fixtures = {
   "docs/internals/testing.md": {
     rules: [
       {
-        when: /^(npm run (crash|fuzz|abuse)|TEST_IO_THREADS=1) /,
+        when: /^(npm run (crash|fuzz|fuzz:connections|abuse)|TEST_IO_THREADS=1) /,
         skip: "takes minutes; a step of .ci/run makes a shorter run",
       },
     ],
