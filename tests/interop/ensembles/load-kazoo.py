@@ -5,7 +5,7 @@ import threading
 import time
 
 from kazoo.client import KazooClient, KazooState
-from kazoo.exceptions import NodeExistsError
+from kazoo.exceptions import ConnectionLoss, NodeExistsError
 from kazoo.retry import KazooRetry
 
 SERVERS, ROOT = sys.argv[1], sys.argv[2]
@@ -61,6 +61,15 @@ def read():
     return int(reader.retry(reader.get, ROOT + "/last")[0])
 
 
+def sync():
+    """Syncs the reader, and returns the port of the server that responded."""
+    reader.sync(ROOT + "/last")
+    try:
+        return reader._connection._socket.getpeername()[1]
+    except (AttributeError, OSError) as error:
+        raise ConnectionLoss() from error
+
+
 def turn(i, seen):
     if i % 5 == 0:
         create(f"{ROOT}/n-{i}", str(i).encode())
@@ -69,10 +78,9 @@ def turn(i, seen):
     plain = read()
     if plain < seen:
         report(f"stale {plain} read after {seen}")
-    reader.retry(reader.sync, ROOT + "/last")
+    port = reader.retry(sync)
     fresh = read()
     if fresh < i:
-        port = reader._connection._socket.getpeername()[1]
         report(f"unsynced {port} {fresh} read after sync when {i} was written")
     return fresh
 

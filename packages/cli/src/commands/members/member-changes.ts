@@ -177,7 +177,7 @@ export async function makeChange(zk: ZooKeeper, change: Change, before: Ensemble
     : { ...change, joining: membershipText(change.joining), leaving: change.leaving.join() };
   if ("newMembers" in request && change.leader !== undefined) {
     throw new ChangeRefusedError(
-      `Server ${change.leader} cannot be named as the successor, because the leader's line has no client port. Use vivarium member demote and promote, and the leader picks one.`,
+      `Server ${change.leader} cannot be named as the successor, because the leader's line has no client port. To let the leader pick its successor, demote it with vivarium member demote, and then promote it again.`,
     );
   }
   try {

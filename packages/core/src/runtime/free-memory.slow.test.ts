@@ -1,3 +1,4 @@
+// This file needs its own process, which slow tests get: earlier allocations change what the allocator returns.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { freeMemory } from "./free-memory.ts";
