@@ -1,10 +1,19 @@
 /**
  * The only module that uses undocumented Node.js APIs: `socket._handle` and the `handle` option of `net.Socket`.
  *
- * Each function returns undefined if the internals are disabled or this version of Node.js does not have them. The
- * caller then falls back to documented APIs, which are slower. The server setting `useNodeInternals=false` disables them.
+ * Each function does nothing if the internals are disabled or this version of Node.js does not have them. Callers
+ * then fall back to documented APIs, where there are any. The server setting `useNodeInternals=false` disables them.
  */
 import net from "node:net";
+import process from "node:process";
+import type { Server as TlsServer } from "node:tls";
+
+interface Handle {
+  readonly fd?: unknown;
+  /** Returns undefined if the peer presented no certificate. */
+  getPeerCertificate?(detailed: boolean): unknown;
+  getPeerX509Certificate?(): unknown;
+}
 
 let isEnabled = true;
 
@@ -13,9 +22,9 @@ export function setNodeInternalsEnabled(enabled: boolean): void {
   isEnabled = enabled;
 }
 
-function handleOf(socket: net.Socket): { fd?: unknown } | undefined {
+function handleOf(socket: net.Socket): Handle | undefined {
   if (!isEnabled) return undefined;
-  return (socket as net.Socket & { _handle?: { fd?: unknown } | null })._handle ?? undefined;
+  return (socket as net.Socket & { _handle?: Handle | null })._handle ?? undefined;
 }
 
 /** Returns the file descriptor of a socket, or undefined if it is unavailable, as on Windows. */
@@ -38,4 +47,21 @@ export function reopenWithOnread(accepted: net.Socket, onread: net.OnReadOpts): 
   // for every socket, unless it has seen options without a prototype.
   const options = { __proto__: null, handle, allowHalfOpen: true, onread };
   return new net.Socket(options as net.SocketConstructorOpts);
+}
+
+/**
+ * Works around a bug in Node.js 24.21, for which there is no documented remedy. Its `tls.Server` calls
+ * `getPeerX509Certificate` only to check that a client has a certificate. That call removes the CA certificates from the
+ * client's chain, where OCSP needs them, and leaks their memory. This makes the same check with a call that does neither.
+ *
+ * Do not call `getPeerX509Certificate` on the sockets of `server` afterwards.
+ */
+export function preserveClientChains(server: TlsServer): void {
+  // Node.js 20 does not make that call.
+  if (!isEnabled || process.versions.node.startsWith("20.")) return;
+  // This is the only event that provides the TLS socket during every handshake.
+  server.on("keylog", (_line, secured) => {
+    const handle = handleOf(secured);
+    if (handle?.getPeerCertificate) handle.getPeerX509Certificate = handle.getPeerCertificate.bind(handle, false);
+  });
 }

@@ -1,7 +1,7 @@
 /**
  * Reads and verifies the peer's certificate after a TLS handshake.
  *
- * `getPeerX509Certificate` is avoided: in Node.js 20 it leaks memory for every chain, including those of untrusted peers.
+ * `getPeerX509Certificate` is avoided: up to Node.js 24 it leaks memory for every chain, including those of untrusted peers.
  */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";

@@ -1,7 +1,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
-import { type Clock, type Logger, LogThrottle } from "@vivarium/core/runtime";
+import { type Clock, type Logger, LogThrottle, preserveClientChains } from "@vivarium/core/runtime";
 import { clientCertificateProblem, isValidForClientAuth } from "./client-certificate.ts";
 import type { TlsContext } from "./tls-context.ts";
 
@@ -63,6 +63,7 @@ export class TlsAcceptor {
       rejectUnauthorized: false,
       handshakeTimeout: NO_TIMEOUT_MS,
     });
+    if (requestCert) preserveClientChains(this.#server);
     this.#server.on("secureConnection", (secured) => this.#finish(secured, null));
     this.#server.on("tlsClientError", (error, secured) => this.#finish(secured, error));
   }

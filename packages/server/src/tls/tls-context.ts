@@ -6,6 +6,7 @@ import { ConfigError, type TlsSettings } from "../config/index.ts";
 import { weakHashOf } from "./certificate-checks.ts";
 import { namesakesIn } from "./certificate-path.ts";
 import { DEFAULT_CIPHER_SUITES, opensslCiphers } from "./cipher-suites.ts";
+import { withoutIssuerCycles } from "./issuer-cycles.ts";
 import { chainOf, type Identity, readIdentities, readTrusted } from "./key-store.ts";
 import { KeyStoreError } from "./key-store-error.ts";
 import { nextSelectionChange, selectIdentities } from "./select-identities.ts";
@@ -134,7 +135,7 @@ async function loadFiles(files: TlsFiles): Promise<LoadedFiles> {
   let trusted: readonly X509Certificate[] = [];
   if (trustStore !== undefined) {
     trusted = await forSetting(files, "trustStore.location", trustStore, async () =>
-      readTrusted(await readFile(trustStore), await passwordOf(files, "trustStore")),
+      withoutIssuerCycles(await readTrusted(await readFile(trustStore), await passwordOf(files, "trustStore"))),
     );
     // As in Java, every certificate in the trust store is a trust anchor, not only self-signed root CAs.
     Object.assign(options, { ca: trusted.map(String), allowPartialTrustChain: true });

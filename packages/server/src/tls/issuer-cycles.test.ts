@@ -1,0 +1,52 @@
+import assert from "node:assert/strict";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { type IssuedCertificate, issue, pemOf } from "./testing/certificates.ts";
+import { clientSettings, SecurePort } from "./testing/secure-port.ts";
+
+const a = issue("a", { isCa: true });
+const b = issue("b", { isCa: true });
+const c = issue("c", { isCa: true });
+const expiredA = issue("a", { isCa: true, key: a.key, years: [2020, 2021] });
+const cross = ({ name, key }: IssuedCertificate, issuer: IssuedCertificate) => issue(name, { isCa: true, key, issuer });
+
+async function portThatTrusts(t: TestContext, trusted: readonly IssuedCertificate[]): Promise<SecurePort> {
+  const directory = await mkdtemp(join(tmpdir(), "vivarium-tls-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const trustStore = join(directory, "trust.pem");
+  await writeFile(trustStore, pemOf([], trusted));
+  const port = await SecurePort.open({ ...clientSettings, "ssl.trustStore.location": trustStore });
+  t.after(() => port.close());
+  return port;
+}
+
+for (const [title, trusted] of [
+  ["two CAs and neither root", [cross(a, b), cross(b, a)]],
+  ["three CAs and no root", [cross(a, b), cross(b, c), cross(c, a)]],
+  ["two CAs and a root that expires sooner", [cross(a, b), cross(b, a), expiredA]],
+  ["two CAs and a root with another key", [cross(a, b), cross(b, a), issue("a", { isCa: true })]],
+] as const) {
+  test(`a trust store with a cycle of ${title} is refused`, async (t) => {
+    await assert.rejects(portThatTrusts(t, trusted), /CN=a and CN=b.* have signed each other/);
+  });
+}
+
+for (const [title, trusted] of [
+  ["a cycle and both roots", [cross(a, b), cross(b, a), a, b]],
+  ["a cycle and one root", [cross(a, b), cross(b, a), b]],
+  ["cross-certificates without a cycle", [cross(a, b), cross(b, c)]],
+] as const) {
+  test(`a trust store with ${title} accepts the clients of both CAs, and rejects a forged certificate`, async (t) => {
+    const port = await portThatTrusts(t, trusted);
+    for (const [issuer, expected] of [
+      [a, "hello"],
+      [b, "hello"],
+      [issue("a", { isCa: true }), "closed"],
+    ] as const) {
+      const pem = pemOf([issue("client", { issuer })]);
+      assert.equal(await port.sendHello(null, { key: pem, cert: pem }), expected);
+    }
+  });
+}
