@@ -135,7 +135,10 @@ async function loadFiles(files: TlsFiles): Promise<LoadedFiles> {
   let trusted: readonly X509Certificate[] = [];
   if (trustStore !== undefined) {
     trusted = await forSetting(files, "trustStore.location", trustStore, async () =>
-      withoutIssuerCycles(await readTrusted(await readFile(trustStore), await passwordOf(files, "trustStore"))),
+      withoutIssuerCycles(
+        await readTrusted(await readFile(trustStore), await passwordOf(files, "trustStore")),
+        Date.now(),
+      ),
     );
     // As in Java, every certificate in the trust store is a trust anchor, not only self-signed root CAs.
     Object.assign(options, { ca: trusted.map(String), allowPartialTrustChain: true });
