@@ -30,7 +30,7 @@ const options = {
 
 const help = (suites) => `usage: npm run bench -- [options]
 
-Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about an hour on two cores.
+Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 80 minutes on two cores.
 
   --quick            Run one smaller round of every suite, without a full warm-up
   --only SUITE,...   Run only these suites

@@ -14,6 +14,7 @@ import {
   drawPlot,
   EARLIER_COMMIT,
   goalRows,
+  headlineRuns,
   headlineTable,
   otherRows,
   parseRuns,
@@ -251,11 +252,13 @@ function writeDocs(runs) {
   // The stalls of individual suites are diagnostics. The page shows only the longest, and latest.json has them all.
   const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !/^(stall|turn)\./.test(key));
   const isEtcd = ({ peer }) => peer?.role === "etcd";
+  const mainRuns = headlineRuns(runs);
   writeSections(join(docs, "reference", "performance.md"), {
-    headline: `${headlineTable(runs)}\n\n${describeRuns(runs)}`,
-    plots: [...writePlots(runs), remarks(runs)].join("\n\n").trim(),
+    headline: `${headlineTable(mainRuns)}\n\n${describeRuns(mainRuns)}`,
+    plots: [...writePlots(mainRuns), remarks(mainRuns)].join("\n\n").trim(),
   });
   writeSections(join(root, "benchmarks", "results.md"), {
+    runs: [describeRuns(runs), remarks(runs)].filter(Boolean).join("\n\nCaveats:\n\n"),
     projection: projectionTable(runs),
     goals: goalsTable(runs),
     etcd: etcdTable(others.filter(isEtcd)),

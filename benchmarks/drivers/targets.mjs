@@ -163,9 +163,9 @@ export const vivarium = ({ stallReader, name = "Vivarium", role = "candidate", c
     readerOf: (directory, name = "stall") => stallReader(join(directory, name)),
     runRecipe: vivariumRecipes(checkout),
     dumpLog: vivariumLogDumper(checkout),
-    backUp: (url, folder) =>
+    backUp: (url, folder, auth) =>
       must(process.execPath, [join(cliPackageIn(checkout), "bin", "vivarium.js"), "backup", url, "--to", folder], {
-        env: { ...process.env, VIVARIUM_AUTH: "bench:" },
+        env: { ...process.env, VIVARIUM_AUTH: auth },
       }),
     shell: vivariumShell(checkout),
   });

@@ -44,6 +44,10 @@ const ownRow = (runs: readonly Results[], key: string): Row | undefined =>
 const againstBaseline = (runs: readonly Results[], key: string): Row | undefined =>
   findRow(runs, (results) => comparedRow(results, key, { role: "baseline" }));
 
+/** Returns the runs that contribute a main result or a plot. */
+export const headlineRuns = (runs: readonly Results[]): Results[] =>
+  runs.filter(({ metrics, lines }) => lines.length > 0 || HEADLINES.some(([key]) => key in metrics));
+
 /** Formats the medians of the main results. It leaves out the metrics that were not measured on Vivarium. */
 export function headlineTable(runs: readonly Results[]): string {
   const body = HEADLINES.flatMap(([key, title]) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { microseconds } from "../../../packages/cli/dist/load-generator/index.js";
-import { headlineTable, projectionTable } from "./headline.ts";
+import { headlineRuns, headlineTable, projectionTable } from "./headline.ts";
 import { type Results, ResultsCollector, resultsText } from "./results.ts";
 import { combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
 import { scales } from "./suite.ts";
@@ -56,6 +56,12 @@ test("a suite of a later run replaces the earlier results, and each row names it
     ["old ensemble", "new speed"],
   );
   assert.deepEqual(combineRuns([newer, older]), [older]);
+});
+
+test("the summary leaves out a run that has no main result and no plot", () => {
+  const details = runOf("details", ["multi", "candidate", "multi", 100]);
+  const plotted: Results = { ...details, lines: [{ role: "candidate", plot: "window", name: "reads", points: [] }] };
+  assert.deepEqual(headlineRuns([newer, details, plotted]), [newer, plotted]);
 });
 
 for (const [rounds, expected] of [

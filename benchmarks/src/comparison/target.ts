@@ -107,7 +107,7 @@ export interface Target {
   /** Dumps a transaction log with this target's tool and discards the output. */
   dumpLog(file: string): Promise<void>;
   /** Runs `vivarium backup` against the admin server of a running server. Vivarium only. */
-  backUp?(url: string, folder: string): Promise<void>;
+  backUp?(url: string, folder: string, auth: string): Promise<void>;
   /** Returns this target's shell commands, installing the shells if necessary. */
   shell(hosts: string): Promise<ShellPrograms>;
   /** Removes a data directory. */

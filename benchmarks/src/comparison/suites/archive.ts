@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -16,6 +17,9 @@ import { filledPath } from "./memory.ts";
 
 const ZNODE_BYTES = 100;
 const POLL_MS = 10;
+/** A backup over HTTP needs the superuser. */
+const SUPERUSER_AUTH = "super:bench";
+const SUPERUSER_DIGEST = `super:${createHash("sha1").update(SUPERUSER_AUTH).digest("base64")}`;
 /** A light load with one request in flight per connection, so that stalls show up as latency. */
 const LOAD = { connections: 4, window: 1, seconds: 1 };
 
@@ -42,6 +46,7 @@ export const archive: Suite = {
       const admin = await adminSettings();
       server = await target.start(server.dataDir, {
         ...admin.settings,
+        "DigestAuthenticationProvider.superDigest": SUPERUSER_DIGEST,
         "archive.folder": folder,
         "archive.interval": 8000,
       });
@@ -70,7 +75,9 @@ export const archive: Suite = {
       const znodes = `${scale.znodes.toLocaleString("en-US")} znodes`;
       await underLoad("archive", `archiving ${znodes} for the first time`, durationOf(folder));
       const startMs = performance.now();
-      const backup = target.backUp?.(admin.url, join(server.dataDir, "backup")).then(() => performance.now() - startMs);
+      const backup = target
+        .backUp?.(admin.url, join(server.dataDir, "backup"), SUPERUSER_AUTH)
+        .then(() => performance.now() - startMs);
       if (backup !== undefined) await underLoad("backup", `a backup of ${znodes} over HTTP`, backup);
     } finally {
       await server.stop();
