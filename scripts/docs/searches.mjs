@@ -8,14 +8,16 @@ import { loadJSON } from "./search-ranking.mjs";
 
 /** For each page or section, the searches that must show it among the first three results. */
 const SEARCHES = {
-  "guide/installation": ["install", "npm install", "installing"],
+  "guide/installation": ["install", "npm install", "installing", "uninstall"],
   "guide/tutorial": ["getting started", "quickstart"],
   "guide/programming": ["watches", "ephemeral nodes", "compare-and-swap", "compare and swap"],
   "guide/consistency": ["linearizable", "stale reads"],
   "guide/errors": ["retry", "retries", "connection loss"],
   "guide/fencing-tokens": ["fencing token"],
   "guide/graceful-shutdown": ["graceful shutdown", "SIGTERM"],
-  "guide/comparison": ["etcd", "ClickHouse Keeper"],
+  "guide/comparison": ["etcd", "ClickHouse Keeper", "Consul"],
+  "guide/faq#can-the-data-directory-be-on-nfs": ["NFS"],
+  "guide/faq#how-do-i-wipe-all-data-and-start-over": ["wipe all data"],
   "guide/bindings": ["Python", "Java client"],
   "guide/migrate-from-node-clients": ["node-zookeeper-client"],
   "guide/rest-api": ["HTTP API"],
@@ -70,6 +72,7 @@ const SEARCHES = {
     "address already in use",
     "client has seen zxid",
     "stuck lock",
+    "Cannot open channel",
   ],
   "operations/troubleshooting#too-many-connections": ["too many connections"],
   "operations/troubleshooting#the-leader-keeps-changing": ["leader keeps changing"],
