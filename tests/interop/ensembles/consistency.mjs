@@ -63,7 +63,7 @@ export async function digestsOf(member) {
   );
 }
 
-async function compareDigests(members, since) {
+async function compareDigests(members, since, hasFalseMismatches) {
   const problems = [];
   const [first, ...others] = await Promise.all(members.map(digestsOf));
   for (const [at, other] of others.entries()) {
@@ -71,7 +71,8 @@ async function compareDigests(members, since) {
     const pair = `members ${members[0].sid} and ${members[at + 1].sid}`;
     if (!common.some((zxid) => zxid >= since))
       problems.push(`${pair} have no digest in common since 0x${since.toString(16)}`);
-    for (const zxid of common) {
+    const from = [members[0], members[at + 1]].some(hasFalseMismatches) ? since : 0n;
+    for (const zxid of common.filter((each) => each >= from)) {
       if (first.get(zxid) !== other.get(zxid)) problems.push(`${pair} differ in the digest at 0x${zxid.toString(16)}`);
     }
   }
@@ -132,11 +133,14 @@ async function mismatches(members) {
 
 /**
  * @param {import("../lib/ensemble.mjs").Ensemble} ensemble must not be receiving writes
+ * @param {{joinedUnderLoad?: boolean}} [options] An Apache server that receives a snapshot under load can record wrong
+ *   digests and count false mismatches, even with an Apache leader. With this option, only its new digests must match.
  * @returns {Promise<{tree: object, problems: Record<string, string[]>}>} the first member's tree, and the differences
  *   by category
  */
-export async function compareMembers(ensemble) {
+export async function compareMembers(ensemble, { joinedUnderLoad = false } = {}) {
   const { members } = ensemble;
+  const hasFalseMismatches = ({ kind }) => joinedUnderLoad && kind === "apache";
   const leader = await ensemble.leader();
   const since = await waitForCatchUp(members, leader.port);
   const sessions = await compareSessionsAtOneZxid(members);
@@ -149,9 +153,9 @@ export async function compareMembers(ensemble) {
     tree: trees[0],
     problems: {
       trees: differences,
-      digests: await compareDigests(members, since),
+      digests: await compareDigests(members, since, hasFalseMismatches),
       "sessions and ephemeral nodes": sessions,
-      "digest mismatches": await mismatches(members),
+      "digest mismatches": await mismatches(members.filter((member) => !hasFalseMismatches(member))),
     },
   };
 }

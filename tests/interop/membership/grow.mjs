@@ -107,7 +107,8 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
   /** Pauses the load and checks that all running members have the same tree, digests, sessions and ephemeral nodes. */
   const assertConsistent = async () => {
     await load.pause();
-    const { problems } = await compareMembers({ members: ensemble.running, leader: () => ensemble.leader() });
+    const running = { members: ensemble.running, leader: () => ensemble.leader() };
+    const { problems } = await compareMembers(running, { joinedUnderLoad: true });
     const lines = Object.values(problems).flat();
     assertNoProblems(lines);
     load.resume();
