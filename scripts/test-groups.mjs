@@ -12,12 +12,9 @@ export function writeGroups(files) {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-tests-"));
   process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
   const runner = new URL("./run-test-files.mjs", import.meta.url);
-  const membersOf = (group) => files.filter((path) => groupOf(path) === group);
-  // The largest groups start first, so that no core is idle at the end. The test runner sorts the scripts by name.
-  const groups = [...new Set(files.map(groupOf))].sort((a, b) => membersOf(b).length - membersOf(a).length);
-  return groups.map((group, index) => {
-    const script = join(directory, `${String(index).padStart(3, "0")}-${group.replaceAll("/", "-")}.mjs`);
-    const members = membersOf(group);
+  return [...new Set(files.map(groupOf))].map((group) => {
+    const script = join(directory, `${group.replaceAll("/", "-")}.mjs`);
+    const members = files.filter((path) => groupOf(path) === group);
     writeFileSync(
       script,
       `import { runTestFiles } from "${runner}";\nawait runTestFiles(${JSON.stringify(members)});\n`,
