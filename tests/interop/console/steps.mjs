@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { put, putMany } from "../lib/gateway.mjs";
 import { until } from "../lib/net.mjs";
-import { assertAccessible, button, confirm, open, read, row, signIn, type } from "./helpers.mjs";
+import { assertAccessible, button, confirm, edit, holdRequests, open, read, region, row, signIn, type } from "./helpers.mjs";
 
 export const steps = {
   async "the tree shows other clients' changes live"({ page, gateway }) {
@@ -219,7 +219,37 @@ export const steps = {
     await gateway.start();
     await put(gateway, "/cut", "after");
     await page.getByText("after", { exact: true }).waitFor();
-    await page.getByText("The gateway is unreachable").waitFor({ state: "detached" });
+    await page.getByText("The gateway is unreachable").first().waitFor({ state: "detached" });
+  },
+
+  async "panels that failed to load in an outage load when it ends"({ page, server, gateway }) {
+    await put(gateway, "/interrupted");
+    const release = await holdRequests(page, /\/v1\/(acl|history)\//);
+    await open(page, gateway, "/nodes/interrupted");
+    await signIn(page, { User: "anna", Password: "pass" });
+    await page.getByText("Loading permissions").waitFor();
+    await button(page, "History").click();
+    // A restart of the gateway would sign the user out, which reloads the permissions anyway.
+    await page.context().setOffline(true);
+    release();
+    const [permissions, history] = [region(page, "Permissions"), region(page, "History")];
+    for (const panel of [permissions, history]) await panel.getByText("The gateway is unreachable").waitFor();
+    await page.context().setOffline(false);
+    await permissions.getByText("world:anyone").waitFor();
+    await history.getByText(server.name === "apache" ? "Unknown command: history" : "Created").waitFor();
+  },
+
+  async "an outage does not discard an edit of the permissions"({ page, gateway }) {
+    await put(gateway, "/drafted", "before");
+    await open(page, gateway, "/nodes/drafted");
+    await edit(page, "Permissions");
+    const permission = region(page, "Permissions").getByLabel("delete");
+    await permission.uncheck();
+    await gateway.stop();
+    await gateway.start();
+    await put(gateway, "/drafted", "after");
+    await page.getByText("after", { exact: true }).waitFor();
+    assert.equal(await permission.isChecked(), false);
   },
 
   async "a read-only console offers no changes"({ page, gateway, startGateway }) {

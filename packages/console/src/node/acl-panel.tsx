@@ -6,6 +6,7 @@ import { type AclEntry, readAcl, type Stat, writeAcl } from "../gateway/nodes.ts
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
 import { setAclBelow } from "./subtree.ts";
+import { useRetry } from "./use-retry.ts";
 
 const PERMISSIONS = { r: "read", w: "write", c: "create", d: "delete", a: "admin" } as const;
 const SCHEMES = ["world", "digest", "auth", "sasl", "x509", "token", "ip"];
@@ -25,6 +26,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
     }
   };
   useEffect(() => void load(), [path, stat.aversion, signInStatus.value.user]);
+  useRetry(saved, load);
   if (saved === undefined) return <Loading>Loading permissions…</Loading>;
   if (hasErrorCode(saved, "NOAUTH"))
     return <AclFrame>Viewing the ACL requires the read or admin permission on this node.</AclFrame>;

@@ -8,6 +8,7 @@ import { detectFormat, toText } from "./data-formats.ts";
 import { type Payload, unwrapPayload } from "./payload.ts";
 import { TextArea } from "./text-area.tsx";
 import type { ShownNode } from "./use-node.ts";
+import { useRetry } from "./use-retry.ts";
 
 interface Value {
   readonly data: string | null;
@@ -58,6 +59,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
     }
   };
   useEffect(() => void load(), [path, node?.etag]);
+  useRetry(history, load);
   const acl = history instanceof Error ? undefined : history?.changes.findLast((change) => change.acl)?.acl;
   return (
     <section class="panel" aria-label="History">
