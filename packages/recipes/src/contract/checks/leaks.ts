@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
-import { getHeapSpaceStatistics, queryObjects } from "node:v8";
+import { setImmediate } from "node:timers/promises";
+import { getHeapSpaceStatistics, queryObjects, setFlagsFromString } from "node:v8";
 import { collectGarbage } from "../../testing/collect-garbage.ts";
 import { type Check, PATH, type Scenario, STEP_LIMIT_MS } from "../scenario.ts";
+
+// The optimizing compilers keep their metadata among the ordinary objects. It grows for the first few thousand uses of
+// a process, faster than the limit below allows.
+setFlagsFromString("--no-turbofan --no-maglev");
 
 /** The uses run concurrently at this many paths, so that the client and the server can batch their work. */
 const LANES = 100;
@@ -31,7 +36,10 @@ function liveObjects(): number {
 }
 
 /** Returns the size of the live objects, without compiled code. */
-function liveHeapBytes(): number {
+async function liveHeapBytes(): Promise<number> {
+  collectGarbage();
+  // The test runner tracks every promise, and drops its records of the collected ones in the next turn.
+  await setImmediate();
   collectGarbage();
   const spaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith("code"));
   return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
@@ -58,7 +66,7 @@ async function checkLeaks(scenario: Scenario, usesPerLaneAndBatch: number): Prom
     await scenario.complete("a batch of uses", () => Promise.all(lanes.map(runLane)));
     // The virtual clock keeps cancelled timers until they are due.
     await server.advance(STEP_LIMIT_MS);
-    samples.push({ nodes: Object.keys(server.dump()).length, heapBytes: liveHeapBytes() });
+    samples.push({ nodes: Object.keys(server.dump()).length, heapBytes: await liveHeapBytes() });
     if (batch === 0) objectsAfterWarmUp = liveObjects();
   }
   const newObjects = liveObjects() - objectsAfterWarmUp;
