@@ -3,7 +3,19 @@
 import assert from "node:assert/strict";
 import { put, putMany } from "../lib/gateway.mjs";
 import { until } from "../lib/net.mjs";
-import { assertAccessible, button, confirm, edit, holdRequests, open, read, region, row, signIn, type } from "./helpers.mjs";
+import {
+  assertAccessible,
+  button,
+  confirm,
+  edit,
+  holdRequests,
+  open,
+  read,
+  region,
+  row,
+  signIn,
+  type,
+} from "./helpers.mjs";
 
 export const steps = {
   async "the tree shows other clients' changes live"({ page, gateway }) {
