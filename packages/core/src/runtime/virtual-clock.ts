@@ -73,11 +73,13 @@ export class VirtualClock implements Clock {
   }
 
   /** Like {@link advance}, but lets promises settle after each callback. Use it for asynchronous code. */
-  async run(ms: number): Promise<void> {
+  run(ms: number): Promise<void> {
     const untilMs = this.#nowMs + ms;
-    do await flushMicrotasks();
-    while (this.#runNext(untilMs));
-    this.#nowMs = untilMs;
+    return repeatEachTurn(() => {
+      if (this.#runNext(untilMs)) return true;
+      this.#nowMs = untilMs;
+      return false;
+    });
   }
 
   /**
@@ -91,12 +93,9 @@ export class VirtualClock implements Clock {
       done = true;
     };
     promise.then(finish, finish);
-    for (;;) {
-      await flushMicrotasks();
-      if (done) return promise;
-      if (!this.#runNext(Number.POSITIVE_INFINITY))
-        throw new Error("nothing left to do, and the promise is not settled");
-    }
+    await repeatEachTurn(() => !done && this.#runNext(Number.POSITIVE_INFINITY));
+    if (!done) throw new Error("nothing left to do, and the promise is not settled");
+    return promise;
   }
 
   #runNext(untilMs: number): boolean {
@@ -114,9 +113,22 @@ export class VirtualClock implements Clock {
   }
 }
 
-/** Resolves after all pending microtasks have run. */
-function flushMicrotasks(): Promise<void> {
-  return new Promise((resolve) => nextTurn(resolve));
+/**
+ * Calls `step` once per event-loop turn, after all pending microtasks, until it returns false or throws. A loop with
+ * `await` would create two promises per step, and promises are slow under `node:test`, which tracks each one.
+ */
+function repeatEachTurn(step: () => boolean): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const onTurn = (): void => {
+      try {
+        if (step()) nextTurn(onTurn);
+        else resolve();
+      } catch (error) {
+        reject(error);
+      }
+    };
+    nextTurn(onTurn);
+  });
 }
 
 function isBefore(a: VirtualTimer, b: VirtualTimer): boolean {
