@@ -121,7 +121,8 @@ export class TermCycle {
       observerMasters: this.#observerMasters,
       knownIp: (serverId) => this.election.knownIp(serverId),
     });
-    this.#backoff = new ElectionBackoff({ ...environment, ...config, membership });
+    const { observerElectionDelayMs } = config;
+    this.#backoff = new ElectionBackoff({ ...environment, membership, observerElectionDelayMs });
     this.#abstention = new Abstention(config.tickTimeMs);
     this.longSteps = new LongSteps({
       clock: environment.clock,
