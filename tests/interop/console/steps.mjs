@@ -13,6 +13,7 @@ import {
   read,
   region,
   row,
+  sendToGateway,
   signIn,
   type,
 } from "./helpers.mjs";
@@ -41,6 +42,7 @@ export const steps = {
     await button(page, "Save").click();
     await page.getByText("Saved.").waitFor();
     assert.equal(await read(gateway, "/edit"), '{"a":2}');
+    await data.getByText('"a": 2').waitFor();
 
     await data.getByRole("button", { name: "Edit" }).click();
     await type(page, '{"a":3}');
@@ -106,7 +108,7 @@ export const steps = {
     await row(page, "d").click({ modifiers: ["Control"] });
     await page.getByText("2 nodes selected").waitFor();
     await page.locator(".selection-bar").getByRole("button", { name: "Delete" }).click();
-    await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+    await confirm(page, "Delete");
     await row(page, "b").waitFor({ state: "detached" });
     const { children } = await (await fetch(`${gateway.base}/v1/children/many`)).json();
     assert.deepEqual(
@@ -154,8 +156,8 @@ export const steps = {
     await page.getByLabel("A file").setInputFiles(file);
     await page.getByText("2 new nodes, 1 with different data, 1 unchanged.").waitFor();
     await page.getByLabel("Overwrite").check();
-    await page.getByRole("dialog").getByRole("button", { name: "Import" }).click();
-    await until("the import", async () => (await read(gateway, "/tree/a")) === "1");
+    await confirm(page, "Import");
+    assert.equal(await read(gateway, "/tree/a"), "1");
     assert.equal(await read(gateway, "/tree/b/c"), "\0\x01");
   },
 
@@ -251,17 +253,35 @@ export const steps = {
     await history.getByText(server.name === "apache" ? "Unknown command: history" : "Created").waitFor();
   },
 
-  async "an outage does not discard an edit of the permissions"({ page, gateway }) {
-    await put(gateway, "/drafted", "before");
+  async "an edit of the permissions survives a failed save and a restart of the gateway"({ page, gateway }) {
+    await put(gateway, "/drafted");
     await open(page, gateway, "/nodes/drafted");
+    await signIn(page, { User: "anna", Password: "pass" });
     await edit(page, "Permissions");
-    const permission = region(page, "Permissions").getByLabel("delete");
-    await permission.uncheck();
+    const permissions = region(page, "Permissions");
+    await permissions.getByLabel("delete").uncheck();
     await gateway.stop();
-    await gateway.start();
-    await put(gateway, "/drafted", "after");
-    await page.getByText("after", { exact: true }).waitFor();
-    assert.equal(await permission.isChecked(), false);
+    try {
+      await button(permissions, "Save").click();
+      await permissions.getByText("The gateway is unreachable").waitFor();
+    } finally {
+      await gateway.start();
+    }
+    await signIn(page, { User: "anna", Password: "pass" });
+    await button(permissions, "Save").click();
+    await permissions.getByText("read, write, create, admin").waitFor();
+  },
+
+  async "an edit of the permissions does not overwrite a concurrent change"({ page, gateway }) {
+    await put(gateway, "/contested");
+    // An event could make the page notice the change before the save.
+    await holdRequests(page, /\/v1\/events/);
+    await open(page, gateway, "/nodes/contested");
+    await edit(page, "Permissions");
+    const acl = [{ scheme: "world", id: "anyone", perms: "ra" }];
+    assert.ok((await sendToGateway(gateway, "PUT", "/acl/contested", { json: { acl } })).ok);
+    await button(page, "Save").click();
+    await region(page, "Permissions").getByText("read, admin").waitFor();
   },
 
   async "a read-only console offers no changes"({ page, gateway, startGateway }) {

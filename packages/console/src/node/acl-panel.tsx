@@ -1,5 +1,5 @@
 import { Plus, X } from "lucide-preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { Loading } from "../components/loading.tsx";
 import { attempt, notify } from "../components/notices.tsx";
 import { type AclEntry, readAcl, type Stat, writeAcl } from "../gateway/nodes.ts";
@@ -16,11 +16,20 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
   const [saved, setSaved] = useState<{ acl: AclEntry[]; etag: string } | Error>();
   const [draft, setDraft] = useState<AclEntry[]>();
   const [isRecursive, setRecursive] = useState(false);
-  const load = async () => {
+  const lastLoaded = useRef("");
+  const discardDraft = () => {
     setDraft(undefined);
     setRecursive(false);
+  };
+  const load = async () => {
     try {
-      setSaved(await readAcl(path));
+      const loaded = await readAcl(path);
+      // A draft lasts as long as the ACL that it started from. The version alone does not show that: password hashes
+      // are masked for some users, and another user must not save the masks.
+      const text = JSON.stringify(loaded);
+      if (text !== lastLoaded.current) discardDraft();
+      lastLoaded.current = text;
+      setSaved(loaded);
     } catch (error) {
       setSaved(error as Error);
     }
@@ -67,7 +76,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
               />{" "}
               Apply recursively
             </label>
-            <button type="button" onClick={() => setDraft(undefined)}>
+            <button type="button" onClick={discardDraft}>
               Cancel
             </button>
             <button type="button" class="primary" disabled={entries.length === 0} onClick={() => void save()}>
