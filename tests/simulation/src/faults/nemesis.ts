@@ -305,7 +305,8 @@ export class Nemesis {
   /** Restarts one server, or all that are up, as at the end of a migration from Apache ZooKeeper. */
   #restartFromApacheFiles(): boolean {
     const rng = this.#incidentRng;
-    const chosen = rng.chance(0.5) ? this.#servers : [rng.pick(this.#servers)];
+    const single = rng.chance(0.5) ? null : rng.pick(this.#servers);
+    const chosen = single === null || this.#leavesObserversWithOldId(single) ? this.#servers : [single];
     const servers = chosen.filter(({ isUp }) => isUp);
     // The voters confirm a new cluster ID without the observers. One that is down would rightly be refused with the old ID.
     for (const { machine, isUp } of chosen.slice(this.#swarm.servers))
@@ -313,6 +314,13 @@ export class Nemesis {
     for (const server of servers) this.#kill(server);
     void this.#apacheFiles.rewrite(servers);
     return servers.length > 0;
+  }
+
+  /** Whether the ensemble has observers, and a quorum could create a new cluster ID once `server` has lost its ID. */
+  #leavesObserversWithOldId(server: ServerNode): boolean {
+    const voters = this.#servers.slice(0, this.#swarm.servers);
+    const withoutId = voters.filter((voter) => voter === server || !voter.machine.disk.contents().has(CLUSTER_ID_PATH));
+    return voters.length < this.#servers.length && withoutId.length > voters.length / 2;
   }
 
   #onServer(act: (server: ServerNode) => void): boolean {

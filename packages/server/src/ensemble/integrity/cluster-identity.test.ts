@@ -11,8 +11,10 @@ import { loadConfig } from "../../startup/load-config.ts";
 import { recoverMember } from "../../startup/recover-member.ts";
 import {
   Compression,
+  DataDirectories,
   EpochFiles,
   readClusterId,
+  requestRepair,
   startNewHistory,
   writeClusterId,
   writeSnapshot,
@@ -287,6 +289,33 @@ test("the ID survives when its file is damaged on the member that leads next", a
   for (const member of ensemble.members.toReversed()) await member.start();
   assert.equal(await untilOneConfirmedId(ensemble), id);
   assert.equal(ensemble.leader.id, 3);
+  await ensemble.end();
+});
+
+test("an observer that was away while a quorum lost the ID keeps its files, and rejoins after a repair", async () => {
+  const ensemble = await Ensemble.start({ observers: 1 });
+  const [first, second, third, observer] = ensemble.members as [Member, Member, Member, Member];
+  await write(ensemble, ["/n"]);
+  const oldId = await untilOneConfirmedId(ensemble);
+  await ensemble.end();
+  for (const member of [first, second]) {
+    remove(member, /^clusterId$/);
+    await member.start();
+  }
+  await ensemble.waitUntilServing();
+  await third.start();
+  const newId = await untilOneConfirmedId(ensemble);
+  assert.notEqual(newId, oldId);
+
+  await observer.start();
+  await assertStaysRefused(ensemble, observer);
+  await observer.stop();
+  const request = { cause: "operator", reason: "the cluster ID has changed", epochsLost: false, wallMs: 0 } as const;
+  await ensemble.clock.runUntil(requestRepair(observer.disk, new DataDirectories({ dataDir: "/data" }), request));
+  await observer.start();
+  await ensemble.waitUntilServing();
+  await assertServes(ensemble, observer, ["/n", "/last"]);
+  assert.equal(idOf(observer)?.id, newId);
   await ensemble.end();
 });
 
