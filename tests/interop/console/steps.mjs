@@ -284,6 +284,51 @@ export const steps = {
     await region(page, "Permissions").getByText("read, admin").waitFor();
   },
 
+  async "a recursive edit of the permissions changes no descendant after a concurrent change"({ page, gateway }) {
+    await put(gateway, "/contested-tree/child");
+    await holdRequests(page, /\/v1\/events/);
+    await open(page, gateway, "/nodes/contested-tree");
+    await edit(page, "Permissions");
+    const permissions = region(page, "Permissions");
+    await permissions.getByLabel("delete").uncheck();
+    await permissions.getByLabel("Apply recursively").check();
+    const acl = [{ scheme: "world", id: "anyone", perms: "ra" }];
+    assert.ok((await sendToGateway(gateway, "PUT", "/acl/contested-tree", { json: { acl } })).ok);
+    const childAcl = async () => (await (await fetch(`${gateway.base}/v1/acl/contested-tree/child`)).json()).acl;
+    const before = await childAcl();
+    await button(permissions, "Save").click();
+    await permissions.getByText("read, admin").waitFor();
+    assert.deepEqual(await childAcl(), before);
+
+    await edit(page, "Permissions");
+    await permissions.getByLabel("Apply recursively").check();
+    await button(permissions, "Save").click();
+    await page.getByText("Permissions saved, including").waitFor();
+    assert.deepEqual(await childAcl(), acl);
+  },
+
+  async "an edit of the permissions does not pass to another user"({ page, gateway }) {
+    await put(gateway, "/shared-page");
+    await open(page, gateway, "/nodes/shared-page");
+    await signIn(page, { User: "anna", Password: "pass" });
+    await page.getByTitle("Sign out").waitFor();
+    await edit(page, "Permissions");
+    await page.getByTitle("Sign out").click();
+    await signIn(page, { User: "bob", Password: "pass" });
+    await button(region(page, "Permissions"), "Edit").waitFor();
+  },
+
+  async "an edit of the permissions does not pass to a new node with the same path"({ page, gateway }) {
+    await put(gateway, "/replaced");
+    await holdRequests(page, /\/v1\/events/);
+    await open(page, gateway, "/nodes/replaced");
+    await edit(page, "Permissions");
+    await fetch(`${gateway.base}/v1/nodes/replaced`, { method: "DELETE" });
+    await put(gateway, "/replaced");
+    await button(page.getByRole("main"), "Reload").click();
+    await button(region(page, "Permissions"), "Edit").waitFor();
+  },
+
   async "a read-only console offers no changes"({ page, gateway, startGateway }) {
     await put(gateway, "/look", "at me");
     const readOnly = await startGateway({}, "--console", "read");

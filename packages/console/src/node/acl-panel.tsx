@@ -34,7 +34,15 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
       setSaved(error as Error);
     }
   };
-  useEffect(() => void load(), [path, stat.aversion, signInStatus.value.user]);
+  const { user } = signInStatus.value;
+  const lastUser = useRef(user);
+  useEffect(() => {
+    // A restart of the gateway signs the user out, so a draft ends only when someone else signs in.
+    if (user === null) return;
+    if (lastUser.current !== null && user !== lastUser.current) discardDraft();
+    lastUser.current = user;
+  }, [user]);
+  useEffect(() => void load(), [path, stat.aversion, user]);
   useRetry(saved, load);
   if (saved === undefined) return <Loading>Loading permissions…</Loading>;
   if (hasErrorCode(saved, "NOAUTH"))
@@ -43,6 +51,9 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
   const entries = draft ?? saved.acl;
   const save = async () => {
     const descendantCount = await attempt(async () => {
+      // This znode is written last, so the version check of that write comes too late for its descendants.
+      if (isRecursive && (await readAcl(path)).etag !== saved.etag)
+        throw new Error("The permissions changed while you were editing them. Nothing was saved.");
       const below = isRecursive ? await setAclBelow(path, entries) : 0;
       await writeAcl(path, entries, saved.etag);
       return below;

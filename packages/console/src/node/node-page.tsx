@@ -57,7 +57,7 @@ export function NodePage({ path }: { readonly path: string }) {
           </div>
           <div class="side">
             <DetailsPanel stat={node.stat} />
-            <AclPanel path={path} stat={node.stat} />
+            <AclPanel key={node.stat.czxid} path={path} stat={node.stat} />
           </div>
         </div>
       )}
