@@ -14,12 +14,12 @@ export interface LeaderIdentity {
  *   proposed in LEADERINFO ─► stored by each learner before it acknowledges NEWLEADER ─► confirmed
  *
  * A learner always replaces its provisional ID with the leader's, and only confirmed IDs are compared. An ID is
- * confirmed once every voter has stored it. So two voters never have different confirmed IDs, even if a leader crashes
+ * confirmed once every voter has stored it. So none of those voters is refused for its ID, even if a leader crashes
  * half-way, a member loses the file, or Apache members take part in between. A bootstrap needs only a quorum: its
  * leader and quorum were empty, so any other history is a different history.
  *
  * The leader does not wait for observers, because those of an observer master never connect to it. If a quorum loses
- * the file, an observer that misses the new ID is therefore refused.
+ * the file, an observer or a removed voter that misses the new ID is therefore refused when it returns.
  */
 export class ClusterIdAgreement {
   readonly #freshId: string;

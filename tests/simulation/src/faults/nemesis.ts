@@ -305,22 +305,27 @@ export class Nemesis {
   /** Restarts one server, or all that are up, as at the end of a migration from Apache ZooKeeper. */
   #restartFromApacheFiles(): boolean {
     const rng = this.#incidentRng;
-    const single = rng.chance(0.5) ? null : rng.pick(this.#servers);
-    const chosen = single === null || this.#leavesObserversWithOldId(single) ? this.#servers : [single];
+    const chosen = rng.chance(0.5) ? this.#servers : [rng.pick(this.#servers)];
     const servers = chosen.filter(({ isUp }) => isUp);
-    // The voters confirm a new cluster ID without the observers. One that is down would rightly be refused with the old ID.
-    for (const { machine, isUp } of chosen.slice(this.#swarm.servers))
-      if (!isUp) machine.disk.setContent(CLUSTER_ID_PATH, null);
+    // The voters confirm a new cluster ID without the observers, and refuse one that returns with the old ID.
+    if (chosen.length > 1 || this.#leavesQuorumWithoutId(servers)) {
+      for (const observer of this.#servers.slice(this.#swarm.servers)) {
+        if (!observer.isUp) observer.machine.disk.setContent(CLUSTER_ID_PATH, null);
+        else if (!servers.includes(observer)) servers.push(observer);
+      }
+    }
     for (const server of servers) this.#kill(server);
     void this.#apacheFiles.rewrite(servers);
     return servers.length > 0;
   }
 
-  /** Whether the ensemble has observers, and a quorum could create a new cluster ID once `server` has lost its ID. */
-  #leavesObserversWithOldId(server: ServerNode): boolean {
+  /** Whether a quorum has no cluster ID once these servers have lost theirs. Such a quorum creates a new ID. */
+  #leavesQuorumWithoutId(servers: readonly ServerNode[]): boolean {
     const voters = this.#servers.slice(0, this.#swarm.servers);
-    const withoutId = voters.filter((voter) => voter === server || !voter.machine.disk.contents().has(CLUSTER_ID_PATH));
-    return voters.length < this.#servers.length && withoutId.length > voters.length / 2;
+    const withId = voters.filter(
+      (voter) => !servers.includes(voter) && voter.machine.disk.contents().has(CLUSTER_ID_PATH),
+    );
+    return withId.length < voters.length / 2;
   }
 
   #onServer(act: (server: ServerNode) => void): boolean {
