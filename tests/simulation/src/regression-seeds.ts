@@ -177,4 +177,10 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     runSize: "mixed",
     bug: "a joining member waited for initLimit, because it did not learn that a restarted voter followed the leader",
   },
+  {
+    seed: 7436,
+    servers: 3,
+    runSize: "mixed",
+    bug: "a leader that could not commit kept starting logs, so a cleanup job deleted one that was needed",
+  },
 ];

@@ -89,6 +89,42 @@ for (const [history, settings, snapshotMs, between] of HISTORIES) {
   });
 }
 
+/** Returns an ensemble whose leader has logged enough for six snapshots, and has committed none of it. */
+async function ensembleWithoutCommits(): Promise<{ ensemble: Ensemble; member: Member }> {
+  const ensemble = await Ensemble.start({ settings: { snapCount: 10 } });
+  const member = ensemble.leader;
+  const client = await ensemble.client(member);
+  ensemble.isolate(member);
+  for (const path of pathsFrom("/uncommitted", 60)) {
+    client.sendBatch(create(path));
+    await ensemble.run(10);
+  }
+  assert.equal(member.peer.database.storage.lastDurable - member.tree.lastProcessedZxid, 60);
+  return { ensemble, member };
+}
+
+test("the newest three logs of a leader that cannot commit reach back to its newest snapshot", async () => {
+  const { ensemble, member } = await ensembleWithoutCommits();
+  await member.kill();
+  keepNewest(member, 3);
+  await member.start();
+  assert.deepEqual(member.logged("error"), []);
+  ensemble.heal();
+  await ensemble.assertConverged();
+  await ensemble.end();
+});
+
+test("a leader that could not commit writes snapshots again when it can", async () => {
+  const { ensemble, member } = await ensembleWithoutCommits();
+  const { lastDurable } = member.peer.database.storage;
+  ensemble.heal();
+  await ensemble.assertConverged();
+  await write(ensemble, pathsFrom("/n", 12));
+  assert.equal(ensemble.leader, member);
+  assert.ok(filesOf(member, "snapshot").some((path) => zxidOf(path) >= lastDurable));
+  await ensemble.end();
+});
+
 test("an ensemble that was restarted and stopped at once needs no logs, as in Apache's testLateLogs", async () => {
   const ensemble = await ensembleWithData();
   for (const member of ensemble.members) delaySnapshots(member, 300);

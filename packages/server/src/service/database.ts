@@ -420,7 +420,7 @@ export class Database {
 
   /** Writes a snapshot in the background if one is due and snapshots are not paused. */
   snapshotIfDue(): void {
-    if (this.#areSnapshotsPaused || !this.storage.isSnapshotDue) return;
+    if (this.#areSnapshotsPaused || !this.storage.isSnapshotDue(this.tree.lastProcessedZxid)) return;
     this.#writeDueSnapshot().catch((error: Error) => this.#options.onFatal("a snapshot cannot be written", error));
   }
 

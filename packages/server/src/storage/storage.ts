@@ -92,6 +92,8 @@ export class Storage {
   /** True from the time that the schedule asks for a snapshot until one starts, and again if that is abandoned. */
   #isScheduledDue = false;
   #needsCatchUp = false;
+  /** The last zxid of the log that the previous snapshot ended; -1 after a recovery or a truncation. */
+  #rolledAfter: Zxid = -1;
   /** The snapshots that the last recovery could not read. */
   #damagedSnapshots: readonly SnapshotFile[] = [];
   /** Purges, truncations and replacements run one at a time, because each relies on files that the others delete. */
@@ -194,6 +196,7 @@ export class Storage {
     this.#schedule.restart({ txns: recovered.replayed, bytes: recovered.replayedBytes });
     this.#isScheduledDue = false;
     this.#needsCatchUp = recovered.replayed > 0;
+    this.#rolledAfter = -1;
     return recovered;
   }
 
@@ -259,9 +262,14 @@ export class Storage {
     return this.#needsCatchUp;
   }
 
-  /** Whether the server should call `takeSnapshot`. */
-  get isSnapshotDue(): boolean {
-    return !this.#closed && this.#snapshot === null && (this.#isScheduledDue || this.#needsCatchUp);
+  /**
+   * Whether the server should call `takeSnapshot`. A scheduled snapshot waits until it would make the previous log
+   * unnecessary. Otherwise a member that logs without committing would start many logs that recovery needs.
+   * @param applied the last zxid that the state contains
+   */
+  isSnapshotDue(applied: Zxid): boolean {
+    if (this.#closed || this.#snapshot !== null) return false;
+    return this.#needsCatchUp || (this.#isScheduledDue && applied >= this.#rolledAfter);
   }
 
   /** A counter that grows while a snapshot is being written. It omits the last write of each file. */
@@ -308,7 +316,9 @@ export class Storage {
       },
       onComplete: () => {
         running.isComplete = true;
-        if (!running.isCatchUp) this.#log.roll();
+        if (running.isCatchUp) return;
+        this.#log.roll();
+        this.#rolledAfter = this.#last;
       },
     }).finally(() => {
       if (this.#snapshot !== running) return;
@@ -396,6 +406,7 @@ export class Storage {
     this.#durableBase = Math.min(this.lastDurable, cut.zxid);
     this.#log = this.#newLog();
     this.#last = -1;
+    this.#rolledAfter = -1;
   }
 
   /**
