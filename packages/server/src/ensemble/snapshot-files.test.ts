@@ -90,7 +90,9 @@ for (const [history, settings, snapshotMs, between] of HISTORIES) {
 }
 
 /** Returns an ensemble whose leader has logged enough for six snapshots, and has committed none of it. */
-async function ensembleWithoutCommits(): Promise<{ ensemble: Ensemble; member: Member }> {
+async function ensembleWithoutCommits({
+  requestsSnapshots = false,
+} = {}): Promise<{ ensemble: Ensemble; member: Member }> {
   const ensemble = await Ensemble.start({ settings: { snapCount: 10 } });
   const member = ensemble.leader;
   const client = await ensemble.client(member);
@@ -98,28 +100,31 @@ async function ensembleWithoutCommits(): Promise<{ ensemble: Ensemble; member: M
   for (const path of pathsFrom("/uncommitted", 60)) {
     client.sendBatch(create(path));
     await ensemble.run(10);
+    if (requestsSnapshots) await ensemble.clock.runUntil(member.peer.status().takeSnapshot());
   }
   assert.equal(member.peer.database.storage.lastDurable - member.tree.lastProcessedZxid, 60);
   return { ensemble, member };
 }
 
-test("the newest three logs of a leader that cannot commit reach back to its newest snapshot", async () => {
-  const { ensemble, member } = await ensembleWithoutCommits();
-  await member.kill();
-  keepNewest(member, 3);
-  await member.start();
-  assert.deepEqual(member.logged("error"), []);
-  ensemble.heal();
-  await ensemble.assertConverged();
-  await ensemble.end();
-});
+for (const kind of ["scheduled", "requested"]) {
+  test(`the newest three logs of a leader that cannot commit reach back to its newest ${kind} snapshot`, async () => {
+    const { ensemble, member } = await ensembleWithoutCommits({ requestsSnapshots: kind === "requested" });
+    await member.kill();
+    keepNewest(member, 3);
+    await member.start();
+    assert.deepEqual(member.logged("error"), []);
+    ensemble.heal();
+    await ensemble.assertConverged();
+    await ensemble.end();
+  });
+}
 
-test("a leader that could not commit writes snapshots again when it can", async () => {
+test("a leader that could not commit writes a snapshot at its next write", async () => {
   const { ensemble, member } = await ensembleWithoutCommits();
   const { lastDurable } = member.peer.database.storage;
   ensemble.heal();
   await ensemble.assertConverged();
-  await write(ensemble, pathsFrom("/n", 12));
+  await write(ensemble, ["/later"]);
   assert.equal(ensemble.leader, member);
   assert.ok(filesOf(member, "snapshot").some((path) => zxidOf(path) >= lastDurable));
   await ensemble.end();

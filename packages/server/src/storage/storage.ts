@@ -288,7 +288,8 @@ export class Storage {
 
   /**
    * Writes a snapshot in the background. If one is already running, closes `source` and returns the running snapshot's
-   * result. The next transaction after the snapshot begins a new log, unless it is a catch-up snapshot.
+   * result. The next transaction after the snapshot begins a new log, unless it is a catch-up snapshot or recovery
+   * from it still needs the previous log.
    * @param expectedBytes the uncompressed size, if the snapshot must fail instead of filling the disk
    * @returns null if the snapshot was abandoned
    * @throws StorageError
@@ -316,7 +317,7 @@ export class Storage {
       },
       onComplete: () => {
         running.isComplete = true;
-        if (running.isCatchUp) return;
+        if (running.isCatchUp || source.zxid < this.#rolledAfter) return;
         this.#log.roll();
         this.#rolledAfter = this.#last;
       },
