@@ -18,6 +18,20 @@ import {
   type,
 } from "./helpers.mjs";
 
+/** Starts a recursive edit of the permissions, and returns their panel. */
+async function editAclRecursively(page) {
+  await edit(page, "Permissions");
+  const permissions = region(page, "Permissions");
+  await permissions.getByLabel("Apply recursively").check();
+  return permissions;
+}
+
+/** Returns how often the ACL of each znode has been set. */
+function aclVersions(gateway, ...paths) {
+  const read = async (path) => Number(JSON.parse((await fetch(`${gateway.base}/v1/acl${path}`)).headers.get("etag")));
+  return Promise.all(paths.map(read));
+}
+
 export const steps = {
   async "the tree shows other clients' changes live"({ page, gateway }) {
     await put(gateway, "/live/a", "1");
@@ -327,6 +341,54 @@ export const steps = {
     await put(gateway, "/replaced");
     await button(page.getByRole("main"), "Reload").click();
     await button(region(page, "Permissions"), "Edit").waitFor();
+  },
+
+  async "permissions are not saved to a new node that the page has not seen"({ page, gateway }) {
+    await put(gateway, "/unseen");
+    await holdRequests(page, /\/v1\/events/);
+    await open(page, gateway, "/nodes/unseen");
+    const permissions = await editAclRecursively(page);
+    await fetch(`${gateway.base}/v1/nodes/unseen`, { method: "DELETE" });
+    await put(gateway, "/unseen/child");
+    await button(permissions, "Save").click();
+    await page.getByText("Nothing was saved").waitFor();
+    assert.deepEqual(await aclVersions(gateway, "/unseen", "/unseen/child"), [0, 0]);
+  },
+
+  async "masked password hashes are not saved to descendants"({ page, gateway }) {
+    await put(gateway, "/masked/child");
+    const acl = [
+      { scheme: "world", id: "anyone", perms: "r" },
+      { scheme: "digest", id: "anna:hash", perms: "rwcda" },
+    ];
+    assert.ok((await sendToGateway(gateway, "PUT", "/acl/masked", { json: { acl } })).ok);
+    await open(page, gateway, "/nodes/masked");
+    await button(await editAclRecursively(page), "Save").click();
+    await page.getByText("Nothing was saved").waitFor();
+    assert.deepEqual(await aclVersions(gateway, "/masked/child"), [0]);
+  },
+
+  async "Cancel and a change of user stop a recursive save of the permissions"({ page, gateway }) {
+    const interruptions = {
+      "/cancelled": () => button(region(page, "Permissions"), "Cancel").click(),
+      "/other-user": async () => {
+        await signIn(page, { User: "bob", Password: "pass" });
+        await page.getByTitle("Sign out").waitFor();
+      },
+    };
+    for (const [path, interrupt] of Object.entries(interruptions)) {
+      await put(gateway, `${path}/child`);
+      await open(page, gateway, `/nodes${path}`);
+      const save = button(await editAclRecursively(page), "Save");
+      const firstWrite = new RegExp(`/v1/acl${path}/child`);
+      const release = await holdRequests(page, firstWrite);
+      await Promise.all([page.waitForRequest(firstWrite), save.click()]);
+      assert.ok(await save.isDisabled());
+      await interrupt();
+      release();
+      await page.getByText(`Stopped after 1 of 2 changes: Saving the permissions of ${path} was cancelled.`).waitFor();
+      assert.deepEqual(await aclVersions(gateway, path, `${path}/child`), [0, 1]);
+    }
   },
 
   async "a read-only console offers no changes"({ page, gateway, startGateway }) {

@@ -2,10 +2,10 @@ import { Plus, X } from "lucide-preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Loading } from "../components/loading.tsx";
 import { attempt, notify } from "../components/notices.tsx";
-import { type AclEntry, readAcl, type Stat, writeAcl } from "../gateway/nodes.ts";
+import { type AclEntry, readAcl, type Stat } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
-import { setAclBelow } from "./subtree.ts";
+import { saveAcl } from "./subtree.ts";
 import { useRetry } from "./use-retry.ts";
 
 const PERMISSIONS = { r: "read", w: "write", c: "create", d: "delete", a: "admin" } as const;
@@ -16,8 +16,11 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
   const [saved, setSaved] = useState<{ acl: AclEntry[]; etag: string } | Error>();
   const [draft, setDraft] = useState<AclEntry[]>();
   const [isRecursive, setRecursive] = useState(false);
+  const [isSaving, setSaving] = useState(false);
   const lastLoaded = useRef("");
+  const discardCount = useRef(0);
   const discardDraft = () => {
+    discardCount.current++;
     setDraft(undefined);
     setRecursive(false);
   };
@@ -50,14 +53,14 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
   if (saved instanceof Error) return <AclFrame>{saved.message}</AclFrame>;
   const entries = draft ?? saved.acl;
   const save = async () => {
-    const descendantCount = await attempt(async () => {
-      // This znode is written last, so the version check of that write comes too late for its descendants.
-      if (isRecursive && (await readAcl(path)).etag !== saved.etag)
-        throw new Error("The permissions changed while you were editing them. Nothing was saved.");
-      const below = isRecursive ? await setAclBelow(path, entries) : 0;
-      await writeAcl(path, entries, saved.etag);
-      return below;
-    });
+    const countAtStart = discardCount.current;
+    // An "auth" entry stands for the user who writes it.
+    const isCancelled = () => discardCount.current !== countAtStart || signInStatus.peek().user !== user;
+    setSaving(true);
+    const descendantCount = await attempt(() =>
+      saveAcl({ path, acl: entries, czxid: stat.czxid, etag: saved.etag, isRecursive, isCancelled }),
+    );
+    setSaving(false);
     if (descendantCount !== undefined)
       notify(
         descendantCount === 0 ? "Permissions saved." : `Permissions saved, including ${descendantCount} descendants.`,
@@ -90,7 +93,12 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
             <button type="button" onClick={discardDraft}>
               Cancel
             </button>
-            <button type="button" class="primary" disabled={entries.length === 0} onClick={() => void save()}>
+            <button
+              type="button"
+              class="primary"
+              disabled={isSaving || entries.length === 0}
+              onClick={() => void save()}
+            >
               Save
             </button>
           </>

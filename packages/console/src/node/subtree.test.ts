@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { Child, Operation } from "../gateway/nodes.ts";
 import { OPEN_ACL, statWith, stubFetch } from "../testing/fixtures.ts";
-import { copySubtree, setAclBelow, writeAll } from "./subtree.ts";
+import { copySubtree, saveAcl, writeAll } from "./subtree.ts";
 
 /** Simulates a gateway with one znode and these descendants. `batches` returns the operations of each multi. */
 function stubSubtree(t: TestContext, children: readonly Child[]) {
@@ -79,9 +79,10 @@ test("a failure after the first batch reports how many changes were applied", as
 
 test("a recursive ACL change updates children before their parents", async (t) => {
   const { requests } = stubSubtree(t, [{ name: "b" }, { name: "b/c" }]);
-  await setAclBelow("/a", OPEN_ACL);
+  const { czxid } = statWith();
+  await saveAcl({ path: "/a", acl: OPEN_ACL, czxid, etag: "*", isRecursive: true, isCancelled: () => false });
   assert.deepEqual(
     requests.filter(({ init }) => init.method === "PUT").map(({ url }) => url),
-    ["/v1/acl/a/b/c", "/v1/acl/a/b"],
+    ["/v1/acl/a/b/c", "/v1/acl/a/b", "/v1/acl/a"],
   );
 });

@@ -12,6 +12,7 @@ import {
   type Operation,
   readAcl,
   readNode,
+  type Stat,
   writeAcl,
 } from "../gateway/nodes.ts";
 
@@ -71,21 +72,24 @@ export async function copySubtree({ from, to, moves }: { from: string; to: strin
   return copies.length;
 }
 
+/** The server replaces password hashes with "x" for clients without the admin permission. */
+const isMasked = ({ scheme, id }: AclEntry): boolean => scheme === "digest" && id.endsWith(":x");
+
 function copyBlockerOf(node: Child, isNeeded: boolean): string | undefined {
   if (node.stat === undefined) return "is not readable with your permissions";
-  // The server replaces password hashes with "x" for clients without the admin permission.
-  if (node.acl?.some(({ scheme, id }) => scheme === "digest" && id.endsWith(":x")))
-    return "has an ACL that only its administrators can read";
+  if (node.acl?.some(isMasked)) return "has an ACL that only its administrators can read";
   return isNeeded && !isPersistent(node) ? "is ephemeral and belongs to its session" : undefined;
 }
+
+/** Adds the number of changes that were applied before an error, if any were. */
+const withProgress = (error: Error, writtenCount: number, total: number): Error =>
+  writtenCount === 0 ? error : new Error(`Stopped after ${writtenCount} of ${total} changes: ${error.message}`);
 
 export async function writeAll(operations: readonly Operation[]): Promise<void> {
   for (let writtenCount = 0; writtenCount < operations.length; ) {
     writtenCount += await writeBatch(operations.slice(writtenCount, writtenCount + MAX_OPERATIONS)).catch(
       (error: Error) => {
-        throw writtenCount === 0
-          ? error
-          : new Error(`Stopped after ${writtenCount} of ${operations.length} changes: ${error.message}`);
+        throw withProgress(error, writtenCount, operations.length);
       },
     );
   }
@@ -103,13 +107,41 @@ async function writeBatch(operations: readonly Operation[]): Promise<number> {
   return count;
 }
 
+export interface AclEdit {
+  readonly path: string;
+  readonly acl: readonly AclEntry[];
+  /** The znode's czxid and the ETag of its ACL when the edit began. A recreated znode can have the same ETag. */
+  readonly czxid: Stat["czxid"];
+  readonly etag: string;
+  readonly isRecursive: boolean;
+  /** Called before each write. */
+  readonly isCancelled: () => boolean;
+}
+
 /**
- * Sets the ACL of all descendants. Children come first, because the new ACL may forbid access through the parent.
- * @returns the number of descendants
+ * Sets the ACL of a znode, and optionally of its descendants. Children come first, because the new ACL may forbid access
+ * through the parent. This is not atomic, since a multi cannot set ACLs.
+ * @returns the number of descendants that were changed
  */
-export async function setAclBelow(path: string, acl: readonly AclEntry[]): Promise<number> {
-  const nodes: Child[] = [];
-  for await (const page of listPages(path, { recursive: true, include: "names" })) nodes.push(...page);
-  for (const { name } of nodes.toReversed()) await writeAcl(childOf(path, name), acl);
-  return nodes.length;
+export async function saveAcl({ path, acl, czxid, etag, isRecursive, isCancelled }: AclEdit): Promise<number> {
+  if (acl.some(isMasked))
+    throw new Error("Nothing was saved: a password hash is masked. Sign in as an administrator of this node.");
+  const paths = [path];
+  if (isRecursive) {
+    for await (const page of listPages(path, { recursive: true, include: "names" }))
+      paths.push(...page.map(({ name }) => childOf(path, name)));
+  }
+  // This znode is written last, so the version check of that write comes too late for its descendants.
+  const [node, current] = await Promise.all([readNode(path), readAcl(path)]);
+  if (node.stat.czxid !== czxid) throw new Error("Nothing was saved: the node was deleted and recreated. Reload it.");
+  if (current.etag !== etag) throw new Error("Nothing was saved: the permissions changed while you were editing them.");
+  for (const [writtenCount, target] of paths.toReversed().entries()) {
+    try {
+      if (isCancelled()) throw new Error(`Saving the permissions of ${path} was cancelled.`);
+      await writeAcl(target, acl, target === path ? etag : undefined);
+    } catch (error) {
+      throw withProgress(error as Error, writtenCount, paths.length);
+    }
+  }
+  return paths.length - 1;
 }
