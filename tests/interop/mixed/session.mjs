@@ -13,7 +13,9 @@ const HEADER_BYTES = { request: 8, reply: 16 };
 export const describeMember = ({ kind, sid }) => `${kind} ${sid}`;
 
 const isCreate = (name) => name.startsWith("create");
-const isEphemeral = ({ name, fields }) => (name === "create" || name === "create2") && [1, 3].includes(fields.flags);
+const hasEphemeralFlags = ({ flags }) => [1, 3].includes(flags);
+const isEphemeral = ({ name, fields }) => (name === "create" || name === "create2") && hasEphemeralFlags(fields);
+const mayUpgrade = (call) => isEphemeral(call) || (call.name === "multi" && call.fields.ops.some(hasEphemeralFlags));
 
 /**
  * @typedef {object} Observer what a session reports to
@@ -22,6 +24,7 @@ const isEphemeral = ({ name, fields }) => (name === "create" || name === "create
  * @property {(member: object, name: string) => void} disconnected called if a member closes the connection instead of
  *   responding
  * @property {boolean} hasLocalSessions
+ * @property {boolean} upgradesSessions whether an ephemeral node makes a local session global
  */
 
 export class Session {
@@ -98,6 +101,26 @@ export class Session {
    */
   async send(calls, { mayClose = false } = {}) {
     const [client, member] = [this.#client, this.member];
+    const replies = [];
+    while (replies.length < calls.length) {
+      const batch = this.#nextBatch(member, calls.slice(replies.length));
+      replies.push(...(await this.#pipeline(member, client, batch, mayClose)));
+    }
+    return replies;
+  }
+
+  /**
+   * Returns the first calls that can be in flight together. An Apache learner can drop a request that arrives while it
+   * commits the upgrade of the session (docs/reference/compatibility.md). Its `LearnerSessionTracker.touchSession` looks
+   * among the global sessions and then among the upgrading ones, and misses a session that moves in between.
+   */
+  #nextBatch(member, calls) {
+    if (member.kind !== "apache" || !this.#observer.upgradesSessions || this.#isGlobal) return calls;
+    const at = calls.findIndex(mayUpgrade);
+    return at === -1 ? calls : calls.slice(0, at + 1);
+  }
+
+  async #pipeline(member, client, calls, mayClose) {
     const arrivals = [];
     const pending = calls.map((call, at) => {
       const { xid, payload } = encodeCall(call, { xid: ++this.#xid, lastZxid: this.#lastZxid });
@@ -109,9 +132,14 @@ export class Session {
         () => undefined,
       );
     });
+    const describeBatch = () => {
+      const names = calls.flatMap(({ name }, at) => (arrivals.includes(at) ? [] : [`${at} ${name}`]));
+      const id = client.sessionId.toString(16);
+      return ` (session 0x${id}, ${names.length} of ${calls.length} unanswered: ${names.slice(0, 30).join(", ")})`;
+    };
     const replies = [];
     for (const [at, call] of calls.entries()) {
-      const reply = await this.#inTime(member, client, call.name, pending[at]);
+      const reply = await this.#inTime(member, client, call.name, pending[at], describeBatch);
       if (reply !== undefined) this.#check(member, call, reply, client === this.#client);
       replies.push(reply);
     }
@@ -125,9 +153,9 @@ export class Session {
   }
 
   /** Resolves with the response, or with undefined if the connection closes. */
-  async #inTime(member, client, name, response) {
+  async #inTime(member, client, name, response, details = () => "") {
     const timer = setTimeout(() => {
-      this.#observer.fail(`${describeMember(member)} hangs: no response to ${name} within ${HANG_MS} ms`);
+      this.#observer.fail(`${describeMember(member)} hangs: no response to ${name} within ${HANG_MS} ms${details()}`);
       client.destroy();
     }, HANG_MS);
     return response.catch(() => undefined).finally(() => clearTimeout(timer));

@@ -186,6 +186,7 @@ export class Workload {
   constructor(members, { seed, localSessions }) {
     this.members = members;
     this.hasLocalSessions = localSessions !== "off";
+    this.upgradesSessions = localSessions === "upgrading";
     this.failure = new Promise((_resolve, reject) => {
       this.#reject = reject;
     });
