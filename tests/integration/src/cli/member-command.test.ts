@@ -75,7 +75,9 @@ test("members are added, removed, promoted, demoted and made leader, and a risky
   timeout: 120_000,
 }, async (t) => {
   const superDigest = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
-  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3, 4], ["reconfigEnabled=true", superDigest]);
+  // A transfer is abandoned after one tick, and a busy machine can exceed a short one.
+  const settings = ["reconfigEnabled=true", superDigest, "tickTime=2000"];
+  const servers = await ProcessEnsemble.forTest(t, [1, 2, 3, 4], settings);
   for (const id of [1, 2, 3]) servers.configure(id, voters);
   servers.configure(4, { ...voters, 4: "observer" });
   await Promise.all([1, 2, 3].map((id) => servers.start(id).waitForRole()));
