@@ -39,3 +39,9 @@ test("an import rejects a file that is not an object of absolute paths", () => {
   assert.throws(() => planImport("/", JSON.parse("null"), []), /Invalid export file/);
   assert.throws(() => planImport("/", { a: "1" }, []), /Invalid path "a"/);
 });
+
+test("an import creates no node with a masked password hash", () => {
+  const file = { "/a": { acl: ["digest:anna:x:rwcda"] } };
+  assert.throws(() => planImport("/to", file, []), /\/to\/a has a masked password hash/);
+  assert.equal(planImport("/to", file, [{ name: "a", stat: statWith() }]).unchanged, 1);
+});

@@ -1,6 +1,6 @@
 /** The export file format, shared with the `export` and `import` commands of `vivarium shell`. */
 import { aclEntryOf, aclText, bytesOf, type Child, type EncodedData, type Operation } from "../gateway/nodes.ts";
-import { pathBelow } from "./subtree.ts";
+import { isMasked, pathBelow } from "./subtree.ts";
 
 /** Entries by path relative to the exported znode, which is "/". */
 export type ExportFile = Record<string, string | null | Entry>;
@@ -50,7 +50,7 @@ export function planImport(path: string, file: ExportFile, subtree: readonly Chi
         op: "create",
         path: targetPath,
         ...importedData,
-        ...createOptionsOf(file[relativePath] ?? null),
+        ...createOptionsOf(targetPath, file[relativePath] ?? null),
       });
     else if (String(bytesOf(existingNode) ?? "") === String(bytesOf(importedData) ?? "")) unchanged++;
     else
@@ -65,8 +65,12 @@ export function planImport(path: string, file: ExportFile, subtree: readonly Chi
 }
 
 /** The options that apply only when a znode is created. */
-function createOptionsOf(entry: ExportFile[string]) {
+function createOptionsOf(path: string, entry: ExportFile[string]) {
   const { acl, container, ttl }: Entry = typeof entry === "object" && entry !== null ? entry : {};
+  if (acl?.map(aclEntryOf).some(isMasked))
+    throw new Error(
+      `The ACL for ${path} has a masked password hash. Export it as its administrator, or edit the file.`,
+    );
   return {
     ...(acl && { acl: acl.map(aclEntryOf) }),
     ...(container && { kind: "container" as const }),

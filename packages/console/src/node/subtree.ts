@@ -73,7 +73,7 @@ export async function copySubtree({ from, to, moves }: { from: string; to: strin
 }
 
 /** The server replaces password hashes with "x" for clients without the admin permission. */
-const isMasked = ({ scheme, id }: AclEntry): boolean => scheme === "digest" && id.endsWith(":x");
+export const isMasked = ({ scheme, id }: AclEntry): boolean => scheme === "digest" && id.endsWith(":x");
 
 function copyBlockerOf(node: Child, isNeeded: boolean): string | undefined {
   if (node.stat === undefined) return "is not readable with your permissions";

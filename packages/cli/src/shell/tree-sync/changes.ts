@@ -167,6 +167,12 @@ export async function applyChanges(
   context: SequenceContext,
 ): Promise<void> {
   const { signal, progress } = context;
+  const masked = planned.find(writesMaskedHash);
+  if (masked !== undefined) {
+    throw new ShellUsageError(
+      `Nothing was changed: the ACL for ${absolutePath(root, masked.path)} has a masked password hash (digest:USER:x), which no password matches. Copy or export the source with its ADMIN permission, or correct the ACL in an exported file.`,
+    );
+  }
   const { initial, finalAcls } = deferRestrictiveAcls(planned);
   const sequences = planned.filter((change) => change.what === "sequence");
   const total = initial.length + sequences.length + finalAcls.length;
@@ -209,6 +215,12 @@ export async function applyChanges(
   throw new ShellUsageError(
     `${problems.join("\n")}\nThe nodes were written, but sequential creates there can reuse numbers or fail with NodeExists. Fix the cause and run the command again.`,
   );
+}
+
+/** A server replaces password hashes with "x" for clients without the ADMIN permission. */
+function writesMaskedHash(change: Change): boolean {
+  if (change.what !== "create" && change.what !== "acl") return false;
+  return (change.after.acl ?? []).some(({ id }) => id.scheme === "digest" && id.id?.endsWith(":x"));
 }
 
 /**

@@ -216,3 +216,23 @@ test("a subtree with a read-only ACL is copied completely", async () => {
   assert.match(await dump("/sealed"), /world:anyone:r/);
   assert.equal(await dump("/sealed-too"), await dump("/sealed"));
 });
+
+for (const [name, commandsOf] of Object.entries<(root: string, file: string) => string[]>({
+  cp: (root) => [`cp -R ${root}/masked ${root}/new`],
+  mv: (root) => [`mv ${root}/masked ${root}/new`],
+  import: (root, file) => [`import ${file} --under ${root}/new`],
+  apply: (root, file) => [`apply ${file} --under ${root}/open --yes`],
+})) {
+  test(`${name} changes nothing if it would write a masked password hash`, async () => {
+    const [root, file] = [`/masked-${name}`, join(folder, `masked-${name}.json`)];
+    await runShellScript(server, [
+      `create -p ${root}/open x`,
+      `create ${root}/masked x world:anyone:r,digest:anna:hash:cdrwa`,
+    ]);
+    await writeFile(file, await dump(`${root}/masked`));
+    const original = await dump(root);
+    const { err } = await runShellScript(server, commandsOf(root, file));
+    assert.equal(await dump(root), original);
+    assert.match(err, /masked password hash/);
+  });
+}
