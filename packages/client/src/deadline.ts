@@ -55,6 +55,7 @@ export class Deadline {
   readonly #zk: DeadlineClient;
   /** Rejects each pending `wait`. Undefined if there is neither a signal nor a timeout. */
   readonly #waiters: Set<(error: Error) => void> | undefined;
+  #timeoutCauses: Set<RequestError> | undefined;
   #controller: AbortController | undefined;
   #error: Error | undefined;
   #stop: () => void = () => undefined;
@@ -75,7 +76,8 @@ export class Deadline {
     }
     const onTimeout = (): void => {
       const detail = `still waiting after ${timeoutMs} ms`;
-      this.#expire(new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op, path, detail }));
+      const cause = [...(this.#timeoutCauses ?? [])].at(-1);
+      this.#expire(new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op, path, detail, cause }));
     };
     const timer = hasTimeout ? zk.environment.clock.setTimer(timeoutMs, onTimeout) : undefined;
     // Any number of calls may share one signal. That is not a leak, because each removes its listener.
@@ -101,6 +103,20 @@ export class Deadline {
     this.#controller ??= new AbortController();
     if (this.#error !== undefined) this.#controller.abort(this.#error);
     return this.#controller.signal;
+  }
+
+  /**
+   * Records why a retry loop is still running. The latest such error becomes the `cause` of a timeout. The loop cannot
+   * add it afterwards, because a caller of `wait` receives the timeout while the loop's request is still in flight.
+   */
+  addTimeoutCause(cause: RequestError): void {
+    this.#timeoutCauses ??= new Set();
+    this.#timeoutCauses.add(cause);
+  }
+
+  /** Undoes `addTimeoutCause`. */
+  removeTimeoutCause(cause: RequestError): void {
+    this.#timeoutCauses?.delete(cause);
   }
 
   /** Throws an AbortError or RequestTimeoutError if the signal was aborted or the timeout has elapsed. */

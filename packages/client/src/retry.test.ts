@@ -7,7 +7,7 @@ import { NO_TIMEOUT, REPORT_QUOTA, type RetryOptions, retry } from "./retry.ts";
 import { type Harness, startHarness } from "./testing/harness.ts";
 
 const { NOAUTH, NOTREADONLY, OK, QUOTAEXCEEDED, SESSIONMOVED, THROTTLEDOP } = ErrorCode;
-type Answer = number | "lost";
+type Answer = number | "lost" | "none";
 
 /** Answers each delete with the next of `answers`, and repeats the last one. */
 function answerDeletes({ server }: Harness, answers: readonly Answer[]): void {
@@ -15,7 +15,7 @@ function answerDeletes({ server }: Harness, answers: readonly Answer[]): void {
   server.on("delete", ({ xid }, connection) => {
     const answer = answers[count++] ?? answers.at(-1);
     if (answer === "lost") connection.close();
-    else connection.reply(xid, answer);
+    else if (answer !== "none") connection.reply(xid, answer);
   });
 }
 
@@ -42,7 +42,7 @@ const loops: [answers: Answer[], options: RetryOptions, outcome: string][] = [
   [[NOAUTH, OK], { conflicts: [NoAuthError] }, "done"],
 ];
 for (const [answers, options, outcome] of loops) {
-  const names = answers.map((answer) => (answer === "lost" ? answer : errorName(answer))).join(", ");
+  const names = answers.map((answer) => (typeof answer === "string" ? answer : errorName(answer))).join(", ");
   test(`the retry loop with [${Object.keys(options)}] and the answers ${names}: ${outcome}`, async () => {
     const harness = await startHarness();
     const { zk, run } = harness;
@@ -64,6 +64,48 @@ test("refusals are retried with backoff until the deadline, whose error names th
   assert.ok(error instanceof RequestTimeoutError && error.cause instanceof ThrottledOpError && error.mayHaveHappened);
   assert.ok(deletesOf(harness) > 10 && deletesOf(harness) < 30, `${deletesOf(harness)} requests`);
 });
+
+type TimedCall = (zk: Harness["zk"], deadline: Deadline) => Promise<unknown>;
+const retriedDelete: TimedCall = (zk, deadline) => deadline.retry((limits) => zk.delete("/a", limits));
+
+const timeouts: [when: string, answers: Answer[], call: TimedCall, cause: string | undefined][] = [
+  ["while a retry is in flight", [QUOTAEXCEEDED, "none"], retriedDelete, QuotaExceededError.name],
+  [
+    "while a retry that cannot be cancelled is in flight",
+    [THROTTLEDOP, QUOTAEXCEEDED, "none"],
+    (zk, deadline) => deadline.wait(retry(zk, () => zk.delete("/a", NO_TIMEOUT), { deadline })),
+    QuotaExceededError.name,
+  ],
+  [
+    "while the retry of an idempotent write is in flight",
+    [THROTTLEDOP, "none"],
+    (zk) => zk.delete("/a", { idempotent: true, timeoutMs: 1000 }),
+    ThrottledOpError.name,
+  ],
+  [
+    "after one of two refused requests has succeeded",
+    [THROTTLEDOP, QUOTAEXCEEDED, OK, "none"],
+    (zk, deadline) => deadline.wait(Promise.all([retriedDelete(zk, deadline), retriedDelete(zk, deadline)])),
+    QuotaExceededError.name,
+  ],
+  [
+    "after the refused request has succeeded",
+    [QUOTAEXCEEDED, OK],
+    (zk, deadline) => retriedDelete(zk, deadline).then(() => deadline.sleep(5000)),
+    undefined,
+  ],
+  ["without a refusal", ["none"], retriedDelete, undefined],
+];
+for (const [when, answers, call, cause] of timeouts) {
+  test(`the cause of a timeout ${when} is ${cause}`, async () => {
+    const harness = await startHarness();
+    answerDeletes(harness, answers);
+    const deadline = new Deadline(harness.zk, { timeoutMs: 1000 }, { op: "delete" });
+    const names = call(harness.zk, deadline).catch((error) => [error.name, error.cause?.name]);
+    await harness.run(2000);
+    assert.deepEqual(await names, [RequestTimeoutError.name, cause]);
+  });
+}
 
 test("a write that waits for a quota is reported once, and ends when the client is closed", async () => {
   const warnings: string[] = [];

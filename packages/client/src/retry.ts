@@ -13,6 +13,7 @@ import {
   NotReadOnlyError,
   QuotaExceededError,
   RequestError,
+  RequestTimeoutError,
   SessionExpiredError,
   SessionMovedError,
   ThrottledOpError,
@@ -40,9 +41,16 @@ export const sendOnce: unique symbol = Symbol("sendOnce");
  */
 export const SEND_ONCE = { ...NO_TIMEOUT, [sendOnce]: true } as const;
 
+/** The parts of a `Deadline` that the retry loop uses. */
+interface RetryDeadline {
+  sleep(ms: number): Promise<void>;
+  addTimeoutCause(cause: RequestError): void;
+  removeTimeoutCause(cause: RequestError): void;
+}
+
 export interface RetryOptions {
   /** Ends the retries, but does not interrupt an attempt. Default: they end only when the client terminates. */
-  readonly deadline?: { sleep(ms: number): Promise<void> } | undefined;
+  readonly deadline?: RetryDeadline | undefined;
   /** Transient errors that are thrown, because the caller handles them. */
   readonly except?: ErrorClasses;
   /** The number of refusals after which a QuotaExceededError is thrown. Default: no limit. */
@@ -86,7 +94,7 @@ export function isTransient(zk: Pick<RetryClient, "state">, error: unknown): boo
  * Repeats `attempt`, with backoff, until it succeeds or fails with an error that is not transient. The first attempt
  * starts synchronously.
  * @param attempt Is told whether an earlier attempt may have been applied.
- * @throws The error of `attempt` or of the deadline
+ * @throws The error of `attempt` or of the deadline. After a refusal, a timeout has the last failure as its `cause`.
  * @example
  * await retry(zk, () => zk.delete(path, { ifExists: true, ...NO_TIMEOUT }));
  */
@@ -104,44 +112,54 @@ export async function retry<T>(
   let isInDoubt = false;
   let backoff: Backoff | undefined;
   let throttledMs = 0;
-  const final = (error: unknown): unknown =>
-    isInDoubt && onUnknownOutcome === "repeat" && error instanceof RequestError ? markMayHaveHappened(error) : error;
-  for (let failures = 1, refusals = 0; ; failures++) {
-    try {
-      return await attempt(isInDoubt);
-    } catch (error) {
-      const isRetried = (isTransient(zk, error) || isAnyOf(conflicts, error)) && !isAnyOf(except, error);
-      if (!isRetried || !(error instanceof RequestError)) throw final(error);
-      if (error.mayHaveHappened && onUnknownOutcome === "throw") throw error;
-      isInDoubt ||= error.mayHaveHappened;
-      if (isAnyOf(REFUSALS, error)) refusals++;
-      if (refusals >= maxQuotaRefusals && error instanceof QuotaExceededError) throw final(error);
-      if (refusals === REFUSALS_BEFORE_WARNING && error instanceof QuotaExceededError) {
-        warn(
-          zk,
-          "a write waits until there is capacity; raise the quota or the servers' memoryLimit, or delete data",
-          error,
-        );
-      }
-      backoff ??= new Backoff(zk.environment.random, BACKOFF);
-      let delayMs = failures > IMMEDIATE_RETRIES || refusals > 1 ? backoff.nextMs() : 0;
-      if (error instanceof ThrottledOpError) {
-        const limitMs = Math.min(throttledMs * THROTTLED_BACKOFF.shareOfWait, THROTTLED_BACKOFF.maxMs);
-        delayMs = Math.round(delayMs * Math.max(1, limitMs / BACKOFF.maxMs));
-        throttledMs += delayMs;
-      }
+  let timeoutCause: RequestError | undefined;
+  const setTimeoutCause = (cause: RequestError | undefined): void => {
+    if (timeoutCause !== undefined) deadline?.removeTimeoutCause(timeoutCause);
+    if (cause !== undefined) deadline?.addTimeoutCause(cause);
+    timeoutCause = cause;
+  };
+  try {
+    for (let failures = 1, refusals = 0; ; failures++) {
       try {
+        return await attempt(isInDoubt);
+      } catch (error) {
+        const isRetried = (isTransient(zk, error) || isAnyOf(conflicts, error)) && !isAnyOf(except, error);
+        if (!isRetried || !(error instanceof RequestError)) throw error;
+        if (error.mayHaveHappened && onUnknownOutcome === "throw") throw error;
+        isInDoubt ||= error.mayHaveHappened;
+        if (isAnyOf(REFUSALS, error)) refusals++;
+        if (refusals > 0) setTimeoutCause(error);
+        if (refusals >= maxQuotaRefusals && error instanceof QuotaExceededError) throw error;
+        if (refusals === REFUSALS_BEFORE_WARNING && error instanceof QuotaExceededError) {
+          warn(
+            zk,
+            "a write waits until there is capacity; raise the quota or the servers' memoryLimit, or delete data",
+            error,
+          );
+        }
+        backoff ??= new Backoff(zk.environment.random, BACKOFF);
+        let delayMs = failures > IMMEDIATE_RETRIES || refusals > 1 ? backoff.nextMs() : 0;
+        if (error instanceof ThrottledOpError) {
+          const limitMs = Math.min(throttledMs * THROTTLED_BACKOFF.shareOfWait, THROTTLED_BACKOFF.maxMs);
+          delayMs = Math.round(delayMs * Math.max(1, limitMs / BACKOFF.maxMs));
+          throttledMs += delayMs;
+        }
         // A long delay is split, so that it does not outlast the client.
         do {
           const ms = Math.min(delayMs, BACKOFF.maxMs);
           delayMs -= ms;
           await (deadline?.sleep(ms) ?? sleep(zk, ms));
         } while (delayMs > 0 && !isClientTerminated(zk));
-      } catch (reason) {
-        if (refusals > 0) (reason as Error).cause ??= error;
-        throw final(reason);
       }
     }
+  } catch (error) {
+    // A request can also have a timeout of its own.
+    if (error instanceof RequestTimeoutError && timeoutCause !== undefined) error.cause ??= timeoutCause;
+    throw isInDoubt && onUnknownOutcome === "repeat" && error instanceof RequestError
+      ? markMayHaveHappened(error)
+      : error;
+  } finally {
+    setTimeoutCause(undefined);
   }
 }
 

@@ -27,7 +27,7 @@ export interface ParentOptions {
   root?: string | undefined;
   /** The data of the parent, if this client creates it. */
   data?: Data | undefined;
-  /** Limits how long `withParent` waits for the parent. Its creation continues in the background. Default: no limit. */
+  /** Ends the retries, and the wait of `withParent`. A pending create continues in the background. Default: no limit. */
   deadline?: Deadline | undefined;
 }
 
@@ -98,7 +98,7 @@ async function tryCreate(zk: ZooKeeper, path: string, root: string, options: Par
   try {
     const create = () => zk.create(path, data, { mode, ...aclOption(acl), ...SEND_ONCE });
     // The caller's own loop decides whether to wait for a quota.
-    await retry(zk, create, { ...REPORT_QUOTA, onUnknownOutcome: "ignore" });
+    await retry(zk, create, { deadline: options.deadline, ...REPORT_QUOTA, onUnknownOutcome: "ignore" });
   } catch (error) {
     // Servers before 3.5.1 have no containers.
     if (isContainer && error instanceof UnimplementedError) {

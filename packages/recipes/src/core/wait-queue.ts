@@ -140,7 +140,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
       } catch (error) {
         if (error instanceof NoNodeError && parentCreations++ < MAX_PARENT_CREATIONS) {
           deadline.check();
-          await createParent(this.zk, this.path, this.#parent);
+          await createParent(this.zk, this.path, { ...this.#parent, deadline });
         } else if (error instanceof ConnectionLossError) {
           const result = await this.#find(prefix, request);
           if (result !== undefined) return result;

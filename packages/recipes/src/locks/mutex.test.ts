@@ -10,6 +10,7 @@ import {
   worldAcl,
 } from "@vivarium/client";
 import { EvictedError, ForeignNodeError, type LockHandle, Mutex, NotHeldError } from "../index.ts";
+import { interceptRequests } from "../testing/intercept-requests.ts";
 import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/locks/report";
@@ -437,3 +438,31 @@ recipeTest("run rejects with its callback's error and reports a failed release",
   assert.match(String(errors), /NoAuth/);
   await zk.close();
 });
+
+const CREATE2 = 15;
+const CREATE_CONTAINER = 19;
+
+for (const [node, refusedOp] of [
+  ["its node", CREATE2],
+  ["its parent", CREATE_CONTAINER],
+] as const) {
+  for (const [cause, code] of [
+    ["QuotaExceededError", -125],
+    ["ThrottledOpError", -127],
+  ] as const) {
+    recipeTest(
+      `an acquire on a slow link that cannot create ${node} times out with the ${cause}`,
+      async ({ server, connect, advance }) => {
+        const zk = await connect({ network: interceptRequests(server, (op) => (op === refusedOp ? code : undefined)) });
+        server.delay(30);
+        // Some of these timeouts fall into a backoff, and others into a round trip.
+        for (let timeoutMs = 300; timeoutMs < 700; timeoutMs += 25) {
+          const names = new Mutex(zk, PATH).acquire({ timeoutMs }).catch((error) => [error.name, error.cause?.name]);
+          assert.deepEqual(await server.advanceUntil<unknown>(names), [RequestTimeoutError.name, cause]);
+          await advance(1000);
+        }
+        server.delay(0);
+      },
+    );
+  }
+}
