@@ -26,15 +26,54 @@ for (const [path, suite] of [
 
 const LAST_FILE = `test("the last file", () => assert.equal(process.env.CHANGED, undefined));`;
 
-for (const [title, source, exitCode, output = /✔ the last file/] of [
-  ["changes the environment", `test("", async () => { await delay(1); process.env.CHANGED = "1"; });`, 0],
-  ["has a failing test", `test("", () => assert.fail());`, 1],
-  ["has a failing hook", `test("", () => {}); after(() => assert.fail());`, 1],
-  ["fails to load", "assert.fail();", 1],
-  ["has an unhandled rejection", `test("", () => void Promise.reject(new Error()));`, 1],
-  ["exits the process", `test("", () => process.exit(0));`, 1, /exited during \.\/0\.mjs/],
-]) {
-  test(`a group whose first file ${title} exits with ${exitCode}`, (t) => {
+/** @type {[title: string, source: string, summary: string, output: RegExp][]} */
+const firstFiles = [
+  [
+    "changes the environment",
+    `test("a", async () => { await delay(1); process.env.CHANGED = "1"; });`,
+    "2 passed, 0 failed, 0 skipped",
+    /^\[1\/1\] ok /m,
+  ],
+  [
+    "prints, and skips a test",
+    `test("a", (t) => { console.log("noise"); t.skip(); });`,
+    "1 passed, 0 failed, 1 skipped",
+    /^(?!.*noise)/s,
+  ],
+  [
+    "has a failing test",
+    `test("a", (t) => { console.log("detail"); t.diagnostic("seed 7"); assert.fail("broken"); });`,
+    "1 passed, 1 failed, 0 skipped",
+    /\[1\/1\] FAIL .*detail.*FAIL \.\/0\.mjs > a\n.*broken.*seed 7/s,
+  ],
+  [
+    "has a failing subtest",
+    `test("a", (t) => t.test("b", () => assert.fail("broken")));`,
+    "1 passed, 1 failed, 0 skipped",
+    /FAIL \.\/0\.mjs > a > b\n.*broken/,
+  ],
+  [
+    "has a failing hook",
+    `test("a", () => {}); after(() => assert.fail("broken"));`,
+    "2 passed, 1 failed, 0 skipped",
+    /broken/,
+  ],
+  ["fails to load", `assert.fail("broken");`, "1 passed, 1 failed, 0 skipped", /FAIL \.\/0\.mjs\n.*broken/],
+  [
+    "has an unhandled rejection",
+    `test("a", () => void Promise.reject(new Error("broken")));`,
+    "1 failed, 0 skipped",
+    /broken/,
+  ],
+  [
+    "exits the process",
+    `test("a", () => process.exit(0));`,
+    "0 passed, 1 failed, 0 skipped",
+    /exited during \.\/0\.mjs/,
+  ],
+];
+for (const [title, source, summary, output] of firstFiles) {
+  test(`the report of a group whose first file ${title} ends in "${summary}"`, (t) => {
     const directory = mkdtempSync(join(tmpdir(), "vivarium-group-"));
     t.after(() => rmSync(directory, { recursive: true }));
     const imports = `import assert from "node:assert/strict";
@@ -53,6 +92,7 @@ for (const [title, source, exitCode, output = /✔ the last file/] of [
     ];
     const { status, stdout } = spawnSync(process.execPath, args, { cwd: directory, env, encoding: "utf8" });
     assert.match(stdout, output);
-    assert.equal(status, exitCode, stdout);
+    assert.ok(stdout.endsWith(`${summary}\n`), stdout);
+    assert.equal(status, summary.includes("0 failed") ? 0 : 1, stdout);
   });
 }

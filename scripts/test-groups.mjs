@@ -13,7 +13,8 @@ export function writeGroups(files) {
   process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
   const runner = new URL("./run-test-files.mjs", import.meta.url);
   return [...new Set(files.map(groupOf))].map((group) => {
-    const script = join(directory, `${group.replaceAll("/", "-")}.mjs`);
+    // The reporter shows this name.
+    const script = join(directory, `${group.replace(/^packages\/|\/dist\b/g, "").replaceAll("/", "-")}.mjs`);
     const members = files.filter((path) => groupOf(path) === group);
     writeFileSync(
       script,

@@ -1,17 +1,120 @@
+// The reporter of `npm test`. It prints a line for each test process that ends, then the failures, and the totals last.
+import { basename, relative, resolve } from "node:path";
 import process from "node:process";
-import { compose } from "node:stream";
-import { spec } from "node:test/reporters";
+import { inspect } from "node:util";
 
-/** Node.js 22 exits with 0 if a suite fails outside its tests: while its file loads, or in an `after` hook. */
-async function* setExitCode(events) {
-  for await (const event of events) {
-    if (event.type === "test:fail" && !event.data.todo) process.exitCode = 1;
-    yield event;
+const MAX_OUTPUT_LINES = 60;
+const STILL_RUNNING_INTERVAL_MS = 60_000;
+
+const indent = (text) => text.replace(/^(?=.)/gm, "    ");
+
+/** Whether an event is about a whole test process. The runner treats each as a test that is named after its script. */
+const isProcess = ({ nesting, name, file }) => nesting === 0 && resolve(name) === file;
+
+/** Returns the path of a test file, or the name of a group's temporary script. */
+const labelOf = (script) => (/\.test\.m?js$/.test(script) ? relative(".", script) : basename(script, ".mjs"));
+
+function describeError(error) {
+  if (error.exitCode !== undefined) return `The process ended with ${error.signal ?? `exit code ${error.exitCode}`}.`;
+  // The runner wraps what the test has thrown.
+  const cause = error.cause ?? error;
+  return typeof cause === "string" ? cause : inspect(cause);
+}
+
+/** The test processes: which of them are running, and what they have printed. */
+class Processes {
+  #total = 0;
+  #ended = 0;
+  #running = new Set();
+  #failed = [];
+  #outputs = new Map();
+
+  get running() {
+    return [...this.#running].map(labelOf);
+  }
+
+  /** Takes an event of the runner. Returns a progress line if a process has ended. */
+  observe({ type, data }) {
+    if (type === "test:stdout" || type === "test:stderr") {
+      const script = resolve(data.file);
+      this.#outputs.set(script, (this.#outputs.get(script) ?? "") + data.message);
+    }
+    if (type === "test:enqueue" && isProcess(data)) this.#total++;
+    if (type === "test:dequeue" && isProcess(data)) this.#running.add(data.file);
+    if (type !== "test:complete" || !isProcess(data) || !this.#running.delete(data.file)) return undefined;
+    const { passed, duration_ms: durationMs } = data.details;
+    if (!passed) this.#failed.push(data.file);
+    const position = `${String(++this.#ended).padStart(String(this.#total).length)}/${this.#total}`;
+    return `[${position}] ${passed ? "ok  " : "FAIL"} ${labelOf(data.file)} (${(durationMs / 1000).toFixed(1)} s)\n`;
+  }
+
+  /** Yields the end of what each failed process has printed. */
+  *failedOutputs() {
+    for (const script of this.#failed.filter((failed) => this.#outputs.has(failed))) {
+      const lines = this.#outputs.get(script).trimEnd().split("\n");
+      const note = lines.length > MAX_OUTPUT_LINES ? ` (the last ${MAX_OUTPUT_LINES} lines; --verbose shows all)` : "";
+      yield `\nOutput of ${labelOf(script)}${note}:\n${indent(lines.slice(-MAX_OUTPUT_LINES).join("\n"))}\n`;
+    }
   }
 }
 
-/** The spec reporter, even without a terminal. It prints the totals and the failures last. */
+/** The results of the tests. */
+class Results {
+  passed = 0;
+  skipped = 0;
+  failed = 0;
+  /** The failures and their diagnostics, such as a seed. */
+  report = "";
+  /** The names of the current test and of its ancestors. */
+  #names = [];
+  #hasLastTestFailed = false;
+
+  /** Takes an event of the runner. */
+  observe({ type, data }) {
+    if (type === "test:start") this.#names = [...this.#names.slice(0, data.nesting), data.name];
+    if (type === "test:diagnostic") this.#addDiagnostic(data);
+    if (type !== "test:pass" && type !== "test:fail") return;
+    this.#hasLastTestFailed = type === "test:fail" && !data.todo;
+    if (this.#hasLastTestFailed) this.#addFailure(data);
+    else if (data.skip || data.todo) this.skipped++;
+    else if (data.details.type !== "suite") this.passed++;
+  }
+
+  #addFailure(test) {
+    const { error } = test.details;
+    // The subtests that failed have been counted.
+    if (error.failureType === "subtestsFailed") return;
+    this.failed++;
+    const title = isProcess(test) ? labelOf(test.file) : [...this.#names.slice(0, test.nesting), test.name].join(" > ");
+    this.report += `\nFAIL ${title}\n${indent(describeError(error))}\n`;
+  }
+
+  #addDiagnostic({ message, file }) {
+    // The runner reports an exception that is thrown after its test has ended only in this way.
+    if (/^(Error|Warning): /.test(message)) this.report += `\n${message}\n`;
+    else if (this.#hasLastTestFailed && file !== undefined) this.report += `${indent(message)}\n`;
+  }
+}
+
 // biome-ignore lint/style/noDefaultExport: the test runner requires it
 export default async function* report(events) {
-  yield* compose(setExitCode(events), new spec());
+  const processes = new Processes();
+  const results = new Results();
+  const timer = setInterval(
+    () => console.log(`Still running: ${processes.running.join(", ")}`),
+    STILL_RUNNING_INTERVAL_MS,
+  );
+  timer.unref();
+  for await (const event of events) {
+    results.observe(event);
+    // Node.js 22 exits with 0 if a suite fails outside its tests: while its file loads, or in an `after` hook.
+    if (results.failed > 0) process.exitCode = 1;
+    const progress = processes.observe(event);
+    if (progress === undefined) continue;
+    timer.refresh();
+    yield progress;
+  }
+  clearInterval(timer);
+  yield* processes.failedOutputs();
+  yield `${results.report}\n${results.passed} passed, ${results.failed} failed, ${results.skipped} skipped\n`;
 }

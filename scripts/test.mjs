@@ -17,6 +17,7 @@ const { values, positionals } = parseArgs({
     integration: { type: "boolean", default: false },
     coverage: { type: "boolean" },
     watch: { type: "boolean" },
+    verbose: { type: "boolean" },
     help: { type: "boolean" },
   },
 });
@@ -26,7 +27,8 @@ if (values.help) {
        npm run coverage [-- FILTER ...]          Also report code coverage, as text and in coverage/index.html
        npm run test:watch [-- FILTER ...]        Rebuild and rerun the affected tests when a source file changes
 
-A filter selects the test files whose path contains it. With a filter, npm test also selects from the slow tests.`);
+A filter selects the test files whose path contains it. With a filter, npm test also selects from the slow tests.
+--verbose also prints the title of each test, and all that the tests print.`);
   process.exit(0);
 }
 
@@ -55,11 +57,17 @@ const preload = pathToFileURL(join(root, "scripts", "test-preload.mjs")).href;
 // The tests use only their own CAs. Loading extra CA certificates would add 0.1 s to each of hundreds of processes.
 delete process.env.NODE_EXTRA_CA_CERTS;
 
+const reporters = [
+  ...(values.verbose || values.watch ? ["spec"] : []),
+  // This reporter prints the failures at the end, which watch mode never reaches.
+  ...(values.watch ? [] : [new URL("./test-reporter.mjs", import.meta.url)]),
+];
+
 const testArgs = [
   "--enable-source-maps",
   `--import=${preload}`,
   "--test",
-  `--test-reporter=${new URL("./test-reporter.mjs", import.meta.url)}`,
+  ...reporters.flatMap((reporter) => [`--test-reporter=${reporter}`, "--test-reporter-destination=stdout"]),
   `--test-concurrency=${availableParallelism()}`,
   ...(values.watch ? ["--watch"] : []),
   // In watch mode, the runner must know which file imports what.
