@@ -36,28 +36,9 @@ jobs:
       # No install step: npm test must work on a fresh clone.
       - run: npm test
 
-  suites:
-    name: ${{ matrix.steps }}
+  ci:
     runs-on: ubuntu-latest
     timeout-minutes: 45
-    strategy:
-      fail-fast: false
-      matrix:
-        steps: [check docs packages, integration, budgets sim, crash fuzz abuse io-threads]
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: "20.19"
-          cache: npm
-      - run: npm run build
-      - run: .ci/run ${{ matrix.steps }}
-
-  interop:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
     # The suites install Debian packages and create network namespaces, so they need root.
     container:
       image: node:20-bookworm
@@ -65,12 +46,10 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The upgrade tests build an earlier commit.
-          fetch-depth: 0
           persist-credentials: false
       # The chart and S3 suites install Helm and SeaweedFS from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run interop
+      - run: .ci/run

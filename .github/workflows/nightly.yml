@@ -9,8 +9,27 @@ permissions:
   contents: read
 
 jobs:
+  list:
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    outputs:
+      suites: ${{ steps.list.outputs.suites }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        name: List the suites of npm run test:release
+        run: |
+          node --input-type=module >> "$GITHUB_OUTPUT" <<'END'
+          import { suites } from "./scripts/release/suites.mjs";
+          const names = suites.filter((suite) => !suite.needsOwnMachine).map((suite) => suite.name);
+          console.log(`suites=${JSON.stringify(names)}`);
+          END
+
   suites:
-    name: ${{ matrix.name }}
+    name: ${{ matrix.suite }}
+    needs: list
     runs-on: ubuntu-latest
     timeout-minutes: 300
     # The suites install Debian packages and create network namespaces, so they need root.
@@ -20,32 +39,38 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          # Without --seed, each night tries new seeds. A failure prints its seed.
-          - name: simulation
-            command: npm run sim -- --count 100000 --servers 1,3,5 --seconds 10800 --keep-going
-          - name: reconnects
-            command: npm run sim -- --workload reconnects --count 100000 --servers 3,3,3,1,5 --seconds 10800 --keep-going
-          - name: crash
-            command: npm run crash && npm run crash -- --backup && npm run crash -- --ensemble --reconfig && npm run crash -- --resolution
-          - name: fuzz and abuse
-            command: npm run fuzz -- --seed "$GITHUB_RUN_NUMBER" && npm run abuse -- --deadline-seconds 60
-          - name: systems
-            command: npm run interop -- --systems
-          - name: extended
-            command: .ci/run extended
-          - name: packages
-            command: npm run packages -- --all
-          - name: audit of the bundled libraries
-            command: npm audit --prefix packages/cli/bundle/audit
+        suite: ${{ fromJSON(needs.list.outputs.suites) }}
+    env:
+      SIM_SECONDS: 10800
     steps:
       - uses: actions/checkout@v5
         with:
+          # The upgrade tests build an earlier commit.
           fetch-depth: 0
           persist-credentials: false
+      # Some suites install Helm, SeaweedFS and Python 2 from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: npm run test:release -- ${{ matrix.suite }}
+      - if: ${{ !success() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.suite }}-logs
+          path: .cache/release
+          include-hidden-files: true
+
+  audit:
+    name: audit of the bundled libraries
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
       - run: npm run build
-      - run: ${{ matrix.command }}
+      - run: npm audit --prefix packages/cli/bundle/audit
 
   kubernetes:
     name: kubernetes
