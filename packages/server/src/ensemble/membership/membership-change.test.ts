@@ -312,6 +312,23 @@ test("a reconfig moves the quorum and election ports, including the leader's", a
   await ensemble.end();
 });
 
+test("a joining server listens on its proposed election port before the reconfig is committed", async () => {
+  const ensemble = await Ensemble.start({ joiners: 1, settings: RECONFIG_SETTINGS });
+  const { leader, followers } = ensemble;
+  const joiner = ensemble.member(4);
+  await joiner.start();
+  await ensemble.waitUntilServing();
+  const [client, reader] = [await ensemble.client(leader), await ensemble.client(joiner)];
+  for (const { disk } of followers) disk.hang();
+  client.send(reconfig({ joiningServers: `server.4=${joiner.host}:2999:3999;${CLIENT_PORT}` }));
+  await ensemble.run(100);
+  assert.ok(!(await ensemble.connect(joiner, 3999)).isClosed, "the voters could reach it in an election");
+  assert.deepEqual(votersIn(await configOf(reader)), [1, 2, 3]);
+  for (const { disk } of followers) disk.resume();
+  await assertVoters(ensemble, [1, 2, 3, 4]);
+  await ensemble.end();
+});
+
 test("a reconfig is refused if it would lose the quorum or the client is not authorized", async () => {
   const superDigest = "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=";
   const settings = { reconfigEnabled: true, "DigestAuthenticationProvider.superDigest": superDigest };
