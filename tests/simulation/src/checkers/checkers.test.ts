@@ -282,6 +282,20 @@ const histories: readonly {
       builder.create(sessionA, "/b", "|c1.1#10");
     },
   },
+  ...[
+    { state: "disconnected", reconnects: 1, violated: [] },
+    { state: "connected", reconnects: 0, violated: ["watch events precede data"] },
+  ].map(({ state, reconnects, violated }) => ({
+    name: `an exists watch that misses a node created and deleted while the session is ${state}`,
+    violated,
+    build: ({ builder, sessionA, sessionB }: Fixture) => {
+      builder.call(sessionB, { kind: "exists", path: "/b", watch: watch({ path: "/b" }) });
+      builder.create(sessionA, "/b", "|c1.1#9");
+      builder.write(sessionA, { kind: "delete", path: "/b" });
+      sessionB.connections += reconnects;
+      builder.setData(sessionB, "/a", "|c2.1#11");
+    },
+  })),
   {
     name: "a watch that fires twice",
     violated: ["watch events precede data"],
@@ -479,6 +493,19 @@ const serverCases: readonly {
       };
       replay(1n);
       server.recordServingStart(replay(2n), { requiredUpTo: 0 });
+    },
+  },
+  {
+    name: "a server that is the first to serve transactions that it received only in a snapshot",
+    violated: [],
+    act: ({ builder, view, tree, txn }) => {
+      const sender = view("s1");
+      for (const zxid of [1, 2]) sender.recordApplied(txn(zxid), tree);
+      view("s2").recordServingStart({ ...tree }, { requiredUpTo: 0 });
+      assert.deepEqual(
+        builder.committedHistory.transactions.map(({ zxid }) => zxid),
+        [1, 2],
+      );
     },
   },
   {

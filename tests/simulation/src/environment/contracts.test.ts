@@ -1,4 +1,6 @@
 /** A simulated machine's clock, network and disk satisfy the same contracts as the Node.js implementations. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
 import { clockContract, diskContract, networkContract } from "@vivarium/test-support";
 import { Machine } from "./machine.ts";
 import { Simulation } from "./simulation.ts";
@@ -36,6 +38,23 @@ for (const zeroCopyReads of [false, true]) {
     return { network: machine.network, host: machine.address, zeroCopyReads, settle };
   });
 }
+
+test("a machine's network delivers the original bytes of a Buffer that the sender reuses", async () => {
+  const { machine, settle } = start();
+  const address = { host: machine.address, port: 2181 };
+  await settle(
+    machine.network.listen(address, (sender) => {
+      const bytes = Buffer.of(1);
+      sender.write(bytes);
+      assert.equal(sender.bufferedBytes, 0, "the sender may reuse the Buffer");
+      bytes.fill(2);
+    }),
+  );
+  const received = new Promise((resolve) => {
+    machine.network.connect(address).onData = (bytes) => resolve([...bytes]);
+  });
+  assert.deepEqual(await settle(received), [1]);
+});
 
 diskContract("a machine's disk", () => {
   const { machine, settle } = start();
