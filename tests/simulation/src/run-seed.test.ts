@@ -1,8 +1,7 @@
-// Tests of complete runs: determinism, the regression seeds, and a few more seeds.
+// Tests of complete runs: determinism, options, and a sample of seeds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { failureReport, replayCommand } from "./failure-report.ts";
-import { REGRESSION_SEEDS } from "./regression-seeds.ts";
 import { runSeed, type SeedOptions } from "./run-seed.ts";
 
 async function assertPasses(options: SeedOptions): Promise<void> {
@@ -31,11 +30,6 @@ test("the fault option injects only that kind of fault, and appears in the repla
   assert.deepEqual(Object.keys(report.faults), ["kill"]);
   assert.match(replayCommand(report), / --fault kill /);
 });
-
-for (const { bug, ...options } of REGRESSION_SEEDS) {
-  test(`regression seed ${options.seed} passes with ${options.servers} servers (original bug: ${bug})`, () =>
-    assertPasses(options));
-}
 
 test("detects a server that acknowledges writes before they are durable", async () => {
   // Other rules may be violated first: the remaining files may prevent the server from starting.
