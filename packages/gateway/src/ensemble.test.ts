@@ -12,7 +12,7 @@ interface Clients {
 }
 
 test("the ensemble endpoints report server state, metrics, and clients with their ephemeral nodes", async (t) => {
-  const { send, server } = await startGateway(t);
+  const { send, server } = await startGateway(t, {}, { time: "real" });
   const get = async <T>(address: string) => (await (await send("GET", address)).json()) as T;
   const { id } = (await (await send("POST", "/v1/sessions", { body: "{}" })).json()) as { id: string };
   const headers = { "zookeeper-session": id };
@@ -37,7 +37,7 @@ test("the ensemble endpoints report server state, metrics, and clients with thei
 });
 
 test("paths from four-letter words are shown only to callers that may list their parents", async (t) => {
-  const { send, server } = await startGateway(t);
+  const { send, server } = await startGateway(t, {}, { time: "real" });
   const zk = await server.connect({ auth: [{ scheme: "digest", auth: "anna:pass" }] });
   await zk.create("/vault", null, { acl: [acl("auth", "", "rwcda")] });
   for (const path of ["/vault/secret", "/open"]) await zk.create(path, null, { mode: CreateMode.EPHEMERAL });
@@ -55,7 +55,7 @@ test("paths from four-letter words are shown only to callers that may list their
 });
 
 test("a caller whose session cannot be confirmed gets no four-letter word output", async (t) => {
-  const { server } = await startGateway(t);
+  const { server } = await startGateway(t, {}, { time: "real" });
   const servers = new Servers({ connectString: server.connectString, tls: undefined, now: () => 0 });
   const [open, closed] = [await server.connect(), await server.connect()];
   await closed.close();
@@ -70,7 +70,7 @@ test("server paths are translated for a chroot, and paths outside it are hidden"
 });
 
 test("a server's status has the response time under its documented key", async (t) => {
-  const fixture = await startGateway(t);
+  const fixture = await startGateway(t, {}, { time: "real" });
   const { servers } = (await (await fixture.send("GET", "/v1/ensemble")).json()) as {
     servers: Record<string, unknown>[];
   };

@@ -57,7 +57,8 @@ test("errors give advice in terms of the REST API", async (t) => {
 });
 
 test("/healthz passes only while the gateway is connected to a server", async (t) => {
-  const { send, server, gateway } = await startGateway(t, { client: { requestTimeoutMs: 100 } });
+  // The gateway sends four-letter words to the real port of this number, on which nothing listens.
+  const { send, server, gateway, advanceDuring } = await startGateway(t, {}, { port: 1 });
   /** Sends HTTP/1.0 without a Host header, as HAProxy does. */
   const statusWithoutHost = async (line: string) => {
     const socket = createConnection(gateway.port, "127.0.0.1");
@@ -70,13 +71,12 @@ test("/healthz passes only while the gateway is connected to a server", async (t
     assert.equal(await statusWithoutHost(line), 200, line);
   }
   await server.kill();
-  // This request returns only after the gateway has noticed the failure.
-  await send("GET", "/v1/nodes/");
-  const statuses = [send("GET", "/healthz").then(({ status }) => status), statusWithoutHost("OPTIONS /")];
-  assert.deepEqual(await Promise.all(statuses), [503, 503]);
-  const { total } = (await (await send("GET", "/v1/ensemble/clients")).json()) as { total: unknown };
+  await server.advance(0);
+  assert.equal((await advanceDuring(1000, send("GET", "/healthz"))).status, 503);
+  assert.equal(await advanceDuring(1000, statusWithoutHost("OPTIONS /")), 503);
+  const clients = await advanceDuring(5000, send("GET", "/v1/ensemble/clients"));
+  const { total } = (await clients.json()) as { total: unknown };
   assert.equal(total, null, "the number of sessions is unknown");
-  await server.restart();
 });
 
 test("a chunked body is accepted up to the size limit, and so is a PUT without a body", async (t) => {
@@ -130,10 +130,9 @@ test("node data is served so that browsers cannot render it as HTML", async (t) 
 });
 
 test("requests fail with 503 or 504 while no server is reachable", async (t) => {
-  const { send, server } = await startGateway(t, { client: { requestTimeoutMs: 100 } });
+  const { send, server, advanceDuring } = await startGateway(t, { client: { requestTimeoutMs: 100 } });
   await server.kill();
-  assert.ok([503, 504].includes((await send("GET", "/v1/nodes/")).status));
-  await server.restart();
+  assert.ok([503, 504].includes((await advanceDuring(100, send("GET", "/v1/nodes/"))).status));
 });
 
 test("a browser may use an unknown name only over HTTPS through a trusted proxy", async (t) => {

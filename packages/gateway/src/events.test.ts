@@ -123,9 +123,7 @@ test("streams beyond the limit are rejected until a reader disconnects", async (
   stopping.abort();
   await open.text().catch(() => undefined);
   let status = 503;
-  for (let tries = 0; status === 503 && tries < 1000; tries++) {
-    status = (await fixture.send("GET", "/v1/events/?wait=0")).status;
-  }
+  while (status === 503) status = (await fixture.send("GET", "/v1/events/?wait=0")).status;
   assert.equal(status, 200);
 });
 
@@ -167,7 +165,9 @@ test("one stream covers several nodes, and a busy node does not starve the other
 });
 
 async function metricOf({ server }: GatewayFixture, name: string): Promise<number> {
-  return Number(new RegExp(`^zk_${name}\\t(\\d+)$`, "m").exec(await fourLetterWord(server.connectString, "mntr"))?.[1]);
+  const { network, clock } = server.clientOptions;
+  const metrics = await fourLetterWord(server.connectString, "mntr", { network, clock });
+  return Number(new RegExp(`^zk_${name}\\t(\\d+)$`, "m").exec(metrics)?.[1]);
 }
 
 async function poll(fixture: GatewayFixture, since: number | string) {
@@ -282,6 +282,7 @@ test("a gap of the gateway's own watch reaches a long poll exactly once", async 
   const [ready] = await take(stream, 1);
   fixture.server.disconnect();
   await fixture.server.seed({ a: "0" });
+  await fixture.server.advance(1000);
   assert.deepEqual((await take(stream, 1)).map(summarize), ["gap /a"]);
   const { events, next } = await poll(fixture, ready?.id ?? "");
   assert.deepEqual(events.map(summarize), ["gap /a"]);

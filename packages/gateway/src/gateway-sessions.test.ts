@@ -36,11 +36,8 @@ test("sessions beyond the limit are rejected, and an expired session frees its s
   await fixture.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers: { [sessionHeader]: id } });
   const session = fixture.server.node("/me")?.stat.ephemeralOwner ?? 0n;
   await fixture.server.expireSession(session);
-  let status = 200;
-  for (let tries = 0; status !== 410 && tries < 1000; tries++) {
-    status = (await fixture.send("GET", "/v1/nodes/", { headers: { [sessionHeader]: id } })).status;
-  }
-  assert.equal(status, 410);
+  await fixture.server.advance(1000);
+  assert.equal((await fixture.send("GET", "/v1/nodes/", { headers: { [sessionHeader]: id } })).status, 410);
   await openSession(fixture);
 });
 

@@ -86,7 +86,7 @@ test("a lock stays with its session when the server restarts", async (t) => {
   const acquiredLock = await acquire();
   await fixture.server.kill();
   await fixture.server.restart();
-  await fixture.send("GET", "/v1/nodes/", { headers });
+  await fixture.advanceDuring(1000, fixture.send("GET", "/v1/nodes/", { headers }));
   assert.deepEqual(await acquire(), acquiredLock);
 });
 
@@ -94,10 +94,10 @@ test("lock requests time out while ZooKeeper does not respond", async (t) => {
   const fixture = await startGateway(t, { client: { requestTimeoutMs: 200 } });
   const headers = await sessionOf(fixture);
   fixture.server.pause();
-  const responses = await Promise.all([
-    fixture.send("GET", "/v1/locks/a", { headers, signal: t.signal }),
-    fixture.send("POST", "/v1/locks/a", { headers, signal: t.signal }),
-  ]);
+  const responses = [
+    await fixture.advanceDuring(200, fixture.send("GET", "/v1/locks/a", { headers })),
+    await fixture.advanceDuring(200, fixture.send("POST", "/v1/locks/a", { headers })),
+  ];
   fixture.server.resume();
   assert.deepEqual(
     responses.map(({ status }) => status),
@@ -114,7 +114,8 @@ for (const wait of [0, 1]) {
       makeParents: true,
     });
     await zk.create("/zookeeper/quota/team/zookeeper_stats", "count=1,bytes=0");
-    const response = await fixture.send("POST", `/v1/locks/team/a?wait=${wait}`, { headers: await sessionOf(fixture) });
+    const pending = fixture.send("POST", `/v1/locks/team/a?wait=${wait}`, { headers: await sessionOf(fixture) });
+    const response = await fixture.advanceDuring(1000, pending);
     assert.deepEqual(await errorOf(response), { status: 507, code: "QUOTAEXCEEDED", type: "application/problem+json" });
   });
 }

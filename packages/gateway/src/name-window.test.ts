@@ -19,7 +19,7 @@ for (const [title, from, maxNames, maxCharacters, pages, names, isComplete] of [
 }
 
 test("a listing by name continues beyond the end of its cached window", async (t) => {
-  const server = await TestServer.start();
+  const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
   const zk = await server.connect();
   const nameOf = (nth: number) => String(nth).padStart(6, "0");

@@ -208,8 +208,11 @@ test("weak ETags and lists match, and an unusable precondition never becomes an 
 test("a read syncs if and only if it asks to be linearizable", async (t) => {
   const { send, server } = await startGateway(t);
   await send("PUT", "/v1/nodes/a");
+  const { network, clock } = server.clientOptions;
   const syncs = async () =>
-    Number(/^zk_op_count_sync\t(\d+)$/m.exec(await fourLetterWord(server.connectString, "mntr"))?.[1]);
+    Number(
+      /^zk_op_count_sync\t(\d+)$/m.exec(await fourLetterWord(server.connectString, "mntr", { network, clock }))?.[1],
+    );
   const queries = { "": 0, "linearizable=false": 0, "linearizable=true": 1, "consistency=sync": 1 };
   for (const route of ["nodes", "children", "acl", "locks"]) {
     for (const [query, expected] of Object.entries(queries)) {

@@ -6,7 +6,7 @@ import { startGateway } from "./testing/gateway-fixture.ts";
 import { namesBelow } from "./walk.ts";
 
 test("paging through a large directory includes nodes created between pages, at any depth", async (t) => {
-  const server = await TestServer.start();
+  const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
   const zk = await server.connect();
   const transaction = zk.multi().create("/big", null);
@@ -22,7 +22,7 @@ test("paging through a large directory includes nodes created between pages, at 
 });
 
 test("a recursive walk charges the full name of each node, and stops at the memory limit", async (t) => {
-  const server = await TestServer.start();
+  const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
   const zk = await server.connect();
   await zk.create(`/${"x".repeat(1000)}`.repeat(20), null, { makeParents: true });
@@ -62,9 +62,7 @@ test("order=created follows the server's cursor, and omits children created afte
 });
 
 test("order=created is 501 on a server without paged children, where order=name still works", async (t) => {
-  const server = await TestServer.start({ settings: { extensionsEnabled: false } });
-  const { send } = await startGateway(t, { connectString: server.connectString });
-  t.after(() => server.stop());
+  const { send } = await startGateway(t, {}, { settings: { extensionsEnabled: false } });
   const response = await send("GET", "/v1/children/?order=created");
   assert.deepEqual([response.status, ((await response.json()) as { code: string }).code], [501, "UNIMPLEMENTED"]);
   assert.equal((await send("GET", "/v1/children/")).status, 200);
@@ -73,7 +71,7 @@ test("order=created is 501 on a server without paged children, where order=name 
 test("a walk lists a directory that is too large for getChildren", async (t) => {
   setInternalSizes({ childrenPageBytes: 30 });
   t.after(() => setInternalSizes({}));
-  const server = await TestServer.start({ settings: { getChildrenMaxBytes: 1 } });
+  const server = await TestServer.start({ time: "virtual", settings: { getChildrenMaxBytes: 1 } });
   t.after(() => server.stop());
   await server.seed({ "/a/e": "", "/a/d/y": "", "/a/d/x": "", "/a/c": "", "/a/b": "" });
   const walk = { after: ["b"], recursive: true, limit: 9, reserveMemory: () => {} };

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
+import { MemoryBudget } from "@vivarium/core/runtime";
 import { type GatewayFixture, startGateway } from "../testing/gateway-fixture.ts";
 
 function sendRaw({ gateway }: GatewayFixture, text: string): Socket {
@@ -66,11 +67,13 @@ test("a connection beyond the per-client limit replaces an idle one, and is clos
 });
 
 test("an unfinished upload blocks only large bodies, and only until its client disconnects", async (t) => {
-  const fixture = await startGateway(t, { maxBufferedBytes: 100_000 });
+  const budget = new MemoryBudget();
+  const fixture = await startGateway(t, { maxBufferedBytes: 100_000, budget });
   await fixture.send("PUT", "/v1/nodes/large", { body: "x".repeat(50_000) });
   const slowSocket = sendRaw(fixture, `${head("PUT /v1/nodes/slow", "Content-Length: 90000")}${"x".repeat(80_000)}`);
+  while (budget.usedBytes < 80_000) await new Promise(setImmediate);
   await fixture.send("PUT", "/v1/nodes/small");
-  await untilStatus(503, () => fixture.send("GET", "/v1/nodes/large"));
+  assert.equal((await fixture.send("GET", "/v1/nodes/large")).status, 503);
   assert.equal((await fixture.send("PUT", "/v1/nodes/small", { body: "x" })).status, 204);
   slowSocket.destroy();
   await untilStatus(200, () => fixture.send("GET", "/v1/nodes/large"));
