@@ -32,7 +32,7 @@ export interface Invocation {
   readonly program: string;
   /** Replaces standard input in tests. */
   readonly input?: NodeJS.ReadableStream & { readonly isTTY?: boolean };
-  /** Replaces standard output for binary data in tests. */
+  /** Replaces standard output in tests, for output that bypasses `terminal`, such as binary data. */
   readonly output?: Writable;
   /** Runs another `vivarium` command in this process, and returns its exit code. */
   run(args: readonly string[]): Promise<number>;

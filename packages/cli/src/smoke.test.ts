@@ -7,7 +7,8 @@ import { ProcessEnsemble } from "@vivarium/test-support/processes";
 const IDS = [1, 2, 3];
 
 test("three servers elect a leader, and keep a write when it is killed", { timeout: 120_000 }, async (t) => {
-  const ensemble = await ProcessEnsemble.forTest(t, IDS);
+  // The followers notice the kill from their closed connections, so no timeout needs to be short.
+  const ensemble = await ProcessEnsemble.forTest(t, IDS, ["tickTime=2000"]);
   for (const id of IDS) ensemble.configure(id, { 1: "participant", 2: "participant", 3: "participant" });
   await Promise.all(IDS.map((id) => ensemble.start(id).waitForRole()));
   const writer = await connect(ensemble.hosts(...IDS));

@@ -1,4 +1,5 @@
 import type { Readable, Writable } from "node:stream";
+import type { ClientOptions } from "@vivarium/client";
 import type { SystemProperty } from "@vivarium/server/internal/config";
 
 export interface RunShellOptions {
@@ -16,4 +17,6 @@ export interface RunShellOptions {
   readonly environment?: NodeJS.ProcessEnv;
   /** Returns the system properties that zkCli.sh would get. Default: none. */
   readonly systemProperties?: (onWarning: (message: string) => void) => Promise<readonly SystemProperty[]>;
+  /** Replaces the clock, network and randomness of the shell's sessions in tests. */
+  readonly client?: Pick<ClientOptions, "clock" | "network" | "random"> | undefined;
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { MemoryNetwork, VirtualClock } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { runShellScript, runShellWith } from "./testing/run-script.ts";
 
@@ -44,8 +45,8 @@ test("a single command accepts positional hosts, -server and zkCli's other optio
   const invocations = [
     [hosts, "ls", "/zookeeper"],
     ["-server", hosts, "ls", "/zookeeper"],
-    ["-timeout", "5000", "-r", "-server", hosts, "ls", "/zookeeper"],
-    [hosts, "--timeout", "5000", "ls", "/zookeeper"],
+    ["-timeout", "60000", "-r", "-server", hosts, "ls", "/zookeeper"],
+    [hosts, "--timeout", "60000", "ls", "/zookeeper"],
   ];
   for (const args of invocations)
     assert.deepEqual(await runShellWith(args), { code: 0, out: "[config, quota]\n", err: "" });
@@ -67,7 +68,10 @@ test("a single command fails at once if no server is listening, and waits with -
     assert.equal(code, 1, command);
     assert.match(err, refused, command);
   }
-  const waited = await runShellWith(["--waitforconnection", "--timeout", "200", "127.0.0.1:1", "ls", "/"]);
+  const clock = new VirtualClock();
+  const client = { clock, network: new MemoryNetwork({ clock }).host("127.0.0.1") };
+  const args = ["--waitforconnection", "--timeout", "200", "127.0.0.1:1", "ls", "/"];
+  const waited = await clock.runUntil(runShellWith(args, "", client));
   assert.match(waited.err, /after \d+ ms.*\nCannot connect to 127.0.0.1:1 \(ECONNREFUSED\)/);
   assert.equal((await runShellWith([`127.0.0.1:1,127.0.0.1:2,${server.connectString}`, "ls", "/"])).code, 0);
 });

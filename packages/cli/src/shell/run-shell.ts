@@ -38,7 +38,7 @@ export async function runShell(options: RunShellOptions): Promise<number> {
     const invocation = {
       ...parsed,
       hosts: await resolveHosts(parsed, options),
-      client: { ...parsed.client, ...identity },
+      client: { ...parsed.client, ...identity, ...options.client },
     };
     const isInteractive =
       invocation.command.length === 0 && !invocation.isScript && input.isTTY === true && output.isTTY === true;

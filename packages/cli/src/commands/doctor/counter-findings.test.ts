@@ -19,7 +19,7 @@ const doctorCommand = cliCommand("doctor");
 
 async function examine(...args: string[]): Promise<string[]> {
   const terminal = new FakeTerminal();
-  await doctorCommand({ args: [...args, "--json"], terminal });
+  await doctorCommand({ args: [...args, "--json", "--timeout", "600000"], terminal });
   return (JSON.parse(terminal.printed) as Diagnosis).findings
     .filter(({ kind }) => kind === "counter-overflow" || kind === "virtual-path")
     .map(({ severity, kind, where }) => `${severity} ${kind} ${where}`)

@@ -16,7 +16,6 @@ import {
 } from "@vivarium/server/internal/data-files";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
-import type { Terminal } from "../../terminal.ts";
 import { identityArguments, sequenceArguments } from "../client-options.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
 import { jsonLine, streamOutput } from "./output.ts";
@@ -53,7 +52,8 @@ export async function diffHistory({ line, terminal }: Invocation): Promise<ExitC
   return ExitCode.ok;
 }
 
-export async function undoChanges({ line, terminal }: Invocation): Promise<ExitCode> {
+export async function undoChanges(invocation: Invocation): Promise<ExitCode> {
+  const { line, terminal } = invocation;
   const { path, files } = await readPathAndFiles(line);
   const { storedTreeText } = await import("../../shell/index.ts");
   const zxid = await pointOf(files, line, "to");
@@ -68,7 +68,7 @@ export async function undoChanges({ line, terminal }: Invocation): Promise<ExitC
   let text = "";
   for await (const chunk of storedTreeText(() => [[...nodes.values()]], { root: path })) text += chunk;
   const server = line.value("server");
-  if (server !== undefined) return applyToEnsemble(server, path, text, line, terminal);
+  if (server !== undefined) return applyToEnsemble(server, path, text, invocation);
   terminal.print(text);
   return ExitCode.ok;
 }
@@ -78,8 +78,7 @@ async function applyToEnsemble(
   server: string,
   path: string,
   text: string,
-  line: CommandLine,
-  terminal: Terminal,
+  { line, terminal, output = process.stdout }: Invocation,
 ): Promise<ExitCode> {
   const { runShell } = await import("../../shell/index.ts");
   const folder = await mkdtemp(join(tmpdir(), "vivarium-undo-"));
@@ -88,9 +87,9 @@ async function applyToEnsemble(
     await writeFile(file, text, { mode: FileMode.secretFile });
     const apply = ["apply", file, "--under", path, "--prune", ...sequenceArguments(line)];
     const args = ["--server", server, ...identityArguments(line), ...(line.has("yes") ? ["--yes"] : []), ...apply];
-    const { stdin, stdout, stderr } = process;
+    const { stdin, stderr } = process;
     const onStopSignal = terminal.onStopSignal.bind(terminal);
-    return (await runShell({ args: args, input: stdin, output: stdout, errors: stderr, onStopSignal })) as ExitCode;
+    return (await runShell({ args, input: stdin, output, errors: stderr, onStopSignal })) as ExitCode;
   } finally {
     await rm(folder, { recursive: true });
   }

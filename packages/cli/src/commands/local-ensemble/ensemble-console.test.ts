@@ -12,7 +12,7 @@ for (const [settings, expected] of [
   [["gateway.trustedProxies=127.0.0.1"], false],
 ] as const) {
   test(`anonymous leadership transfer is ${expected ? "allowed" : "refused"} with ${settings[0] ?? "the defaults"}`, async () => {
-    const overrides = readSettings(["dataDir=data", ...new EnsembleSettings(2181, settings).ofGateway]);
+    const overrides = readSettings(["dataDir=/no/such/data", ...new EnsembleSettings(2181, settings).ofGateway]);
     const { config } = await loadConfig({ file: undefined, overrides });
     assert.equal(allowsAnonymousTransfer(config), expected);
   });

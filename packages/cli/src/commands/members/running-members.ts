@@ -65,7 +65,8 @@ export function probePort({ host, port }: HostAndPort): Promise<PortState> {
       socket.destroy();
     };
     socket.on("connect", () => socket.setTimeout(PROXY_CLOSE_MS));
-    socket.on("timeout", () => finish(socket.connecting ? "unreachable" : "open"));
+    // After a pause of this process, timers run before socket events. A refusal or close that has arrived must win.
+    socket.on("timeout", () => setImmediate(finish, socket.connecting ? "unreachable" : "open"));
     socket.on("data", () => finish("open"));
     socket.on("error", ({ code }: NodeJS.ErrnoException) =>
       finish(code === "ECONNREFUSED" || code === "ECONNRESET" ? "closed" : "unreachable"),

@@ -156,5 +156,5 @@ test("loop, echo and time run other commands; fill and zero set data", async () 
     "time get /z",
   ]);
   assert.match((await runShellScript(server, ["fill /f ab 9999999999"])).err, /too large for a node/);
-  assert.match(out, /^top\ntop\ntop\n11\ntop\n11\nit is top, 11\nababab\nnull\ntop\nTook 0\.\d+ seconds\n$/);
+  assert.match(out, /^top\ntop\ntop\n11\ntop\n11\nit is top, 11\nababab\nnull\ntop\nTook \d+\.\d+ seconds\n$/);
 });

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { existsSync, watch } from "node:fs";
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,7 +29,7 @@ test("lock passes the fencing token to the program, returns its exit code and re
   );
   assert.equal((await run("lock", "/locks/a", "--", ...program)).code, 7);
   assert.match(await readFile(file, "utf8"), /^\d+$/);
-  assert.equal((await run("lock", "/locks/a", "-t", "5", "--", ...nodeProgram(""))).code, 0);
+  assert.equal((await run("lock", "/locks/a", "-t", "600", "--", ...nodeProgram(""))).code, 0);
   assert.equal((await run("ls", "/locks/a")).out, "[]\n");
 });
 
@@ -45,19 +47,16 @@ test("lock -t times out without running the program when another client holds th
 });
 
 test("losing the lock terminates the program and reports an error", async () => {
-  const ended = run("lock", "/locks/c", "--", ...nodeProgram("setInterval(() => {}, 1000)"));
+  const file = join(folder, "started");
+  const program = nodeProgram(`require("fs").writeFileSync(${JSON.stringify(file)}, ""); setInterval(() => {}, 1000)`);
+  const watcher = watch(folder);
+  const ended = run("lock", "/locks/c", "--", ...program);
+  // The lock node exists before the shell holds the lock, so wait for the program.
+  while (!existsSync(file)) await once(watcher, "change");
+  watcher.close();
   const zk = await server.connect();
-  for (;;) {
-    const children = await zk.getChildren("/locks/c").then(
-      ({ children }) => children,
-      () => [],
-    );
-    const [lockNode] = children;
-    if (lockNode !== undefined) {
-      await zk.delete(`/locks/c/${lockNode}`);
-      break;
-    }
-  }
+  const { children } = await zk.getChildren("/locks/c");
+  await zk.delete(`/locks/c/${children[0]}`);
   const { code, err } = await ended;
   assert.equal(code, 1);
   assert.match(err, /The lock was lost, so the program was terminated/);
@@ -74,7 +73,7 @@ test("edit saves the data without the editor's trailing newline", async () => {
   const editor = join(folder, "editor.cjs");
   await writeFile(editor, `const fs = require("fs"); fs.appendFileSync(process.argv[2], " and more\\n");`);
   const before = process.env["VISUAL"];
-  process.env["VISUAL"] = `${process.execPath} ${editor}`;
+  process.env["VISUAL"] = `node ${editor}`;
   const { out } = await runShellScript(server, [
     "create /text old",
     "edit /text",

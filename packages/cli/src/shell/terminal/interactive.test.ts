@@ -9,13 +9,13 @@ import { TestTerminal } from "../testing/test-terminal.ts";
 
 let server: TestServer;
 before(async () => {
-  server = await TestServer.start();
+  server = await TestServer.start({ time: "virtual" });
   await runShellScript(server, ["create /app hello", "create /app/one 1", "create '/app/two words' 2"]);
 });
 after(() => server.stop());
 
 async function withTerminal(action: (terminal: TestTerminal) => Promise<void>): Promise<void> {
-  const terminal = await TestTerminal.start([server.connectString]);
+  const terminal = await TestTerminal.start([server.connectString], server.clientOptions);
   try {
     await terminal.waitFor(/\d \/> $/);
     await action(terminal);
@@ -43,6 +43,7 @@ test("Ctrl-C cancels the current line, a waiting command and type-ahead, but doe
     await terminal.type("get /app/one\r\x03", "^C");
     await terminal.waitFor(/\((suspended|maybeExpired)\) \/> $/);
     await server.restart();
+    await server.advance(1000);
     await terminal.waitFor(/\d \/> $/);
     const shown = await terminal.type("get /app\r", "hello");
     assert.doesNotMatch(shown, /one/);

@@ -1,6 +1,7 @@
 import { Readable, Writable } from "node:stream";
 import type { TestServer } from "@vivarium/testkit";
 import { runShell } from "../run-shell.ts";
+import type { RunShellOptions } from "../run-shell-options.ts";
 
 /** The exit code and the captured output of a shell run. */
 export interface Outcome {
@@ -18,10 +19,14 @@ export class Sink extends Writable {
 }
 
 /** Runs the shell in this process with the given arguments and standard input. */
-export async function runShellWith(args: readonly string[], input = ""): Promise<Outcome> {
+export async function runShellWith(
+  args: readonly string[],
+  input = "",
+  client?: RunShellOptions["client"],
+): Promise<Outcome> {
   const output = new Sink();
   const errors = new Sink();
-  const code = await runShell({ args, input: Readable.from([input]), output, errors });
+  const code = await runShell({ args, input: Readable.from([input]), output, errors, client });
   return { code, out: output.text, err: errors.text };
 }
 
@@ -31,5 +36,5 @@ export function runShellScript(
   lines: readonly string[],
   options: readonly string[] = [],
 ): Promise<Outcome> {
-  return runShellWith([...options, server.connectString], `${lines.join("\n")}\n`);
+  return runShellWith([...options, server.connectString], `${lines.join("\n")}\n`, server.clientOptions);
 }

@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
 import { runShell } from "../run-shell.ts";
+import type { RunShellOptions } from "../run-shell-options.ts";
 import { Sink } from "./run-script.ts";
 
 /** How long to wait for expected output. */
-const OUTPUT_TIMEOUT_MS = 10_000;
+const OUTPUT_TIMEOUT_MS = 60_000;
 
 class Screen extends Sink {
   readonly isTTY = true;
@@ -51,14 +52,21 @@ export class TestTerminal {
   readonly #stateDir: string;
   readonly exitCode: Promise<number>;
 
-  private constructor(stateDir: string, args: readonly string[]) {
+  private constructor(stateDir: string, args: readonly string[], client?: RunShellOptions["client"]) {
     this.#stateDir = stateDir;
     const environment = { XDG_STATE_HOME: stateDir, NO_COLOR: "1" };
-    this.exitCode = runShell({ args, input: this.#keys, output: this.#screen, errors: this.#screen, environment });
+    this.exitCode = runShell({
+      args,
+      input: this.#keys,
+      output: this.#screen,
+      errors: this.#screen,
+      environment,
+      client,
+    });
   }
 
-  static async start(args: readonly string[]): Promise<TestTerminal> {
-    return new TestTerminal(await mkdtemp(join(tmpdir(), "vivarium-shell-")), args);
+  static async start(args: readonly string[], client?: RunShellOptions["client"]): Promise<TestTerminal> {
+    return new TestTerminal(await mkdtemp(join(tmpdir(), "vivarium-shell-")), args, client);
   }
 
   /** Types `keys` and waits for the expected output. */

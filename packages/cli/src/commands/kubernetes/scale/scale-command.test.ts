@@ -18,10 +18,13 @@ interface Cluster {
   record?: string;
   /** A record that another Job writes just before the first patch arrives. */
   competingRecord?: string | undefined;
+  /** A record that reads return after a patch has succeeded. It supersedes a Job that would keep waiting. */
+  readonly laterRecord?: string;
 }
 
 /** Runs the command against a stand-in for the API server, and against pods that are all down. */
 async function scale(t: TestContext, cluster: Cluster, args: string): Promise<string> {
+  let laterRecord: string | undefined;
   const api = createServer(async (request, response) => {
     const { replicas } = cluster;
     const respond = (status: number, body = {}) => response.writeHead(status).end(JSON.stringify(body));
@@ -34,8 +37,10 @@ async function scale(t: TestContext, cluster: Cluster, args: string): Promise<st
       cluster.competingRecord = undefined;
       if (metadata?.["resourceVersion"] !== `${cluster.record}`) return respond(409);
       cluster.record = data?.["scale"] ?? "";
+      laterRecord = cluster.laterRecord;
     }
-    return respond(200, { metadata: { resourceVersion: `${cluster.record}` }, data: { scale: cluster.record } });
+    const current = laterRecord ?? cluster.record;
+    return respond(200, { metadata: { resourceVersion: `${current}` }, data: { scale: current } });
   }).listen(0, "127.0.0.1");
   await once(api, "listening");
   const account = await mkdtemp(join(tmpdir(), "vivarium-account-"));
@@ -47,6 +52,7 @@ async function scale(t: TestContext, cluster: Cluster, args: string): Promise<st
     args: [
       ...`scale --name=zk --namespace=ns --host-template=127.0.0.1 --port=${await freePorts(1)} ${args}`.split(" "),
       `--api-server=http://127.0.0.1:${(api.address() as AddressInfo).port}`,
+      "--api-timeout=600000",
       `--service-account-dir=${account}`,
     ],
     terminal,
@@ -79,9 +85,16 @@ const cases: readonly { title: string; cluster: Cluster; args: string; output: R
   },
   {
     title: "does not overwrite the record of a Job that is about to add a voter",
-    cluster: { replicas: 5, record: record(5, 3), competingRecord: record(5, 4) },
-    args: "--phase=pre --servers=3 --timeout=2",
-    output: /^1 .*Timed out after 2 s\..*No pod has been deleted/s,
+    cluster: { replicas: 5, record: record(5, 3), competingRecord: record(5, 4), laterRecord: record(7, 4) },
+    args: "--phase=pre --servers=3",
+    output: /^1 .*This Job was superseded/s,
+    recorded: record(3, 4),
+  },
+  {
+    title: "times out while a pod that would be deleted may be a voter",
+    cluster: { replicas: 5, record: record(5, 4) },
+    args: "--phase=pre --servers=3 --timeout=1",
+    output: /^1 .*Timed out after 1 s\..*No pod has been deleted/s,
     recorded: record(3, 4),
   },
   {
@@ -96,7 +109,6 @@ const cases: readonly { title: string; cluster: Cluster; args: string; output: R
 for (const { title, cluster, args, output, recorded } of cases) {
   test(`kubernetes scale ${title}`, async (t) => {
     assert.match(await scale(t, cluster, args), output);
-    // On a slow machine, the timeout can expire before the second attempt to write the record.
-    if (cluster.record !== record(5, 4)) assert.equal(cluster.record, recorded);
+    assert.equal(cluster.record, recorded);
   });
 }
