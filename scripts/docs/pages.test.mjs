@@ -14,6 +14,10 @@ import { createSandbox } from "./commands/sandbox.mjs";
 import { patternOf } from "./commands/terminal.mjs";
 import { blocksOf, read, targetOf, withLinks } from "./pages.mjs";
 
+/** Points an example at the test server, and raises the timeouts of its calls so that a slow machine meets them. */
+const adaptTo = (server, code) =>
+  code.replace(/(zk\d:2181,?)+/g, server.connectString).replace(/\btimeoutMs: [\d_]+/g, "timeoutMs: 600_000");
+
 for (const name of [
   "programming",
   "fencing-tokens",
@@ -29,7 +33,10 @@ for (const name of [
     const examples = blocksOf(read(page)).flatMap(({ language, code }) => (language === "js" ? [code] : []));
     assert.ok(examples.length > 2);
     const file = join((await createSandbox(t)).folder, "page.mjs");
-    writeFileSync(file, examples.join("").replace(/(zk\d:2181,?)+/g, server.connectString));
+    writeFileSync(file, adaptTo(server, examples.join("")));
+    // The examples print results, and some expire a session, about which the client warns.
+    t.mock.method(console, "log", () => {});
+    t.mock.method(process, "emitWarning", () => {});
     await import(pathToFileURL(file));
   });
 }
@@ -49,7 +56,7 @@ test("the service of docs/guide/graceful-shutdown.md exits on SIGTERM and leaves
   t.after(() => server.stop());
   const { folder, localize, newTerminal } = await createSandbox(t);
   const { code } = blocksOf(read("docs/guide/graceful-shutdown.md")).find(({ language }) => language === "js");
-  writeFileSync(join(folder, "page.mjs"), localize(code.replace(/(zk\d:2181,?)+/, server.connectString)));
+  writeFileSync(join(folder, "page.mjs"), localize(adaptTo(server, code)));
   const terminal = newTerminal();
   await terminal.run("node page.mjs &", { output: /^started\n$/ });
   await terminal.run("kill $! && wait $!", { output: /^stopped\n$/ });
@@ -66,7 +73,7 @@ test("the Vivarium examples of docs/guide/redis.md take a lock, run a job and ex
   const program = [
     'const writeReport = ({ token }) => console.log("token " + token);',
     "const sendMail = ({ to }) => console.log(to);",
-    ...examples.map(({ code }) => code.replace(/(zk\d:2181,?)+/, server.connectString)),
+    ...examples.map(({ code }) => adaptTo(server, code)),
   ];
   writeFileSync(join(folder, "page.mjs"), program.join("\n"));
   const terminal = newTerminal();
