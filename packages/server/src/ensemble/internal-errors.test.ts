@@ -51,3 +51,21 @@ test("an onApplied hook that throws shuts its server down", async () => {
   assert.match(`${stopResult.error}`, /oops/);
   await ensemble.end();
 });
+
+test("an internal error while a failed commit point write is logged shuts the server down", async () => {
+  const ensemble = await Ensemble.start();
+  const [victim] = ensemble.followers as [Member];
+  const stopResult = trackStop(victim.peer);
+  victim.disk.fault = (_, path) => {
+    if (!path.includes("commitPoint")) return null;
+    victim.disk.fault = () => null;
+    // The next clock read is that of the log throttle.
+    victim.injectFault(1);
+    return "EIO";
+  };
+  await ensemble.client(ensemble.leader);
+  await ensemble.until("the server stops", () => stopResult.error !== undefined);
+  assert.ok(stopResult.error instanceof InvariantError, `${stopResult.error}`);
+  assert.match(stopResult.error.stack ?? "", /LogThrottle/);
+  await ensemble.end();
+});

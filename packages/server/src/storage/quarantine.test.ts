@@ -1,6 +1,6 @@
-/** Tests the quarantine with `version-2` directories that are mount points. */
+/** Tests the quarantine, including `version-2` directories that are mount points. */
 import assert from "node:assert/strict";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { describe, test } from "node:test";
 import { MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { DataDirectories } from "./data-directories.ts";
@@ -91,4 +91,17 @@ describe("a quarantine needs no space for a copy, and is undone, after a crash a
       }
     });
   }
+});
+
+test("a quarantine skips a file that is deleted just before its move, and moves the others", async () => {
+  const { clock, disk, directories, active } = setUp({ name: "no mount point", dataLogDir: "/logs", mounts: [] });
+  const request = { cause: "damage", reason: "a test", epochsLost: false, wallMs: 0 } as const;
+  const state = await clock.runUntil(requestRepair(disk, directories, request));
+  disk.fault = (operation, path) => {
+    if (operation === "rename" && path === `${LOGS}/log.1`) disk.setContent(path, null);
+    return null;
+  };
+  await clock.runUntil(quarantineFiles(disk, directories, state));
+  const moved = [...disk.contents().keys()].filter((path) => !active().has(path)).map((path) => basename(path));
+  assert.deepEqual(moved.filter((name) => /^(log|snapshot)\./.test(name)).sort(), ["log.5", "snapshot.0"]);
 });

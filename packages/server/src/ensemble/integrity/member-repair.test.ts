@@ -520,6 +520,21 @@ describe("joinExistingCluster", () => {
     await ensemble.end();
   });
 
+  test("a wiped member does not wait for initLimit once a voter that was down follows the leader", async () => {
+    const ensemble = await Ensemble.start({ servers: 5, settings: { initLimit: 30_000 } });
+    const [member, lateVoter] = ensemble.followers as [Member, Member];
+    await lateVoter.kill();
+    await member.kill();
+    member.wipe();
+    member.settings = { joinExistingCluster: true };
+    await member.start();
+    await ensemble.run(2000);
+    assert.equal(repairStatus(member), "joining");
+    await lateVoter.start();
+    await ensemble.until("the member has joined", () => member.role === "follower", 10_000);
+    await ensemble.end();
+  });
+
   test("a wiped member copies the data, votes, and is an ordinary member after a restart", async () => {
     const ensemble = await ensembleWithData();
     const [leader, member] = roles(ensemble);
