@@ -114,6 +114,11 @@ export class QuorumPeer extends BaseServer implements RunningServer {
     };
   }
 
+  /** Whether this member is kept out of the cluster because of its history, its cluster ID or its epochs. */
+  get isRefused(): boolean {
+    return (this.#loaded?.identity.exclusion ?? this.#cycle?.election.foreignLeader) !== undefined;
+  }
+
   /** This server's role while it serves; null during leader election and sync. */
   get role(): Term["name"] | null {
     return this.#cycle?.role ?? null;
@@ -177,6 +182,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       append: ({ entry, zxid }) => database.storage.append(entry, zxid),
       moveClientPort: () => this.#listenForClients({ hasMoved: true }),
       moveElectionPort: async () => this.#cycle?.election.rebind(),
+      onActivated: () => environment.onEvent?.({ type: "membershipActivated" }),
       fail,
     });
     return { repair, membershipApplier };

@@ -366,6 +366,7 @@ export class TermCycle {
     this.election.established(epoch);
     const acceptClients = (): void => {
       logger.info("serving clients", { role, epoch, ...port.logFields });
+      this.#member.environment.onEvent?.({ type: "serving", role, epoch });
       if (role !== "leader" || config.leaderServes) port.listener.service = server;
       onServing?.();
     };
@@ -393,6 +394,7 @@ export class TermCycle {
     const { logger, port } = this.#options;
     this.#phase = IDLE;
     logger.warn("looking for a leader again", { server: membership.id, reason: end.reason });
+    this.#member.environment.onEvent?.({ type: "termEnded" });
     identity.endService();
     watchTimer.cancel();
     this.election.withdraw();

@@ -15,6 +15,7 @@ export interface SessionCloserHost {
   readonly stats: ServerStats;
   readonly logger: Logger;
   readonly log: LogThrottle;
+  readonly onEvent: ((event: { type: "sessionExpired"; sessionId: bigint; isLocal: boolean }) => void) | undefined;
 }
 
 /**
@@ -53,9 +54,10 @@ export class SessionCloser {
   }
 
   #expire({ id, timeoutMs, isLocal }: Session): void {
-    const { stats, log } = this.#host;
+    const { stats, log, onEvent } = this.#host;
     stats.sessionsExpired++;
     log.info(isLocal ? "local session expired" : "session expired", { session: `0x${sessionHex(id)}`, timeoutMs });
+    onEvent?.({ type: "sessionExpired", sessionId: id, isLocal });
     this.close(id);
   }
 

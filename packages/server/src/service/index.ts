@@ -12,7 +12,7 @@ export { DiskMonitor } from "./disk-monitor.ts";
 export type { EnsembleStatus, LeaderMetrics, ObserverLink, RepairStatus } from "./ensemble-status.ts";
 export { watchForPauses } from "./pause-monitor.ts";
 export { type RunningServer, type StopOptions, startOrCleanUp } from "./running-server.ts";
-export { createEnvironment, type IoThreads, type ServerEnvironment } from "./server-environment.ts";
+export { createEnvironment, type IoThreads, type ServerEnvironment, type ServerEvent } from "./server-environment.ts";
 export type { ServerInService } from "./server-in-service.ts";
 export type { ServerStatus } from "./server-status.ts";
 export { SESSION_PASSWORD_ADVICE, SessionSecret } from "./session-secret.ts";

@@ -15,6 +15,7 @@ import {
   type Random,
 } from "@vivarium/core/runtime";
 import type { TrafficMonitor } from "../requests/index.ts";
+import type { DamagedDataError } from "../storage/index.ts";
 import type { DataTree } from "../tree/index.ts";
 
 /** The worker threads that own the sockets of the client ports. */
@@ -29,6 +30,20 @@ export interface IoThreads {
   /** Sends the output of ended connections, and stops the threads. It is safe to call more than once. */
   close(): Promise<void>;
 }
+
+/** A change of state that the simulator must see when it happens, which polling the status cannot guarantee. */
+export type ServerEvent =
+  /** The server starts to accept clients. A standalone server has no role and no epoch. */
+  | { readonly type: "serving"; readonly role?: "leader" | "follower" | "observer"; readonly epoch?: number }
+  /** A term as leader or learner has ended, whether or not the server served in it. */
+  | { readonly type: "termEnded" }
+  | { readonly type: "membershipActivated" }
+  /** The server is about to close a session that has timed out. */
+  | { readonly type: "sessionExpired"; readonly sessionId: bigint; readonly isLocal: boolean }
+  /** A member stops using its files, and will wait for a leader to copy from. */
+  | { readonly type: "damageFound"; readonly error: DamagedDataError }
+  /** A leader's digest alarm cannot close, because every other voter has copied its tree. */
+  | { readonly type: "digestAlarmStuck" };
 
 /** The injected I/O of a server. Tests and the simulator replace its parts. */
 export interface ServerEnvironment {
@@ -47,6 +62,8 @@ export interface ServerEnvironment {
   readonly budget: MemoryBudget;
   /** Called for every transaction after the tree has applied it, including during log replay. */
   readonly onApplied: ((txn: Txn, tree: DataTree) => void) | undefined;
+  /** Called synchronously for every event. Only the simulator sets it. */
+  readonly onEvent: ((event: ServerEvent) => void) | undefined;
   /** Observes and rate-limits individual requests. */
   readonly traffic: TrafficMonitor | undefined;
 }
@@ -64,6 +81,7 @@ export function createEnvironment(overrides: Partial<ServerEnvironment> = {}): S
     memory: overrides.memory ?? new NodeMemoryGauge(),
     budget: overrides.budget ?? new MemoryBudget(),
     onApplied: overrides.onApplied,
+    onEvent: overrides.onEvent,
     traffic: overrides.traffic,
   };
 }

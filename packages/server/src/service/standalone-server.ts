@@ -77,6 +77,7 @@ export class StandaloneServer extends BaseServer implements RunningServer {
     database.resumeSnapshots();
     this.#hasServed = true;
     logger.info("serving clients", this.port.logFields);
+    environment.onEvent?.({ type: "serving" });
   }
 
   /** Commits the transactions up to this zxid, which are now on disk. */

@@ -53,6 +53,7 @@ import {
   type WatchEvent,
   type Watcher,
 } from "../tree/index.ts";
+import type { ServerEnvironment } from "./server-environment.ts";
 import { multiReadRequestLimit, replyLimits, requestLimits, throttleOptions } from "./server-limits.ts";
 
 export interface ZooKeeperServerOptions {
@@ -67,6 +68,7 @@ export interface ZooKeeperServerOptions {
   random: Random;
   memory: MemoryGauge;
   traffic: TrafficMonitor | undefined;
+  onEvent: ServerEnvironment["onEvent"];
   logger: Logger;
   sessions: Sessions;
   support: TermSupport;
@@ -108,6 +110,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
   readonly memory: MemoryGauge;
   readonly logger: Logger;
   readonly log: LogThrottle;
+  readonly onEvent: ServerEnvironment["onEvent"];
   readonly stats: ServerStats;
   readonly meter: PipelineMeter;
   readonly audit: AuditTrail | null;
@@ -139,6 +142,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.memory = options.memory;
     this.logger = options.logger;
     this.log = new LogThrottle({ logger: options.logger, clock });
+    this.onEvent = options.onEvent;
     this.stats = options.stats;
     this.meter = new PipelineMeter(options.stats, clock);
     this.audit = options.audit;

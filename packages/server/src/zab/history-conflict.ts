@@ -64,6 +64,9 @@ export function checksumOf(mark: TxnMark | null, { isStable }: { isStable: boole
 /** The start of a reason for refusal. `historyRefused` files of older versions have it too, so it must not change. */
 const DIFFERENT_TRANSACTION = "has a different transaction than the leader at zxid ";
 
+/** The start of the reason for refusing a member that has committed more than the leader has. */
+export const AHEAD_OF_LEADER = "has committed transactions up to zxid ";
+
 /** Returns the zxid of the differing transaction that a reason for refusal names; null if it is another reason. */
 export function disputedZxid(reason: string): Zxid | null {
   return reason.startsWith(DIFFERENT_TRANSACTION) ? Number(reason.slice(DIFFERENT_TRANSACTION.length)) : null;
@@ -81,7 +84,7 @@ export function forkConflict(point: CommonPoint, { atCommonPoint, isStable, comm
   }
   // Uncommitted transactions after the common point are normal. The sync removes them with TRUNC.
   if (!point.isLast || committedZxid <= point.zxid) return null;
-  return `has committed transactions up to zxid 0x${zxidHex(committedZxid)}, but the leader has them only up to 0x${zxidHex(Math.max(0, point.zxid))}`;
+  return `${AHEAD_OF_LEADER}0x${zxidHex(committedZxid)}, but the leader has them only up to 0x${zxidHex(Math.max(0, point.zxid))}`;
 }
 
 /**

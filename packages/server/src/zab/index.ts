@@ -25,6 +25,7 @@ export { FastLeaderElection } from "./fast-leader-election.ts";
 export { FlowControl, type LearnerBacklog, THROTTLE_THRESHOLD } from "./flow-control.ts";
 export type { History } from "./foreign-history.ts";
 export {
+  AHEAD_OF_LEADER,
   checksumOf,
   containsHistory,
   dependsOnForm,

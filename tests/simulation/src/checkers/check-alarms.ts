@@ -4,10 +4,11 @@ import { DamagedDataError } from "@vivarium/server/internal/storage";
 import type { AlarmCause, ServerNode } from "../ensemble/server-node.ts";
 import type { Simulation } from "../environment/simulation.ts";
 import { DATA_FILE, LOG, SNAPSHOT } from "../faults/damage.ts";
+import { describeDamage } from "./server-errors.ts";
 import { type Report, violation } from "./violation.ts";
 
 interface Alarm {
-  readonly isRaised: (status: ServerStatus) => boolean;
+  readonly isRaised: (status: ServerStatus, server: ServerNode) => boolean;
   /** The alarm is false unless the simulator has injected one of these. */
   readonly causes: readonly AlarmCause[];
 }
@@ -20,7 +21,7 @@ const ALARMS: Readonly<Record<string, Alarm>> = {
   "a digest alarm": { isRaised: ({ digestAlarm }) => digestAlarm !== "closed", causes: ["damage", "wrong digest"] },
   "a quarantine": { isRaised: ({ digestAlarm }) => digestAlarm === "quarantined", causes: ["damage"] },
   "a refusal": {
-    isRaised: ({ outOfService = "" }) => /refused this server|cluster ID|acceptedEpoch/.test(outOfService),
+    isRaised: (_, { isRefused }) => isRefused,
     causes: ["damage", "other history"],
   },
 };
@@ -40,12 +41,13 @@ export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], rep
       if (!server.isUp || machine.clock.hasPendingError) return;
       const status = server.running.status();
       for (const [alarm, { isRaised, causes }] of Object.entries(ALARMS)) {
-        if (!isRaised(status) || causes.some((cause) => alarmCauses.has(cause))) continue;
+        if (!isRaised(status, server) || causes.some((cause) => alarmCauses.has(cause))) continue;
         fail("no false alarms", `reports ${alarm}: ${status.outOfService ?? status.digestAlarm}`);
       }
     };
     server.onProblem = (error) => {
-      if (error instanceof DamagedDataError && !server.isDamaged) fail("no false alarms", `refuses: ${error.message}`);
+      if (error instanceof DamagedDataError && !server.isDamaged)
+        fail("no false alarms", `refuses to start with ${describeDamage(error)}: ${error.problem}`);
       sim.loop.after(0, null, checkStatus);
     };
     let isRepairing = false;

@@ -24,6 +24,7 @@ import { drawDamage, isBeyondWatermark } from "../faults/damage.ts";
 import { checkTree } from "./check-tree.ts";
 import type { CommittedHistory } from "./committed-history.ts";
 import { committedFrom, isSameTxn } from "./committed-txn.ts";
+import { isDigestError } from "./server-errors.ts";
 import { violation } from "./violation.ts";
 
 export interface MemberFiles {
@@ -102,8 +103,8 @@ async function recoverFromFiles({ config, files, hasWrongDigests }: MemberFiles)
     }),
     logger: createLogger({
       now: () => 0,
-      write: ({ level, message }) => {
-        if (level === "error" && !(hasWrongDigests && message.includes("digest"))) errors.push(message);
+      write: (record) => {
+        if (record.level === "error" && !(hasWrongDigests && isDigestError(record))) errors.push(record.message);
       },
     }),
     stats: UNREAD_STATS,

@@ -2,12 +2,13 @@ import { errorMessage } from "@vivarium/core/base";
 import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
 import { createLogger, HANDSHAKE_EXCEPTION_MESSAGE, type LogRecord, unlimitedMemory } from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
-import type { RunningServer } from "@vivarium/server/internal/service";
+import type { RunningServer, ServerEvent } from "@vivarium/server/internal/service";
 import { loadConfig, loadEnsembleModule, type QuorumPeer, startServer } from "@vivarium/server/internal/startup";
 import { StorageError, writeFileAtomically } from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import type { LeaderChecker } from "../checkers/leaders.ts";
+import { describeDamage, isDigestError } from "../checkers/server-errors.ts";
 import { ServerView } from "../checkers/server-view.ts";
 import { violation } from "../checkers/violation.ts";
 import type { Process } from "../environment/event-loop.ts";
@@ -80,7 +81,9 @@ export class ServerNode {
   #highestZxid: Zxid = 0;
   #ledUntilMs = Number.NEGATIVE_INFINITY;
   starts = 0;
-  /** Whether this leader has logged that no other voter has a tree of its own to compare with. */
+  /** The events of all of this server's processes, oldest first. */
+  readonly events: ServerEvent[] = [];
+  /** Whether this leader has reported that no other voter has a tree of its own to compare with. */
   hasOnlyCopies = false;
   /** The simulated time of the latest start. */
   startedMs = 0;
@@ -141,6 +144,11 @@ export class ServerNode {
   /** The last simulated time at which the server was an established leader; -Infinity if it never was. */
   get ledUntilMs(): number {
     return this.role === "leader" ? this.#options.sim.loop.nowMs : this.#ledUntilMs;
+  }
+
+  /** Whether the server is up, but is kept out of the cluster because of its history, its cluster ID or its epochs. */
+  get isRefused(): boolean {
+    return this.isUp && !this.#isStandalone && (this.running as QuorumPeer).isRefused;
   }
 
   get isDown(): boolean {
@@ -285,7 +293,7 @@ export class ServerNode {
     const options = {
       logger: createLogger({
         now: () => this.machine.clock.wallMs(),
-        write: (record) => this.#onLog(record, serverProcess),
+        write: (record) => this.#onLog(record),
       }),
       environment: {
         clock: this.machine.clock,
@@ -294,6 +302,7 @@ export class ServerNode {
         memory: unlimitedMemory,
         random: sim.stream("programs").fork(serverProcess.name),
         onApplied: (txn: Txn, tree: DataTree) => view.recordApplied(txn, tree),
+        onEvent: (event: ServerEvent) => this.#onEvent(event, serverProcess),
       },
     };
     this.#startWith((parsed) => {
@@ -374,39 +383,71 @@ export class ServerNode {
     this.#running = null;
   }
 
-  #onLog({ level, message, fields }: LogRecord, serverProcess: Process): void {
+  #onLog(record: LogRecord): void {
+    const { level, message, fields } = record;
     const { sim, committedHistory } = this.#options;
     const text = `${level} ${message}${fieldsText(fields)}`;
     sim.trace.add(this.name, "log", text);
     if (level === "error" || level === "warn") this.onProblem();
-    if (level === "error" && !this.#explains(message)) {
+    if (level === "error" && !this.#explains(record)) {
       committedHistory.report(violation("a healthy server logs no error", `${this.name}: ${text}`, this.name));
     }
-    // The line that counts suppressed repetitions has the same message, but no session.
-    if (message === "local session expired" && "session" in fields)
-      this.#options.onLocalExpiry?.(BigInt(String(fields["session"])));
-    if (message === "a new membership is active") this.#options.onMembership?.(this.membership);
-    if (message === "serving clients") sim.loop.after(0, null, () => this.#onServing(fields, serverProcess));
-    if (message.startsWith("the digest alarm stays open")) this.hasOnlyCopies = true;
-    if (message === "looking for a leader again") {
-      this.hasOnlyCopies = false;
-      this.#ledUntilMs = this.ledUntilMs;
-      this.#serving = false;
-      this.#view.recordServingStop();
+  }
+
+  get #expectsErrors(): boolean {
+    return this.#errorsAllowed || this.isDamaged || this.alarmCauses.has("other history");
+  }
+
+  #explains(error: LogRecord): boolean {
+    if (error.message === HANDSHAKE_EXCEPTION_MESSAGE) return false;
+    if (this.#expectsErrors) return true;
+    if (!this.alarmCauses.has("wrong digest")) return false;
+    const { alsoSuppressed, ...details } = error.fields;
+    if (Object.keys(details).length > 0) return isDigestError(error);
+    // Two lines have no details: the count of repetitions of an error that was already checked, and the stuck alarm.
+    return alsoSuppressed !== undefined || this.hasOnlyCopies;
+  }
+
+  #onEvent(event: ServerEvent, serverProcess: Process): void {
+    const { sim, committedHistory, onLocalExpiry, onMembership } = this.#options;
+    this.events.push(event);
+    switch (event.type) {
+      case "serving":
+        sim.loop.after(0, null, () => this.#onServing(event, serverProcess));
+        break;
+      case "termEnded":
+        this.hasOnlyCopies = false;
+        this.#ledUntilMs = this.ledUntilMs;
+        this.#serving = false;
+        this.#view.recordServingStop();
+        break;
+      case "membershipActivated":
+        onMembership?.(this.membership);
+        break;
+      case "sessionExpired":
+        if (event.isLocal) onLocalExpiry?.(event.sessionId);
+        break;
+      case "damageFound": {
+        const description = `${this.name} finds ${describeDamage(event.error)}: ${event.error.problem}`;
+        if (!this.#expectsErrors)
+          committedHistory.report(violation("a server starts from its own files", description, this.name));
+        break;
+      }
+      case "digestAlarmStuck":
+        this.hasOnlyCopies = true;
+        break;
     }
   }
 
-  #explains(errorMessage: string): boolean {
-    if (errorMessage === HANDSHAKE_EXCEPTION_MESSAGE) return false;
-    if (this.#errorsAllowed || this.isDamaged || this.alarmCauses.has("other history")) return true;
-    return this.alarmCauses.has("wrong digest") && errorMessage.includes("digest");
+  /** Counts the events of one type, across restarts. */
+  countEvents(type: ServerEvent["type"]): number {
+    return this.events.filter((event) => event.type === type).length;
   }
 
-  #onServing(fields: LogRecord["fields"], serverProcess: Process): void {
-    // The server may have stopped serving since it logged the message.
+  #onServing({ role, epoch = 0 }: ServerEvent & { type: "serving" }, serverProcess: Process): void {
+    // The server may have stopped serving since the event.
     if (this.machine.process !== serverProcess || !serverProcess.alive || !this.isSynced) return;
     const { leaders } = this.#options;
-    const { role, epoch = 0 } = fields as { role?: string; epoch?: number };
     if (role === "leader") leaders.recordLeader(this.name, epoch);
     // A leader may lack transactions of later epochs: it can start serving on delayed acknowledgements from followers
     // that have already moved to a newer leader.

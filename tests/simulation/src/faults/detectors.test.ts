@@ -120,7 +120,8 @@ test("randomly chosen detectors raise suspicions without violating any guarantee
     const report = await runSeed({ seed, servers: 3, runSize: "short", detectors: "random" });
     assert.equal(report.violation, null, failureReport(report));
     assert.match(replayCommand(report), /--detectors random/);
-    if (report.trace.some(({ message }) => message.includes("suspects"))) return;
+    // The error of a client that leaves a suspected server names the option.
+    if (report.trace.some(({ kind, message }) => kind === "session" && message.includes("failureDetector"))) return;
   }
   assert.fail("no detector raised a suspicion");
 });

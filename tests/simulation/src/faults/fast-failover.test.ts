@@ -49,7 +49,7 @@ async function assertFailover(cluster: SimulatedCluster, within: readonly [numbe
 }
 
 const countTermEnds = (cluster: SimulatedCluster): number =>
-  cluster.servers.reduce((sum, server) => sum + cluster.countLogs(server, "looking for a leader again"), 0);
+  cluster.servers.reduce((sum, server) => sum + server.countEvents("termEnded"), 0);
 
 for (const [description, setup, within] of [
   ["three voters", {}, FAST],
@@ -73,12 +73,12 @@ for (const [description, setup, within] of [
   test(`with ${description}, a follower that hangs is dropped after ${within.join(" to ")} ms`, async () => {
     const cluster = await open(setup);
     const { leader, followers } = cluster;
+    const countLearners = () => leader.running.status().ensemble?.leader?.learners ?? Number.NaN;
+    const before = countLearners();
     followers.at(-1)?.machine.freeze();
     const [fromMs, toMs] = within;
     // The leader checks syncLimit twice per tick.
-    await assertTakes(cluster, [fromMs, within === SLOW ? toMs + 1000 : toMs], () => {
-      return cluster.countLogs(leader, "closed the connection") > 0;
-    });
+    await assertTakes(cluster, [fromMs, within === SLOW ? toMs + 1000 : toMs], () => countLearners() < before);
   });
 }
 
@@ -95,13 +95,14 @@ for (const { from, to, within } of [
 ]) {
   test(`the timeouts change when a member restarts with fastFailover=${to}`, async () => {
     const cluster = await open({ servers: 5, ...(!from && { slowId: 1 }) });
+    assert.equal(cluster.leader.running.status().ensemble?.hasShortTimeouts, from);
     const [server] = cluster.firstThree;
     cluster.kill(server);
     server.configText = server.configText.replace(`fastFailover=${from}`, `fastFailover=${to}`);
     cluster.start(server);
     await cluster.waitUntilServing();
     await cluster.advance(1000);
-    assert.ok(cluster.countLogs(cluster.leader, "not every server has announced fastFailover") > 0);
+    assert.equal(cluster.leader.running.status().ensemble?.hasShortTimeouts, to);
     await assertFailover(cluster, within);
   });
 }

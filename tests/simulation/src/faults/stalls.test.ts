@@ -70,8 +70,7 @@ async function open({ options, settings = [], serverId, stalledIds }: Omit<Case,
     await duringStall();
     for (const id of stalledIds) serverOf(id).machine.thaw();
   };
-  const countExpired = () =>
-    cluster.servers.reduce((sum, member) => sum + cluster.countLogs(member, "session expired"), 0);
+  const countExpired = () => cluster.servers.reduce((sum, member) => sum + member.countEvents("sessionExpired"), 0);
   await pingFor(2 * TIMEOUT_MS);
   return { cluster, server, client, pingFor, stall, countExpired };
 }
@@ -117,9 +116,10 @@ test("the stall of one follower does not delay the expiry of another server's se
 
 test("the sessions of a follower that never answers again expire after the leader has dropped it", async () => {
   const { cluster, server, countExpired } = await open({ serverId: 1, stalledIds: [] });
+  const learners = cluster.servers.length - 1;
   server.machine.freeze();
   await cluster.until("the session expires", () => countExpired() === 1);
-  assert.equal(cluster.countLogs(cluster.leader, "server 1 is silent"), 1);
+  assert.equal(cluster.leader.running.status().ensemble?.leader?.learners, learners - 1);
 });
 
 for (const settings of [

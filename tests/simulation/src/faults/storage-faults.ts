@@ -91,9 +91,10 @@ export class StorageFaults {
    * Whether a start failed because an injected fault deleted a file after recovery had listed it. That causes an I/O
    * error; the next start detects the missing file.
    */
-  #wasDeletedDuringRecovery(server: ServerNode, { file, message }: StorageError): boolean {
+  #wasDeletedDuringRecovery(server: ServerNode, { file, cause }: StorageError): boolean {
     const injected = this.#injected.get(server) ?? [];
-    return message.includes("ENOENT") && injected.some(({ path, content }) => path === file && content === null);
+    const isMissing = (cause as NodeJS.ErrnoException | undefined)?.code === "ENOENT";
+    return isMissing && injected.some(({ path, content }) => path === file && content === null);
   }
 
   /**

@@ -1,6 +1,7 @@
 import { zxidHex } from "@vivarium/core/protocol";
 import { createLogger } from "@vivarium/core/runtime";
 import { acceptData } from "@vivarium/server/internal/rollback";
+import { AHEAD_OF_LEADER } from "@vivarium/server/internal/zab";
 import { checkTree } from "../checkers/check-tree.ts";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { LeaderChecker } from "../checkers/leaders.ts";
@@ -69,8 +70,8 @@ export async function rollBackVolumes(options: PhaseOptions): Promise<Survivors>
 
 /** Whether a server is refused because its snapshot is the latest, and it had no part in the election. */
 function isAhead(server: ServerNode): boolean {
-  const reason = server.isUp ? server.running.status().outOfService : undefined;
-  return reason?.includes("because it has committed transactions up to") === true;
+  const reason = server.isRefused ? server.running.status().outOfService : undefined;
+  return reason?.includes(AHEAD_OF_LEADER) === true;
 }
 
 async function takeSnapshots({ sim, time, servers, swarm }: PhaseOptions): Promise<VolumeSnapshot[]> {

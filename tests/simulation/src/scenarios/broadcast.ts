@@ -41,7 +41,8 @@ export const scenarios: readonly Scenario[] = [
       for (const server of [s1, s2, s3]) await cluster.writeWithoutWaiting(server, ...names(`/${server.name}-`, 20));
       await cluster.until(
         "a new epoch",
-        () => cluster.servers.some((server) => cluster.countLogs(server, "epoch=2") > 0),
+        () =>
+          cluster.servers.some(({ events }) => events.some((event) => event.type === "serving" && event.epoch === 2)),
         5000,
       );
       await cluster.waitUntilServing();

@@ -106,7 +106,7 @@ export const scenarios: readonly Scenario[] = [
       await cluster.advance(20);
       cluster.heal();
       await cluster.waitUntilServing(s1);
-      assert.equal(cluster.countLogs(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
+      assert.equal(s1.countEvents("termEnded"), 0, "the sync succeeds at the first try");
       await cluster.assertConverges();
     },
     mutants: [{ without: "keepUncommittedAtNewLeader", fails: /the sync succeeds at the first try/ }],
@@ -159,7 +159,7 @@ export const scenarios: readonly Scenario[] = [
         file: "storage/epoch-files.ts",
         from: "if (lastEpoch <= this.#acceptedEpoch) return;",
         to: "",
-        fails: /it says 1, but the log is of epoch 2/,
+        fails: /damage in currentEpoch \(epoch\)/,
       },
     ],
   },
@@ -253,7 +253,7 @@ export const scenarios: readonly Scenario[] = [
         file: "storage/txn-log-writer.ts",
         from: "if (this.#failed) return; this.#failed = true; this.#waiting.length = 0;",
         to: "return;",
-        fails: /transactions 0x100000003 to 0x100000003 are missing/,
+        fails: /\(gap from 0x100000002 to 0x100000003\)/,
       },
     ],
   },

@@ -119,7 +119,7 @@ export const scenarios: readonly Scenario[] = [
       const cluster = new SimulatedCluster({ config: () => ["initLimit=30000"] });
       const [s1, s2, s3] = cluster.firstThree;
       cluster.start(s1, s2, s3);
-      await cluster.until("it is elected", () => cluster.countLogs(s3, "elected server=3 leader=3") > 0);
+      await cluster.until("it is elected", () => s3.isUp && s3.running.status().ensemble?.leaderId === s3.id);
       cluster.isolate(s3);
       await cluster.waitUntilServing(s1, s2);
       await cluster.write(s2, "/of-others");

@@ -93,7 +93,7 @@ export const scenarios: readonly Scenario[] = [
       await fixture.snapshot();
       await fixture.close();
       await fixture.remove("snapshot.2");
-      await assert.rejects(fixture.open(), /there is a log, but no snapshot/);
+      await assert.rejects(fixture.open(), { damage: "missing", file: /log\.1$/ });
       // A server older than 3.5 may have no snapshot. With trustEmptySnapshot, the entire log is replayed.
       fixture.disk.kill();
       await fixture.open({ trustEmptySnapshot: true });
@@ -139,7 +139,7 @@ export const scenarios: readonly Scenario[] = [
         file: "storage/purge.ts",
         from: "retained.length < snapRetainCount && (await isUsable(disk, snapshot))",
         to: "retained.length < snapRetainCount",
-        fails: /neither this snapshot nor any older one can be read/,
+        fails: /damage in snapshot\.\d \(corrupt\)/,
       },
     ],
   },
@@ -158,7 +158,7 @@ export const scenarios: readonly Scenario[] = [
       await fixture.write(3);
       await fixture.close();
       await fixture.corrupt("log.1", () => new Uint8Array(0));
-      await assert.rejects(fixture.open(), /the file is empty, but it is not the last of the log|missing/);
+      await assert.rejects(fixture.open(), { damage: "corrupt", file: /log\.1$/ });
     },
     mutants: [
       {
@@ -166,7 +166,7 @@ export const scenarios: readonly Scenario[] = [
         file: "storage/txn-log-reader.ts",
         from: "if (tail !== null) this.#tails.push(tail);",
         to: "if (tail !== null) throw corruptionOf(tail);",
-        fails: /the file is empty/,
+        fails: /damage in log\.3 \(corrupt\)/,
       },
       {
         bug: "an empty file is skipped even in the middle of the log",
@@ -199,7 +199,7 @@ export const scenarios: readonly Scenario[] = [
         file: "storage/snapshot-reader.ts",
         from: "const sink = createSink(file.zxid);",
         to: "const sink = (options.theOne ??= createSink(file.zxid));",
-        fails: /neither this snapshot nor any older one can be read/,
+        fails: /damage in snapshot\.\d \(corrupt\)/,
       },
     ],
   },
@@ -223,7 +223,7 @@ export const scenarios: readonly Scenario[] = [
         file: "storage/snapshot-parser.ts",
         from: "if (reader.remaining > ZXID_SECTION_BYTES) this.#digestSection();",
         to: "if (reader.remaining > 0) this.#digestSection();",
-        fails: /neither this snapshot nor any older one can be read/,
+        fails: /damage in snapshot\.\d \(corrupt\)/,
       },
     ],
   },

@@ -35,7 +35,7 @@ const POINTS: Readonly<Record<string, FailurePoint>> = {
     operation: "write",
     file: /log\./,
     provoke: (cluster) => cluster.writeMany(cluster.leader, "/append", 5),
-    ignoreFailure: { ...IGNORE_LOG_FAILURE, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
+    ignoreFailure: { ...IGNORE_LOG_FAILURE, fails: /damage in log\.\w+ \(gap/ },
   },
   "when space is reserved for the log": {
     operation: "truncate",
@@ -44,7 +44,7 @@ const POINTS: Readonly<Record<string, FailurePoint>> = {
       await cluster.write(cluster.leader, "/large", "x".repeat(10_000));
       await cluster.write(cluster.leader, "/next");
     },
-    ignoreFailure: { ...IGNORE_LOG_FAILURE, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
+    ignoreFailure: { ...IGNORE_LOG_FAILURE, fails: /damage in log\.\w+ \(gap/ },
   },
   "at the leader's snapshot": {
     operation: "write",
@@ -58,7 +58,7 @@ const POINTS: Readonly<Record<string, FailurePoint>> = {
       file: "storage/snapshot-writer.ts",
       from: 'throw storageErrorFrom(error, path, "writing a snapshot");',
       to: "return { path, zxid: source.zxid, compression };",
-      fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/,
+      fails: /damage in log\.\w+ \(gap/,
     },
   },
   "at the file of an epoch": {
@@ -75,7 +75,7 @@ const POINTS: Readonly<Record<string, FailurePoint>> = {
       file: "storage/atomic-file.ts",
       from: 'throw storageErrorFrom(error, path, "writing");',
       to: "",
-      fails: /currentEpoch.*it says 1, but it had reached 2/,
+      fails: /damage in currentEpoch \(epoch\)/,
     },
   },
 };

@@ -23,9 +23,8 @@ export const scenarios: readonly Scenario[] = [
       await cluster.advanceEpochWithout(s3);
       cluster.start(s3);
       await cluster.waitUntilServing(s3);
-      for (const miss of ["this server's log then ends at", "asks for a snapshot"]) {
-        assert.equal(cluster.countLogs(s3, miss), 0, "the truncation is exact");
-      }
+      // A learner whose truncation misses the zxid ends its term and syncs again.
+      assert.equal(s3.countEvents("termEnded"), 0, "the truncation is exact");
       assert.equal(await cluster.read(s3, "/alone1"), null);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
       await cluster.assertConverges();
@@ -73,7 +72,7 @@ export const scenarios: readonly Scenario[] = [
         from: "await this.#log.close(); await this.#truncateFiles({ zxid })",
         to: "await this.#log.drained(); await this.#truncateFiles({ zxid })",
         also: [{ file: "storage/storage.ts", from: "this.#log = this.#newLog(); this.#last = -1;", to: "" }],
-        fails: /the log is damaged/,
+        fails: /damage in log\.100000001 \(corrupt\)/,
       },
     ],
   },
@@ -92,7 +91,7 @@ export const scenarios: readonly Scenario[] = [
       await cluster.waitUntilServing(s1);
       await cluster.write(s2, "/after");
       assert.equal(await cluster.read(s1, "/between"), "");
-      assert.equal(cluster.countLogs(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
+      assert.equal(s1.countEvents("termEnded"), 0, "the sync succeeds at the first try");
       await cluster.assertConverges();
     },
     mutants: [{ without: "forwardFromDecision", fails: /the sync succeeds at the first try/ }],
@@ -138,7 +137,7 @@ export const scenarios: readonly Scenario[] = [
       await cluster.writeMany(s2, "/in-memory", 20);
       cluster.start(s1);
       await cluster.waitUntilServing(s1);
-      assert.equal(cluster.countLogs(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
+      assert.equal(s1.countEvents("termEnded"), 0, "the sync succeeds at the first try");
       await cluster.assertConverges();
     },
     mutants: [

@@ -29,7 +29,7 @@ class Holder {
   }
 
   get isExpired(): boolean {
-    return this.#cluster.sim.trace.lines.some(({ message }) => message.includes("session expired"));
+    return this.#cluster.servers.some((server) => server.countEvents("sessionExpired") > 0);
   }
 
   async pingFor(ms: number): Promise<void> {

@@ -1,5 +1,6 @@
 /** Scenarios for static membership changes, and for dynamic reconfiguration while servers join, leave and crash. */
 import assert from "node:assert/strict";
+import { ConnectionLossError } from "@vivarium/client";
 import { QuorumPacketType } from "@vivarium/core/protocol";
 import { readSmallFile } from "@vivarium/server/internal/storage";
 import { CLIENT_PORT, OPERATOR } from "../ensemble/zoo-cfg.ts";
@@ -157,7 +158,8 @@ export const scenarios: readonly Scenario[] = [
             to: "return this.#options.membership.committed.hasQuorum(this.#supporters(votes, vote));",
           },
         ],
-        fails: /up to epoch \d+ and zxid 0x100000002, which this ensemble, .* has never had/,
+        // The leader refuses a server whose history has forked at this zxid.
+        fails: /a healthy server logs no error: .*0x100000002/,
       },
     ],
   },
@@ -285,7 +287,7 @@ async function reconfigure(cluster: SimulatedCluster, server: Server, joining: s
   await cluster.waitFor(zk.addAuth("digest", OPERATOR.password));
   // The reply may be lost if the change replaces the leader.
   await cluster.waitFor(
-    zk.reconfig({ joining, leaving }).catch((error) => assert.match(String(error), /CONNECTIONLOSS/)),
+    zk.reconfig({ joining, leaving }).catch((error) => assert.ok(error instanceof ConnectionLossError, error)),
   );
 }
 

@@ -4,8 +4,6 @@ import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Scenario } from "./scenario.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
-const REFUSED = "this server's history differs from the ensemble's";
-
 export const scenarios: readonly Scenario[] = [
   {
     about: ["late-member-with-old-data"],
@@ -20,11 +18,11 @@ export const scenarios: readonly Scenario[] = [
       await cluster.write(s2, "/since");
       const { leader } = cluster;
       startWithForeignData(cluster, s3);
-      await cluster.until("the server is rejected", () => cluster.countLogs(s3, REFUSED) > 0, 10_000);
+      await cluster.until("the server is rejected", () => s3.isRefused, 10_000);
       await cluster.write(s1, "/meanwhile");
       await cluster.advance(10_000);
       assert.equal(cluster.leader, leader, "the others keep their leader");
-      assert.ok(cluster.countLogs(s3, "looking for a leader again") > 5, "it keeps retrying");
+      assert.ok(s3.countEvents("termEnded") > 5, "it keeps retrying");
       assert.equal(await cluster.read(s1, "/since"), "");
       // The operator wipes the data directory, as the error message advises.
       cluster.kill(s3);

@@ -4,7 +4,10 @@ import type { Edit, ZabRule } from "@vivarium/test-support/mutants";
 export type Mutant = DisabledRuleMutant | SourceEditMutant;
 
 interface MutantBase {
-  /** The expected error. A mutant that fails for another reason proves nothing. */
+  /**
+   * The expected error, in the simulator's words and never the server's. A mutant that fails for another reason proves
+   * nothing.
+   */
   readonly fails: RegExp;
 }
 

@@ -46,7 +46,7 @@ export const scenarios: readonly Scenario[] = [
       const [s1, , s3] = cluster.firstThree;
       const client = await cluster.rawSession(s1, null, 800);
       for (const server of cluster.servers) cluster.disks.setSyncLatency(server, 100, /log\./);
-      await cluster.until("it expires", () => cluster.countLogs(s3, "session expired") > 0, 5000);
+      await cluster.until("it expires", () => s3.countEvents("sessionExpired") > 0, 5000);
       createEphemeral(client, "/ephemeral");
       await cluster.advance(500);
       await cluster.assertConverges();

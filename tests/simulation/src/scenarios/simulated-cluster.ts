@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ZooKeeper } from "@vivarium/client";
+import { NodeExistsError, type ZooKeeper } from "@vivarium/client";
 import { errorStack } from "@vivarium/core/base";
 import { type QuorumPacket, zxidHex } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
@@ -125,12 +125,6 @@ export class SimulatedCluster {
     this.sim.trace.add(server.name, "fault", "goes down");
     server.machine.disk.crashPoint = null;
     stop();
-  }
-
-  /** Counts the server's trace lines that contain `text`. */
-  countLogs(server: ServerNode, text: string): number {
-    return this.sim.trace.lines.filter(({ source, message }) => source === server.name && message.includes(text))
-      .length;
   }
 
   // --- Network
@@ -263,7 +257,7 @@ export class SimulatedCluster {
 
   async #createOrUpdate(zk: ZooKeeper, path: string, data: string): Promise<void> {
     await zk.create(path, data).catch((error) => {
-      if (!/NODEEXISTS/.test(String(error))) throw error;
+      if (!(error instanceof NodeExistsError)) throw error;
       return zk.setData(path, data);
     });
     this.#acknowledged.set(path, data);

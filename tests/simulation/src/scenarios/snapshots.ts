@@ -29,7 +29,7 @@ export const scenarios: readonly Scenario[] = [
       const cluster = await SimulatedCluster.open({ config: () => ["snapCount=10"] });
       const [s1, s2, s3] = cluster.firstThree;
       const countSnapshots = () =>
-        cluster.countLogs(s1, "snapshot written") + cluster.countLogs(s2, "snapshot written");
+        s1.running.status().stats.snapshots.count + s2.running.status().stats.snapshots.count;
       for (const server of cluster.firstThree) cluster.disks.setSyncLatency(server, 60_000, /snapshot/);
       const before = countSnapshots();
       await cluster.writeMany(s3, "/n", 12);
@@ -157,7 +157,7 @@ export const scenarios: readonly Scenario[] = [
         file: "storage/snapshot-writer.ts",
         from: "await file.write(gathered.written(), position); await file.datasync();",
         to: "await file.write(gathered.written(), position);",
-        fails: /transactions 0x100000001 to 0x100000006 are missing/,
+        fails: /\(gap from 0x0 to 0x100000006\)/,
       },
     ],
   },
@@ -177,7 +177,7 @@ export const scenarios: readonly Scenario[] = [
         file: "ensemble/quorum-peer.ts",
         from: "if (needsSnapshot && !hasNoTrustedData) await database.takeSnapshot();",
         to: "",
-        fails: /there is a log, but no snapshot to begin from/,
+        fails: /damage in log\.100000001 \(missing\)/,
       },
     ],
   },

@@ -66,7 +66,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
       { file: "service/database.ts", from: "?? 0) >= MIN_KEPT_LOGS &&", to: "?? 0) < 0 &&" },
     ],
     from: 42,
-    fails: /no false alarms: .* are missing/,
+    fails: /damage in \S+ \(gap/,
     isSuitable: ({ faults }) => faults.cronPurge !== undefined,
   },
   {
@@ -99,7 +99,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
       },
     ],
     from: 62,
-    fails: /quarantine/,
+    fails: /reports a quarantine/,
     isSuitable: ({ servers, faults }) => servers > 1 && faults.apacheFiles !== undefined,
   },
   {

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { DamagedDataError } from "@vivarium/server/internal/storage";
 import { type Edit, importMutant, withoutRules } from "@vivarium/test-support/mutants";
+import { describeDamage } from "../checkers/server-errors.ts";
 import type { Mutant, Scenario } from "../scenarios/scenario.ts";
 
 export interface ScenarioModule {
@@ -22,7 +24,13 @@ export async function testScenarios(testUrl: string): Promise<void> {
     for (const mutant of scenario.mutants) {
       test(`${scenario.title}: fails when ${describeMutant(mutant)}`, async () => {
         const { run } = await load(editsOf(scenario, mutant));
-        await assert.rejects(async () => run(mutant.fails), mutant.fails);
+        await assert.rejects(
+          async () => run(mutant.fails),
+          (error) => {
+            assert.match(error instanceof DamagedDataError ? describeDamage(error) : String(error), mutant.fails);
+            return true;
+          },
+        );
       });
     }
   }

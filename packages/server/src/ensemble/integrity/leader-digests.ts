@@ -10,6 +10,7 @@ import {
   type Zxid,
 } from "@vivarium/core/protocol";
 import type { LogThrottle } from "@vivarium/core/runtime";
+import type { ServerEnvironment } from "../../service/index.ts";
 import {
   aliasOf,
   type ConnectedLearners,
@@ -22,6 +23,7 @@ import { MachineDriver } from "../machine-driver.ts";
 import { DigestParticipant, type DigestParticipantOptions } from "./digest-participant.ts";
 
 export interface LeaderDigestsOptions extends DigestParticipantOptions {
+  readonly environment: ServerEnvironment;
   readonly alarms: LogThrottle;
   /** The last zxid assigned to a transaction. The leader has sent no COMMIT for a later zxid. */
   lastZxid(): Zxid;
@@ -129,6 +131,7 @@ export class LeaderDigests {
     const { membership, alarms } = this.#options;
     const others = membership.voters.filter((id) => id !== membership.id);
     if (others.length === 0 || !others.every((id) => this.#hasCopiedTree(id))) return;
+    this.#options.environment.onEvent?.({ type: "digestAlarmStuck" });
     alarms.error(
       "the digest alarm stays open, because every other voter has copied this leader's tree since the mismatch. Restore a backup, or accept the data. See docs/operations/digests.md",
       {},

@@ -358,6 +358,7 @@ export class MemberRepair {
       }
       const epochsLost =
         error.damage === Damage.epoch || (await areEpochsLost(environment.disk, database.storage.directories));
+      environment.onEvent?.({ type: "damageFound", error });
       await this.#wait(`${basename(error.file)}: ${error.problem}`, epochsLost, error.file);
       return NO_TRUSTED_DATA;
     }

@@ -31,6 +31,8 @@ export interface MembershipApplierOptions {
    * in use.
    */
   moveElectionPort(): Promise<void>;
+  /** Called when a new membership has become active, before it is stored. */
+  onActivated(): void;
   /** Called on a fatal write error. Shuts the server down. */
   readonly fail: (message: string, error: Error) => void;
 }
@@ -141,6 +143,7 @@ export class MembershipApplier {
     if (isNewVersion) {
       const version = active.version.toString(16);
       logger.info("a new membership is active", { version, voters: membership.voters.length });
+      this.#options.onActivated();
     }
     // A joining server rebinds as soon as the change is proposed.
     if (isNewVersion || !active.members.includes(self)) this.#movePorts();
