@@ -98,7 +98,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
         to: 'this.#store({ state: "quarantined", cause: "quorum", zxid: gapBefore });',
       },
     ],
-    from: 62,
+    from: 137,
     fails: /reports a quarantine/,
     isSuitable: ({ servers, faults }) => servers > 1 && faults.apacheFiles !== undefined,
   },
@@ -165,7 +165,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     title: "a leader assumes that an Apache learner discards history as Vivarium does",
     edits: [{ file: "zab/sync-decision.ts", from: "if (context.isApache)", to: "if (false)" }],
-    from: 1025,
+    from: 1097,
     fails: /an Apache member has the committed history/,
     isSuitable: ({ apacheMember }) => apacheMember === "follower",
   },
