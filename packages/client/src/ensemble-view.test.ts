@@ -30,8 +30,9 @@ test("reports each member's role, epoch and lag, and the last contact of an unre
   const membership = parseMembership(text.join("\n"));
   assert.ok(!("problem" in membership));
 
+  const options = { hosts: "127.0.0.1:1", timeoutMs: 600_000 };
   const fromMs = Date.now();
-  const firstView = await viewMembers(membership.members, { hosts: "127.0.0.1:1" });
+  const firstView = await viewMembers(membership.members, options);
   assert.deepEqual(
     firstView.map(({ id, state, isServing, epoch, lag }) => [id, state, isServing, epoch, lag]),
     [
@@ -49,7 +50,7 @@ test("reports each member's role, epoch and lag, and the last contact of an unre
     [true, true, true, true, false, false, false],
   );
   const previous = firstView.map((server) => ({ ...server, lastContactMs: 7 }));
-  const secondView = await viewMembers(membership.members, { hosts: "127.0.0.1:1", previous });
+  const secondView = await viewMembers(membership.members, { ...options, previous });
   assert.deepEqual(
     secondView.map(({ lastContactMs }) => lastContactMs === 7),
     [false, false, false, false, true, true, true],

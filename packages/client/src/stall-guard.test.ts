@@ -1,50 +1,43 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { MemoryNetwork, NodeClock, SeededRandom } from "@vivarium/core/runtime";
-import { connect } from "./index.ts";
-import { ScriptedServer } from "./testing/scripted-server.ts";
+import { type TestContext, test } from "node:test";
+import { pauseProcess, startHarness } from "./testing/harness.ts";
 
-/** Blocks the process for 400 ms of real time with a 300 ms session. Returns the order in which callbacks then run. */
-async function callbackOrderAfterPause(stallGuard: boolean): Promise<string[]> {
-  const clock = new NodeClock();
-  const network = new MemoryNetwork({ clock });
-  await ScriptedServer.start({ network, timeoutMs: 300 });
-  const options = { clock, network: network.host("10.0.1.1"), random: new SeededRandom(1), stallGuard };
-  const zk = await connect("10.0.0.1:2181", { sessionTimeoutMs: 300, ...options });
+/** Pauses the process for 400 ms with a 300 ms session. Returns the order in which callbacks then run. */
+async function callbackOrderAfterPause(t: TestContext, stallGuard: boolean): Promise<string[]> {
+  // The guard reads the system's clock.
+  const now = t.mock.method(performance, "now", () => 0);
+  const { clock, zk } = await startHarness({ timeoutMs: 300, stallGuard });
+  now.mock.mockImplementation(() => clock.monotonicMs());
   const order: string[] = [];
   zk.onSessionEvent((event) => order.push(event.type));
-  const timers = [0, 50].map((ms) => new Promise((resolve) => setTimeout(() => resolve(order.push("timer")), ms)));
-  setImmediate(() => order.push("immediate"));
-  await Promise.resolve().then(() => {
-    for (const until = performance.now() + 400; performance.now() < until; );
-  });
+  const callbacks = [
+    new Promise((resolve) => setTimeout(() => resolve(order.push("timer")))),
+    new Promise((resolve) => setImmediate(() => resolve(order.push("immediate")))),
+  ];
+  await Promise.resolve().then(() => pauseProcess(clock, 400));
   order.push("continuation");
-  await Promise.all(timers);
-  await zk.close();
+  await Promise.all(callbacks);
+  await clock.runUntil(zk.close());
   return order;
 }
 
-test("stallGuard emits maybeExpired before continuations, immediates and timers after a process pause", async () => {
-  const order = await callbackOrderAfterPause(true);
+test("stallGuard emits maybeExpired before continuations, immediates and timers after a process pause", async (t) => {
+  const order = await callbackOrderAfterPause(t, true);
   assert.equal(order[0], "maybeExpired", order.join());
   for (const callbackName of ["continuation", "immediate", "timer"])
     assert.ok(order.includes(callbackName), order.join());
 });
 
-test("without stallGuard, promise continuations run before maybeExpired after a process pause", async () => {
-  assert.equal((await callbackOrderAfterPause(false))[0], "continuation");
+test("without stallGuard, promise continuations run before maybeExpired after a process pause", async (t) => {
+  assert.equal((await callbackOrderAfterPause(t, false))[0], "continuation");
 });
 
 test("reading the state after a process pause returns maybeExpired immediately", async () => {
-  const clock = new NodeClock();
-  const network = new MemoryNetwork({ clock });
-  await ScriptedServer.start({ network, timeoutMs: 200 });
-  const options = { clock, network: network.host("10.0.1.1"), stallGuard: false };
-  const zk = await connect("10.0.0.1:2181", { sessionTimeoutMs: 200, ...options });
+  const { clock, zk } = await startHarness({ timeoutMs: 200 });
   const events: string[] = [];
   zk.onSessionEvent((event) => events.push(event.type));
-  for (const until = performance.now() + 220; performance.now() < until; );
+  pauseProcess(clock, 220);
   assert.equal(zk.state, "maybeExpired");
   assert.deepEqual(events, ["maybeExpired"]);
-  await zk.close();
+  await clock.runUntil(zk.close());
 });

@@ -8,7 +8,7 @@ import tls from "node:tls";
 import { fileURLToPath } from "node:url";
 import { FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
 import { NodeTlsNetwork } from "@vivarium/core/runtime";
-import { ConnectionLossError, connect, ZooKeeper } from "./index.ts";
+import { type ClientOptions, ConnectionLossError, connect, ZooKeeper } from "./index.ts";
 
 const pem = (name: string): string => fileURLToPath(new URL(`../src/testdata/${name}.pem`, import.meta.url));
 
@@ -48,7 +48,7 @@ async function startTlsServer(): Promise<{
           } else {
             writer.int(37);
             writer.int(0);
-            writer.int(6000);
+            writer.int(600_000);
             writer.long(1n);
             writer.buffer(new Uint8Array(16));
             writer.bool(false);
@@ -70,6 +70,13 @@ async function startTlsServer(): Promise<{
   return { port: (server.address() as AddressInfo).port, clients, disconnect, stop };
 }
 
+/** Waits for a client's first attempt to end, and only then lets the wait for a session time out. */
+async function connectOnce(address: string, options: ClientOptions): Promise<void> {
+  const zk = new ZooKeeper(address, options);
+  await zk.sessionEvents().next();
+  await zk.connected({ timeoutMs: 1 }).finally(() => zk.close());
+}
+
 test("mutual TLS authenticates both sides", async () => {
   const server = await startTlsServer();
   try {
@@ -78,7 +85,7 @@ test("mutual TLS authenticates both sides", async () => {
     await zk.sync();
     assert.deepEqual(server.clients, ["client"]);
     await zk.close();
-    const connectWithoutCa = connect(`localhost:${server.port}`, { tls: {}, connectTimeoutMs: 300 });
+    const connectWithoutCa = connectOnce(`localhost:${server.port}`, { tls: {} });
     await assert.rejects(
       connectWithoutCa,
       (error) => error instanceof ConnectionLossError && /certificate/.test(error.message),
@@ -141,6 +148,6 @@ test("renewed certificate files are used from the next attempt on", async () => 
 });
 
 test("an invalid key fails the connection attempt without crashing the process", async () => {
-  const attempt = connect("localhost:1", { tls: { key: "no key", cert: "none" }, connectTimeoutMs: 300 });
+  const attempt = connectOnce("localhost:1", { tls: { key: "no key", cert: "none" } });
   await assert.rejects(attempt, ConnectionLossError);
 });
