@@ -18,12 +18,15 @@ export function clockContract(
   test(`${name}: timers run in deadline order, and never synchronously`, async () => {
     const { clock, advance } = create();
     const ran: string[] = [];
-    clock.setTimer(30, () => ran.push("later"));
+    // Real time passes between these calls, so only a distant deadline is certain to follow those that are set after it.
+    const distant = clock.setTimer(3_600_000, () => ran.push("distant"));
     clock.setTimer(0, () => ran.push("now"));
     clock.setTimer(10, () => ran.push("soon"));
-    clock.defer(() => ran.push("deferred"));
+    clock.setTimer(30, () => ran.push("later"));
+    const deferred = new Promise((resolve) => clock.defer(() => resolve(ran.push("deferred"))));
     assert.equal(ran.length, 0);
-    await advance(60);
+    await Promise.all([advance(60), deferred]);
+    distant.cancel();
     assert.deepEqual([...ran].sort(), ["deferred", "later", "now", "soon"]);
     const timers = ran.filter((name) => name !== "deferred");
     assert.deepEqual(timers, ["now", "soon", "later"]);
