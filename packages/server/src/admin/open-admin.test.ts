@@ -9,6 +9,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { Perms } from "@vivarium/core/protocol";
+import { freePorts } from "@vivarium/test-support/processes";
 import { isForAdministrators } from "./authorize.ts";
 import { allCommands } from "./commands/all-commands.ts";
 import { directory, startAdminFixture as start } from "./testing/admin-fixture.ts";
@@ -18,21 +19,6 @@ async function portOf(listener: Server): Promise<number> {
   const address = listener.address();
   assert.ok(typeof address === "object" && address !== null);
   return address.port;
-}
-
-/**
- * The next port to try. It is below the ephemeral port range, in which another socket could take the port before the
- * server binds it.
- */
-let nextPort = 9100;
-
-async function freePort(): Promise<number> {
-  const port = nextPort++;
-  const probe = createServer();
-  return new Promise((resolve) => {
-    probe.on("error", () => resolve(freePort()));
-    probe.listen(port, "127.0.0.1", () => probe.close(() => resolve(port)));
-  });
 }
 
 const superUser = { "DigestAuthenticationProvider.superDigest": "super:D/InIHSb7yEEbrWz8b9l71RjZJU=" };
@@ -112,7 +98,7 @@ test("a loading server is live but not ready, a serving one is both, and a stopp
 
 test("a member without a quorum is alive and not ready", async (t) => {
   const dataDir = join(directory, "alone");
-  const [quorum, election] = [await freePort(), await freePort()];
+  const [quorum, election] = await freePorts(2);
   const fixture = await start(t, {
     dataDir,
     initLimit: "5",
@@ -233,8 +219,7 @@ test("learner_master requires a server ID, and works only on an observer", async
 
 test("metrics are exported to an OpenTelemetry collector, and an outage is logged once", async (t) => {
   let refusals = 0;
-  const collector = createHttpServer();
-  t.after(() => collector.close());
+  const collector = createHttpServer().unref();
   // Reject exports until the server has started and two exports have failed.
   const taken = new Promise<{ url: string | undefined; body: string }>((resolve) => {
     collector.on("request", async (request, response) => {
@@ -247,6 +232,8 @@ test("metrics are exported to an OpenTelemetry collector, and an outage is logge
   });
   const endpoint = `http://127.0.0.1:${await portOf(collector)}`;
   const fixture = await start(t, { "otlp.endpoint": endpoint, "otlp.interval": "100" });
+  // The collector closes after the server, whose final export would otherwise wait for its timeout.
+  t.after(() => collector.close());
   const { url, body } = await taken;
   assert.equal(url, "/v1/metrics");
   assert.equal(

@@ -8,6 +8,9 @@ import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "
 import { connect } from "@vivarium/client";
 import { startAdminFixture } from "./testing/admin-fixture.ts";
 
+// All spans of a test are exported in one batch, when the admin server closes.
+process.env["OTEL_BSP_SCHEDULE_DELAY"] = "600000";
+
 interface SentSpan {
   name: string;
   traceId: string;
@@ -20,8 +23,7 @@ interface SentSpan {
  * @returns the client's spans, and the first batch that the collector receives
  */
 async function trace(t: TestContext, settings: Record<string, string>, isTraced: boolean) {
-  const collector = createServer().listen(0, "127.0.0.1");
-  t.after(() => collector.close());
+  const collector = createServer().listen(0, "127.0.0.1").unref();
   await once(collector, "listening");
   const sent = new Promise<SentSpan[]>((resolve) => {
     collector.on("request", async (request, response) => {
@@ -32,6 +34,8 @@ async function trace(t: TestContext, settings: Record<string, string>, isTraced:
   });
   const { port } = collector.address() as AddressInfo;
   const bed = await startAdminFixture(t, { "otlp.endpoint": `http://127.0.0.1:${port}`, ...settings });
+  // The collector closes after the server, whose final export would otherwise wait for its timeout.
+  t.after(() => collector.close());
   const own = new InMemorySpanExporter();
   const tracer = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(own)] }).getTracer("test");
   const zk = await connect(`127.0.0.1:${bed.server.address.port}`, { trackConfig: false, ...(isTraced && { tracer }) });

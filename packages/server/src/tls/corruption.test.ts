@@ -23,7 +23,11 @@ test("one corrupted byte anywhere in a client's stream affects no other client",
     let bytesUntilCorruption = isFirst ? -1 : random.int(Math.ceil(1.2 * sentBytes));
     client.on("data", (chunk: Buffer) => {
       const at = bytesUntilCorruption;
-      if (at >= 0 && at < chunk.length) chunk[at] = (chunk[at] as number) ^ (1 << random.int(8));
+      if (at >= 0 && at < chunk.length) {
+        chunk[at] = (chunk[at] as number) ^ (1 << random.int(8));
+        // If a length field is corrupted, both sides wait for more data. Intact connections have no timeout.
+        client.setTimeout(TIMEOUT_MS, () => client.destroy());
+      }
       if (isFirst) sentBytes += chunk.length;
       bytesUntilCorruption -= chunk.length;
       server.write(chunk);
@@ -40,12 +44,8 @@ test("one corrupted byte anywhere in a client's stream affects no other client",
   t.after(() => proxy.close());
   await once(proxy, "listening");
   const { port: proxyPort } = proxy.address() as AddressInfo;
-  // If a length field is corrupted, both sides wait for more data until the client times out.
-  const echo = () => {
-    const client = port.connect("bob.pem", { port: proxyPort });
-    return echoFrom(client.setTimeout(TIMEOUT_MS, () => client.destroy()));
-  };
-  assert.equal(await echoFrom(port.connect("bob.pem", { port: proxyPort })), "hello");
+  const echo = () => echoFrom(port.connect("bob.pem", { port: proxyPort }));
+  assert.equal(await echo(), "hello");
   const results: string[] = [];
   for (let i = 0; i < CLIENTS; i += CONCURRENCY) {
     results.push(...(await Promise.all(Array.from({ length: CONCURRENCY }, echo))));

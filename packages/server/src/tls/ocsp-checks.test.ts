@@ -91,6 +91,8 @@ test("an HTTP error, a redirect, an oversized body and a timeout all cause the c
 }, async (t) => {
   const { responder, revocations, goodResponse } = await setUp(t);
   const elsewhere = await setUp(t);
+  const timeout = new AbortController();
+  t.mock.method(AbortSignal, "timeout", () => timeout.signal);
   const failures: readonly (readonly [OcspResponder["respond"], RegExp])[] = [
     [(request, response) => void response.writeHead(500).end(goodResponse(request)), /status 500/],
     [(_, response) => void response.writeHead(307, { location: elsewhere.responder.url }).end(), /redirect/],
@@ -98,7 +100,7 @@ test("an HTTP error, a redirect, an oversized body and a timeout all cause the c
       (request, response) => void response.end(Buffer.concat([goodResponse(request), Buffer.alloc(16_384)])),
       /response is larger than/,
     ],
-    [() => {}, /did not respond/],
+    [() => timeout.abort(), /did not respond/],
   ];
   for (const [respond, message] of failures) {
     responder.respond = respond;

@@ -321,6 +321,7 @@ test("a certificate for a remembered IP address does not pass for the host name 
 
 test("NODE_TLS_REJECT_UNAUTHORIZED=0 does not disable certificate verification on outgoing connections", async (t) => {
   const port = await SecurePort.open(peerSettings, "peers");
+  t.mock.method(process, "emitWarning", () => undefined);
   process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";
   t.after(() => {
     delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];

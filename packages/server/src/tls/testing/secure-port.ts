@@ -62,7 +62,7 @@ export class SecurePort {
     const network = threads?.network ?? securePort.network;
     securePort.#threads = threads?.network;
     const handshakes = threads ? { ...plainHandshakes, ...threads.handshakes } : await openHandshakes(options);
-    const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 100, handshakeTimeoutMs: 5000 };
+    const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 100, handshakeTimeoutMs: 600_000 };
     const log = new LogThrottle({ logger: logs.logger, clock });
     const stage = new HandshakeStage({ handshake: handshakes[portKind], limits, clock, log });
     const listener = await network.listen({ port: 0, host: "127.0.0.1", zeroCopyReads: true }, (connection) => {

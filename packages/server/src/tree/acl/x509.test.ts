@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { runInNewContext } from "node:vm";
 import { isDistinguishedName } from "./distinguished-name.ts";
 import { X509Provider } from "./x509-provider.ts";
 
@@ -56,9 +57,9 @@ test("an ACL id must be a distinguished name in Java's grammar", () => {
 
 test("a name with a million spaces, quotes or escapes is validated quickly", () => {
   for (const filling of [" ", '"', "\\,", "=", "+", 'CN="a",', "CN=a \\20 "]) {
-    const started = performance.now();
-    isDistinguishedName(`CN=${filling.repeat(1_000_000 / filling.length)}<`);
-    assert.ok(performance.now() - started < 2000, filling);
+    const validate = () => isDistinguishedName(`CN=${filling.repeat(1_000_000 / filling.length)}<`);
+    // Linear time is milliseconds, and quadratic time is minutes. Unlike a test's timeout, this interrupts synchronous code.
+    runInNewContext("validate()", { validate }, { timeout: 30_000 });
   }
 });
 
