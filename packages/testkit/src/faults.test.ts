@@ -7,8 +7,9 @@ import {
   RequestTimeoutError,
   type SessionEvent,
   SessionExpiredError,
-  type ZooKeeper,
+  ZooKeeper,
 } from "@vivarium/client";
+import { silentLogger } from "@vivarium/core/runtime";
 import type { OpName } from "./index.ts";
 import { serverTest } from "./node-test.ts";
 
@@ -129,7 +130,7 @@ for (const time of ["real", "virtual"] as const) {
   });
 
   test(`${time} time: expireSession deletes ephemeral nodes and the client sees the expiry`, async ({ server }) => {
-    const client = await server.connect({ ...fastReconnect, renewSession: false });
+    const client = await server.connect({ ...fastReconnect, renewSession: false, logger: silentLogger });
     await client.create("/e", null, { mode: CreateMode.EPHEMERAL });
     const expired = sessionEvent(client, "expired");
     await server.expireSession(client);
@@ -146,17 +147,20 @@ for (const time of ["real", "virtual"] as const) {
     await server.seed({ seeded: "past the pause" });
     server.resume();
     await pendingCreate;
+    await client.sync();
     assert.deepEqual(Object.keys(server.dump()), ["/late", "/seeded", "/x"]);
   });
 
   test(`${time} time: a client that connects during a pause is served after resume`, async ({ server }) => {
     server.pause();
-    const connecting = server.connect(fastReconnect);
-    await assert.rejects(settle(server, server.connect({ connectTimeoutMs: 30 })), ConnectionLossError);
-    server.resume();
-    await settle(server, connecting);
-    // The client that timed out had already requested a session.
-    for (const id of server.leaks().sessions) await server.expireSession(id);
+    const client = new ZooKeeper(server.connectString, server.clientOptions);
+    try {
+      await assert.rejects(settle(server, client.connected({ timeoutMs: 30 })), ConnectionLossError);
+      server.resume();
+      await settle(server, client.connected());
+    } finally {
+      await client.close();
+    }
   });
 
   test(`${time} time: delayed replies stay in order after the delay is removed`, async ({ server }) => {

@@ -102,8 +102,8 @@ test("a server that fails reports the cause", async () => {
   const client = await server.connect();
   rmSync(dataDir, { recursive: true });
   // Creating the next snapshot or log file fails, because the directory is gone.
-  const writes = Array.from({ length: 50 }, (_, i) => client.create(`/n${i}`, null, { timeoutMs: 2000 }));
-  await Promise.allSettled(writes);
+  void Promise.allSettled(Array.from({ length: 50 }, (_, i) => client.create(`/n${i}`)));
+  while (server.isUp) await new Promise((resolve) => setImmediate(resolve));
   const connecting = server.connect();
   await assert.rejects(connecting, (error: Error) => /stopped unexpectedly: .*ENOENT/s.test(error.message));
   assert.throws(() => server.dump(), /stopped unexpectedly: .*ENOENT/s);

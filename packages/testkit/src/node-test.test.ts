@@ -5,7 +5,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { serverTest } from "./node-test.ts";
 
 const dedicatedTest = serverTest();
@@ -44,7 +43,7 @@ async function runTestFile(name: string, body: string): Promise<{ code: number |
   writeFileSync(file, `import { serverTest } from ${JSON.stringify(entryPoint)};\n${body}`);
   // Remove NODE_TEST_CONTEXT, so that the child does not treat itself as part of this test run.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  const child = spawn(process.execPath, ["--test", "--test-reporter=tap", fileURLToPath(`file://${file}`)], { env });
+  const child = spawn(process.execPath, ["--test", "--test-reporter=tap", file], { env });
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => {
     output += text;
