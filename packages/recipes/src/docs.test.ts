@@ -17,16 +17,16 @@ for (const page of pages) {
   const examples = [...text.matchAll(/^```js\n(.*?)^```/gms)].map(([, code = ""]) => code);
   test(`${page}: ${examples.length} examples run`, async () => {
     assert.ok(examples.length > 0);
-    const server = await TestServer.start();
+    const server = await TestServer.start({ time: "virtual" });
     try {
       await server.seed({ app: { report: "" }, report: "" });
       const connect = (_: string): Promise<client.ZooKeeper> => server.connect({ chroot: "/app" });
       for (const code of examples) {
         const body = code.replaceAll(/^import .*$/gm, "");
-        const names = { ...client, ...recipes, connect, zk: await server.connect() };
+        const names = { ...client, ...recipes, connect, console: { ...console, log() {} }, zk: await server.connect() };
         // Do not inject names that the example declares itself.
         const injectedNames = Object.keys(names).filter((name) => !new RegExp(`^const ${name}\\b`, "m").test(body));
-        await new AsyncFunction(`{ ${injectedNames.join(", ")} }`, body)(names);
+        await server.advanceUntil(new AsyncFunction(`{ ${injectedNames.join(", ")} }`, body)(names));
       }
     } finally {
       await server.stop();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import process from "node:process";
+import { mock } from "node:test";
 import type { ClientLogger } from "@vivarium/client";
 import { recipeTest } from "../testing/recipe-test.ts";
 import { callListener, reportError } from "./background-errors.ts";
@@ -29,11 +29,15 @@ recipeTest("an error goes to onError if there is one, and otherwise to the clien
   assert.deepEqual(warnings, ["LeaderLatch at /leader: the second step failed: failed"]);
 });
 
-recipeTest("without onError and a logger, an error becomes a process warning", async ({ zk }) => {
-  const warned = once(process, "warning");
+recipeTest("without onError and a logger, an error becomes a process warning", async ({ server }) => {
+  const zk = await server.connect();
+  const emitWarning = mock.method(process, "emitWarning", () => undefined);
   reportError({ ...SOURCE, zk }, "a step failed", FAILURE);
-  const [{ name, message }] = await warned;
-  assert.deepEqual([name, message], ["VivariumWarning", "LeaderLatch at /leader: a step failed: failed"]);
+  emitWarning.mock.restore();
+  assert.deepEqual(
+    emitWarning.mock.calls.map((call) => call.arguments),
+    [["LeaderLatch at /leader: a step failed: failed", { type: "VivariumWarning" }]],
+  );
 });
 
 for (const [failure, callback] of Object.entries(FAILING_CALLBACKS)) {
