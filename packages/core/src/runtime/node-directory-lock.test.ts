@@ -77,7 +77,8 @@ test("a locked directory can be copied, and the copy is not locked", { skip: not
 
 test("without the flock program, the lock warns and holds within the namespace", { skip: notLinux }, async (t) => {
   const directory = createTempDirectory(t);
-  const lock = await lockDirectory(directory, "us", "no-such-program");
+  // A search of PATH would fail with EACCES if the user cannot read one of its directories.
+  const lock = await lockDirectory(directory, "us", join(directory, "no-such-program"));
   assert.match(lock.warning ?? "", /does not exclude servers in other containers.*ENOENT/);
   await assert.rejects(lockDirectory(directory, "another"), { name: "DirectoryLockedError" });
   await lock.release();
