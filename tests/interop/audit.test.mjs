@@ -41,7 +41,7 @@ async function performWrites(address) {
   await zk.delete("/m/s-0000000000");
   await zk.delete("/m");
   await zk.getData("/mine");
-  await expectRejection(zk.reconfig({ joining: ["server.9=h:1:2;3"] }));
+  await expectRejection(zk.reconfig({ joining: "server.9=h:1:2;3" }));
   await other.create("/ephemeral", "", { mode: CreateMode.EPHEMERAL });
   await other.close();
   await zk.close();
