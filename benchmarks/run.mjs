@@ -4,7 +4,7 @@
 import process from "node:process";
 import { parseArgs } from "node:util";
 
-const options = {
+const options = /** @type {const} */ ({
   quick: { type: "boolean" },
   only: { type: "string" },
   rounds: { type: "string" },
@@ -26,7 +26,7 @@ const options = {
   ops: { type: "string" },
   server: { type: "string" },
   help: { type: "boolean" },
-};
+});
 
 const help = (suites) => `usage: npm run bench -- [options]
 
@@ -64,6 +64,7 @@ usage: npm run bench -- --paging [--znodes 2000000]
 
 Lists one parent with that many children during writes, and reports the CPU time of the server's longest turn.`;
 
+/** @typedef {typeof values} Options */
 const { values } = parseArgs({ options });
 if (values.clients) {
   const { benchClients } = await import("./clients/run.mjs");

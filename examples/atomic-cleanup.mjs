@@ -3,7 +3,10 @@
 import { connect, NodeExistsError, text } from "@vivarium/client";
 import { runIfMain } from "./lib/run-if-main.mjs";
 
-/** Stores a worker's result, unless the job is finished. A late worker therefore cannot create the job's node again. */
+/**
+ * Stores a worker's result, unless the job is finished. A late worker therefore cannot create the job's node again.
+ * @param {import("@vivarium/client").ZooKeeper} zk
+ */
 async function report(zk, job, worker, result) {
   try {
     await zk
@@ -19,7 +22,10 @@ async function report(zk, job, worker, result) {
   }
 }
 
-/** Stops further reports, then replaces the results. A reader sees either all of them or the summary. */
+/**
+ * Stops further reports, then replaces the results. A reader sees either all of them or the summary.
+ * @param {import("@vivarium/client").ZooKeeper} zk
+ */
 async function finish(zk, job) {
   await zk.createIfAbsent(`/jobs/${job}-finished`);
   const { children } = await zk.getChildrenWithData(`/jobs/${job}`, { codec: text });

@@ -26,7 +26,10 @@ export async function follow(zk, path, use, signal) {
   }
 }
 
-/** Updates the configuration with compare-and-swap, retrying if another client changed it first. */
+/**
+ * Updates the configuration with compare-and-swap, retrying if another client changed it first.
+ * @param {import("@vivarium/client").ZooKeeper} zk
+ */
 export async function change(zk, path, edit) {
   for (;;) {
     const { data, stat } = await zk.getData(path, { codec: settings });

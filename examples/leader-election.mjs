@@ -26,12 +26,15 @@ export async function campaign(zk, election, name) {
     const predecessor = before.sort((a, b) => sequence(a).localeCompare(sequence(b))).at(-1);
     await new Promise((resolve, reject) => {
       // The watch also fires when the session ends. The next iteration then throws.
-      zk.exists(`${election}/${predecessor}`, { watch: resolve }).then((stat) => stat ?? resolve(), reject);
+      zk.exists(`${election}/${predecessor}`, { watch: resolve }).then((stat) => stat ?? resolve(null), reject);
     });
   }
 }
 
-/** Calls `stop` as soon as the session may have expired. A leader must not wait for the server to confirm that. */
+/**
+ * Calls `stop` as soon as the session may have expired. A leader must not wait for the server to confirm that.
+ * @param {import("@vivarium/client").ZooKeeper} zk
+ */
 export function onPossibleLoss(zk, stop) {
   return zk.onSessionEvent((event) => {
     if (event.type === "maybeExpired" || event.type === "expired" || event.type === "closed") stop();

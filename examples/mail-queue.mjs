@@ -10,6 +10,7 @@ export async function mailQueue(servers, print = console.log) {
   const zk = await connect(servers);
   try {
     const { path } = await zk.create("/mail-example-", null, { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+    /** @type {Queue<{ to: string }>} */
     const mail = new Queue(zk, `${path}/queue`, { codec: json(), maxAttempts: 2, retryDelayMs: 100 });
     await zk.create(`${path}/keys`);
 
@@ -31,7 +32,10 @@ export async function mailQueue(servers, print = console.log) {
         if (!to.includes("@")) throw new Error("invalid address");
         print(`sent to ${to}`);
       },
-      { signal: shutdown.signal, onError: (error) => print(`failed: ${error.message}`) },
+      {
+        signal: shutdown.signal,
+        onError: (error) => print(`failed: ${error instanceof Error ? error.message : error}`),
+      },
     );
 
     for (const { value, attempts } of await mail.deadLetters()) print(`dead letter: ${value.to}, ${attempts} attempts`);

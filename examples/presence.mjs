@@ -17,7 +17,10 @@ export async function join(zk, group, name, address) {
   }
 }
 
-/** Calls `changed` with the sorted member names, now and after each change, until the watch is closed. */
+/**
+ * Calls `changed` with the sorted member names, now and after each change, until the watch is closed.
+ * @param {import("@vivarium/client").ZooKeeper} zk
+ */
 export async function members(zk, group, changed) {
   const list = async () => changed((await zk.getChildren(group)).children.sort());
   const watch = await zk.addWatch(group, {
@@ -33,6 +36,7 @@ export async function presence(servers, print = console.log) {
   const observer = await connect(servers);
   const [ada, grace] = await Promise.all([connect(servers), connect(servers)]);
   let present = "";
+  /** @type {(value?: unknown) => void} */
   let whenChanged = () => {};
   const see = async (names) => {
     while (present !== names) {

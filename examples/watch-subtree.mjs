@@ -41,6 +41,7 @@ export async function watchSubtree(servers, print = console.log) {
   const zk = await connect(servers);
   try {
     await zk.ensurePath("/shop/fruit");
+    /** @type {(value?: unknown) => void} */
     let settled = () => {};
     const upToDate = new Promise((resolve) => {
       settled = resolve;

@@ -14,6 +14,7 @@ export async function put(zk, queue, work) {
 /**
  * Passes items to `handle`, oldest first, until it returns false. If this function throws, close `zk`. Ending the
  * session releases any claim whose response was lost, so that another worker can take the item.
+ * @param {import("@vivarium/client").ZooKeeper} zk
  */
 export async function worker(zk, queue, handle) {
   // Watch the claims too, because an item becomes available again when the claim of a dead worker disappears.
@@ -42,7 +43,10 @@ export async function worker(zk, queue, handle) {
   }
 }
 
-/** Claims an item with an ephemeral node. Returns false if another worker has claimed or finished it. */
+/**
+ * Claims an item with an ephemeral node. Returns false if another worker has claimed or finished it.
+ * @param {import("@vivarium/client").ZooKeeper} zk
+ */
 async function claim(zk, queue, name) {
   try {
     await zk

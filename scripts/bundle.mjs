@@ -32,6 +32,7 @@ export function bundleIsStale() {
   return bundle === undefined || bundle.mtimeMs < builtMs();
 }
 
+/** @satisfies {import("esbuild").BuildOptions} */
 export const forNode = {
   bundle: true,
   platform: "node",

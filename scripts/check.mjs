@@ -1,6 +1,7 @@
 // `npm run check`: the static checks. Every step runs, even after one has failed.
 import { join } from "node:path";
 import process from "node:process";
+import { javaScriptTypeProblems } from "./javascript-type-problems.mjs";
 import { hygieneProblems } from "./repository-hygiene.mjs";
 import { install, root, typeScriptProjects } from "./setup.mjs";
 
@@ -22,17 +23,19 @@ const apiReport = () => import("./api-report.mjs");
 const docComments = () => import("./doc-comments.mjs");
 
 const sourceFolders = typeScriptProjects.map((folder) => `${folder}/src`);
+/** The steps that need no build come first, so that their failures show within seconds. */
 const steps = {
   lint: tool("biome", "check", "--error-on-warnings", "."),
+  spelling: tool("cspell", "--no-progress", "--no-summary"),
+  hygiene: hygieneProblems,
   types: tool("tsc", "-b"),
+  javascript: javaScriptTypeProblems,
   docComments: async () => (await docComments()).docCommentProblems(),
   docExamples: async () => (await docComments()).docExampleProblems(),
   apiReport: async () => (await apiReport()).apiReportProblems(),
   purity: tool("tsc", "-p", "tsconfig.pure.json"),
   layering: tool("depcruise", ...sourceFolders),
   unused: tool("knip", "--no-progress", "--reporter", "compact"),
-  spelling: tool("cspell", "--no-progress", "--no-summary"),
-  hygiene: hygieneProblems,
 };
 
 const requested = process.argv.slice(2);

@@ -48,6 +48,7 @@ const commonSummary = ({ rounds, acknowledged, inDoubt, applied }) => [
   `acknowledged writes    ${acknowledged}, none lost`,
   `in doubt at a kill     ${inDoubt}, of which ${applied} were applied, each atomically`,
 ];
+/** @param {Awaited<ReturnType<typeof runCrashTest>>} report */
 const summary = ({ kills, unfinishedSnapshots, recoveryMs, ...report }) => [
   ...commonSummary(report),
   `kills                  ${counts(kills)}`,
@@ -57,6 +58,7 @@ const summary = ({ kills, unfinishedSnapshots, recoveryMs, ...report }) => [
 
 const spread = (ms) =>
   `${median(ms).toFixed(0)} ms median, ${percentile(ms, 0.9).toFixed(0)} ms at the 90th percentile, ${Math.max(0, ...ms).toFixed(0)} ms longest`;
+/** @param {Awaited<ReturnType<typeof runEnsembleCrashTest>>} report */
 const ensembleSummary = ({ gapsMs, rejoinMs, ...report }) => [
   ...commonSummary(report),
   `final tree             ${report.znodes} znodes, identical on all members and in each member's files`,
@@ -64,6 +66,7 @@ const ensembleSummary = ({ gapsMs, rejoinMs, ...report }) => [
   `follower killed        ${gapsMs.follower.length} times; no writes for ${spread(gapsMs.follower)}`,
   `start to first session ${spread(rejoinMs)}`,
 ];
+/** @param {Awaited<ReturnType<typeof runReconfigCrashTest>>} report */
 const reconfigSummary = ({ changes, outcomes, kills, gapsMs, ...report }) => [
   ...commonSummary(report),
   `final tree             ${report.znodes} znodes, identical on all servers and in each server's files`,
@@ -73,6 +76,7 @@ const reconfigSummary = ({ changes, outcomes, kills, gapsMs, ...report }) => [
   `kills                  ${kills.one} of one server, ${kills.all} of all servers; no writes for ${spread(gapsMs)}`,
 ];
 
+/** @param {Awaited<ReturnType<typeof runBackupCrashTest>>} report */
 const backupSummary = ({ restored, earlier, interrupted, ...report }) => [
   ...commonSummary(report),
   `restored               ${restored.archive} archives, ${restored.command} backups taken by vivarium backup`,
@@ -83,6 +87,7 @@ const backupSummary = ({ restored, earlier, interrupted, ...report }) => [
 /** The share of interrupted writes that must be resolved. */
 const MIN_RESOLVED_SHARE = 0.99;
 const resolvedShare = ({ inDoubt, unknown }) => (inDoubt === 0 ? 0 : 1 - unknown / inDoubt);
+/** @param {Awaited<ReturnType<typeof runLeaderKillTest>>} report */
 const resolutionSummary = (report) => [
   ...commonSummary(report),
   `resolved               ${(100 * resolvedShare(report)).toFixed(2)}% of them; every outcome matched the final tree`,

@@ -95,9 +95,14 @@ function plot(name, heartbeats) {
     ]);
     return { name: choice.kind, colour, points: points.filter(([, mistakes]) => mistakes > 0) };
   });
-  const x = { name: "mean detection time beyond the 1000 ms between heartbeats, ms", scale: "value" };
-  const y = { name: "mistakes an hour", scale: "log" };
-  return drawCurves({ title: `${name}: lower and further left is better`, x, y }, curves);
+  return drawCurves(
+    {
+      title: `${name}: lower and further left is better`,
+      x: { name: "mean detection time beyond the 1000 ms between heartbeats, ms", scale: "value" },
+      y: { name: "mistakes an hour", scale: "log" },
+    },
+    curves,
+  );
 }
 
 const sections = NETWORKS.map(({ name, about, network }) => {

@@ -13,6 +13,7 @@ const MAX_SEED = 300;
  * The scenarios by heading. `fault` is the only kind of fault injected. `steps` are patterns for the trace lines to
  * show, starting with the fault. LEADER stands for the leader at the time of the fault, and IT for the affected node.
  * No other crash, pause or network partition may occur before the last step.
+ * @type {Record<string, {fault: import("../tests/simulation/dist/index.js").FaultKind, steps: string[]}>}
  */
 const scenarios = {
   "A follower crashes": {
@@ -86,6 +87,11 @@ const scenarios = {
 };
 const DISRUPTIVE_FAULT = / fault +is /;
 
+/**
+ * @param {string} line
+ * @param {string} step
+ * @param {{leader: string, it?: string}} names
+ */
 const matches = (line, step, { leader, it }) =>
   new RegExp(`^\\S+ ${step.replaceAll("LEADER", leader).replaceAll("IT", it)}`).test(line);
 
@@ -123,6 +129,7 @@ const { formatLine, runSeed } = await import("../tests/simulation/dist/index.js"
 
 async function transcriptOf(heading, { fault, steps }) {
   for (let seed = 1; seed <= MAX_SEED; seed++) {
+    /** @type {Parameters<typeof runSeed>[0]} */
     const options = { seed, servers: 3, runSize: "short", fault };
     const matched = findScenario((await runSeed(options)).trace.map(formatLine), steps);
     if (matched === undefined) continue;

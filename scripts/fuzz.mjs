@@ -25,7 +25,7 @@ setup();
 const { runFuzzTest, SUBJECTS } = await import("../tests/fault-injection/dist/index.js");
 
 const frames = Number(values.frames);
-const subjects = values.only?.split(",");
+const subjects = /** @type {(typeof SUBJECTS)[number][] | undefined} */ (values.only?.split(","));
 const unknown = subjects?.find((subject) => !SUBJECTS.includes(subject));
 if (unknown !== undefined) {
   console.error(`fuzz: invalid --only value ${unknown}; expected one or more of ${SUBJECTS.join(",")}`);

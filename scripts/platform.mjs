@@ -6,6 +6,9 @@ import process from "node:process";
  * Returns the file and arguments that start a command without a shell. On Windows, `npm` is a .cmd file, which Node.js
  * does not spawn, so this runs npm's JavaScript entry point instead.
  *
+ * @param {string} command
+ * @param {string[]} args
+ * @param {Pick<NodeJS.Process, "platform" | "execPath" | "env">} [host]
  * @returns {[file: string, args: string[]]}
  */
 export function spawnable(command, args, { platform, execPath, env } = process) {
@@ -16,7 +19,10 @@ export function spawnable(command, args, { platform, execPath, env } = process) 
   return [execPath, [npm, ...args]];
 }
 
-/** Returns the npm package that contains the Node.js binary for a platform, and the binary's file name. */
+/**
+ * Returns the npm package that contains the Node.js binary for a platform, and the binary's file name.
+ * @param {Pick<NodeJS.Process, "platform" | "arch">} [host]
+ */
 export function nodePackageFor({ platform, arch } = process) {
   if (platform === "win32") return { name: `node-win-${arch}`, file: "node.exe" };
   return {

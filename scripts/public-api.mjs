@@ -61,22 +61,23 @@ function exportsOf(file) {
         source.slice(start, end),
       )
       .replace(/\s+\n/g, "\n");
+  const exportName = (node) => node.name ?? node.value;
   const importedFrom = (statement) => exportsOf(resolveDeclarationFile(statement.source.value, file));
   const findLocal = (name) =>
     program.body.flatMap((statement) => {
       if (statement.type === "ImportDeclaration") {
         const specifier = statement.specifiers.find(({ local }) => local.name === name);
-        if (specifier?.imported === undefined || !/^(\.|@vivarium\/)/.test(statement.source.value)) return [];
-        return importedFrom(statement).get(specifier.imported.name)?.declarations ?? [];
+        if (specifier?.type !== "ImportSpecifier" || !/^(\.|@vivarium\/)/.test(statement.source.value)) return [];
+        return importedFrom(statement).get(exportName(specifier.imported))?.declarations ?? [];
       }
-      const node = statement.declaration ?? statement;
+      const node = ("declaration" in statement && statement.declaration) || statement;
       if (node.type.startsWith("Export") || !declaredNames(node).includes(name)) return [];
       const members = publicMembers(node, docOf);
       return [{ file, node, doc: docOf(statement), members, text: textOf(node), findInScope: findLocal }];
     });
 
   for (const statement of program.body) {
-    const isTypeOnly = statement.exportKind === "type";
+    const isTypeOnly = "exportKind" in statement && statement.exportKind === "type";
     if (statement.type === "ExportAllDeclaration") {
       for (const [name, entry] of importedFrom(statement)) {
         exports.set(name, { ...entry, isTypeOnly: isTypeOnly || entry.isTypeOnly });
@@ -86,9 +87,9 @@ function exportsOf(file) {
         exports.set(name, { declarations: findLocal(name), isTypeOnly: false });
       }
       for (const { local, exported, exportKind } of statement.specifiers) {
-        const entry = statement.source ? importedFrom(statement).get(local.name) : undefined;
-        exports.set(exported.name, {
-          declarations: entry?.declarations ?? findLocal(local.name),
+        const entry = statement.source ? importedFrom(statement).get(exportName(local)) : undefined;
+        exports.set(exportName(exported), {
+          declarations: entry?.declarations ?? findLocal(exportName(local)),
           isTypeOnly: isTypeOnly || exportKind === "type" || entry?.isTypeOnly === true,
         });
       }

@@ -29,7 +29,11 @@ process.on("exit", () => {
 });
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
 
-/** Runs a command until it succeeds, or until it prints `until` and keeps running. Returns its standard output. */
+/**
+ * Runs a command until it succeeds, or until it prints `until` and keeps running. Returns its standard output.
+ * @param {string[]} command
+ * @param {import("node:child_process").SpawnOptions & {until?: RegExp}} options
+ */
 function start([file, ...args], { until, ...options }) {
   // npx does not forward SIGKILL, so each command gets its own process group.
   const child = spawn(file, args, { ...options, detached: true, stdio: ["ignore", "pipe", "pipe"] });
@@ -65,7 +69,7 @@ function installVerdaccio() {
 async function freePort() {
   const server = createServer();
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const { port } = server.address();
+  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
   await once(server.close(), "close");
   return port;
 }

@@ -61,7 +61,7 @@ export function install(folder = root, { isProductOnly = false } = {}) {
 }
 
 /** Removes build output whose source file was deleted. It would otherwise still be tested and published. */
-function removeStaleOutput() {
+export function removeStaleOutput() {
   for (const project of typeScriptProjects) {
     const [dist, src] = ["dist", "src"].map((folder) => join(root, project, folder));
     if (!existsSync(dist)) continue;

@@ -65,7 +65,9 @@ const MAX_PRINTED_FAILURES = 3;
 const seed = Number(values.seed);
 const count = Number(values.count);
 const servers = values.servers.split(",").map(Number);
-const { "run-size": runSize, workload, members, detectors } = values;
+/** @typedef {Omit<Parameters<typeof runSeed>[0], "seed" | "servers">} Choices */
+const choices = { ...values, runSize: values["run-size"] };
+const { runSize, workload, members, detectors, fault } = /** @type {Choices} */ (choices);
 if (
   !RUN_SIZES.includes(runSize) ||
   !isWorkload(workload) ||
@@ -76,7 +78,6 @@ if (
   console.error(usage);
   process.exit(2);
 }
-const { fault } = values;
 if (fault !== undefined && (count !== 1 || !FAULTS.includes(fault))) {
   console.error(`--fault requires a single seed and one of: ${FAULTS.join(", ")}.`);
   process.exit(2);

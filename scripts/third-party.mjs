@@ -11,7 +11,7 @@ const ALLOWED_LICENSES = ["0BSD", "Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", 
  * Returns the npm packages that contributed code to a build, sorted by name.
  *
  * @param {string} workingDir The `absWorkingDir` of the builds.
- * @param {...import("esbuild").Metafile} metafiles
+ * @param {...{outputs: Record<string, Pick<import("esbuild").Metafile["outputs"][string], "inputs">>}} metafiles
  * @returns {Library[]}
  * @throws If a package has no license text, or a license that is not allowed.
  */

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { bundledLibraries, noticesOf } from "./third-party.mjs";
 
-for (const [title, license, files, expected] of [
+/** @type {[string, string | undefined, Record<string, string>, RegExp][]} */
+const cases = [
   [
     "with its license and notice",
     "MIT",
@@ -15,7 +16,8 @@ for (const [title, license, files, expected] of [
   ["as an error if it declares no license", undefined, { LICENSE: "Terms" }, /Cannot bundle @b\/c .* not declared/],
   ["as an error if its license is not allowed", "GPL-3.0-only", { LICENSE: "Terms" }, /Cannot bundle .* GPL-3\.0-only/],
   ["as an error if it has no license file", "MIT", { NOTICE: "Credits" }, /Cannot bundle .* no license file/],
-]) {
+];
+for (const [title, license, files, expected] of cases) {
   test(`a bundled library is reported ${title}`, (t) => {
     const project = mkdtempSync(join(tmpdir(), "vivarium-notices-"));
     t.after(() => rmSync(project, { recursive: true }));

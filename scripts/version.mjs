@@ -16,7 +16,9 @@ const measurements = /\/(performance|powered-by)\.md$/;
 
 /** @returns {Map<string, RegExp[]>} The files that can contain the version, and the patterns that match it. */
 export function versionLocations() {
-  const pages = (existsSync(join(root, "docs")) ? readdirSync(join(root, "docs"), { recursive: true }) : [])
+  const pages = (
+    existsSync(join(root, "docs")) ? readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" }) : []
+  )
     .map((path) => `docs/${path.replaceAll(sep, "/")}`)
     .filter((path) => path.endsWith(".md") && !measurements.test(path));
   return new Map([

@@ -30,7 +30,10 @@ async function measure(name, hostPort, ops) {
   return JSON.parse(stdout.trim().split("\n").at(-1));
 }
 
-/** Runs all rounds. Returns the results of each round, by client name. */
+/**
+ * Runs all rounds. Returns the results of each round, by client name.
+ * @param {import("../../tests/interop/lib/server-process.mjs").ServerProcess} server
+ */
 async function measureAll(server, { rounds, ops }) {
   const results = Object.fromEntries(names.map((name) => [name, []]));
   // The first run only warms up the server. The order of the clients then rotates in each round.
@@ -78,7 +81,7 @@ function findLosses(row, [vivariumMedians, ...others]) {
  * @param {object} plan
  * @param {number} plan.rounds
  * @param {number} plan.ops Number of calls in a pipelined test. Sequential tests make fewer.
- * @param {"vivarium" | "apache"} plan.serverName
+ * @param {string} plan.serverName "vivarium" or "apache"
  * @param {boolean} plan.writesDocs
  */
 export async function benchClients({ rounds, ops, serverName, writesDocs }) {

@@ -84,6 +84,7 @@ async function scrolling({ record }, browser, gateway) {
   await row.waitFor({ state: "detached" });
 }
 
+/** @type {import("../dist/comparison/index.js").Suite} */
 export const console_ = {
   name: "console",
   about: "the console in Chromium: download size, time to interactive, frame rate when scrolling 300,000 children",

@@ -71,6 +71,7 @@ async function startCluster(program, size) {
   return { servers, end };
 }
 
+/** @param {ServerProcess} server */
 async function untilHealthy(server) {
   const isHealthyOrExited = async () => server.hasExited || (await fetch(`${urlOf(server.port)}/health`)).ok;
   await until(`etcd on port ${server.port}`, isHealthyOrExited, { timeoutMs: START_TIMEOUT_MS });

@@ -24,7 +24,10 @@ const waitUntilReady = (base) =>
     ),
   );
 
-/** Runs `work` against a new Vivarium server with default gateway settings. */
+/**
+ * Runs `work` against a new Vivarium server with default gateway settings.
+ * @param {import("../dist/comparison/index.js").Target} target
+ */
 export async function withGateway(target, work) {
   const port = await freePort();
   const server = await target.start(undefined, { "gateway.port": port });
@@ -78,8 +81,9 @@ async function events({ record }, gateway, { key, title }) {
   const buffer = Buffer.alloc(1 << 16);
   let awaited;
   const callback = (length) => {
-    if (buffer.latin1Slice(0, length).includes(awaited.text) && --awaited.count === 0)
+    if (buffer.toString("latin1", 0, length).includes(awaited.text) && --awaited.count === 0)
       notifications.dispatchEvent(new Event("received"));
+    return true;
   };
   const waitForText = (text, count) => {
     awaited = { text, count };
@@ -106,6 +110,7 @@ async function events({ record }, gateway, { key, title }) {
   }
 }
 
+/** @type {import("../dist/comparison/index.js").Suite} */
 export const http = {
   name: "http",
   about: "the gateway compared with a bare Node.js HTTP server: GETs, and broadcasting a change to 5,000 subscribers",

@@ -10,9 +10,12 @@ const [seconds, concurrency, batch] = process.argv.slice(5).map(Number);
 const WARM_UP_SECONDS = 3;
 
 const entryPoint = (name) => join(checkout, "packages", name, "dist", "index.js");
+/** @type {typeof import("@vivarium/client")} */
 const { connect, text } = await import(entryPoint("client"));
+/** @type {typeof import("@vivarium/recipes")} */
 const { AtomicLong, Mutex, Queue } = await import(entryPoint("recipes"));
 // `--compare` may run an older commit, in which the caches were a separate package.
+/** @type {typeof import("@vivarium/recipes")} */
 const { TreeCache } = await import(
   entryPoint(existsSync(join(checkout, "packages", "caches", "package.json")) ? "caches" : "recipes")
 );

@@ -44,12 +44,13 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.e
 const cache = join(root, ".cache", "bench");
 const docs = join(root, "docs");
 
+/** @returns {never} */
 function exitWithUsageError(message) {
   console.error(`bench: ${message}`);
   process.exit(2);
 }
 
-/** @param {Record<string, string | boolean | undefined>} values The options of benchmarks/run.mjs. */
+/** @param {import("../run.mjs").Options} values The options of benchmarks/run.mjs. */
 export async function benchServers(values) {
   const runs =
     values.from === undefined ? [await measure(values)] : combineRuns(values.from.split(",").flatMap(readRuns));
@@ -144,7 +145,7 @@ async function measure(values) {
       ),
     onFailure(where, error) {
       failures.push(where);
-      display.print(`FAILED ${where}: ${error?.stack ?? error}`);
+      display.print(`FAILED ${where}: ${error instanceof Error ? error.stack : error}`);
     },
   });
   display.end();
@@ -251,7 +252,7 @@ function writeDocs(runs) {
   mkdirSync(join(docs, "bench"), { recursive: true });
   // The stalls of individual suites are diagnostics. The page shows only the longest, and latest.json has them all.
   const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !/^(stall|turn)\./.test(key));
-  const isEtcd = ({ peer }) => peer?.role === "etcd";
+  const isEtcd = (row) => row.peer?.role === "etcd";
   const mainRuns = headlineRuns(runs);
   writeSections(join(docs, "reference", "performance.md"), {
     headline: `${headlineTable(mainRuns)}\n\n${describeRuns(mainRuns)}`,

@@ -38,7 +38,11 @@ export function remove(directory) {
   directories.delete(directory);
 }
 
-/** Wraps a server process as a `RunningServer` that can report event-loop stalls. */
+/**
+ * Wraps a server process as a `RunningServer` that can report event-loop stalls.
+ * @param {ServerProcess} server
+ * @param {ReturnType<typeof import("../dist/comparison/index.js").stallReader>} [reader]
+ */
 function withStalls(server, reader) {
   return {
     pid: server.pid,
@@ -83,8 +87,10 @@ const vivariumLogDumper = (checkout) => (file) =>
 const apacheLogDumper = async (file) =>
   runSilently("java", await javaArgs("org.apache.zookeeper.server.persistence.TxnLogToolkit", [file], { jvm: [] }));
 
+/** @returns {Target["shell"]} */
 const vivariumShell = (checkout) => async (hosts) => {
   const bin = join(cliPackageIn(checkout), "bin", "vivarium.js");
+  /** @type {import("../dist/comparison/target.js").ShellPrograms["command"]} */
   const command = (...args) => [process.execPath, bin, "shell", hosts, ...args];
   return {
     command,
@@ -92,7 +98,10 @@ const vivariumShell = (checkout) => async (hosts) => {
   };
 };
 
-/** Returns the command lines for zkCli and zk-shell. zkCli gets the same heap size as in zkCli.sh. */
+/**
+ * Returns the command lines for zkCli and zk-shell. zkCli gets the same heap size as in zkCli.sh.
+ * @type {Target["shell"]}
+ */
 async function apacheShells(hosts) {
   const zkCli = await javaArgs("org.apache.zookeeper.ZooKeeperMain", ["-server", hosts], { jvm: ["-Xmx256m"] });
   const zkShell = await zkShellProgram();
@@ -102,11 +111,18 @@ async function apacheShells(hosts) {
   };
 }
 
+/** @typedef {import("../dist/comparison/index.js").Target} Target */
+
 /**
  * Creates a benchmark target whose servers are started by `start`. `readerOf` creates, for each server, the object that
  * reads its event-loop stalls (see stall-reader.ts).
+ * @param {Pick<Target, "name" | "role" | "runRecipe" | "dumpLog" | "backUp" | "shell"> & {
+ *   start: typeof startApache | typeof startVivarium, kind: "apache" | "vivarium", readerOf: Function,
+ *   more?: {checkout?: string, nodeFlags?: string[]}}} options
+ * @returns {Target}
  */
 function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp, shell, more = {} }) {
+  /** @param {readonly string[]} nodeFlags */
   const options = (reader, nodeFlags = []) =>
     reader === undefined
       ? more
@@ -152,7 +168,10 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
   };
 }
 
-/** Vivarium, from this checkout or another one. */
+/**
+ * Vivarium, from this checkout or another one.
+ * @param {{stallReader: Function, name?: string, role?: Target["role"], checkout?: string, nodeFlags?: string[]}} options
+ */
 export const vivarium = ({ stallReader, name = "Vivarium", role = "candidate", checkout = root, nodeFlags = [] }) =>
   target({
     name,
@@ -163,10 +182,12 @@ export const vivarium = ({ stallReader, name = "Vivarium", role = "candidate", c
     readerOf: (directory, name = "stall") => stallReader(join(directory, name)),
     runRecipe: vivariumRecipes(checkout),
     dumpLog: vivariumLogDumper(checkout),
-    backUp: (url, folder, auth) =>
-      must(process.execPath, [join(cliPackageIn(checkout), "bin", "vivarium.js"), "backup", url, "--to", folder], {
+    async backUp(url, folder, auth) {
+      const bin = join(cliPackageIn(checkout), "bin", "vivarium.js");
+      await must(process.execPath, [bin, "backup", url, "--to", folder], {
         env: { ...process.env, VIVARIUM_AUTH: auth },
-      }),
+      });
+    },
     shell: vivariumShell(checkout),
   });
 
@@ -193,6 +214,7 @@ export const apache = () =>
 /**
  * The target for the bare server, which implements only ZooKeeper's message framing and shows the upper bound for
  * Node.js. See benchmarks/src/comparison/bare-server.ts.
+ * @returns {Target}
  */
 export const bare = ({ stallReader }) => ({
   name: "bare Node.js",

@@ -11,6 +11,8 @@ import { connect } from "../../packages/client/dist/index.js";
 import { stallReader } from "../dist/comparison/index.js";
 import { apache, vivarium } from "../drivers/targets.mjs";
 
+/** @import { ZooKeeper } from "@vivarium/client" */
+
 const PARENT = "/large";
 const MAX_TURN_MS = 20;
 const CREATES_PER_MULTI = 500;
@@ -62,6 +64,7 @@ export async function benchPaging({ children }) {
   return longestMs <= MAX_TURN_MS;
 }
 
+/** @param {ZooKeeper} zk */
 async function fill(zk, children) {
   await zk.create(PARENT);
   const inFlight = [];
@@ -74,7 +77,10 @@ async function fill(zk, children) {
   await Promise.all(inFlight);
 }
 
-/** Runs a server on the data directory until it has written a new snapshot. */
+/**
+ * Runs a server on the data directory until it has written a new snapshot.
+ * @param {import("../dist/comparison/index.js").Target} target
+ */
 async function writeSnapshot(target, dataDir, settings) {
   const sinceMs = Date.now();
   const folder = join(dataDir, "version-2");
@@ -90,10 +96,16 @@ async function writeSnapshot(target, dataDir, settings) {
   await server.stop();
 }
 
-/** The measured steps, in order. Each returns a description of its result. */
+/**
+ * The measured steps, in order. Each returns a description of its result.
+ * @param {ZooKeeper} zk
+ */
 function stepsOf(zk, writer, directory) {
   const cursors = [];
-  const readPage = async (options) => (await zk.listChildren(PARENT, options).pages().next()).value.children;
+  const readPage = async (options) =>
+    /** @type {import("@vivarium/client").ChildrenPage} */ (
+      (await zk.listChildren(PARENT, options).pages().next()).value
+    ).children;
   const pipeline = async (beforeEach) => {
     const pages = Array.from({ length: PIPELINED_PAGES }, (_, nth) =>
       Promise.all([
@@ -126,6 +138,7 @@ function stepsOf(zk, writer, directory) {
   };
 }
 
+/** @param {ZooKeeper} zk */
 async function listDuringWrites(zk, writer, directory, cursors) {
   const { children } = directory;
   const deletable = Math.ceil(children / DELETED_EVERY);

@@ -34,6 +34,7 @@ export function createApp({ servers, instance, send, startSignal, clientOptions,
   const settings = new Configuration(zk, `${ROOT}/settings`, { codec: schema(Settings), initial: DEFAULT_SETTINGS });
   const discovery = new ServiceDiscovery(zk, "/services");
   const replicas = discovery.service("notifications");
+  /** @type {Queue<{ id: string, to: string, text: string }>} */
   const queue = new Queue(zk, `${ROOT}/queue`, { codec: json(), maxAttempts: 3 });
   const election = new LeaderSelector(zk, `${ROOT}/leader`, { holder: instance.id });
   const receipts = new Receipts(zk, `${ROOT}/receipts`);
@@ -110,7 +111,8 @@ export function createApp({ servers, instance, send, startSignal, clientOptions,
   });
 
   app.get("/notifications/:id", async (request, reply) => {
-    const receipt = await receipts.get(z.uuid().parse(request.params.id), WAIT);
+    const { id } = /** @type {{ id: string }} */ (request.params);
+    const receipt = await receipts.get(z.uuid().parse(id), WAIT);
     return receipt ?? reply.code(404).send({ error: "not sent yet, or the receipt has expired" });
   });
 
@@ -131,5 +133,5 @@ export function createApp({ servers, instance, send, startSignal, clientOptions,
     }),
   );
 
-  return app;
+  return /** @type {typeof app & { announce(): Promise<void> }} */ (app);
 }

@@ -6,8 +6,9 @@ import { TestServer } from "@vivarium/testkit";
 import { createApp } from "./app.mjs";
 
 /** Starts a server and the replicas "a" and "b", of which "a" is the leader. `send` also receives the replica's id. */
-async function startCluster(t, send = async () => {}) {
+async function startCluster(t, send = async (_id, _message, _signal) => {}) {
   const server = await TestServer.start({ time: "virtual" });
+  /** @type {Record<string, Awaited<ReturnType<typeof startReplica>>>} */
   const replicas = {};
   t.after(async () => {
     for (const replica of Object.values(replicas)) await replica.close();
@@ -16,9 +17,10 @@ async function startCluster(t, send = async () => {}) {
   for (const id of ["a", "b"]) {
     replicas[id] = await startReplica(server, id, (message, signal) => send(id, message, signal));
   }
-  return { server, ...replicas };
+  return { server, a: replicas.a, b: replicas.b };
 }
 
+/** @param {TestServer} server */
 async function startReplica(server, id, send) {
   let sessionId;
   const onSessionEvent = (event) => {
@@ -57,7 +59,7 @@ async function advanceWhilePending(server, promise) {
 
 /** Returns a `send` function whose first call blocks until `finish` is called or the job's signal is aborted. */
 function blockingSend() {
-  const sender = { replicaIds: [], finish: undefined };
+  const sender = { replicaIds: [], finish: undefined, send: undefined };
   sender.send = async (replicaId, _message, signal) => {
     if (sender.replicaIds.push(replicaId) > 1) return;
     await new Promise((resolve, reject) => {
@@ -168,7 +170,7 @@ test("a replica that is waiting for ZooKeeper at start-up can be stopped immedia
     clientOptions: server.clientOptions,
     logger: false,
   });
-  const cancelled = assert.rejects(app.ready(), { name: "AbortError" });
+  const cancelled = assert.rejects(async () => app.ready(), { name: "AbortError" });
   await server.advance(1000);
   cancelStart.abort();
   await advanceWhilePending(server, Promise.all([cancelled, app.close()]));

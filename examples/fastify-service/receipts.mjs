@@ -1,6 +1,7 @@
 import { json, NoNodeError } from "@vivarium/client";
 
 const CLEANUP_INTERVAL_MS = 10_000;
+/** @type {import("@vivarium/client").DataCodec<{ sentBy: string }>} */
 const codec = json();
 
 /** Records which notifications were sent, with one node for each. */
@@ -24,7 +25,11 @@ export class Receipts {
     return tx.create(`${this.#path}/${id}`, { sentBy }, { codec });
   }
 
-  /** Returns a receipt, or null if there is none. */
+  /**
+   * Returns a receipt, or null if there is none.
+   * @param {string} id
+   * @param {import("@vivarium/client").CallOptions} options
+   */
   async get(id, options) {
     try {
       const { data, stat } = await this.#zk.getData(`${this.#path}/${id}`, { codec, ...options });
@@ -61,7 +66,10 @@ export class Receipts {
   }
 }
 
-/** Sleeps until the time is up or the signal is aborted. It uses the client's clock, so that tests can use virtual time. */
+/**
+ * Sleeps until the time is up or the signal is aborted. It uses the client's clock, so that tests can use virtual time.
+ * @returns {Promise<void>}
+ */
 function sleep(clock, ms, signal) {
   return new Promise((resolve) => {
     const wake = () => {

@@ -1,7 +1,7 @@
 import { LeaderLatch } from "@vivarium/recipes";
 
 /** Joins the leader election, and returns one replica of the service. */
-export async function startReporter(zk, name, log = () => {}) {
+export async function startReporter(zk, name, log = (_message) => {}) {
   await zk.ensurePath("/report");
   const latch = new LeaderLatch(zk, "/leader", { holder: name });
   latch.onChange((leadership) => log(`${name} is ${leadership === null ? "no longer " : ""}the leader`));

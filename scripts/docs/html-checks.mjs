@@ -4,7 +4,7 @@ import { join, posix, sep } from "node:path";
 
 /** @returns {Map<string, string>} The content of each file with the given extension, by its path in the site. */
 function filesOf(site, extension) {
-  const names = readdirSync(site, { recursive: true }).filter((name) => name.endsWith(extension));
+  const names = readdirSync(site, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(extension));
   return new Map(names.map((name) => [name.replaceAll(sep, "/"), readFileSync(join(site, name), "utf8")]));
 }
 

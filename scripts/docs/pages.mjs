@@ -6,7 +6,9 @@ import { root } from "../setup.mjs";
 export const read = (path) => readFileSync(join(root, path), "utf8");
 
 export function allPages() {
-  const docs = readdirSync(join(root, "docs"), { recursive: true }).map((path) => `docs/${path.replaceAll(sep, "/")}`);
+  const docs = readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" }).map(
+    (path) => `docs/${path.replaceAll(sep, "/")}`,
+  );
   return [...readdirSync(root), ...docs].filter((path) => path.endsWith(".md")).sort();
 }
 

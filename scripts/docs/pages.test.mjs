@@ -37,7 +37,7 @@ for (const name of [
     // The examples print results, and some expire a session, about which the client warns.
     t.mock.method(console, "log", () => {});
     t.mock.method(process, "emitWarning", () => {});
-    await import(pathToFileURL(file));
+    await import(pathToFileURL(file).href);
   });
 }
 
@@ -98,7 +98,9 @@ test("examples/mail-queue.mjs skips a duplicate, and retries a job until it is a
 
 test("docs/guide/errors.md has a row for each code and each class", () => {
   const codes = Object.entries(ErrorCode).flatMap(([name, code]) => (code === 0 ? [] : [`\`${name}\` ${code}`]));
-  const classes = Object.values(client).filter((value) => value.prototype instanceof client.RequestError);
+  const classes = Object.values(client)
+    .filter((value) => typeof value === "function")
+    .filter((value) => value.prototype instanceof client.RequestError);
   const page = read("docs/guide/errors.md");
   const missing = [...codes, ...classes.map(({ name }) => `\`${name}\``)].filter(
     (cell) => !page.includes(`| ${cell} |`),

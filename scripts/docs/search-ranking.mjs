@@ -37,7 +37,10 @@ const SYNONYMS = {
  */
 const FIELD_BOOSTS = { title: 5, keywords: 5, names: 4, titles: 1.5, text: 1 };
 
-/** The weight of a page by its URL. The first match applies, and the default is 1. */
+/**
+ * The weight of a page by its URL. The first match applies, and the default is 1.
+ * @type {[RegExp, number][]}
+ */
 const PAGE_WEIGHTS = [
   [/\/api\//, 0.3],
   [/\/internals\/(changelog|readme|roadmap|known-bugs)\./, 0.4],

@@ -92,7 +92,7 @@ const SEARCHES = {
 async function loadIndex() {
   const chunks = join(site, "assets", "chunks");
   const name = readdirSync(chunks).find((file) => file.startsWith("@localSearchIndex"));
-  return loadJSON((await import(pathToFileURL(join(chunks, name)))).default);
+  return loadJSON((await import(pathToFileURL(join(chunks, name)).href)).default);
 }
 
 /** @returns {Promise<string[]>} The searches that miss their page, each with what it finds instead. */

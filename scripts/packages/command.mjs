@@ -79,6 +79,7 @@ export async function tryCommand(folder, nodes) {
 export async function trySingleFile(folder, nodes) {
   const port = String(randomPort());
   const instanceArgs = ["--port", port, "--data-dir", "data/single"];
+  /** @type {[args: string[], expected: RegExp][]} */
   const steps = [
     [
       ["start", ...instanceArgs, "--http", "0", ...IO_THREAD, "--set", "admin.enableServer=true", "admin.serverPort=0"],

@@ -22,15 +22,15 @@ const forbidden = /\.test\.(js|d\.ts)|tsbuildinfo|^dist\/testing\/|\.d\.ts\.map$
 
 /** @returns {Promise<string[]>} The problems that a consumer would have with the package's types. */
 async function typeProblems(pack) {
-  const { types, problems = [] } = await checkPackage(pack);
+  const result = await checkPackage(pack);
   // The CLI package has no types.
-  if (types === false) return [];
+  if (result.types === false) return [];
   return (
-    problems
+    result.problems
       // Since Node.js 20.19, require() can load ES modules.
       .filter(({ kind }) => kind !== "CJSResolvesToESM")
       // The "node10" resolution mode does not support "exports".
-      .filter(({ resolutionKind }) => resolutionKind !== "node10")
+      .filter((problem) => !("resolutionKind" in problem && problem.resolutionKind === "node10"))
       .map((problem) => `types: ${JSON.stringify(problem)}`)
   );
 }

@@ -23,7 +23,7 @@ async function auditedVersions(folder) {
     "--prefix",
     folder,
     "--registry",
-    `http://127.0.0.1:${server.address().port}`,
+    `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`,
     "--noproxy=127.0.0.1",
   ];
   await promisify(execFile)(...spawnable("npm", args)).finally(() => server.close());

@@ -12,6 +12,8 @@ import { assertNoProblems } from "./lib/suite.mjs";
 import { startVivarium } from "./lib/vivarium.mjs";
 import { storeSettings, testdata } from "./tls/stores.mjs";
 
+/** @typedef {{path: string, method?: string, authorization?: string, body?: string, type?: string}} AdminRequest */
+
 /** Command names with their aliases, from Apache's documentation. */
 const commands = `
 configuration conf config | connections cons | connection_stat_reset crst | dirs | dump | environment env envi
@@ -74,6 +76,7 @@ async function responsesOf(start) {
   try {
     const client = await prepare(server.port);
     const responses = new Map();
+    /** @param {AdminRequest} request */
     const send = async ({ path, method = "GET", authorization, body, type }) => {
       const headers = { ...(authorization && { authorization }), ...(type && { "content-type": type }) };
       const response = await fetch(`http://127.0.0.1:${adminPort}${path}`, { method, headers, body });
@@ -85,7 +88,8 @@ async function responsesOf(start) {
       });
     };
     // Send the commands that reset counters last, so that they do not affect the other responses.
-    const inOrder = commands.flat().sort((a, b) => /reset|[co]rst|srst/.test(a) - /reset|[co]rst|srst/.test(b));
+    const isReset = (name) => /reset|[co]rst|srst/.test(name);
+    const inOrder = commands.flat().sort((a, b) => Number(isReset(a)) - Number(isReset(b)));
     for (const name of inOrder) await send({ path: `/commands/${name}` });
     for (const edgeCase of edgeCases) await send(edgeCase);
     client.destroy();
@@ -96,6 +100,7 @@ async function responsesOf(start) {
 }
 
 const onlyStatus = new Set(edgeCases.filter(({ only }) => only === "status").map(nameOf));
+/** @param {AdminRequest} request */
 function nameOf({ path, method = "GET", authorization }) {
   return [method, path, authorization].filter(Boolean).join(" ");
 }

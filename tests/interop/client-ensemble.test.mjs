@@ -13,6 +13,8 @@ import { repoDir } from "./lib/paths.mjs";
 import { against, reportChecks } from "./lib/suite.mjs";
 import { everythingProperties } from "./lib/write-everything.mjs";
 
+/** @import { ZooKeeper } from "@vivarium/client" */
+
 const clientDir = join(repoDir, "packages", "client");
 
 /** The session timeout. It is long enough that sessions survive a slow ensemble restart on a busy machine. */
@@ -20,9 +22,16 @@ const sessionTimeoutMs = 60_000;
 
 const until = (description, probe) => poll(description, probe, { timeoutMs: 60_000 });
 
+/**
+ * @param {import("./lib/ensemble.mjs").Ensemble} ensemble
+ * @param {ZooKeeper} zk
+ */
 const memberOf = (ensemble, zk) => ensemble.members.find(({ port }) => zk.server.endsWith(`:${port}`));
 
-/** Pipelines a sync and a read. The server executes them in order. */
+/**
+ * Pipelines a sync and a read. The server executes them in order.
+ * @param {ZooKeeper} zk
+ */
 function readAfterSync(zk) {
   const synced = zk.sync("/s");
   return zk.getData("/s").finally(() => synced);

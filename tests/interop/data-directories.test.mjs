@@ -29,6 +29,8 @@ const cases = [
 
 /** A data directory that Apache and Vivarium servers open in turn. */
 class SharedDirectory {
+  sawVivarium = false;
+
   constructor({ properties, ownLogDir = false, bigDataBytes = 0, underLoad = false }) {
     this.home = mkdtempSync(join(tmpdir(), "interop-move-"));
     this.logHome = ownLogDir ? join(this.home, "logs") : this.home;

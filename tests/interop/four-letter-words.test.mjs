@@ -172,7 +172,10 @@ const metricsOf = (text) =>
 const kindOf = (value) => (/^-?\d+$/.test(value) ? "integer" : /^-?\d+\.\d{1,4}$/.test(value) ? "double" : "text");
 
 function assertSameResponse(word, apache, vivarium) {
-  const both = (parse) => [vivarium, apache].map(({ responses, session }) => parse(responses[word], session));
+  const both = (parse) =>
+    /** @type {[unknown, unknown]} */ (
+      [vivarium, apache].map(({ responses, session }) => parse(responses[word], session))
+    );
   if (word === "mntr") {
     const [actual, expected] = both(metricsOf);
     assertNoProblems(compareMetrics(expected, actual));

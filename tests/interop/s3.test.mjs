@@ -16,7 +16,7 @@ import { run } from "./lib/command.mjs";
 import { compareTrees, dumpTree, superProperties, superUser } from "./lib/dump-tree.mjs";
 import { startEnsemble } from "./lib/ensemble.mjs";
 import { IndependentClient } from "./lib/independent-client.mjs";
-import { freePort, until } from "./lib/net.mjs";
+import { freePort, portOf, until } from "./lib/net.mjs";
 import { repoDir } from "./lib/paths.mjs";
 import { startSeaweedFs } from "./lib/seaweedfs.mjs";
 import { assertNoProblems, step, temporaryDir } from "./lib/suite.mjs";
@@ -42,7 +42,7 @@ async function startProxy(targetPort) {
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   return {
-    url: `http://127.0.0.1:${server.address().port}`,
+    url: `http://127.0.0.1:${portOf(server)}`,
     /** Holds the next request that matches. Resolves, once it has arrived, to a function that forwards it. */
     hold: (pattern) =>
       new Promise((onHeld) => {
@@ -102,7 +102,12 @@ test("backups to S3", { timeout: 300_000 }, async (t) => {
   const urls = ensemble.members.map(({ config }) => `https://127.0.0.1:${config["admin.serverPort"]}`);
   const tls = ["--ca", authority.certificate, "--cert", pem, "--key", pem];
   const backUp = ["backup", urls.join(), "--to", FOLDER, ...tls, ...key];
-  /** Runs a command in this process, which saves the start-up time, and matches "EXIT_CODE OUTPUT". */
+  /**
+   * Runs a command in this process, which saves the start-up time, and matches "EXIT_CODE OUTPUT".
+   * @param {RegExp} expected
+   * @param {string[]} command
+   * @param {NodeJS.ProcessEnv} [variables]
+   */
   const vivarium = async (expected, [name, ...args], variables) => {
     for (const variable of Object.keys(process.env)) if (variable.startsWith("AWS_")) delete process.env[variable];
     Object.assign(process.env, env, variables);
@@ -116,6 +121,7 @@ test("backups to S3", { timeout: 300_000 }, async (t) => {
   const client = await IndependentClient.connect({ port: leader.port, timeOut: 10_000 });
   client.keepAlive();
   t.after(() => client.destroy());
+  /** @param {string | Buffer} data */
   const create = async (path, data = "x") => (await client.call("create", { path, data })).zxid;
   const lastBackupTime = async (member) => /zk_last_backup_time\t(\d+)/.exec(await member.fourLetterWord("mntr"))?.[1];
 
@@ -138,7 +144,8 @@ test("backups to S3", { timeout: 300_000 }, async (t) => {
     const before = Date.now();
     const output = await vivarium(/^0 New full backup.*is intact and has 15 znodes\.\n$/s, [...backUp, "--verify"]);
     assert.doesNotMatch(output, /Warning/);
-    for (const member of ensemble.members) assert.ok((await lastBackupTime(member)) >= before, `member ${member.sid}`);
+    for (const member of ensemble.members)
+      assert.ok(Number(await lastBackupTime(member)) >= before, `member ${member.sid}`);
   });
 
   let firstZxid;
@@ -231,6 +238,7 @@ test("backups to S3", { timeout: 300_000 }, async (t) => {
   });
 
   const list = ["backup", "list", FOLDER, ...key];
+  /** @type {[cause: string, args: string[], variables: NodeJS.ProcessEnv, message: RegExp][]} */
   const failures = [
     ["a wrong secret key", list, { AWS_SECRET_ACCESS_KEY: "wrong" }, /SignatureDoesNotMatch.*Check AWS_ACCESS_KEY_ID/],
     ["no credentials", list, { AWS_ACCESS_KEY_ID: "" }, /Set AWS_ACCESS_KEY_ID/],
@@ -242,8 +250,8 @@ test("backups to S3", { timeout: 300_000 }, async (t) => {
     ["a wrong password", backUp, { VIVARIUM_AUTH: "super:wrong" }, /403.*None of the 3 members/],
   ];
   for (const [cause, args, variables, message] of failures) {
-    await t.test(`${cause} gives exit code 1 and advice`, () =>
-      vivarium(new RegExp(`^1 .*${message.source}`, "s"), args, variables),
-    );
+    await t.test(`${cause} gives exit code 1 and advice`, async () => {
+      await vivarium(new RegExp(`^1 .*${message.source}`, "s"), args, variables);
+    });
   }
 });

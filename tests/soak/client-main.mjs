@@ -10,7 +10,8 @@ process.on("warning", (warning) => {
 
 const { edits, ...options } = JSON.parse(process.argv[2]);
 const url = new URL("./client-steps.mjs", import.meta.url);
-const { createSteps } = await (edits.length === 0 ? import(url.href) : importMutant(url, edits));
+/** @type {typeof import("./client-steps.mjs")} */
+const { createSteps } = await (edits.length === 0 ? import("./client-steps.mjs") : importMutant(url, edits));
 const steps = await createSteps(options);
 
 createInterface(process.stdin)

@@ -57,7 +57,10 @@ export async function createSteps({ hosts, gatewayPorts, tls, sasl, lockMarker }
   };
 }
 
-/** Reads the last acknowledged value, and writes the next. */
+/**
+ * Reads the last acknowledged value, and writes the next.
+ * @param {import("@vivarium/client").ZooKeeper} zk
+ */
 function register(zk) {
   const path = "/soak/register";
   let value = 0;

@@ -82,7 +82,10 @@ export class Cluster {
   #terms = 0;
   #isClosed = false;
 
-  /** @param {{directory: string, logDirectory: string, entryPoint: string, timeline: object, fail: Function}} options */
+  /**
+   * @param {{directory: string, logDirectory: string, entryPoint: string,
+   *   timeline: import("./timeline.mjs").Timeline, fail: (error: Error) => void}} options
+   */
   constructor(options) {
     this.#options = options;
     this.directory = options.directory;
@@ -237,7 +240,9 @@ export class Cluster {
   /** Returns a server's metrics, and throws if they show an alarm. */
   async metrics(id) {
     const rows = [...(await this.ask(id, "mntr")).matchAll(/^zk_(\w+)\t(.*)$/gm)];
-    const metrics = Object.fromEntries(rows.map(([, name, text]) => [name, Number.isNaN(+text) ? text : +text]));
+    const metrics = /** @type {Record<string, number> & {server_state: string}} */ (
+      Object.fromEntries(rows.map(([, name, text]) => [name, Number.isNaN(+text) ? text : +text]))
+    );
     for (const name of ALARMS) assert.ok(!(metrics[name] > 0), `server ${id} has an alarm: ${name}=${metrics[name]}`);
     return metrics;
   }

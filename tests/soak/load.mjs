@@ -41,7 +41,10 @@ export class Load {
   #isPaused = false;
   #isClosed = false;
 
-  /** @param {{cluster: object, logDirectory: string, timeline: object, fail: Function}} options */
+  /**
+   * @param {{cluster: import("./cluster.mjs").Cluster, logDirectory: string,
+   *   timeline: import("./timeline.mjs").Timeline, fail: (error: Error) => void}} options
+   */
   constructor(options) {
     this.#options = options;
   }

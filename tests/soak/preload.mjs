@@ -12,9 +12,10 @@ const parameters = new URL(import.meta.url).searchParams;
 
 if (parameters.has("hosts")) {
   const lines = readFileSync(parameters.get("hosts"), "utf8").split("\n");
-  const addresses = new Map(lines.map((line) => line.split(" ", 2).reverse()));
+  const addresses = new Map(lines.map((line) => line.split(" ")).map(([address, host]) => [host, address]));
   const { lookup } = dns;
-  dns.lookup = (host, options) => lookup(addresses.get(host) ?? host, options);
+  const lookUpInHosts = (host, options) => lookup(addresses.get(host) ?? host, options);
+  dns.lookup = /** @type {typeof lookup} */ (lookUpInHosts);
   syncBuiltinESMExports();
 }
 

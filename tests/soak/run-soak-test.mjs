@@ -176,7 +176,7 @@ class SoakTest {
     timeline.flushLatencies();
     const { stdout } = await run("du", ["-sk", ...IDS.map((id) => cluster.member(id).directory)]);
     for (const [, kib, id] of stdout.matchAll(/^(\d+)\t.*(\d)$/gm))
-      timeline.record(`server ${id}`, { disk: kib / 1024 });
+      timeline.record(`server ${id}`, { disk: Number(kib) / 1024 });
     const all = await Promise.all(IDS.map((id) => cluster.metrics(id)));
     const sumOf = (metric) => all.reduce((sum, metrics) => sum + metrics[metric], 0);
     const totals = Object.fromEntries(ENSEMBLE_TRENDS.map(({ metric }) => [metric, sumOf(metric)]));
@@ -199,8 +199,9 @@ class SoakTest {
   #trends() {
     const source = `server ${this.#survivor}`;
     const subjects = [{ source, role: "follower" }, { source, role: "leader" }, { source: "client" }];
+    /** @type {((typeof ENSEMBLE_TRENDS)[number] & {role?: string, extraForLeader?: number})[]} */
     const trends = subjects.flatMap((subject) => PROCESS_TRENDS.map((trend) => ({ ...subject, ...trend })));
-    return [...trends, ...ENSEMBLE_TRENDS].map((trend) => {
+    return trends.concat(ENSEMBLE_TRENDS).map((trend) => {
       const isWanted = ({ minute, role }) => minute >= this.#warmUpEnd && role === trend.role;
       return {
         ...trend,

@@ -2,6 +2,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { quantile } from "./trend.mjs";
 
+/** @type {Record<string, {file: string, title: string, unit: string, scale?: "log"}>} */
 const PLOTS = {
   live: { file: "memory", title: "Heap and buffers after garbage collection", unit: "MiB" },
   resident: { file: "resident-memory", title: "Resident memory", unit: "MiB" },
@@ -56,7 +57,7 @@ export class Timeline {
   }
 
   /** Returns [minute, value] pairs. */
-  points(source, metric, isWanted = () => true) {
+  points(source, metric, isWanted = (_sample) => true) {
     return this.#samples
       .filter((sample) => sample.source === source && metric in sample && isWanted(sample))
       .map((sample) => [sample.minute, sample[metric]]);
@@ -67,8 +68,9 @@ export class Timeline {
     const { drawCurves } = await import("../../benchmarks/dist/comparison/index.js");
     for (const [metric, { file, title, unit, scale = "value" }] of Object.entries(PLOTS)) {
       const sources = new Set(this.#samples.filter((sample) => metric in sample).map(({ source }) => source));
-      const names = [...sources].sort((a, b) => (a === "client") - (b === "client") || a.localeCompare(b));
+      const names = [...sources].sort((a, b) => Number(a === "client") - Number(b === "client") || a.localeCompare(b));
       const curves = names.map((name, index) => ({ name, points: this.points(name, metric), colour: COLOURS[index] }));
+      /** @type {Parameters<typeof drawCurves>[0]} */
       const plot = { title, x: { name: `minutes (${note})`, scale: "value" }, y: { name: unit, scale } };
       writeFileSync(join(this.#directory, `${file}.svg`), drawCurves(plot, curves));
     }

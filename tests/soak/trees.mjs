@@ -29,7 +29,7 @@ export function readTree(port, roots) {
  * Checks that other trees equal that of the server on `port`, and returns that tree. Sessions expire and containers are
  * deleted even without load, so the comparison is repeated if the server's own tree has changed meanwhile.
  *
- * @param {() => Promise<Record<string, Map>>} readOthers returns the other trees by name
+ * @param {() => Promise<Record<string, Map<string, unknown>>>} readOthers returns the other trees by name
  */
 export function checkEqualTrees(port, roots, readOthers) {
   return until("the tree to stop changing", async () => {

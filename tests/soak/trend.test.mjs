@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { trendOf } from "./trend.mjs";
 
+/** @type {[title: string, valueAt: (at: number) => number, growth: number][]} */
 const CASES = [
   ["a steady leak is growth", (at) => at, 40],
   ["a leak that starts late is growth", (at) => Math.max(0, at - 30), 14],

@@ -9,7 +9,7 @@ export { type Results, ResultsCollector, resultsText } from "./results.ts";
 export { type Plan, runSuites } from "./run-suites.ts";
 export { columnNames, combineRuns, describeRuns, parseRuns, rowsOfRuns, runsText } from "./runs.ts";
 export { stallReader } from "./stall-reader.ts";
-export { scales } from "./suite.ts";
+export { type Suite, scales } from "./suite.ts";
 export { suites } from "./suites/index.ts";
 export { goalRows, otherRows } from "./summary.ts";
 export { table } from "./table.ts";

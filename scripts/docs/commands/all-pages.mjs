@@ -27,11 +27,17 @@ async function setUpFixture(t, { before = ":", given = ":" }) {
   return { ...sandbox, terminal };
 }
 
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {Awaited<ReturnType<typeof createSandbox>> & {terminal: import("./terminal.mjs").Terminal}} fixture
+ * @param {{command: string, output?: string} & Partial<import("./fixtures.mjs").Rule>} step
+ */
 async function runCommand(t, fixture, { command, output, when = /^/, as = "$&", until, isolated, code }) {
   const sandbox = isolated ? await createSandbox(t) : fixture;
   const localized = sandbox.localize(command.replace(when, as));
   if (until === undefined) {
-    const printed = await sandbox.terminal.run(localized, { code });
+    const terminal = isolated ? sandbox.newTerminal() : fixture.terminal;
+    const printed = await terminal.run(localized, { code });
     if (output !== undefined)
       assert.ok(
         patternOf(output).test(printed),

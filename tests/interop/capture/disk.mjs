@@ -127,6 +127,10 @@ async function captureAfterRestart({ name, about, from, sessions, more, tools = 
   await saveFixture({ name, about, server, sessions, settings, tools, drop });
 }
 
+/**
+ * @param {{name: string, about: string, more: object, everything?: Parameters<typeof writeEverything>[1],
+ *   drop?: Parameters<typeof saveFixture>[0]["drop"]}} fixture
+ */
 async function captureFromEmpty({ name, about, more, everything, drop }) {
   const settings = { ...properties, ...more };
   const dataDir = emptyDir();

@@ -12,6 +12,8 @@ import { repoDir } from "../lib/paths.mjs";
 import { DirectionDecoder } from "../lib/quorum-decoder.mjs";
 import { startEnsemble } from "./recorded-release.mjs";
 
+/** @import { Ensemble } from "../lib/ensemble.mjs" */
+
 const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "quorum-3.9.5.json");
 
 /** The maximum number of repeated messages to record per connection and direction. */
@@ -80,6 +82,7 @@ function toJson(connections) {
 
 const session = (member, more = {}) => IndependentClient.connect({ port: member.port, timeOut: 20_000, ...more });
 
+/** @param {Ensemble} ensemble */
 async function writes(ensemble, recorder) {
   const leader = await ensemble.leader();
   const [follower, other] = await ensemble.followers();
@@ -128,6 +131,7 @@ async function writes(ensemble, recorder) {
   await atLeader.close();
 }
 
+/** @param {Ensemble} ensemble */
 async function captureDiffAndSnap(ensemble, recorder) {
   const [follower, other] = await ensemble.followers();
   recorder.scene("DIFF: a follower was away");
@@ -153,7 +157,11 @@ async function captureDiffAndSnap(ensemble, recorder) {
   await observer.start();
 }
 
-/** Records a TRUNC sync: the leader logs proposals that never reach a follower, is killed, and then rejoins. */
+/**
+ * Records a TRUNC sync: the leader logs proposals that never reach a follower, is killed, and then rejoins.
+ * @param {Ensemble} ensemble
+ * @param {Links} links
+ */
 async function captureTruncation(ensemble, recorder, links) {
   const leader = await ensemble.leader();
   const others = ensemble.members.filter((member) => member !== leader);

@@ -40,7 +40,10 @@ async function step(name, action) {
   return await action();
 }
 
-/** Runs `[name, op, fields, options]` steps in order. */
+/**
+ * Runs `[name, op, fields, options]` steps in order.
+ * @param {IndependentClient} client
+ */
 async function calls(client, list) {
   for (const [name, op, fields, options] of list) await step(name, () => client.call(op, fields, options));
 }
@@ -144,6 +147,7 @@ const multis = [
   ["multiRead of nothing", "multiRead", { ops: [] }],
 ];
 
+/** @param {IndependentClient} client */
 async function watches(client, other) {
   await calls(client, [
     ["exists with watch", "exists", { path: "/w", watch: true }],

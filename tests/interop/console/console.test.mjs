@@ -13,7 +13,7 @@ import { connect } from "../../../packages/client/dist/index.js";
 import { startApache } from "../lib/apache.mjs";
 import { openBrowser } from "../lib/browser.mjs";
 import { startGateway } from "../lib/gateway.mjs";
-import { freePort } from "../lib/net.mjs";
+import { freePort, portOf } from "../lib/net.mjs";
 import { cached } from "../lib/paths.mjs";
 import { startProxy } from "../lib/proxy.mjs";
 import { against, includeSlow, long, verbose } from "../lib/suite.mjs";
@@ -43,7 +43,7 @@ function fixturesOf({ hostPort, dataDir }, cleanups) {
       const site = createServer((_request, response) => response.end("another site")).listen(0, "127.0.0.1");
       cleanups.unshift(() => site.close());
       await once(site, "listening");
-      return `http://localhost:${site.address().port}`;
+      return `http://localhost:${portOf(site)}`;
     },
   };
 }

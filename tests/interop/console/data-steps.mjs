@@ -50,7 +50,7 @@ export const dataSteps = {
     connectClient,
   }) {
     const zk = await connectClient();
-    for (const format of ["curator", "kazoo"]) {
+    for (const format of /** @type {const} */ (["curator", "kazoo"])) {
       const deadLetterPath = `/mail/${format}-dead`;
       const queue = new Queue(zk, `/mail/${format}`, { codec: json(), maxAttempts: 1, format, deadLetterPath });
       await queue.put({ to: format });
@@ -140,7 +140,8 @@ export const dataSteps = {
         .getByLabel("A file")
         .setInputFiles({ name: "a.json", mimeType: "application/json", buffer: Buffer.from("{}") });
     };
-    for (const [route, request, message, action] of [
+    /** @type {[route: string, request: RegExp, text: string, action?: () => Promise<unknown>][]} */
+    const loadingStates = [
       ["/locks/", /v1\/locks/, "Scanning for locks…"],
       [
         "/locks/slow",
@@ -164,7 +165,8 @@ export const dataSteps = {
       ["/nodes/slow", /v1\/children\/slow/, "Comparing the file with the tree…", chooseImport],
       ["/search/", /v1\/children/, "Loading…"],
       ["/search/", /console\.js/, "Loading the console…"],
-    ]) {
+    ];
+    for (const [route, request, message, action] of loadingStates) {
       await page.goto("about:blank");
       const release = await holdRequests(page, request);
       await page.goto(`${gateway.base}/console/#${route}`, { waitUntil: "commit" });
@@ -199,13 +201,15 @@ export const dataSteps = {
   async "each data format is validated, saved and remembered"({ page, gateway }) {
     await put(gateway, "/forms", "x");
     await open(page, gateway, "/nodes/forms");
-    for (const [form, invalidText, message, validText, saved = validText] of [
+    /** @type {[form: string, invalidText: string, message: RegExp, validText: string, saved?: string][]} */
+    const formats = [
       ["JSON", "{", /JSON/, "[1]"],
       ["YAML", "a: 1\na: 2", /unique/, "a: 1"],
       ["XML", "<a></b>", /line 1/, "<a/>"],
       ["Properties", "a=\\u12", /four/, "a=1"],
       ["Base64", "!", /Invalid Base64/, "aGk=", "hi"],
-    ]) {
+    ];
+    for (const [form, invalidText, message, validText, saved = validText] of formats) {
       await page.getByLabel("Format").selectOption(form);
       await edit(page);
       await type(page, invalidText);

@@ -36,7 +36,13 @@ export async function signIn(page, fields) {
   await confirm(page, "Sign in");
 }
 
-/** Sends a request directly to the gateway, bypassing the browser. */
+/**
+ * Sends a request directly to the gateway, bypassing the browser.
+ * @param {{base: string}} gateway
+ * @param {string} method
+ * @param {string} address
+ * @param {{headers?: Record<string, string>, json?: unknown}} [options]
+ */
 export const sendToGateway = ({ base }, method, address, { headers, json } = {}) =>
   fetch(`${base}/v1${address}`, { method, headers, body: JSON.stringify(json) });
 export const basicAuth = (user) => ({ authorization: `Basic ${btoa(`${user}:pass`)}` });
@@ -47,7 +53,10 @@ export async function putPrivate(gateway, path, user) {
   assert.ok((await sendToGateway(gateway, "POST", "/multi", { headers: basicAuth(user), json: { operations } })).ok);
 }
 
-/** Holds back the page's requests whose URL matches `pattern`. Returns a function that lets them continue. */
+/**
+ * Holds back the page's requests whose URL matches `pattern`. Returns a function that lets them continue.
+ * @returns {Promise<() => void>}
+ */
 export async function holdRequests(page, pattern) {
   let release;
   const released = new Promise((resolve) => {

@@ -65,7 +65,7 @@ export const operatorSteps = {
     await button(page, "Close this session").click();
     await confirm(page, "Close session");
     assert.deepEqual(
-      (await waits).map(({ value }) => value?.status),
+      (await waits).map((wait) => (wait.status === "fulfilled" ? wait.value.status : wait.reason)),
       [410, 200],
     );
   },

@@ -418,11 +418,13 @@ export const steps = {
   async "axe finds no accessibility violations"({ page, gateway, axe }) {
     await put(gateway, "/config/app.json", '{"a":1}');
     const routes = ["/nodes/config/app.json", "/search/", "/locks/", "/clients/", "/ensemble/"];
-    for (const [width, scheme, shown] of [
+    /** @type {[width: number, scheme: string, shown: string[]][]} */
+    const views = [
       [1280, "light", routes],
       [1280, "dark", routes.slice(0, 1)],
       [400, "light", routes.slice(0, 1)],
-    ]) {
+    ];
+    for (const [width, scheme, shown] of views) {
       await page.setViewportSize({ width, height: 800 });
       await page.emulateMedia({ colorScheme: scheme });
       for (const route of shown) {

@@ -7,8 +7,8 @@ import { In } from "../lib/jute.mjs";
 /**
  * @typedef {object} AcceptedDifference
  * @property {string} name
- * @property {(step: object, apache: any, ours: any) => boolean} matches whether this entry explains every difference in
- *   one item of a step's result: a message, a node, a log record or a line
+ * @property {(step: {kind: string, name?: string}, apache: any, ours: any) => boolean} matches whether this entry
+ *   explains every difference in one item of a step's result: a message, a node, a log record or a line
  */
 
 /** @type {AcceptedDifference[]} */

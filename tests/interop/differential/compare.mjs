@@ -33,7 +33,7 @@ export class Comparer {
 
   /**
    * Compares the results of one step on the two servers.
-   * @param {object} step the operation or final state that is compared
+   * @param {{kind: string, name?: string}} step the operation or final state that is compared
    * @param {any} left the result from Apache
    * @param {any} right the result from the other server
    * @returns {{at: string, left: any, right: any, signature: string} | undefined} the first difference that is not

@@ -45,7 +45,11 @@ const connectResponse = ({ firstSession }, change = {}) => {
   return { kind: "connect", payload: out.bytes() };
 };
 
-/** The messages that a fake server sends. `change` injects a difference. */
+/**
+ * The messages that a fake server sends. `change` injects a difference.
+ * @param {{children?: string[], connect?: object, events?: {kind: string}[], zxid?: bigint, stat?: object, rest?: string,
+ *   err?: number, end?: {kind: string}[]}} [change]
+ */
 function messages(server, change = {}) {
   const children = change.children ?? server.children;
   return [
@@ -145,7 +149,9 @@ test("a seed deterministically generates enough operations, as encodable JSON", 
     assert.deepEqual(JSON.parse(JSON.stringify(steps)), steps);
     assert.ok(steps.reduce((sum, step) => sum + weightOf(step), 0) >= 1500);
     for (const call of steps.flatMap((step) => step.calls ?? (step.kind === "call" ? [step] : []))) {
-      assert.ok(encodeCall(call, { xid: 1, lastZxid: 100n }).payload.length >= 0);
+      assert.ok(
+        encodeCall(/** @type {import("./requests.mjs").Call} */ (call), { xid: 1, lastZxid: 100n }).payload.length >= 0,
+      );
     }
   }
   assert.notDeepEqual(generate({ seed: 1, ops: 50 }), generate({ seed: 2, ops: 50 }));

@@ -20,6 +20,7 @@ export async function startPair(names, settings) {
 /** One run of a list of operations on both servers. */
 class Comparison {
   #servers;
+  /** @type {import("./servers.mjs").Settings} */
   #settings;
   #comparer;
   #executors;
@@ -84,14 +85,18 @@ class Comparison {
     }
   }
 
-  #compare(index, step, [left, right]) {
+  #compare(index, step, results) {
+    const [left, right] = results;
     if (this.#difference) return;
     const difference = this.#comparer.compare(step, left, right);
     if (difference) this.#difference = { index, step, ...difference, answers: [left, right] };
   }
 }
 
-/** Returns the end of a server's output if it has exited, or an empty string. */
+/**
+ * Returns the end of a server's output if it has exited, or an empty string.
+ * @param {import("../lib/server-process.mjs").ServerProcess} server
+ */
 const exitOutputOf = (server) => (server.hasExited ? server.output.slice(-3000) : "");
 
 /**

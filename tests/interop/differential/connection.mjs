@@ -53,7 +53,7 @@ export class Connection {
       this.#wake = () => {
         if (!this.closed) return;
         clearTimeout(timer);
-        resolve();
+        resolve(undefined);
       };
       this.#wake();
     });
@@ -95,13 +95,13 @@ export class Connection {
         if (!this.closed && !isDone()) return;
         clearTimeout(timer);
         this.#wake = () => {};
-        resolve();
+        resolve(undefined);
       };
       timer = setTimeout(() => {
         this.#messages.push({ kind: "timeout" });
         this.#pending = [];
         this.#wake = () => {};
-        resolve();
+        resolve(undefined);
       }, timeoutMs);
       this.#wake = checkDone;
       checkDone();

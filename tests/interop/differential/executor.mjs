@@ -21,11 +21,23 @@ class Slot {
 }
 
 /**
- * @typedef {object} Operation One step of a differential test.
+ * @typedef {import("./requests.mjs").Call} Call
+ * @typedef {OperationFields & Partial<Call> & ConnectOptions} Operation One step of a differential test.
+ *
+ * @typedef {{session?: "new" | "own" | "unknown" | {of: number}, passwd?: "right" | null | {hex: string}, keep?: boolean,
+ *   zxid?: "seen" | "zero" | "ahead", old?: boolean, readOnly?: boolean, timeOut?: number}} ConnectOptions
+ *
+ * @typedef {object} OperationFields
  * @property {"call" | "burst" | "bytes" | "connect" | "drop" | "expire" | "deleted"} kind
  * @property {number} slot the number of the simulated client that performs the step. Each has its own connection and
  *   session.
+ * @property {boolean} [mayClose] for "call"
+ * @property {Partial<Call>[]} [calls] for "burst"
+ * @property {string} [hex] for "bytes"
+ * @property {string} [path] for "expire" and "deleted"
+ * @property {Operation[]} [by] for "deleted"
  */
+
 export class Executor {
   #port;
   #readOnly;
@@ -35,7 +47,10 @@ export class Executor {
   #unorderedZxids = new Set();
   normalizer = new Normalizer();
 
-  /** @param {{readOnly?: boolean}} [options] the default read-only flag of connect requests */
+  /**
+   * @param {number} port
+   * @param {{readOnly?: boolean}} [options] the default read-only flag of connect requests
+   */
   constructor(port, { readOnly = false } = {}) {
     this.#port = port;
     this.#readOnly = readOnly;
@@ -136,7 +151,11 @@ export class Executor {
     await slot.connection.answered();
   }
 
-  /** Sends bytes that are not a valid request frame. The server is expected to close the connection. */
+  /**
+   * Sends bytes that are not a valid request frame. The server is expected to close the connection.
+   * @param {Slot} slot
+   * @param {Operation} operation
+   */
   async #bytes(slot, { hex }) {
     slot.connection.sendBytes(Buffer.from(hex, "hex"));
     await slot.connection.ended();
@@ -144,9 +163,7 @@ export class Executor {
 
   /**
    * Opens a connection for a slot. The slot's old connection and other connections of the same session must close.
-   * @param {{session?: "new" | "own" | "unknown" | {of: number}, passwd?: "right" | null | {hex: string}, keep?:
-   *   boolean,
-   *   zxid?: "seen" | "zero" | "ahead", old?: boolean, readOnly?: boolean, timeOut?: number}} how
+   * @param {ConnectOptions} how
    */
   async #connect(slot, number, how) {
     const seen = [];
@@ -165,7 +182,7 @@ export class Executor {
     }
     const connection = new Connection(this.#port);
     const request = encodeConnect({
-      lastZxidSeen: { seen: this.#lastZxid, ahead: this.#lastZxid + 1000n }[how.zxid] ?? 0n,
+      lastZxidSeen: { zero: 0n, seen: this.#lastZxid, ahead: this.#lastZxid + 1000n }[how.zxid] ?? 0n,
       timeOut: how.timeOut ?? longTimeOutMs,
       sessionId,
       passwd,
@@ -195,6 +212,10 @@ export class Executor {
     return seen;
   }
 
+  /**
+   * @param {Slot} slot
+   * @param {ConnectOptions} how
+   */
   #credentials(slot, { session = "new", passwd = "right" }) {
     if (session === "new") return { sessionId: 0n, passwd: Buffer.alloc(16) };
     const unknown = this.normalizer.unknownSession();
@@ -212,7 +233,11 @@ export class Executor {
       .map(([number, { connection }]) => ({ number, connection }));
   }
 
-  /** Watches a node, runs the steps that make the server delete it, and waits for the deletion. */
+  /**
+   * Watches a node, runs the steps that make the server delete it, and waits for the deletion.
+   * @param {Slot} slot
+   * @param {Operation} operation
+   */
   async #deleted(slot, { path, by }) {
     await this.#calls(slot, [{ name: "exists", fields: { path, watch: true } }], false);
     const seen = [];
@@ -227,7 +252,11 @@ export class Executor {
     return this.#probe(slot, {});
   }
 
-  /** Lets a session with an ephemeral node expire, while another session waits for the node's deletion. */
+  /**
+   * Lets a session with an ephemeral node expire, while another session waits for the node's deletion.
+   * @param {Slot} slot
+   * @param {Operation} operation
+   */
   async #expire(slot, { path }) {
     const expiringSlot = new Slot();
     const number = "dying";

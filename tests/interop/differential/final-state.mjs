@@ -5,6 +5,8 @@ import { dumpTree } from "../lib/dump-tree.mjs";
 import { In } from "../lib/jute.mjs";
 import * as fourLetterWords from "./four-letter-words.mjs";
 
+/** @import { Normalizer } from "./normalize.mjs" */
+
 /**
  * Reads the state of a running server.
  * @param {import("../lib/server-process.mjs").ServerProcess} server
@@ -39,7 +41,10 @@ export function logOf(dataDir, normalizer, lastZxid) {
   return { log: unique, "repeated log records": records.length - unique.length };
 }
 
-/** Dumps the tree. In an ensemble it skips /zookeeper/config, which contains the server's ports. */
+/**
+ * Dumps the tree. In an ensemble it skips /zookeeper/config, which contains the server's ports.
+ * @param {Normalizer} normalizer
+ */
 async function tree(server, normalizer, role) {
   const skip = (path) => role !== "standalone" && path === "/zookeeper/config";
   const nodes = await dumpTree(server.port, { skip, readOnly: role === "reader" });
@@ -57,6 +62,7 @@ const digestBytes = 12;
 /**
  * Reads and normalizes the log records. Session IDs appear only in the header and as the owner of an ephemeral node.
  * Timestamps appear only in the header.
+ * @param {Normalizer} normalizer
  */
 function log(dataDir, normalizer) {
   return readLogs(dataDir).map(({ zxid, clientId, cxid, type, entry, digest }) => {

@@ -62,10 +62,15 @@ function dump(text, normalizer) {
 
 const maskExpiryTime = (line) =>
   /^\d+ expire at \w{3} \w{3} \d\d \d\d:\d\d:\d\d \w+ \d{4}:$/.test(line) ? "n expire at a time" : line;
+/** @param {import("./normalize.mjs").Normalizer} normalizer */
 const hexIds = (text, normalizer) => [...text.matchAll(/0x[0-9a-f]+/g)].map(([id]) => normalizer.session(BigInt(id)));
+/** @param {import("./normalize.mjs").Normalizer} normalizer */
 const idOf = (text, normalizer) => normalizer.session(BigInt(text.replace(":", "")));
 
-/** Parses one line per connection. The connection that sent `cons` has no session. */
+/**
+ * Parses one line per connection. The connection that sent `cons` has no session.
+ * @param {import("./normalize.mjs").Normalizer} normalizer
+ */
 function cons(text, normalizer) {
   const result = lines(text).map((line) => {
     const fields = pairs(

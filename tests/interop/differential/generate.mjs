@@ -382,6 +382,7 @@ function watchLifecycle(random, slot) {
   return steps.filter(() => random.chance(0.85));
 }
 
+/** @type {[weight: number, generate: Function][]} */
 const operations = [
   [100, oneCall],
   [2, watchLifecycle],

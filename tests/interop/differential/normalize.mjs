@@ -84,7 +84,10 @@ export class Normalizer {
     );
   }
 
-  /** Normalizes a message received by a `Connection`. */
+  /**
+   * Normalizes a message received by a `Connection`.
+   * @param {{kind: string, name?: string, payload?: Buffer}} message
+   */
   message({ kind, name, payload }) {
     if (kind === "connect") return { kind, ...this.#connectResponse(payload) };
     if (kind === "reply") return { kind, name, ...this.#reply(name, payload) };

@@ -46,6 +46,7 @@ const specialXids = { ping: -2, auth: -4, setWatches: -8, setWatches2: -8 };
  * @property {string | number} [as] encode the body as this op instead
  * @property {object} [fields]
  * @property {number} [xid]
+ * @property {boolean} [closes] whether the server is expected to close the connection
  * @property {number} [cut] number of bytes to remove from the end of the frame
  * @property {string} [extra] bytes to append, in hex
  * @property {{at: number, hex: string}} [patch] bytes to overwrite, at an offset from the start of the body

@@ -14,6 +14,11 @@ import { initialWrite, lastReads, readOnly, scenarios, upgrading } from "./scena
 import { serverNames } from "./servers.mjs";
 import { shrink } from "./shrink.mjs";
 
+/**
+ * @typedef {{name: string, steps: import("./executor.mjs").Operation[], settings?: import("./servers.mjs").Settings,
+ *   retries?: number, replayArgs: string}} Workload
+ */
+
 const usage = `usage: node tests/interop/differential/run.mjs [--seeds N] [--seed N] [--ops N] [--against A,B] [--shrink]
   --seeds N      number of seeds (default: 50 plus the scenarios, or 1 with --seed)
   --seed N       first seed (default: 1)
@@ -52,6 +57,7 @@ if (names.length !== 2 || names.some((name) => !serverNames.includes(name))) {
 /**
  * Varies the server mode by seed. One seed in five uses only the default features. One in five runs the leader of a
  * one-server ensemble with upgradable local sessions. One in ten runs a read-only server without a quorum.
+ * @returns {Workload["settings"]}
  */
 function settingsOf(seed) {
   if (seed % 5 === 3) return { role: "leader", config: upgrading };
@@ -65,20 +71,22 @@ function settingsOf(seed) {
  * a read. In read-only mode, Apache rejects a write before it responds to earlier reads, and does not record that write
  * as
  * the connection's last request.
+ * @returns {Workload["steps"]}
  */
 function stepsOf(seed, ops) {
   const { role } = settingsOf(seed);
   const steps = generate({ seed, ops, isReadable: role !== undefined });
   if (role !== "reader") return [...initialWrite, ...steps];
-  const singleCalls = steps.flatMap((step) =>
-    step.kind === "burst" ? step.calls.map((call) => ({ kind: "call", slot: step.slot, ...call })) : step,
-  );
+  /** @type {(step: Workload["steps"][number]) => Workload["steps"]} */
+  const split = (step) =>
+    step.kind === "burst" ? step.calls.map((call) => ({ kind: "call", slot: step.slot, ...call })) : [step];
+  const singleCalls = steps.flatMap(split);
   return [...singleCalls, ...lastReads];
 }
 
 /**
  * Returns the workloads that the options select. The default is all scenarios and seeds.
- * @returns {{name: string, steps: object[], settings?: object, retries?: number, replayArgs: string}[]}
+ * @returns {Workload[]}
  */
 function selectWorkloads() {
   if (values.steps !== undefined) {
@@ -129,6 +137,7 @@ async function reportDifference(workload, difference) {
   );
 }
 
+/** @param {Workload} workload */
 async function retry({ name, steps, settings }) {
   console.log(`${name}: found a difference that may depend on timing; retrying`);
   const pair = await startPair(names, settings);

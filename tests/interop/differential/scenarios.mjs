@@ -3,12 +3,18 @@
 
 import { openAcl } from "../lib/records.mjs";
 
+/** @import { Operation } from "./executor.mjs" */
+/** @import { Settings } from "./servers.mjs" */
+/** @typedef {{name: string, steps: Operation[], retries?: number} & Settings} Scenario */
+
+/** @returns {Operation} */
 const call = (slot, name, fields, more = {}) => ({ kind: "call", slot, name, fields, ...more });
 
 /**
  * The server deletes empty containers and expired TTL nodes. Each node is watched before it becomes eligible. The
  * scenario is retried because, on a busy machine, Apache's timer can fire several times in a row and spend two zxids on
  * one deletion.
+ * @type {Scenario}
  */
 const reaper = {
   name: "reaper",
@@ -37,7 +43,10 @@ const reaper = {
   ],
 };
 
-/** Sessions with ephemeral nodes close or expire while several other sessions watch. */
+/**
+ * Sessions with ephemeral nodes close or expire while several other sessions watch.
+ * @type {Scenario}
+ */
 const endings = {
   name: "endings",
   steps: [
@@ -59,7 +68,10 @@ export const initialWrite = [call(0, "create", { path: "/beginning" })];
 
 export const upgrading = { localSessionsEnabled: true, localSessionsUpgradingEnabled: true };
 
-/** Operations that a local session may and may not perform. */
+/**
+ * Operations that a local session may and may not perform.
+ * @type {Operation[]}
+ */
 const localSteps = [
   call(0, "create", { path: "/a" }),
   call(0, "setData", { path: "/a", data: "x" }),
@@ -82,22 +94,30 @@ const localSteps = [
   call(0, "getChildren2", { path: "/" }),
 ];
 
+/** @type {Scenario} */
 const localSessions = {
   name: "local-sessions",
   role: "leader",
   config: { localSessionsEnabled: true },
   steps: localSteps,
 };
+/** @type {Scenario} */
 const sessionUpgrades = {
   name: "session-upgrades",
   role: "leader",
   config: upgrading,
   steps: [...localSteps, { kind: "expire", slot: 0, path: "/dying" }],
 };
-/** The local session settings have no effect on a standalone server. */
+/**
+ * The local session settings have no effect on a standalone server.
+ * @type {Scenario}
+ */
 const localStandalone = { name: "local-standalone", config: upgrading, steps: localSteps };
 
-/** A read-only server without a quorum. Apache creates sessions in that state only if local sessions are enabled. */
+/**
+ * A read-only server without a quorum. Apache creates sessions in that state only if local sessions are enabled.
+ * @type {Settings}
+ */
 export const readOnly = {
   role: "reader",
   config: { localSessionsEnabled: true },
@@ -105,6 +125,7 @@ export const readOnly = {
 };
 export const lastReads = [0, 1, 2, 3, 4].map((slot) => call(slot, "exists", { path: "/" }));
 
+/** @type {Scenario} */
 const reader = {
   name: "read-only",
   ...readOnly,

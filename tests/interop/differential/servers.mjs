@@ -51,6 +51,10 @@ async function makeKnownData() {
   return server.dataDir;
 }
 
+/**
+ * @param {string} name
+ * @param {Pick<Settings, "config" | "properties"> & {data?: string}} options
+ */
 async function launch(name, { config: more = {}, properties = {}, data }) {
   const parent = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), `differential-${name}-`));
   const dataDir = join(parent, "data");
@@ -71,7 +75,7 @@ async function launch(name, { config: more = {}, properties = {}, data }) {
 /**
  * @typedef {object} Settings
  * @property {boolean} [isPlain] enable only the default features
- * @property {Record<string, string | number>} [properties]
+ * @property {Record<string, string | number | boolean>} [properties]
  * @property {Record<string, string | number | boolean>} [config] additional zoo.cfg settings
  * @property {"standalone" | "leader" | "reader"} [role] A leader has no followers. A reader has no quorum and serves
  *   `knownData` to read-only clients. The default is standalone.

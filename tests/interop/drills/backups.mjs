@@ -8,6 +8,8 @@ import { apacheTool, logsOf } from "./tools.mjs";
 
 /**
  * A drill that writes, stops the servers to run `save`, writes more, and stops them again to run `restore`.
+ * @param {Omit<import("./table.mjs").Drill, "run"> &
+ *   {save: string, restore: string, refusal?: import("./site.mjs").Refusal}} options
  * @returns {import("./table.mjs").Drill}
  */
 const saveAndRestore = ({ save, restore, refusal, ...drill }) => ({

@@ -14,7 +14,10 @@ const LET_TEN_DAYS_PASS = "touch -d '10 days ago' $SNAPSHOTS/*";
 
 const purgeTxnLog = ({ config }) => apacheTool("PurgeTxnLog", [config.dataLogDir, config.dataDir, "-n", "3"]);
 
-/** Apache's script is not among its jars. It only reads the two directories from zoo.cfg and calls PurgeTxnLog. */
+/**
+ * Apache's script is not among its jars. It only reads the two directories from zoo.cfg and calls PurgeTxnLog.
+ * @param {import("./host.mjs").Host} host
+ */
 function zkCleanup(host) {
   if (host.kind === "apache") return purgeTxnLog(host);
   return host.sh(`cp zoo.cfg other.cfg; ZOOCFGDIR=. ZOOCFG=other.cfg ${join(repoDir, "deploy/bin/zkCleanup.sh")} -n 3`);
@@ -78,9 +81,9 @@ export const cleanupDrills = [
     },
   },
   ...[
-    ["zkCleanup.sh with ZOOCFG", zkCleanup],
-    ["Apache's PurgeTxnLog", purgeTxnLog],
-  ].map(([tool, purge]) => ({
+    { tool: "zkCleanup.sh with ZOOCFG", purge: zkCleanup },
+    { tool: "Apache's PurgeTxnLog", purge: purgeTxnLog },
+  ].map(({ tool, purge }) => ({
     name: `run ${tool} beside a running server`,
     hasLogDir: true,
     config: { snapCount: 10 },

@@ -53,9 +53,9 @@ export const damageDrills = [
     },
   })),
   ...[
-    ["a wrong checksum", (host) => host.sh(CORRUPT_LOG)],
-    ["a zeroed record", (host) => editRecord(host, (record) => record.fill(0))],
-  ].map(([damage, inflict]) => ({
+    { damage: "a wrong checksum", inflict: (host) => host.sh(CORRUPT_LOG) },
+    { damage: "a zeroed record", inflict: (host) => editRecord(host, (record) => record.fill(0)) },
+  ].map(({ damage, inflict }) => ({
     name: `restore a standalone server whose log has ${damage}`,
     async run(site) {
       await site.start();

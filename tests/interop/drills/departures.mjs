@@ -9,7 +9,7 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { superUser } from "../lib/dump-tree.mjs";
 import { IndependentClient } from "../lib/independent-client.mjs";
-import { freePort, until } from "../lib/net.mjs";
+import { freePort, portOf, until } from "../lib/net.mjs";
 import { repoDir } from "../lib/paths.mjs";
 import { CertificateAuthority } from "../tls/certificate-authority.mjs";
 import { probe as probeTls } from "../tls/openssl-probes.mjs";
@@ -18,12 +18,20 @@ import { Host } from "./host.mjs";
 import { Risk } from "./judge.mjs";
 import { DEADLINE, SCRATCH } from "./site.mjs";
 
-/** Asserts what each implementation does by default, so that the drill fails when the table is out of date. */
+/** @import { Site } from "./site.mjs" */
+
+/**
+ * Asserts what each implementation does by default, so that the drill fails when the table is out of date.
+ * @param {Site} site
+ */
 function assertDeparture(site, actual, expected) {
   assert.deepEqual(actual, expected[site.kind]);
 }
 
-/** Changes zoo.cfg on every host. Apache ignores the settings that it does not know. */
+/**
+ * Changes zoo.cfg on every host. Apache ignores the settings that it does not know.
+ * @param {Site} site
+ */
 function configure(site, settings) {
   for (const host of site.hosts) Object.assign(host.config, settings);
 }
@@ -31,6 +39,8 @@ function configure(site, settings) {
 /**
  * Runs `probe` before and after a restart with `settings`. At first, Vivarium must differ and log `printed`. Afterwards,
  * both implementations must do what Apache did.
+ * @param {import("./site.mjs").Site} site
+ * @param {{probe: () => unknown, apache: unknown, vivarium: unknown, printed?: RegExp, settings: object}} difference
  */
 async function restoreBehaviour(site, { probe, apache, vivarium, printed, settings }) {
   assertDeparture(site, await probe(), { apache, vivarium });
@@ -42,7 +52,10 @@ async function restoreBehaviour(site, { probe, apache, vivarium, printed, settin
   assert.deepEqual(await probe(), apache);
 }
 
-/** Resolves with the error code of a request in a new session, or with "closed" if the server disconnects. */
+/**
+ * Resolves with the error code of a request in a new session, or with "closed" if the server disconnects.
+ * @param {Site} site
+ */
 const errorOf = (site, name, fields) =>
   site.session((client) =>
     client.call(name, fields).then(
@@ -65,12 +78,16 @@ const adminAt = (port) => ({
   "admin.serverPort": port,
 });
 
+/** @param {Host} host */
 const filesOf = (host, prefix) =>
   readdirSync(join(host.dataDir, "version-2")).filter((name) => name.startsWith(prefix));
 
 const DIGEST_MODULE = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 
-/** Gives the first host a JAAS file whose Server section has these options. */
+/**
+ * Gives the first host a JAAS file whose Server section has these options.
+ * @param {import("./site.mjs").Site} site
+ */
 function useJaas({ hosts: [host] }, options) {
   const file = join(host.home, "jaas.conf");
   writeFileSync(file, `Server { ${DIGEST_MODULE} ${options}; };`);
@@ -248,6 +265,11 @@ const dataDrills = [
     async run(site) {
       const [first, ...others] = site.hosts;
       for (const host of site.hosts) Object.assign(host.config, adminAt(await freePort()));
+      /**
+       * @param {import("./host.mjs").Host} host
+       * @param {string} path
+       * @param {ArrayBuffer} [body]
+       */
       const command = async ({ config: { "admin.serverPort": port } }, path, body) => {
         await awaitAdmin(port);
         const headers = { Authorization: `digest ${superUser}`, "Content-Type": "application/octet-stream" };
@@ -507,7 +529,7 @@ const operationDrills = [
       const occupant = createServer();
       await once(occupant.listen(0, "127.0.0.1"), "listening");
       site.defer(() => occupant.close());
-      configure(site, adminAt(occupant.address().port));
+      configure(site, adminAt(portOf(occupant)));
       await host.launch();
       if (site.kind === "apache") assert.equal((await host.process.exited).code, 4);
       else await host.process.serving(DEADLINE);

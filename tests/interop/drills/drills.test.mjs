@@ -21,9 +21,10 @@ async function perform(kind, drill) {
 for (const [topic, list] of Object.entries(drills)) {
   for (const drill of list.filter(({ isSample }) => isSample || includeSlow)) {
     test(`${topic}: ${drill.name}${drill.isSample ? " (sample)" : ""}`, { skip: drill.skip }, async (t) => {
-      const results = await Promise.allSettled([perform("apache", drill), perform("vivarium", drill)]);
-      for (const { status, reason } of results) if (status === "rejected") throw reason;
-      t.diagnostic(judge(results[0].value, results[1].value));
+      const [apache, vivarium] = await Promise.allSettled([perform("apache", drill), perform("vivarium", drill)]);
+      if (apache.status === "rejected") throw apache.reason;
+      if (vivarium.status === "rejected") throw vivarium.reason;
+      t.diagnostic(judge(apache.value, vivarium.value));
     });
   }
 }

@@ -31,11 +31,17 @@ async function archiveClasses() {
 export class Host {
   /** @type {import("../lib/server-process.mjs").ServerProcess | undefined} the process of the latest start */
   process;
-  /** The settings of zoo.cfg. A setting whose value is undefined is left out. */
+  /**
+   * The settings of zoo.cfg. A setting whose value is undefined is left out.
+   * @type {{dataDir?: string, dataLogDir?: string} & Record<string, unknown>}
+   */
   config = {};
   /** Java system properties. */
   properties = { ...superProperties };
-  /** Additional environment variables of the server. */
+  /**
+   * Additional environment variables of the server.
+   * @type {NodeJS.ProcessEnv}
+   */
   env = {};
   /** A command prefix for the server and for `sh`, for example to enter a mount namespace. */
   enter = [];
@@ -43,7 +49,11 @@ export class Host {
 
   /** @param {{kind: "apache" | "vivarium", id: number, home: string, port: number, quorumAddress: string}} options */
   constructor({ kind, id, home, port, quorumAddress }) {
-    Object.assign(this, { kind, id, home, port, quorumAddress });
+    this.kind = kind;
+    this.id = id;
+    this.home = home;
+    this.port = port;
+    this.quorumAddress = quorumAddress;
     this.configFile = join(home, "zoo.cfg");
     this.dataDir = join(home, "data");
     mkdirSync(this.dataDir, { recursive: true });

@@ -39,9 +39,9 @@ const failing = {
   ],
 };
 
-for (const [name, outcomes] of Object.entries(passing)) {
-  test(`a drill passes if ${name}`, () => assert.doesNotThrow(() => judge(...outcomes)));
+for (const [name, [apache, vivarium]] of Object.entries(passing)) {
+  test(`a drill passes if ${name}`, () => assert.doesNotThrow(() => judge(apache, vivarium)));
 }
-for (const [name, outcomes] of Object.entries(failing)) {
-  test(`a drill fails if ${name}`, () => assert.throws(() => judge(...outcomes), assert.AssertionError));
+for (const [name, [apache, vivarium]] of Object.entries(failing)) {
+  test(`a drill fails if ${name}`, () => assert.throws(() => judge(apache, vivarium), assert.AssertionError));
 }

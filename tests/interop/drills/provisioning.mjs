@@ -3,7 +3,12 @@
 import { freePort } from "../lib/net.mjs";
 import { Risk } from "./judge.mjs";
 
-/** Starts each host as a standalone server, calls `use` with it, and configures the ensemble. */
+/** @import { Site } from "./site.mjs" */
+
+/**
+ * Starts each host as a standalone server, calls `use` with it, and configures the ensemble.
+ * @param {Site} site
+ */
 async function runStandaloneFirst(site, use) {
   site.configureEnsemble([]);
   await site.start();
@@ -12,7 +17,10 @@ async function runStandaloneFirst(site, use) {
   site.configureEnsemble();
 }
 
-/** Starts the first two hosts before the third, so that the empty ones cannot form a quorum without the first. */
+/**
+ * Starts the first two hosts before the third, so that the empty ones cannot form a quorum without the first.
+ * @param {Site} site
+ */
 async function startFromFirst(site) {
   await site.start({ hosts: site.hosts.slice(0, 2) });
   await site.start();

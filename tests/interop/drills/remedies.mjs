@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import { Risk } from "./judge.mjs";
 
-/** Runs a command that first only describes its change, and confirms it in the way that its output names. */
+/**
+ * Runs a command that first only describes its change, and confirms it in the way that its output names.
+ * @param {import("./host.mjs").Host} host
+ */
 export async function runAndConfirm(host, command) {
   const hashes = await host.hashDataFiles();
   assert.match((await host.trySh(command)).output, /--yes/);

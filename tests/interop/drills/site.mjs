@@ -37,6 +37,9 @@ const REFUSAL_WATCH_MS = 10 * TICK_TIME_MS;
 export const SCRATCH = "/scratch";
 
 export class Site {
+  /** @type {"apache" | "vivarium"} */
+  kind;
+  dir = temporaryDir();
   /** @type {Host[]} */
   hosts = [];
   /** The data of each node that `write` has created, in hex. */
@@ -51,7 +54,8 @@ export class Site {
    * @param {import("./table.mjs").Drill} drill
    */
   static async create(kind, { servers = 1, hasLogDir = false, config, properties }) {
-    const site = Object.assign(new Site(), { kind, dir: temporaryDir() });
+    const site = new Site();
+    site.kind = kind;
     for (let id = 1; id <= servers; id++) {
       const [home, port] = [join(site.dir, String(id)), await freePort()];
       const host = new Host({
@@ -137,6 +141,7 @@ export class Site {
       for (const host of hosts) hashesBefore.set(host, await host.hashDataFiles(ignored));
     }
     const failures = await action(isControl ? undefined : refusal);
+    /** @type {{hasFailed: boolean, risk?: string, hasLostWrites?: boolean}} */
     const step = { hasFailed: failures.length > 0, risk: refusal?.risk };
     const stepCount = this.#steps.push(step);
     if (!step.hasFailed) {
@@ -174,7 +179,10 @@ export class Site {
     await Promise.all(hosts.map((host) => host.process?.kill()));
   }
 
-  /** Stops and starts servers. Takes the options of `start`. */
+  /**
+   * Stops and starts servers. Takes the options of `start`.
+   * @param {Parameters<Site["start"]>[0]} [options]
+   */
   async restart(options = {}) {
     await this.stop(options.hosts);
     await this.start(options);
@@ -210,7 +218,11 @@ export class Site {
     }
   }
 
-  /** Creates the nodes `/n0`, `/n1` and so on, whose data starts with `value-0;`, `value-1;` and so on. */
+  /**
+   * Creates the nodes `/n0`, `/n1` and so on, whose data starts with `value-0;`, `value-1;` and so on.
+   * @param {number} count
+   * @param {{host?: Host, sizeBytes?: number}} [options]
+   */
   write(count, { host, sizeBytes = 0 } = {}) {
     return this.session(async (client) => {
       for (let left = count; left > 0; left--) {
@@ -222,7 +234,11 @@ export class Site {
     }, host);
   }
 
-  /** Logs `count` transactions that leave no trace in the outcome, for when their number depends on the server. */
+  /**
+   * Logs `count` transactions that leave no trace in the outcome, for when their number depends on the server.
+   * @param {number} count
+   * @param {{host?: Host, sizeBytes?: number}} [options]
+   */
   churn(count, { host, sizeBytes = 0 } = {}) {
     return this.session(async (client) => {
       await client.call("create", { path: SCRATCH });
@@ -270,6 +286,7 @@ export class Site {
     for (const { id, port } of this.#running) {
       const skip = (path) => path === SCRATCH || path === "/zookeeper/config";
       const nodes = Object.entries(await until(`the tree of server ${id}`, () => dumpTree(port, { skip }), DEADLINE));
+      /** @param {Awaited<ReturnType<typeof dumpTree>>[string]} node */
       const comparable = ({ data, acl, stat: { version, aversion } }) => ({ data, acl, version, aversion });
       trees[id] = Object.fromEntries(nodes.map(([path, node]) => [path, comparable(node)]));
     }

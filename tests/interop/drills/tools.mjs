@@ -9,15 +9,24 @@ import { filesOf } from "../lib/data-dir.mjs";
 import { until } from "../lib/net.mjs";
 import { DEADLINE } from "./site.mjs";
 
+/** @import { Host } from "./host.mjs" */
+/** @import { Site } from "./site.mjs" */
+
 /** Runs one of Apache's tools, such as "PurgeTxnLog". */
 export async function apacheTool(name, args) {
   return must("java", await javaArgs(`org.apache.zookeeper.server.${name}`, args));
 }
 
+/** @param {Host} host */
 export const snapshotsOf = (host) => filesOf(host.config.dataDir, "snapshot");
+/** @param {Host} host */
 export const logsOf = (host) => filesOf(host.config.dataLogDir ?? host.config.dataDir, "log");
 
-/** Writes to a server with a small `snapCount` until it has `count` snapshots. The writes do not change the outcome. */
+/**
+ * Writes to a server with a small `snapCount` until it has `count` snapshots. The writes do not change the outcome.
+ * @param {Site} site
+ * @param {Host} host
+ */
 export function writeUntilSnapshots(site, host, count) {
   const hasEnough = async () => {
     await site.churn(10, { host });
@@ -44,6 +53,8 @@ export const withoutMounts =
 /**
  * Mounts an empty file system of 8 MiB on a directory. Only the host's server and scripts see it, and it disappears
  * with them.
+ * @param {Site} site
+ * @param {Host} host
  */
 export async function mountSmallDisk(site, host, directory) {
   const script = 'mkdir -p "$0" && mount -t tmpfs -o size=8m none "$0" && echo mounted; exec cat';
@@ -53,7 +64,10 @@ export async function mountSmallDisk(site, host, directory) {
   host.enter = ["nsenter", `--target=${holder.pid}`, "--user", "--mount", "--preserve-credentials"];
 }
 
-/** Makes file permissions apply to the host's server and scripts, even if the drill runs as root. */
+/**
+ * Makes file permissions apply to the host's server and scripts, even if the drill runs as root.
+ * @param {Host} host
+ */
 export function obeyPermissions(host) {
   if (process.getuid() === 0) host.enter = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"];
 }

@@ -12,7 +12,10 @@ import { mountSmallDisk, obeyPermissions, withoutMounts, writeUntilSnapshots } f
 const unmount = (directory) => `mv ${directory} volume; mkdir ${directory}`;
 const mount = (directory) => `[ ! -e volume ] || { mv ${directory} below-the-mount; mv volume ${directory}; }`;
 
-/** Runs the C statement `fault` before each fsync and fdatasync of the host's server. `info` describes the file. */
+/**
+ * Runs the C statement `fault` before each fsync and fdatasync of the host's server. `info` describes the file.
+ * @param {import("./host.mjs").Host} host
+ */
 async function interceptSync(host, fault) {
   const source = `#include <errno.h>
     #include <sys/stat.h>

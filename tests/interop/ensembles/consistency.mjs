@@ -55,7 +55,10 @@ function eraseKnownDifferences(tree) {
     entry.id = entry.id?.replaceAll(/[\u{10000}-\u{10ffff}\ufffd]+/gu, "\ufffd");
 }
 
-/** Returns the digests that the `hash` command lists, by zxid. */
+/**
+ * Returns the digests that the `hash` command lists, by zxid.
+ * @param {Pick<import("../lib/ensemble.mjs").Member, "fourLetterWord">} member
+ */
 export async function digestsOf(member) {
   const text = await member.fourLetterWord("hash");
   return new Map(
@@ -132,7 +135,7 @@ async function mismatches(members) {
 }
 
 /**
- * @param {import("../lib/ensemble.mjs").Ensemble} ensemble must not be receiving writes
+ * @param {Pick<import("../lib/ensemble.mjs").Ensemble, "members" | "leader">} ensemble must not be receiving writes
  * @param {{joinedUnderLoad?: boolean}} [options] An Apache server that receives a snapshot under load can record wrong
  *   digests and count false mismatches, even with an Apache leader. With this option, only its new digests must match.
  * @returns {Promise<{tree: object, problems: Record<string, string[]>}>} the first member's tree, and the differences

@@ -9,7 +9,10 @@ import { mixed } from "./mixed.mjs";
 import { partitions } from "./partitions.mjs";
 import { rollingUpgrades, roundTrip } from "./upgrade.mjs";
 
-for (const { title, isLong = false, run } of [...mixed, partitions, migration, ...rollingUpgrades, roundTrip]) {
+/** @type {{title: string, isLong?: boolean, run: (options: object) => Promise<unknown>}[]} */
+const scenarios = [...mixed, partitions, migration, ...rollingUpgrades, roundTrip];
+
+for (const { title, isLong = false, run } of scenarios) {
   if (isLong && !long) continue;
   test(title, async (t) => {
     await prepareLoad();

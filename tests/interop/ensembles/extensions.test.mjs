@@ -21,6 +21,8 @@ import { startProxy } from "../lib/proxy.mjs";
 import { assertNoProblems, step, temporaryDir } from "../lib/suite.mjs";
 import { compareMembers, digestsOf } from "./consistency.mjs";
 
+/** @import { Member } from "../lib/ensemble.mjs" */
+
 const [OK, UNIMPLEMENTED, NONODE, NOTEMPTY] = [0, -6, -101, -111];
 const [ERROR_TXN, MULTI] = [-1, 14];
 const REPLY_HEADER_BYTES = 16;
@@ -49,8 +51,12 @@ const keeper = {
   },
 };
 
-/** Sends a request. Returns its error code, or "failed" for a multi that was rolled back. */
-async function send(client, [op, raw]) {
+/**
+ * Sends a request. Returns its error code, or "failed" for a multi that was rolled back.
+ * @param {IndependentClient} client
+ */
+async function send(client, request) {
+  const [op, raw] = request;
   const { err, payload } = await client.call(op, {}, { raw });
   if (op !== MULTI || err !== OK) return err;
   return new In(payload, REPLY_HEADER_BYTES).int() === -1 ? "failed" : OK;
@@ -86,6 +92,7 @@ async function clientWithFaults(t, { port }) {
   return { zk, proxy, createAndLoseReply, close };
 }
 
+/** @param {import("@vivarium/client").ZooKeeper} zk */
 async function createChildren(zk, parent, names) {
   await zk.create(parent);
   await Promise.all(names.map((name) => zk.create(`${parent}/${name}`, name.slice(0, 8))));
@@ -165,6 +172,7 @@ async function deletesLargestSubtree(t, member, names) {
   return removed;
 }
 
+/** @param {Member} member */
 async function resolvesAndReplays(t, member, apacheClient) {
   const { zk, proxy, createAndLoseReply, close } = await clientWithFaults(t, member);
   const root = `/stream-${member.sid}`;
@@ -185,6 +193,7 @@ async function resolvesAndReplays(t, member, apacheClient) {
   await close();
 }
 
+/** @param {Member} member */
 async function apacheLoads(t, member, expectedTree) {
   const expectedDigests = await digestsOf(member);
   await member.kill();
@@ -196,6 +205,7 @@ async function apacheLoads(t, member, expectedTree) {
   assert.equal(digests.get(latest), expectedDigests.get(latest), `the digest at 0x${latest.toString(16)}`);
   assert.match(await server.fourLetterWord("mntr"), /^zk_digest_mismatches_count\t0$/m);
   // A standalone server has no membership to store in the config node.
+  /** @param {Awaited<ReturnType<typeof dumpTree>>} tree */
   const withoutConfig = ({ "/zookeeper/config": _, ...nodes }) => nodes;
   assertNoProblems(compareTrees(withoutConfig(expectedTree), withoutConfig(await dumpTree(server.port))));
 }

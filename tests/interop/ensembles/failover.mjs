@@ -28,6 +28,7 @@ class Writer {
     this.#stopped = true;
   }
 
+  /** @param {import("../lib/ensemble.mjs").Ensemble} ensemble */
   async run(ensemble) {
     let session = {};
     for (let turn = 0; !this.#stopped; turn++) {
@@ -46,6 +47,7 @@ class Writer {
     }
   }
 
+  /** @param {IndependentClient} client */
   async #write(client) {
     try {
       while (!this.#stopped) {

@@ -9,6 +9,7 @@ const print = (line) => process.stdout.write(`${line}\n`);
 let paused = false;
 let ended = false;
 
+/** @param {import("@vivarium/client").ZooKeeper} zk */
 function listen(zk, name) {
   zk.onSessionEvent(({ type }) => {
     if (type === "suspended") print("lost");

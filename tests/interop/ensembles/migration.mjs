@@ -7,7 +7,10 @@ import { EnsembleScenario } from "./scenario.mjs";
 const SMALL = 2000;
 const LARGE = 100_000;
 
-/** Restarts each member as `kind`. The leader goes last, so that leadership moves only once. */
+/**
+ * Restarts each member as `kind`. The leader goes last, so that leadership moves only once.
+ * @param {EnsembleScenario} scenario
+ */
 async function migrateTo(scenario, kind) {
   const leader = await scenario.ensemble.leader();
   const order = [...scenario.ensemble.members.filter((member) => member !== leader), leader];

@@ -10,7 +10,10 @@ import { EnsembleScenario } from "./scenario.mjs";
 const title = (description) => `mixed: ${description}`;
 const other = (kind) => (kind === "apache" ? "vivarium" : "apache");
 
-/** The steps to run while one implementation leads. */
+/**
+ * The steps to run while one implementation leads.
+ * @param {EnsembleScenario} scenario
+ */
 async function underLeader(scenario, kind, { long }) {
   const titlePrefix = `led by ${kind}`;
   await scenario.step(`${titlePrefix}: a follower is killed and restarted`, async () =>
@@ -151,10 +154,14 @@ const severalAddresses = {
   },
 };
 
+/** @param {import("../lib/ensemble.mjs").Member} member */
 const observersOf = async (member) =>
   Number(/^zk_synced_observers\s+(\d+)/m.exec(await member.fourLetterWord("mntr"))?.[1] ?? 0);
 
-/** The follower that serves the observer. */
+/**
+ * The follower that serves the observer.
+ * @param {EnsembleScenario} scenario
+ */
 const masterOf = (scenario) =>
   until("a follower to serve the observer", async () => {
     for (const member of await scenario.ensemble.followers()) if ((await observersOf(member)) === 1) return member;

@@ -63,6 +63,7 @@ const cases = [
   },
 ];
 
+/** @param {EnsembleScenario} scenario */
 async function cutAndHeal(scenario, net, { loses, cut, heal }) {
   const leader = await scenario.ensemble.leader();
   const others = scenario.ensemble.members.filter((member) => member !== leader);
@@ -84,7 +85,11 @@ async function cutAndHeal(scenario, net, { loses, cut, heal }) {
   scenario.mayBeDeposed = undefined;
 }
 
-/** A wiped follower synchronizes with the leader over a slow link. */
+/**
+ * A wiped follower synchronizes with the leader over a slow link.
+ * @param {EnsembleScenario} scenario
+ * @param {Namespaces} net
+ */
 async function slowLink(scenario, net) {
   const follower = await scenario.follower("vivarium");
   const slowdown = await net.slowDown(follower.sid).catch((error) => {

@@ -24,6 +24,10 @@ function corruptSnapshots({ dataDir }) {
   }
 }
 
+/**
+ * @param {EnsembleScenario} scenario
+ * @param {import("../lib/ensemble.mjs").Member} member
+ */
 async function expectRepaired(scenario, member, quarantines) {
   await member.serving();
   if ((await scenario.ensemble.leader()).kind !== "apache") throw new Error("expected an Apache leader");

@@ -7,6 +7,8 @@ import { assertNoProblems, step } from "../lib/suite.mjs";
 import { compareMembers } from "./consistency.mjs";
 import { Load } from "./load.mjs";
 
+/** @import { EnsembleOptions, Member } from "../lib/ensemble.mjs" */
+
 /** Exit codes of a server that the test stopped or killed. Apache exits with 12 or 13 when it rejects its leader. */
 const EXPECTED_EXIT_CODES = new Set([null, 0, 143]);
 
@@ -30,10 +32,10 @@ export class EnsembleScenario {
   mayBeDeposed;
 
   /**
-   * @param {{t: import("node:test").TestContext, kinds: string[], observers?: string[], verbose?: boolean, config?:
-   *   object,
-   *   configOf?: (member: object) => object, loopbacks?: number, vivarium?: (sid: number) => object,
-   *   namespaces?: import("../lib/namespaces.mjs").Namespaces}} options `kinds` and `observers` list each server's implementation
+   * @param {{t: import("node:test").TestContext, kinds: Member["kind"][], observers?: Member["kind"][],
+   *   verbose?: boolean, configOf?: (member: Member) => EnsembleOptions["config"]} &
+   *   Pick<EnsembleOptions, "dir" | "properties" | "config" | "loopbacks" | "namespaces" | "vivarium" | "version">} options
+   *   `kinds` and `observers` list each server's implementation
    */
   constructor({
     t,
@@ -98,6 +100,10 @@ export class EnsembleScenario {
     return isTolerated;
   }
 
+  /**
+   * @param {Member} member
+   * @param {Parameters<Member["start"]>[0]} [options]
+   */
   async start(member, options) {
     await member.start(options);
     const { process } = member;
@@ -176,13 +182,17 @@ export class EnsembleScenario {
     return followers.find((member) => member.kind === kind) ?? followers[0];
   }
 
+  /** @param {Member} member */
   async killAndRestart(member) {
     await member.kill();
     await this.load.progress();
     await this.start(member);
   }
 
-  /** Restarts a member with an empty data directory, which forces a snapshot sync. */
+  /**
+   * Restarts a member with an empty data directory, which forces a snapshot sync.
+   * @param {Member} member
+   */
   async wipeAndRestart(member) {
     await member.kill();
     member.wipe();
@@ -193,6 +203,7 @@ export class EnsembleScenario {
   /**
    * Makes a member miss more writes than the leader keeps in memory, which forces a sync from the on-disk log or a
    * snapshot.
+   * @param {Member} member
    */
   async leaveBehind(member, writes = 800) {
     await member.kill();

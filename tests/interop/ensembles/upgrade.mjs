@@ -48,7 +48,12 @@ function confirmedId({ ensemble }) {
   });
 }
 
-/** Restarts the members one at a time, the leader last or first. `prepare` runs while a member is stopped. */
+/**
+ * Restarts the members one at a time, the leader last or first. `prepare` runs while a member is stopped.
+ * @param {EnsembleScenario} scenario
+ * @param {{to: string, kind?: "apache" | "vivarium", leaderFirst?: boolean,
+ *   prepare?: (member: {sid: number}) => void}} options
+ */
 async function rollingRestart(scenario, { to, kind, leaderFirst = false, prepare = () => {} }) {
   const leader = await scenario.ensemble.leader();
   const followers = scenario.ensemble.members.filter((member) => member !== leader);

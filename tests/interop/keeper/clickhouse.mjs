@@ -6,6 +6,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { portOf } from "../lib/net.mjs";
 import { interopDir } from "../lib/paths.mjs";
 import { pipEnvironment } from "../lib/python.mjs";
 import { temporaryDir } from "../lib/suite.mjs";
@@ -87,5 +88,5 @@ export async function startBucket() {
     response.writeHead(200, { "Content-Length": body.length, ETag: '"e"' }).end(body);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  return { url: `http://127.0.0.1:${server.address().port}/bucket/*.csv`, close: () => server.close() };
+  return { url: `http://127.0.0.1:${portOf(server)}/bucket/*.csv`, close: () => server.close() };
 }

@@ -3,6 +3,7 @@
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { In } from "../lib/jute.mjs";
+import { portOf } from "../lib/net.mjs";
 
 const MULTI = 14;
 const MULTI_READ = 22;
@@ -86,5 +87,5 @@ export async function startCountingProxy(targetPort) {
     }
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  return { ...seen, port: server.address().port, close: () => server.close() };
+  return { ...seen, port: portOf(server), close: () => server.close() };
 }

@@ -84,6 +84,7 @@ function scenarios(root) {
   };
 }
 
+/** @param {ClickHouse} clickHouse */
 async function runStep(clickHouse, port, step) {
   if (typeof step === "string") return void (await clickHouse.query(step));
   if (Array.isArray(step)) return assert.equal(await clickHouse.query(step[0]), step[1], step[0]);

@@ -42,7 +42,13 @@ async function fetchJars(version) {
 
 export const asFlags = (properties = {}) => Object.entries(properties).map(([name, value]) => `-D${name}=${value}`);
 
-/** Returns the `java` arguments that run a main class with Apache's jars and little logging. */
+/**
+ * Returns the `java` arguments that run a main class with Apache's jars and little logging.
+ * @param {string} mainClass
+ * @param {string[]} args
+ * @param {{properties?: Record<string, unknown>, logLevel?: string, extraClasspath?: string[], jvm?: string[],
+ *   version?: string}} [options]
+ */
 export async function javaArgs(
   mainClass,
   args,

@@ -42,7 +42,7 @@ export class Checks {
       socket.on("error", reject);
       socket.on("data", () => {
         socket.destroy();
-        resolve();
+        resolve(undefined);
       });
       socket.write(`${command}\n`);
     });

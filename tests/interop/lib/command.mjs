@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path";
  * Runs a program to its end.
  * @param {string} file
  * @param {string[]} args
- * @param {{cwd?: string, env?: NodeJS.ProcessEnv, input?: string, timeoutMs?: number, onLine?: (line: string) => void}} [options]
+ * @param {{cwd?: string, env?: NodeJS.ProcessEnv, input?: string, timeoutMs?: number}} [options]
  * @returns {Promise<{code: number | null, signal: string | null, stdout: string, stderr: string, timedOut: boolean}>}
  */
 export function run(file, args, { cwd, env, input, timeoutMs = 300_000 } = {}) {
@@ -40,7 +40,10 @@ export function run(file, args, { cwd, env, input, timeoutMs = 300_000 } = {}) {
   });
 }
 
-/** Like `run`, but throws an error with the end of the program's output unless it exits with 0. */
+/**
+ * Like `run`, but throws an error with the end of the program's output unless it exits with 0.
+ * @type {typeof run}
+ */
 export async function must(file, args, options) {
   const result = await run(file, args, options);
   if (result.code !== 0) {

@@ -36,7 +36,9 @@ export function readLog(file) {
     const entry = bytes.subarray(input.offset, input.offset + length);
     input.offset += length + 1;
     const header = new In(entry);
-    const record = {
+    const tail = new In(entry, Math.max(32, length - 12));
+    const hasDigest = tail.left === 12 && tail.int() === 2;
+    records.push({
       clientId: header.long(),
       cxid: header.int(),
       zxid: header.long(),
@@ -44,10 +46,8 @@ export function readLog(file) {
       type: header.int(),
       entry,
       end: input.offset,
-    };
-    const tail = new In(entry, Math.max(32, length - 12));
-    if (tail.left === 12 && tail.int() === 2) record.digest = BigInt.asUintN(64, tail.long());
-    records.push(record);
+      ...(hasDigest && { digest: BigInt.asUintN(64, tail.long()) }),
+    });
   }
   return records;
 }

@@ -24,7 +24,8 @@ const plainStat = (stat) => Object.fromEntries(Object.entries(stat).map(([key, v
  * @param {number} port
  * @param {{skip?: (path: string) => boolean, readOnly?: boolean}} [options] `skip` excludes a subtree. `readOnly`
  *   allows a server without a quorum.
- * @returns {Promise<Record<string, {data: string | null, acl: object[], children: string[], stat: object}>>}
+ * @returns {Promise<Record<string, {data: string | null, acl: object[], children: string[],
+ *   stat: Record<string, string | number>}>>}
  *   the nodes, sorted by path, with data in hex and 64-bit numbers as decimal strings
  */
 export async function dumpTree(port, { skip = () => false, readOnly = false } = {}) {

@@ -26,20 +26,29 @@ const launchers = { apache: startApache, vivarium: startVivarium };
  * @property {boolean} [inheritOutput]
  * @property {string} [version] the Apache release (default APACHE_VERSION)
  * @property {string[]} [jvm] JVM options for Apache servers
- * @property {(sid: number) => object} [vivarium] additional options for startVivarium
+ * @property {(sid: number) => Parameters<typeof startVivarium>[0]} [vivarium] additional options for startVivarium
  * @property {boolean} [start] whether to start all members and wait until they serve (default true)
  */
 
-class Member {
+export class Member {
   /** @type {import("./server-process.mjs").ServerProcess | undefined} */
   process;
-  /** The zoo.cfg settings specific to this member. */
+  /**
+   * The zoo.cfg settings specific to this member.
+   * @type {EnsembleOptions["config"]}
+   */
   config = {};
+  /** @type {Ensemble} */
   #ensemble;
 
+  /** @param {Ensemble} ensemble */
   constructor(ensemble, { sid, kind, dataDir, port, isObserver }) {
     this.#ensemble = ensemble;
-    Object.assign(this, { sid, kind, dataDir, port, isObserver });
+    this.sid = sid;
+    this.kind = kind;
+    this.dataDir = dataDir;
+    this.port = port;
+    this.isObserver = isObserver;
   }
 
   get isRunning() {
@@ -52,7 +61,8 @@ class Member {
    */
   async start({ wait = true, kind = this.kind, config = this.config, properties = {} } = {}) {
     if (this.isRunning) throw new Error(`member ${this.sid} is running already`);
-    Object.assign(this, { kind, config });
+    this.kind = kind;
+    this.config = config;
     writeFileSync(join(this.dataDir, "myid"), `${this.sid}\n`);
     const options = this.#ensemble.optionsFor(this);
     // With reconfig enabled, the server rewrites its zoo.cfg, so a restart must keep that file.
@@ -124,6 +134,9 @@ class Member {
 export class Ensemble {
   /** @type {Member[]} */
   members = [];
+  /** @type {string} the parent of the members' directories */
+  dir;
+  /** @type {EnsembleOptions} */
   #options;
   #ports = new Map();
 
@@ -200,6 +213,7 @@ export class Ensemble {
     );
   }
 
+  /** @returns {import("./server-process.mjs").ServerOptions & {jvm?: string[], version?: string}} */
   optionsFor({ sid, dataDir, port, isObserver }) {
     const { links, namespaces, config, properties, inheritOutput, jvm, version, vivarium = () => ({}) } = this.#options;
     const hostsProperty = links === undefined ? {} : { "jdk.net.hosts.file": links.hostsFile(sid) };
@@ -225,7 +239,10 @@ export class Ensemble {
     return this;
   }
 
-  /** Waits until exactly one member is the leader, and returns it. */
+  /**
+   * Waits until exactly one member is the leader, and returns it.
+   * @returns {Promise<Member>}
+   */
   leader(options) {
     return until(
       "one leader",

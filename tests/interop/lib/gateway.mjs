@@ -29,7 +29,12 @@ export async function startGateway(server, extraArgs = []) {
   return { base, start, stop: () => running.stop() };
 }
 
-/** Sets a node's data through a gateway, creating the node and its parents if needed. */
+/**
+ * Sets a node's data through a gateway, creating the node and its parents if needed.
+ * @param {{base: string}} gateway
+ * @param {string} path
+ * @param {string | Buffer} [body]
+ */
 export async function put({ base }, path, body = "") {
   const response = await fetch(`${base}/v1/nodes${path}?parents=true`, { method: "PUT", body });
   assert.ok(response.ok, `PUT ${path}: ${await response.text()}`);

@@ -11,7 +11,8 @@ import { decodeConnectResponse, decodeResponse, encodeConnect, encodeRequest, re
 const specialXids = { ping: -2, auth: -4, setWatches: -8, setWatches2: -8 };
 
 /**
- * @typedef {{xid: number, zxid: bigint, err: number, value?: any, rest?: number, payload: Buffer}} Reply
+ * @typedef {{xid: number, zxid: bigint, err: number, value?: any, rest?: number, undecodable?: string,
+ *   payload: Buffer}} Reply
  * @typedef {{zxid: bigint, type: number, state: number, path: string}} WatchEvent
  */
 export class IndependentClient {
@@ -46,7 +47,7 @@ export class IndependentClient {
     this.whenClosed = new Promise((resolve) => {
       this.#socket.on("close", () => {
         this.#closed();
-        resolve();
+        resolve(undefined);
       });
     });
   }
@@ -84,6 +85,8 @@ export class IndependentClient {
    * Sends one request and resolves with its reply, whatever its error code. Rejects if the connection closes first.
    * @param {string | number} name an operation name from `records.mjs`, or a numeric op code whose body is the `raw`
    *   option
+   * @param {object} [fields]
+   * @param {{xid?: number, raw?: Buffer}} [options]
    * @returns {Promise<Reply>}
    */
   call(name, fields = {}, { xid = specialXids[name] ?? ++this.#lastXid, raw } = {}) {
@@ -186,6 +189,7 @@ export class IndependentClient {
       return;
     }
     const [{ name, resolve }] = this.#pending.splice(at, 1);
+    /** @type {Reply} */
     const reply = { xid, zxid, err, payload };
     try {
       if (err === 0) Object.assign(reply, decodeResponse(name, payload.subarray(16)));

@@ -14,6 +14,10 @@ import { join } from "node:path";
  */
 
 export class Links {
+  /** @type {number} */
+  quorumPort;
+  /** @type {number} */
+  electionPort;
   #subnet = 16 + Math.floor(Math.random() * 200);
   #dir = mkdtempSync(join(tmpdir(), "interop-links-"));
   #servers = [];
@@ -25,7 +29,8 @@ export class Links {
   /** @param {{sids: number[], quorumPort?: number, electionPort?: number, onChunk?: OnChunk}} options */
   static async start({ sids, quorumPort = 2888, electionPort = 3888, onChunk = () => {} }) {
     const links = new Links();
-    Object.assign(links, { quorumPort, electionPort });
+    links.quorumPort = quorumPort;
+    links.electionPort = electionPort;
     links.#onChunk = onChunk;
     links.#sids = sids;
     for (const dialer of sids) {
@@ -93,7 +98,7 @@ export class Links {
     this.#servers.push(server);
     return new Promise((resolve, reject) => {
       server.once("error", reject);
-      server.listen(portNumber, this.#address(dialer, acceptor), resolve);
+      server.listen(portNumber, this.#address(dialer, acceptor), () => resolve(undefined));
     });
   }
 

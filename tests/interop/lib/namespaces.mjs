@@ -110,7 +110,7 @@ export class Namespaces {
     this.#forwarders.push(server);
     return new Promise((resolve, reject) => {
       server.once("error", reject);
-      server.listen(port, "127.0.0.1", resolve);
+      server.listen(port, "127.0.0.1", () => resolve(undefined));
     });
   }
 
@@ -139,6 +139,7 @@ export class Namespaces {
    */
   async slowDown(sid) {
     await needPrograms(["tc"], ["iproute2"]);
+    /** @type {[namespace: string, device: string][]} */
     const ends = [
       [this.#name(sid), "peers"],
       [this.#name("hub"), `to${sid}`],

@@ -10,6 +10,12 @@ export async function freePort() {
 }
 
 /**
+ * Returns the TCP port of a listening server.
+ * @param {import("node:net").Server} server
+ */
+export const portOf = (server) => /** @type {import("node:net").AddressInfo} */ (server.address()).port;
+
+/**
  * Sends a four-letter word and returns the response.
  * @param {number} port
  * @param {string} word

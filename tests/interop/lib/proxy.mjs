@@ -59,7 +59,7 @@ export async function startProxy({ port, onChunk = () => {} }) {
 
   const control = createServer((socket) => {
     socket.setEncoding("utf8").on("error", () => {});
-    socket.on("data", (text) => {
+    socket.on("data", (/** @type {string} */ text) => {
       for (const command of text.split("\n").filter(Boolean)) {
         commands[command.trim()]?.();
         socket.write("ok\n");

@@ -105,6 +105,7 @@ function readNotification(input) {
 /** Decodes one direction of a connection. */
 export class DirectionDecoder {
   #bytes = Buffer.alloc(0);
+  /** @type {typeof readPacket | typeof readSnapshot | typeof readInitialMessage | typeof readNotification} */
   #next;
   #port;
 

@@ -187,7 +187,11 @@ export function decodeResponse(name, body) {
 
 export const readWatcherEvent = (input) => ({ type: input.int(), state: input.int(), path: input.string() });
 
-/** Encodes a ConnectRequest. `readOnly: "absent"` omits the trailing byte, as clients before 3.4 do. */
+/**
+ * Encodes a ConnectRequest. `readOnly: "absent"` omits the trailing byte, as clients before 3.4 do.
+ * @param {{lastZxidSeen?: bigint, timeOut?: number, sessionId?: bigint, passwd?: Buffer | null,
+ *   readOnly?: boolean | "absent"}} request
+ */
 export function encodeConnect({ lastZxidSeen = 0n, timeOut = 10_000, sessionId = 0n, passwd, readOnly = false }) {
   const out = new Out()
     .int(0)
@@ -206,7 +210,7 @@ export function decodeConnectResponse(payload) {
     timeOut: input.int(),
     sessionId: input.long(),
     passwd: input.buffer(),
+    ...(input.left > 0 && { readOnly: input.bool() }),
   };
-  if (input.left > 0) response.readOnly = input.bool();
   return { ...response, rest: input.left };
 }

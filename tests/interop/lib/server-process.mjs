@@ -23,7 +23,10 @@ import { fourLetterWord, freePort, until } from "./net.mjs";
  * @property {boolean} [wait] whether to wait until the server serves (default true)
  */
 
-/** Fills in the defaults and writes zoo.cfg into the data directory. */
+/**
+ * Fills in the defaults and writes zoo.cfg into the data directory.
+ * @param {ServerOptions} options
+ */
 export async function prepareServer(options) {
   if (options.configFile !== undefined) return options;
   const dataDir = options.dataDir ?? mkdtempSync(join(tmpdir(), "interop-"));
@@ -63,7 +66,7 @@ export class ServerProcess {
   #awaitedLine;
 
   /**
-   * @param {{name: string, port: number, dataDir: string, command: string, args: string[], env?: NodeJS.ProcessEnv,
+   * @param {{name: string, port?: number, dataDir?: string, command: string, args: string[], env?: NodeJS.ProcessEnv,
    *   inheritOutput?: boolean, enter?: string[], startupLine?: string}} options
    *   `startupLine` is text that the server must print before it counts as serving
    */

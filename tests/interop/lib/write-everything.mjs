@@ -83,6 +83,7 @@ export async function writeEverything({ port }, { root = "/all", withDeletions =
   return { sessions };
 }
 
+/** @param {IndependentClient} client */
 async function multis(client, root) {
   await client.request("multi", {
     ops: [
@@ -102,6 +103,7 @@ async function multis(client, root) {
   await client.request("multi", { ops: [] });
 }
 
+/** @param {IndependentClient} client */
 async function deletions(client, root) {
   await client.request("createContainer", { path: `${root}/emptied`, flags: 4 });
   await client.request("create", { path: `${root}/emptied/child` });

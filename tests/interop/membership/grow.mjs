@@ -14,6 +14,8 @@ import { repoDir } from "../lib/paths.mjs";
 import { assertNoProblems, step } from "../lib/suite.mjs";
 import { tools } from "./tools.mjs";
 
+/** @import { Ensemble } from "../lib/ensemble.mjs" */
+
 const bin = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 const config = { reconfigEnabled: true, standaloneEnabled: false, maxClientCnxns: 0, maxSessionTimeout: 40_000 };
 
@@ -37,7 +39,10 @@ function filesOf({ dataDir }) {
   return `${name?.split("/").at(-1)}\n${name && readFileSync(name, "utf8")}${hasNext ? "\nand a proposal" : ""}`;
 }
 
-/** Waits until all running members have these voters, the same configuration and the same files. */
+/**
+ * Waits until all running members have these voters, the same configuration and the same files.
+ * @param {Ensemble} ensemble
+ */
 async function waitForVoters(ensemble, voters) {
   let lastState = "";
   const hasConverged = async () => {
@@ -51,7 +56,10 @@ async function waitForVoters(ensemble, voters) {
   });
 }
 
-/** Runs `vivarium member move-leader`, and names the successor if the command can choose it. */
+/**
+ * Runs `vivarium member move-leader`, and names the successor if the command can choose it.
+ * @param {Ensemble} ensemble
+ */
 async function moveLeader(ensemble, voters) {
   const leader = await ensemble.leader();
   const followers = voters.filter((sid) => sid !== leader.sid).map((sid) => ensemble.member(sid));

@@ -7,6 +7,7 @@ import { grow } from "./grow.mjs";
 import { migrate } from "./migrate.mjs";
 import { compareRejections } from "./rejections.mjs";
 
+/** @type {Record<string, ("apache" | "vivarium")[]>} */
 const ensembles = {
   "Vivarium only": Array(6).fill("vivarium"),
   "mixed, Apache leads first": ["apache", "vivarium", "apache", "vivarium", "vivarium", "apache"],

@@ -74,7 +74,10 @@ export async function migrate(t) {
       scripts.set(member, await scriptFor(member, configFile));
       await run(scripts.get(member), ["start"]);
       // The server is not a child process, so it can be observed only through four-letter words.
-      member.process = { hasExited: false, fourLetterWord: (name) => fourLetterWord(member.port, name) };
+      member.process = /** @type {typeof member.process} */ ({
+        hasExited: false,
+        fourLetterWord: (name) => fourLetterWord(member.port, name),
+      });
     }
     const serve = async () => (await Promise.all(members.map((member) => member.mode()))).every(Boolean);
     await until("all servers to serve", serve, { timeoutMs: 90_000 });

@@ -66,10 +66,12 @@ async function errorCodesOf(kind, { servers, standaloneEnabled }) {
   const errorCodes = new Map();
   try {
     const { port } = await ensemble.leader();
-    for (const [user, list] of [
+    /** @type {[user: string | undefined, list: object[]][]} */
+    const requestsByUser = [
       [undefined, requests],
       [superUser, noOpRequests],
-    ]) {
+    ];
+    for (const [user, list] of requestsByUser) {
       for (const request of list) {
         // Retry the connection, because the previous reconfig may have triggered an election.
         const client = await until("a session", () => IndependentClient.connect({ port, timeOut: 10_000 }));

@@ -9,8 +9,10 @@ import { WAIT } from "./settings.mjs";
 
 /** @typedef {import("./round.mjs").Round} Round */
 
+/** @param {import("../lib/ensemble.mjs").Member} member */
 const end = (member, signal) => (signal === "SIGTERM" ? member.stop() : member.kill());
 
+/** @param {Round} round */
 const write = (round, member, count = 1) =>
   round.workload.sendThrough(member, Array(count).fill({ name: "setData", fields: { path: "/" } }));
 
@@ -48,6 +50,7 @@ async function restartLeader(round, { signal }) {
 /**
  * Starts a new epoch in which `winner` leads `follower`, by letting the follower miss a write. The third voter is left
  * stopped.
+ * @param {Round} round
  */
 async function elect(round, { winner, follower, third }) {
   await follower.kill();
@@ -112,7 +115,10 @@ async function expectAbsent({ workload }, member, path, when) {
   if (err === 0) throw new Error(`${when}, ${describeMember(member)} has ${path}, which was never committed`);
 }
 
-/** Lets `voter` elect `candidate`, but gives it a wrong quorum port. Returns when the candidate has written a snapshot. */
+/**
+ * Lets `voter` elect `candidate`, but gives it a wrong quorum port. Returns when the candidate has written a snapshot.
+ * @param {Round} round
+ */
 async function electWithoutQuorum(round, candidate, voter) {
   const key = `server.${candidate.sid}`;
   const line = round.ensemble.serverLines(voter.sid)[key].replace(/:\d+/, `:${await freePort()}`);

@@ -3,7 +3,7 @@
 
 import { SeededRandom } from "../differential/random.mjs";
 
-const [A, V] = ["apache", "vivarium"];
+const [A, V] = /** @type {const} */ (["apache", "vivarium"]);
 
 /**
  * The voters by server ID, so the last one leads. Every ensemble also has an observer of each kind. Two followers of
@@ -18,6 +18,7 @@ const layouts = [
   [A, A, A],
 ].flatMap((voters) => [false, true].map((hasObserverMasters) => ({ voters, hasObserverMasters })));
 
+/** @type {Plan["security"][]} */
 const securities = [[], ["TLS"], ["SASL"], ["TLS", "SASL"]];
 
 /** The names are those in `faults.mjs`. */

@@ -13,6 +13,8 @@ import { describeMember } from "./session.mjs";
 import { configOf, ensembleOptions, WAIT } from "./settings.mjs";
 import { behindLargeTransaction, Workload } from "./workload.mjs";
 
+/** @import { Member } from "../lib/ensemble.mjs" */
+
 /** The number of steps that each client takes at full speed, at the start and after each fault. */
 const STEADY_STEPS = 25;
 /** How long members may differ while sessions expire and containers are deleted. A real difference stays. */
@@ -108,7 +110,10 @@ export class Round {
     this.log(stage);
   }
 
-  /** Starts a member's process. The round fails if it exits by itself. */
+  /**
+   * Starts a member's process. The round fails if it exits by itself.
+   * @param {Member} member
+   */
   async launch(member, options) {
     if (this.#isOver) throw new Error("the round has ended");
     const { process } = await member.start({ ...options, wait: false });
@@ -125,6 +130,7 @@ export class Round {
     await Promise.all(members.map((member) => this.#serving(member)));
   }
 
+  /** @param {Member} member */
   #serving(member) {
     return until(`${describeMember(member)} to serve`, async () => this.#isOver || member.mode(), WAIT);
   }
@@ -144,7 +150,10 @@ export class Round {
     await until("an idle leader", isIdle, WAIT);
   }
 
-  /** Runs the clients at full speed, and `action` beside them. No member may drop a client meanwhile. */
+  /**
+   * Runs the clients at full speed, and `action` beside them. No member may drop a client meanwhile.
+   * @param {(leader: import("../lib/ensemble.mjs").Member) => Promise<unknown>} [action]
+   */
   async steadily(action = async () => {}) {
     const { workload } = this;
     workload.phase = "fault";

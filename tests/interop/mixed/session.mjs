@@ -34,6 +34,7 @@ export class Session {
   #client;
   #observer;
   #timeOut;
+  /** @type {{sessionId?: bigint, passwd?: Buffer}} */
   #credentials = {};
   /** Whether every member must know the session. */
   #isGlobal = false;
@@ -120,6 +121,7 @@ export class Session {
     return at === -1 ? calls : calls.slice(0, at + 1);
   }
 
+  /** @param {IndependentClient} client */
   async #pipeline(member, client, calls, mayClose) {
     const arrivals = [];
     const pending = calls.map((call, at) => {
@@ -152,7 +154,10 @@ export class Session {
     return replies;
   }
 
-  /** Resolves with the response, or with undefined if the connection closes. */
+  /**
+   * Resolves with the response, or with undefined if the connection closes.
+   * @param {IndependentClient} client
+   */
   async #inTime(member, client, name, response, details = () => "") {
     const timer = setTimeout(() => {
       this.#observer.fail(`${describeMember(member)} hangs: no response to ${name} within ${HANG_MS} ms${details()}`);

@@ -64,12 +64,16 @@ class Client {
   isIdle = false;
   #workload;
   #random;
+  /** @type {Omit<import("../differential/executor.mjs").Operation, "slot">[]} */
   #script;
   #scriptIndex = 0;
   #session;
   #isOnApacheLeader = false;
 
-  /** @param {object} [home] the client's only member; without one, it moves between all members */
+  /**
+   * @param {object} [home] the client's only member; without one, it moves between all members
+   * @param {Workload} workload
+   */
   constructor(workload, seed, home) {
     this.#workload = workload;
     this.#random = new SeededRandom(seed);
@@ -117,8 +121,9 @@ class Client {
 
   async #generatedStep() {
     const step = this.#script[this.#scriptIndex++ % this.#script.length];
+    const calls = /** @type {import("../differential/requests.mjs").Call[]} */ (step.calls ?? [step]);
     if (step.name === "closeSession") await this.#session.close();
-    else if (step.kind === "call" || step.kind === "burst") await this.#session.send(step.calls ?? [step]);
+    else if (step.kind === "call" || step.kind === "burst") await this.#session.send(calls);
     else await this.#connect();
   }
 
@@ -182,7 +187,10 @@ export class Workload {
   #clients = [];
   #lastId = 0;
 
-  /** @param {import("./plan.mjs").Plan} plan */
+  /**
+   * @param {import("../lib/ensemble.mjs").Member[]} members
+   * @param {import("./plan.mjs").Plan} plan
+   */
   constructor(members, { seed, localSessions }) {
     this.members = members;
     this.hasLocalSessions = localSessions !== "off";

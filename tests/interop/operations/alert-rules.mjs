@@ -29,7 +29,10 @@ const healthy = {
   last_backup_time: `${-25 * HOUR_MS}+0`,
 };
 
-/** The alerts that fire, and the series of one server that cause them. */
+/**
+ * The alerts that fire, and the series of one server that cause them.
+ * @type {[alerts: string[], series: Record<string, string | null>][]}
+ */
 const serverCases = [
   [[], {}],
   [["AllServersDown", "Down"], { up: "0+0" }],
@@ -93,11 +96,11 @@ const ensembleCases = [
   },
   ...ensemblePairs.flatMap(([good, bad]) =>
     [
-      [["AllServersDown", "Down"], { up: "0+0" }],
-      [["AllServersDown"], { up: VANISHES }],
-      [["WithoutLeader"], { ...healthy, leader_uptime: null }],
-      [["BackupStale"], { ...healthy, last_backup_time: `${-26 * HOUR_MS}+0` }],
-    ].map(([names, series]) => ({
+      { names: ["AllServersDown", "Down"], series: { up: "0+0" } },
+      { names: ["AllServersDown"], series: { up: VANISHES } },
+      { names: ["WithoutLeader"], series: { ...healthy, leader_uptime: null } },
+      { names: ["BackupStale"], series: { ...healthy, last_backup_time: `${-26 * HOUR_MS}+0` } },
+    ].map(({ names, series }) => ({
       name: `${names} in ${bad} beside a healthy ensemble`,
       servers: [
         [good, healthy],
@@ -135,6 +138,7 @@ export async function alertRules(dir) {
   await needPrometheus();
   const ruleNames = readFileSync(rules, "utf8").match(/(?<=alert: ZooKeeper)\w+/g);
   assert.deepEqual([...new Set(serverCases.flatMap(([names]) => names))], ruleNames);
+  /** @type {object[]} */
   const tests = [
     ...serverCases.map(([names, series]) => ({
       name: JSON.stringify(series),

@@ -7,7 +7,9 @@ import { test } from "node:test";
 import { parse } from "yaml";
 import { parseCommandLine } from "../../../packages/cli/dist/command-line.js";
 import { createProgram } from "../../../packages/cli/dist/definitions/program.js";
+import { commands as shellCommands } from "../../../packages/cli/dist/shell/index.js";
 import { readInvocation } from "../../../packages/cli/dist/shell/invocation.js";
+import { FakeTerminal } from "../../../packages/cli/dist/testing/fake-terminal.js";
 import { allSettings, parseConfig, parseProperties } from "../../../packages/server/dist/config/index.js";
 import { must } from "../lib/command.mjs";
 import { repoDir } from "../lib/paths.mjs";
@@ -34,14 +36,21 @@ const workloadsOf = (release) => release.resources.filter(podOf);
 /** Parses a container's command with its environment variables, without running it. */
 function assertParses(command, env) {
   if (command[1] === "shell") {
-    readInvocation(command.slice(2), [{ name: "sync" }]);
+    readInvocation(
+      command.slice(2),
+      shellCommands.filter(({ name }) => name === "sync"),
+    );
     return;
   }
   const variables = env.filter(({ name }) => name.startsWith("VIVARIUM_"));
   for (const { name, value = "from-the-kubelet" } of variables) process.env[name] = value;
   try {
-    const terminal = { print: assert.fail, printError: assert.fail };
-    parseCommandLine(createProgram({ version: "0", workloads: [] }), command.slice(1), terminal);
+    const terminal = Object.assign(new FakeTerminal(), { print: assert.fail, printError: assert.fail });
+    parseCommandLine(
+      createProgram({ version: "0", workloads: [], startServer: () => assert.fail("parsing started a server") }),
+      command.slice(1),
+      terminal,
+    );
   } finally {
     for (const { name } of variables) delete process.env[name];
   }
@@ -110,7 +119,9 @@ test("observers get the restore values, but not the keys for the backups", () =>
   assert.equal(prepare.envFrom, undefined);
 });
 
-test("helm lint passes", () => must(helm, ["lint", "--strict", chartDir]));
+test("helm lint passes", async () => {
+  await must(helm, ["lint", "--strict", chartDir]);
+});
 
 for (const [name, release] of Object.entries(releases)) {
   test(`${name}: the server accepts zoo.cfg, and listens on the ports of the pod and the Services`, () => {
@@ -247,6 +258,7 @@ test("scaling, maintenance and backups leave the pod templates unchanged", async
 });
 
 test("settings reach the server as they were written, and restart the pods", async () => {
+  /** @type {[name: string, value: unknown, expected: string][]} */
   const cases = [
     ["jute.maxbuffer", 4194304, "4194304"],
     ["memoryLimit", 8589934592, "8589934592"],
@@ -381,7 +393,7 @@ for (const [values, error] of [
 ]) {
   test(`rendering fails for ${JSON.stringify(values)}`, async () => {
     const result = await template(helm, values);
-    assert.match(result.error ?? "no error", error);
+    assert.match(result.error ?? "no error", /** @type {RegExp} */ (error));
     assert.doesNotMatch(result.error, /hunter2/);
   });
 }

@@ -116,6 +116,7 @@ export async function checkZooKeeper(dataDir) {
     const { code, stdout, stderr } = await run("python3", [script, "-s", server.hostPort, ...args]);
     return `${code} ${stdout}${stderr}`;
   };
+  /** @param {string[]} check */
   const nagios = ([key, warning, critical]) => runScript("-o", "nagios", "-k", key, "-w", warning, "-c", critical);
   try {
     for (const check of checks) assert.match(await nagios(check), /^0 Ok /);

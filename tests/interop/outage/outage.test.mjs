@@ -63,7 +63,7 @@ class ClientProgram {
       this.#onLine = () => {
         if (!this.#lines.includes("ready")) return;
         clearTimeout(timer);
-        resolve();
+        resolve(undefined);
       };
     });
   }

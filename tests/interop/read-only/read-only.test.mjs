@@ -35,7 +35,8 @@ class Reader {
   lines = [];
   #child;
 
-  constructor(title, [file, args], connectString) {
+  constructor(title, program, connectString) {
+    const [file, args] = program;
     this.title = title;
     this.#child = spawn(file, [...args, connectString], { stdio: ["ignore", "pipe", "inherit"] });
     createInterface({ input: this.#child.stdout }).on("line", (line) => this.lines.push(line));

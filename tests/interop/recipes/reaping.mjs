@@ -10,7 +10,10 @@ export const reapingProperties = { "znode.container.checkIntervalMs": 20, "znode
 /** A reaping pass deletes one level of nested containers. The recipes nest at most this deep. */
 const CANARY = "/canary/nested/containers";
 
-/** Resolves once the server has deleted every container that is unused now, together with its unused ancestors. */
+/**
+ * Resolves once the server has deleted every container that is unused now, together with its unused ancestors.
+ * @param {import("@vivarium/client").ZooKeeper} zk
+ */
 export async function untilReaped(zk) {
   await zk.ensurePath(CANARY, { mode: CreateMode.CONTAINER });
   await zk.multi().create(`${CANARY}/child`).delete(`${CANARY}/child`).commit();

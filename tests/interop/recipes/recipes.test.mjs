@@ -101,6 +101,7 @@ const groupRecipes = { curator: ["member", "service"], kazoo: ["member"], go: []
 async function assertMutuallyVisible(recipe, { format, partner, zk }) {
   const path = `/${format}/${recipe}`;
   const group = new recipes.Group(zk, path, { format });
+  /** @type {recipes.ServiceDiscovery<{zone: string}>} */
   const discovery = new recipes.ServiceDiscovery(zk, path);
   const isMember = recipe === "member";
   const payload = { zone: "ours" };
@@ -112,7 +113,8 @@ async function assertMutuallyVisible(recipe, { format, partner, zk }) {
   await cache.start({ timeoutMs: 10_000 });
   await until("Vivarium sees both registrations", () => cache.names.length === 2);
   // Identify services by their payload, which checks that it is decoded too.
-  const seenByVivarium = isMember ? [...cache.members.keys()] : cache.instances.map(({ payload: { zone } }) => zone);
+  const seenByVivarium =
+    "members" in cache ? [...cache.members.keys()] : cache.instances.map(({ payload: { zone } }) => zone);
   const seenByPartner = await partner.see(recipe, path);
   await Promise.all([partner.release(), registration.close(), cache.close()]);
   for (const names of [seenByVivarium, seenByPartner]) {

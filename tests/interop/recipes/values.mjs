@@ -12,7 +12,7 @@ const WAIT = { timeoutMs: 10_000 };
 
 /** Vivarium's queues, with the options of their `put`, and the formats in which a partner supports them. */
 const QUEUES = {
-  queue: { Recipe: Queue, formats: ["curator", "kazoo"] },
+  queue: { Recipe: Queue, putOptions: undefined, formats: ["curator", "kazoo"] },
   ids: { Recipe: Queue, putOptions: { id: "id-17" }, formats: ["curator"] },
   priority: { Recipe: PriorityQueue, putOptions: { priority: 7 }, formats: ["curator", "kazoo"] },
   delay: { Recipe: DelayQueue, putOptions: { delayMs: 50 }, formats: ["curator"] },
@@ -45,6 +45,7 @@ async function assertTakenItemIsSkipped({ queue, put, partnerPut, partnerGet }) 
   await item.done();
 }
 
+/** @param {import("@vivarium/client").ZooKeeper} zk */
 async function assertValuesPass(zk, { queue, put, partnerPut, partnerGet, directories }) {
   // The partners' consumers create these nodes only when they start.
   for (const path of directories) assert.notEqual(await zk.exists(path), null, `${path} was reaped`);

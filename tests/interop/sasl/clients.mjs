@@ -17,8 +17,13 @@ import { cached, interopDir } from "../lib/paths.mjs";
 import { Shell, zkCliConnected } from "../lib/shell.mjs";
 
 /**
- * @typedef {{user: string, password: string, mechanism?: string} | {user: string, keyTab: string} | {token: string}}
- *   Login
+ * @typedef {object} Login a user with a password or a keytab, or only a token
+ * @property {string} [user]
+ * @property {string} [password]
+ * @property {string} [mechanism]
+ * @property {string} [keyTab]
+ * @property {string} [token]
+ *
  * @typedef {object} SaslClient
  * @property {string} title
  * @property {(login?: Login) => boolean} supports whether the client supports this kind of login
@@ -73,7 +78,10 @@ const zkCli = {
   },
 };
 
-/** Runs kinit for clients that cannot use a keytab. Returns the environment that points to the ticket cache. */
+/**
+ * Runs kinit for clients that cannot use a keytab. Returns the environment that points to the ticket cache.
+ * @param {Login} login
+ */
 async function ticketCacheOf({ user, keyTab }, { dir, krb5 }) {
   const env = { ...process.env, KRB5_CONFIG: krb5, KRB5CCNAME: `FILE:${join(dir, "tickets")}` };
   await must("kinit", ["-k", "-t", keyTab, user], { env });
@@ -118,7 +126,9 @@ const vivarium = {
   title: "@vivarium/client",
   supports: () => true,
   async owner({ address, path }, login) {
-    const sasl = login !== undefined && "keyTab" in login ? { ...login, mechanism: "GSSAPI" } : login;
+    const sasl = /** @type {import("@vivarium/client").SaslOptions} */ (
+      login !== undefined && "keyTab" in login ? { ...login, mechanism: "GSSAPI" } : login
+    );
     const authOptions = login?.token === undefined ? { sasl } : { auth: [{ scheme: "token", auth: login.token }] };
     const options = { connectTimeoutMs: 5000, ...(login === undefined ? {} : authOptions) };
     try {

@@ -27,7 +27,10 @@ const kinds = {
   "led by Vivarium": (sid) => (sid === 2 ? "apache" : "vivarium"),
 };
 
-/** Writes one node through any server that has a quorum. */
+/**
+ * Writes one node through any server that has a quorum.
+ * @param {import("../lib/ensemble.mjs").Ensemble} ensemble
+ */
 async function write(ensemble) {
   const zk = await connect(ensemble.connectString, { connectTimeoutMs: 30_000 });
   try {

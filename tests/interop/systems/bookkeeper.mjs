@@ -24,6 +24,7 @@ export const bookkeeper = {
   at: async (deployment) => new Bookies(deployment, await freePorts(5)),
 };
 
+/** @param {import("./deployment.mjs").Deployment} deployment */
 function settingsFile(deployment, port) {
   return deployment.file(`bookie${port}.conf`, {
     metadataServiceUri: `zk+hierarchical://${deployment.zookeeper.addresses.join(";")}/ledgers`,
@@ -54,6 +55,10 @@ class Bookies {
   /** Ledger IDs by round. */
   #ledgers = [];
 
+  /**
+   * @param {import("./deployment.mjs").Deployment} deployment
+   * @param {number[]} ports
+   */
   constructor(deployment, [spare, ...ports]) {
     this.#deployment = deployment;
     this.#ports = ports;

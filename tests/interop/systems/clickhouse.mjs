@@ -51,6 +51,7 @@ class Replicas {
   #deployment;
   #servers;
 
+  /** @param {import("./deployment.mjs").Deployment} deployment */
   constructor(deployment, ports) {
     this.#deployment = deployment;
     this.#servers = [0, 1].map((id) => ({

@@ -20,7 +20,7 @@ export const freePorts = (count) => Promise.all(Array.from({ length: count }, fr
 /** One deployment of a system: its directory, processes, ZooKeeper servers and checks. */
 export class Deployment {
   /** Called with the title of each check that passes. */
-  onPassed = () => {};
+  onPassed = (_title) => {};
   /** All started processes, in order. */
   #processes = [];
   #cleanups = [];
@@ -28,7 +28,9 @@ export class Deployment {
 
   /** @param {{dir: string, zookeeper: import("./zookeeper-servers.mjs").ZooKeeperServers, isSecure: boolean}} options */
   constructor({ dir, zookeeper, isSecure }) {
-    Object.assign(this, { dir, zookeeper, isSecure });
+    this.dir = dir;
+    this.zookeeper = zookeeper;
+    this.isSecure = isSecure;
   }
 
   /** Writes a string, or an object as `name=value` lines. Returns the file's path. */
@@ -72,6 +74,10 @@ export class Deployment {
     return this.check(title, () => this.retry("the check to pass", action));
   }
 
+  /**
+   * @param {string} name
+   * @param {string[]} commandLine
+   */
   start(name, [command, ...args]) {
     const started = new ServerProcess({ name, command, args });
     this.#processes.push(started);

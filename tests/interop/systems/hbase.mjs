@@ -65,6 +65,7 @@ class Servers {
   #ports;
   #call;
 
+  /** @param {import("./deployment.mjs").Deployment} deployment */
   constructor(deployment, ports) {
     this.#deployment = deployment;
     this.#ports = ports;

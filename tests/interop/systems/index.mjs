@@ -34,6 +34,7 @@ async function runSetup(system, { kind, servers, isSecure = false }, runs, { ver
   });
   const deployment = new Deployment({ dir, zookeeper, isSecure });
   const results = {};
+  /** @type {import("./table.mjs").Results[string]} */
   let result;
   const countFor = ([scenario, column]) => {
     const key = keyOf(system, scenario, column);

@@ -12,6 +12,8 @@ import { cached, interopDir } from "../lib/paths.mjs";
 import { TIMEOUT_MS } from "./deployment.mjs";
 import { clientProperties } from "./security.mjs";
 
+/** @import { Deployment } from "./deployment.mjs" */
+
 const FETCH_MS = 900_000;
 /** The systems' logging backends. They are replaced by slf4j-simple, which needs no configuration file. */
 const LOGGERS = ["slf4j-reload4j", "slf4j-log4j12", "log4j-slf4j-impl", "log4j-slf4j2-impl", "logback-classic"];
@@ -74,6 +76,7 @@ export class Jvm {
   /**
    * Returns the command line of a Java process, with the deployment's directory on the class path.
    * @param {string[]} mainArgs the main class and its arguments
+   * @param {Deployment} deployment
    */
   command(deployment, mainArgs, properties = {}) {
     const all = { "org.slf4j.simpleLogger.showDateTime": true, "java.io.tmpdir": deployment.dir, ...properties };
@@ -85,6 +88,7 @@ export class Jvm {
   /**
    * Starts the client program. `call("write", 3)` invokes that method (see java/CommandLoop.java) and returns its
    * result as text.
+   * @param {Deployment} deployment
    */
   client(deployment, args) {
     const [java, ...mainArgs] = this.command(deployment, [this.#options.program, ...args]);

@@ -62,6 +62,7 @@ class Brokers {
   #call;
   #partitions = 4;
 
+  /** @param {import("./deployment.mjs").Deployment} deployment */
   constructor(deployment, ports) {
     const addresses = ports.map((port) => `127.0.0.1:${port}`);
     this.#deployment = deployment;

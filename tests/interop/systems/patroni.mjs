@@ -7,6 +7,8 @@ import { must, needFiles, needVersion } from "../lib/command.mjs";
 import { testdata } from "../tls/stores.mjs";
 import { freePorts, TIMEOUT_MS } from "./deployment.mjs";
 
+/** @import { Deployment } from "./deployment.mjs" */
+
 const version = "3.0.2";
 const BIN = "/usr/lib/postgresql/15/bin";
 const SCOPE = "/service/shop";
@@ -31,6 +33,7 @@ export const patroni = {
   at: async (deployment) => new Databases(deployment, await freePorts(4)),
 };
 
+/** @param {Deployment} deployment */
 function tlsSettings(deployment) {
   // Copy the files, because the postgres user may not be able to read this checkout.
   const [cacert, cert] = ["ca.pem", "bob.pem"].map((name) =>
@@ -39,6 +42,7 @@ function tlsSettings(deployment) {
   return { use_ssl: true, cacert, cert, key: cert, set_acls: { "CN=bob,O=Example,DC=org": ["ALL"] } };
 }
 
+/** @param {Deployment} deployment */
 function settingsOf(deployment, { name, http, port }) {
   const at = (listenPort) => ({ listen: `127.0.0.1:${listenPort}`, connect_address: `127.0.0.1:${listenPort}` });
   const postgresql = { use_pg_rewind: true, parameters: { shared_buffers: "16MB" } };
@@ -76,6 +80,7 @@ class Databases {
   #deployment;
   #nodes;
 
+  /** @param {Deployment} deployment */
   constructor(deployment, ports) {
     this.#deployment = deployment;
     this.#nodes = [0, 1].map((id) => ({ name: `node${id}`, http: ports[id], port: ports[2 + id] }));

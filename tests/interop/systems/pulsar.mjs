@@ -28,6 +28,7 @@ class Stores {
   #deployment;
   #brokers = [];
 
+  /** @param {import("./deployment.mjs").Deployment} deployment */
   constructor(deployment) {
     this.#deployment = deployment;
   }
@@ -79,9 +80,10 @@ class Stores {
     await deployment.check("the second broker cannot acquire a lock that the first broker holds", () =>
       assert.rejects(secondBroker.call("lock", "/brokers/0"), /LockBusy/),
     );
-    await deployment.check("a counter returns unique numbers", async () =>
-      assert.notEqual(...(await this.#callAll("count"))),
-    );
+    await deployment.check("a counter returns unique numbers", async () => {
+      const [first, second] = await this.#callAll("count");
+      assert.notEqual(first, second);
+    });
   }
 
   async failover(work) {

@@ -30,7 +30,10 @@ export class Workload {
   #cluster;
   #rounds = 0;
 
-  /** @param {Cluster} cluster */
+  /**
+   * @param {Cluster} cluster
+   * @param {import("./deployment.mjs").Deployment} deployment
+   */
   constructor(deployment, cluster) {
     this.#deployment = deployment;
     this.#cluster = cluster;
@@ -70,7 +73,7 @@ export class Workload {
       // Wait for both the writer and the action, so that neither starts a process after the deployment has been torn
       // down.
       const outcomes = await Promise.allSettled([writing(), action().finally(() => (isDone = true))]);
-      for (const { reason } of outcomes) assert.ifError(reason);
+      for (const outcome of outcomes) if (outcome.status === "rejected") assert.ifError(outcome.reason);
     });
     await this.#recovered();
   }
@@ -94,6 +97,7 @@ export class Workload {
   }
 }
 
+/** @param {import("./zookeeper-servers.mjs").ZooKeeperServers} zookeeper */
 async function assertProtected(zookeeper, { path, scheme }) {
   const { acl } = await zookeeper.withSession((zk) => zk.getACL(path));
   const writers = acl.filter(({ perms }) => perms !== Perms.READ).map(({ id }) => id.scheme);

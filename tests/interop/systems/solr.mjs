@@ -48,6 +48,7 @@ class Cloud {
   #deployment;
   #ports;
 
+  /** @param {import("./deployment.mjs").Deployment} deployment */
   constructor(deployment, ports) {
     this.#deployment = deployment;
     this.#ports = ports;
@@ -68,6 +69,10 @@ class Cloud {
     return this.#ports.filter((port) => this.#deployment.isRunning(`node${port}`));
   }
 
+  /**
+   * @param {string} path
+   * @param {{port?: number, body?: string | Buffer, type?: string}} [options]
+   */
   async #call(path, { port = this.#running[0], body, type = "application/json" } = {}) {
     const post = body && { method: "POST", body, headers: { "content-type": type } };
     const response = await fetch(`http://127.0.0.1:${port}/solr/${path}`, {

@@ -69,6 +69,7 @@ export class ZooKeeperServers {
   /** Opens a superuser session, calls `sync` so that reads are up to date, and passes the client to `use`. */
   async withSession(use) {
     const hosts = this.#members.map(({ port }) => `127.0.0.1:${port}`).join();
+    /** @type {import("@vivarium/client").ClientOptions} */
     const login = this.#security?.sasl ? { sasl: { ...LOGIN, mechanism: "DIGEST-MD5" } } : {};
     const zk = await connect(hosts, { auth: [{ scheme: "digest", auth: superUser }], ...login });
     try {

@@ -51,11 +51,12 @@ async function startWriter(port, { own, authority }) {
   const outcome = Promise.allSettled([writing().finally(() => zk.close())]);
   return async () => {
     isStopped = true;
-    const [{ reason }] = await outcome;
-    if (reason !== undefined) throw reason;
+    const [result] = await outcome;
+    if (result.status === "rejected") throw result.reason;
   };
 }
 
+/** @param {EnsembleScenario} scenario */
 async function rotate(scenario, { keys, trusted, old, renewed, securePorts }) {
   const { ensemble } = scenario;
   const [before, after] = [await old.issue("client"), await renewed.issue("client")];

@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { must } from "../lib/command.mjs";
+import { portOf } from "../lib/net.mjs";
 
 const NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
 const SETTINGS = `[ca]
@@ -46,7 +47,11 @@ export class CertificateAuthority {
     return join(this.#dir, "ca.pem");
   }
 
-  /** Issues a certificate, by default for localhost. Returns the path of a PEM file with the key and the certificate. */
+  /**
+   * Issues a certificate, by default for localhost. Returns the path of a PEM file with the key and the certificate.
+   * @param {string} name
+   * @param {{responderUrl?: string, isExpired?: boolean, digest?: string, names?: string}} [options]
+   */
   async issue(name, { responderUrl, isExpired = false, digest = "sha256", names = "DNS:localhost,IP:127.0.0.1" } = {}) {
     const hosts = ["-addext", `subjectAltName=${names}`];
     const responder = responderUrl === undefined ? [] : ["-addext", `authorityInfoAccess=OCSP;URI:${responderUrl}`];
@@ -81,7 +86,7 @@ export class CertificateAuthority {
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
     return {
-      url: `http://127.0.0.1:${server.address().port}/`,
+      url: `http://127.0.0.1:${portOf(server)}/`,
       freeze: () => (isFrozen = true),
       stop: () => server.close().closeAllConnections(),
     };

@@ -82,4 +82,8 @@ const vivarium = {
   },
 };
 
+/**
+ * @type {{title: string, supports?: (certificate?: object) => boolean,
+ *   owner: (target: {address: string, path: string, format: string}, certificate?: object) => Promise<string>}[]}
+ */
 export const allClients = [zkCli, c, kazoo, vivarium];

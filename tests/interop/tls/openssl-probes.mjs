@@ -15,6 +15,7 @@ import { NETTY } from "./stores.mjs";
  */
 const weak = (version, suites) => [version, "-cipher", `${suites}:@SECLEVEL=0`];
 
+/** @param {CertificateAuthority} authority */
 async function probesOf(authority, responderUrl) {
   const good = await authority.issue("good", { responderUrl });
   const revoked = await authority.issue("revoked", { responderUrl });

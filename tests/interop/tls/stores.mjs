@@ -18,6 +18,7 @@ export async function makeP12(owner, file) {
 
 /** Returns the paths of each test client's certificate in PEM, PKCS #12 and JKS format. */
 export async function prepareStores(dir) {
+  /** @type {Record<string, {pem: string, p12: string, jks: string, keyFile: string}>} */
   const owners = {};
   for (const [owner, name] of Object.entries({ bob: "bob", untrusted: "untrusted" })) {
     const pem = testdata(`${name}.pem`);

@@ -21,6 +21,7 @@ const stores = (format) =>
 /**
  * The server configurations, which Apache and Vivarium both accept unchanged, with the expected identity of each
  * client.
+ * @param {Awaited<ReturnType<typeof prepareStores>>} owners
  */
 const configurations = ({ bob, untrusted }) => [
   {
@@ -55,7 +56,7 @@ const configurations = ({ bob, untrusted }) => [
   },
 ];
 
-async function runConfiguration(t, { format, config, isUnified = false, cases }, name) {
+async function runConfiguration(t, { format, config = {}, isUnified = false, cases }, name) {
   const secureClientPort = await freePort();
   const server = await servers[name]({
     config: { tickTime: 500, ...(isUnified ? {} : { secureClientPort }), ...stores(format), ...config },

@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { connect } from "../../../packages/client/dist/index.js";
 import { must, needPrograms } from "../lib/command.mjs";
 import { Ensemble } from "../lib/ensemble.mjs";
-import { sleep } from "../lib/net.mjs";
+import { portOf, sleep } from "../lib/net.mjs";
 import { temporaryDir } from "../lib/suite.mjs";
 import { REALM, startKdc } from "../sasl/kdc.mjs";
 import { requiredSasl } from "../sasl/quorum-settings.mjs";
@@ -61,7 +61,7 @@ async function collector(t) {
   const server = createServer((socket) => socket.on("error", () => {}).resume());
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => void server.close());
-  const endpoint = `http://collector.test:${server.address().port}`;
+  const endpoint = `http://collector.test:${portOf(server)}`;
   const config = { "otlp.endpoint": endpoint, "otlp.interval": 1000, "otlp.traces": true, "otlp.sampleRate": 1 };
   // This collector never responds.
   return { config, freeze: () => {} };
@@ -136,6 +136,7 @@ const scenarios = {
   "the KDC, DNS, the OCSP responder and the collector": { frozen: [dns, ocsp, collector, kdcWithKeyTab], others: [] },
 };
 
+/** @param {Ensemble} ensemble */
 async function write(ensemble) {
   const zk = await connect(ensemble.connectString, { connectTimeoutMs: FAILOVER_TIMEOUT_MS });
   await zk.create("/n-", "", { mode: 2 }).finally(() => zk.close());
