@@ -18,7 +18,7 @@ export async function runTestFiles(files) {
     };
     process.on("exit", failOnExit);
     // The promise of a top-level suite resolves after its last hook.
-    await describe(file, () => import(pathToFileURL(resolve(file))));
+    await describe(file, () => import(pathToFileURL(resolve(file)).href));
     process.off("exit", failOnExit);
     process.chdir(directory);
     for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];

@@ -47,6 +47,7 @@ if (values.help) {
   process.exit(0);
 }
 
+/** @returns {never} */
 function fail(message, exitCode = 2) {
   console.error(`test:kubernetes: ${message}`);
   process.exit(exitCode);
@@ -55,7 +56,7 @@ function fail(message, exitCode = 2) {
 const only = values.only?.split(",") ?? names;
 const unknown = only.filter((name) => !names.includes(name));
 if (unknown.length > 0) fail(`unknown scenario "${unknown[0]}"; choose from ${names.join(", ")}`);
-const leaders = ["highest", "lowest"].filter((leader) => (values.leader ?? leader) === leader);
+const leaders = /** @type {const} */ (["highest", "lowest"]).filter((leader) => (values.leader ?? leader) === leader);
 if (leaders.length === 0) fail(`--leader must be highest or lowest, got "${values.leader}"`);
 if (!/^[1-9]\d*$/.test(values.jobs)) fail(`--jobs must be a positive integer, got "${values.jobs}"`);
 const isLocal = !values["current-context"];

@@ -88,6 +88,7 @@ const c8Args = [
   "--merge-async",
 ];
 
+/** @type {import("node:child_process").SpawnOptions} */
 const options = { cwd: root, stdio: "inherit" };
 if (values.watch) {
   // tsc recompiles changed sources, and the test runner reruns the tests that import a changed output file.

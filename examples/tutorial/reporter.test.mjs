@@ -5,8 +5,7 @@ import { startReporter } from "./reporter.mjs";
 const test = serverTest({ time: "virtual" });
 
 test("the standby takes over when the leader's session expires", async ({ server }) => {
-  // Without a listener, the client prints a warning when its session expires.
-  const clientOfA = await server.connect({ onSessionEvent: () => {} });
+  const clientOfA = await server.connect();
   const a = await startReporter(clientOfA, "a");
   const b = await startReporter(await server.connect(), "b");
   await a.writeReport();

@@ -31,10 +31,11 @@ export const commonRules = [
   { when: /^npm(?= run sim )/, as: npm },
   {
     when: /\bnpm (test|run (check|docs|packages|node-versions|interop))\b|^\.ci\/run/,
-    skip: "covered by a step of .ci/run",
+    skip: "covered by .ci/run or the release tests",
   },
+  { when: /^npm run test:release/, skip: "takes hours, and runs this test" },
   { when: /^npm run bench\b/, skip: "takes minutes and needs an idle machine" },
-  { when: /^npm run soak\b/, skip: "takes minutes; the extended step of .ci/run makes short runs" },
+  { when: /^npm run soak\b/, skip: "takes minutes; the release tests run it" },
   { when: /^npm run test:kubernetes/, skip: "needs a Kubernetes cluster; the nightly workflow runs it" },
   { when: /^npm install/, skip: "nothing is published yet; npm run packages installs the tarballs" },
 ];
@@ -154,7 +155,7 @@ export const fixtures = {
       '(cd "$CHECKOUT"; git ls-files tsconfig.json "*package*.json" "scripts/*.mjs" "*/version.ts" "*deploy*" | tar c -T -) | tar x',
     rules: [
       { when: /^git /, skip: "publishes a release" },
-      { when: /^npm run release:rehearse/, skip: "covered by the extended step of .ci/run" },
+      { when: /^npm run release:rehearse/, skip: "covered by the release tests" },
     ],
   },
   "SECURITY.md": {

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientOptions, ZooKeeper } from "@vivarium/client";
-import { silentLogger } from "@vivarium/core/runtime";
 import { TestServer, type TestServerOptions } from "@vivarium/testkit";
 import { isMarker } from "../core/journal.ts";
 
@@ -56,13 +55,7 @@ function define(
   test(name, async () => {
     const server = await TestServer.start({ time: "virtual", ...options });
     const connect = (overrides?: ClientOptions): Promise<ZooKeeper> =>
-      server.connect({
-        sessionTimeoutMs: 10_000,
-        renewSession: false,
-        logger: silentLogger,
-        ...clientOptions,
-        ...overrides,
-      });
+      server.connect({ sessionTimeoutMs: 10_000, renewSession: false, ...clientOptions, ...overrides });
     const advance = (ms = 0): Promise<void> => server.advance(ms);
     const assertPending = async (promise: Promise<unknown>): Promise<void> => {
       const outcome = promise.then(
