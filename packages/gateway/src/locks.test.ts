@@ -105,8 +105,31 @@ test("lock requests time out while ZooKeeper does not respond", async (t) => {
   );
 });
 
-for (const wait of [0, 1]) {
-  test(`a lock at a hard quota reports the quota with wait=${wait}`, async (t) => {
+for (const { state, delayMs, expected } of [
+  { state: "free", delayMs: 300, expected: 504 },
+  { state: "free", delayMs: 1200, expected: 504 },
+  { state: "held", delayMs: 30, expected: 409 },
+  { state: "held", delayMs: 1200, expected: 409 },
+]) {
+  test(`a wait for a ${state} lock that times out with a delay of ${delayMs} ms gets ${expected}`, async (t) => {
+    const fixture = await startGateway(t);
+    if (state === "held") await fixture.send("POST", "/v1/locks/team/a", { headers: await sessionOf(fixture) });
+    const headers = await sessionOf(fixture);
+    fixture.server.delay(delayMs);
+    const response = await fixture.advanceDuring(10_000, fixture.send("POST", "/v1/locks/team/a?wait=1", { headers }));
+    fixture.server.delay(0);
+    await fixture.server.advance(delayMs);
+    assert.equal(response.status, expected);
+  });
+}
+
+for (const { wait, delayMs } of [
+  { wait: 0, delayMs: 0 },
+  { wait: 1, delayMs: 0 },
+  // The first attempt takes two round trips, so the time runs out during the second attempt.
+  { wait: 1, delayMs: 200 },
+]) {
+  test(`a lock at a hard quota reports the quota with wait=${wait} and a delay of ${delayMs} ms`, async (t) => {
     const fixture = await startGateway(t, {}, { settings: { enforceQuota: true } });
     const zk = await fixture.server.connect();
     await zk.create("/team");
@@ -114,8 +137,12 @@ for (const wait of [0, 1]) {
       makeParents: true,
     });
     await zk.create("/zookeeper/quota/team/zookeeper_stats", "count=1,bytes=0");
-    const pending = fixture.send("POST", `/v1/locks/team/a?wait=${wait}`, { headers: await sessionOf(fixture) });
-    const response = await fixture.advanceDuring(1000, pending);
+    const headers = await sessionOf(fixture);
+    fixture.server.delay(delayMs);
+    const pending = fixture.send("POST", `/v1/locks/team/a?wait=${wait}`, { headers });
+    const response = await fixture.advanceDuring(5000, pending);
+    fixture.server.delay(0);
+    await fixture.server.advance(delayMs);
     assert.deepEqual(await errorOf(response), { status: 507, code: "QUOTAEXCEEDED", type: "application/problem+json" });
   });
 }

@@ -99,29 +99,38 @@ const acquire = route({
     const mutex = new Mutex(zk, path, { holder: query.holder ?? `${caller.address} via HTTP` });
     const disconnected = new AbortController();
     exchange.onFinished(() => disconnected.abort());
-    const handle = await (query.wait === 0
+    const outcome = await (query.wait === 0
       ? mutex.tryAcquire(limit)
       : acquireWithin(mutex, query.wait * 1000, disconnected.signal));
-    if (handle === null) {
+    if (outcome === null || outcome instanceof RequestTimeoutError) {
       const report = await inspectLocks(zk, [path], chargedTo(exchange, accounts.requestTimeoutMs));
-      const first = report.locks[0]?.holders[0];
+      const contenders = report.locks.flatMap(({ holders, waiting }) => [...holders, ...waiting]);
+      // The node of this request may not have been deleted yet. A concurrent request of its session can be the holder.
+      const first = contenders.find((node) => node.sessionId !== zk.session.id || node.path === locks.get(path)?.path);
+      // The lock is free, so the servers were slow or unreachable.
+      if (first === undefined && outcome !== null) throw outcome;
       throw new Problem(409, `The lock is held by ${first?.holder ?? "another client"}.`, {
         members: { code: "LOCKED", path },
       });
     }
-    locks.set(path, handle);
-    return jsonReply({ path: handle.path, token: handle.token });
+    locks.set(path, outcome);
+    return jsonReply({ path: outcome.path, token: outcome.token });
   },
 });
 
-/** Acquires the mutex. Returns null on timeout or abort. */
-async function acquireWithin(mutex: Mutex, timeoutMs: number, signal: AbortSignal): Promise<LockHandle | null> {
+/** Acquires the mutex. Returns the error on timeout, and null on abort. */
+async function acquireWithin(
+  mutex: Mutex,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<LockHandle | RequestTimeoutError | null> {
   try {
     return await mutex.acquire({ timeoutMs, signal });
   } catch (error) {
     // The servers have refused the requests, for example at a quota, so the lock may well be free.
     if (error instanceof RequestTimeoutError && error.cause instanceof RequestError) throw error.cause;
-    if (error instanceof RequestTimeoutError || signal.aborted) return null;
+    if (error instanceof RequestTimeoutError) return error;
+    if (signal.aborted) return null;
     throw error;
   }
 }
