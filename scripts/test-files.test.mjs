@@ -44,7 +44,7 @@ const firstFiles = [
     "has a failing test",
     `test("a", (t) => { console.log("detail"); t.diagnostic("seed 7"); assert.fail("broken"); });`,
     "1 passed, 1 failed, 0 skipped",
-    /\[1\/1\] FAIL .*detail.*FAIL \.\/0\.mjs > a\n.*broken.*seed 7/s,
+    /FAIL \.\/0\.mjs > a\n.*broken.*seed 7.*Output of .*detail\n\nFailed tests:\n +\.\/0\.mjs > a\n/s,
   ],
   [
     "has a failing subtest",

@@ -1,4 +1,5 @@
-// The reporter of `npm test`. It prints a line for each test process that ends, then the failures, and the totals last.
+// The reporter of `npm test`. It prints a line for each test process that ends, and each failure as it arrives, so that
+// an interrupted run shows it too. The titles of the failed tests and the totals come last.
 import { basename, relative, resolve } from "node:path";
 import process from "node:process";
 import { inspect } from "node:util";
@@ -42,10 +43,11 @@ class Processes {
     if (type === "test:enqueue" && isProcess(data)) this.#total++;
     if (type === "test:dequeue" && isProcess(data)) this.#running.add(data.file);
     if (type !== "test:complete" || !isProcess(data) || !this.#running.delete(data.file)) return undefined;
-    const { passed, duration_ms: durationMs } = data.details;
+    const { passed, error, duration_ms: durationMs } = data.details;
     if (!passed) this.#failed.push(data.file);
     const position = `${String(++this.#ended).padStart(String(this.#total).length)}/${this.#total}`;
-    return `[${position}] ${passed ? "ok  " : "FAIL"} ${labelOf(data.file)} (${(durationMs / 1000).toFixed(1)} s)\n`;
+    const crash = error?.signal ? `: killed by ${error.signal}, so its remaining tests did not run` : "";
+    return `[${position}] ${passed ? "ok  " : "FAIL"} ${labelOf(data.file)} (${(durationMs / 1000).toFixed(1)} s)${crash}\n`;
   }
 
   /** Yields the end of what each failed process has printed. */
@@ -62,37 +64,36 @@ class Processes {
 class Results {
   passed = 0;
   skipped = 0;
-  failed = 0;
-  /** The failures and their diagnostics, such as a seed. */
-  report = "";
+  failedTitles = [];
   /** The names of the current test and of its ancestors. */
   #names = [];
   #hasLastTestFailed = false;
 
-  /** Takes an event of the runner. */
+  /** Takes an event of the runner. Returns the text to print for a failure and its diagnostics, such as a seed. */
   observe({ type, data }) {
     if (type === "test:start") this.#names = [...this.#names.slice(0, data.nesting), data.name];
-    if (type === "test:diagnostic") this.#addDiagnostic(data);
-    if (type !== "test:pass" && type !== "test:fail") return;
+    if (type === "test:diagnostic") return this.#describeDiagnostic(data);
+    if (type !== "test:pass" && type !== "test:fail") return undefined;
     this.#hasLastTestFailed = type === "test:fail" && !data.todo;
-    if (this.#hasLastTestFailed) this.#addFailure(data);
-    else if (data.skip || data.todo) this.skipped++;
+    if (this.#hasLastTestFailed) return this.#addFailure(data);
+    if (data.skip || data.todo) this.skipped++;
     else if (data.details.type !== "suite") this.passed++;
+    return undefined;
   }
 
   #addFailure(test) {
     const { error } = test.details;
     // The subtests that failed have been counted.
-    if (error.failureType === "subtestsFailed") return;
-    this.failed++;
+    if (error.failureType === "subtestsFailed") return undefined;
     const title = isProcess(test) ? labelOf(test.file) : [...this.#names.slice(0, test.nesting), test.name].join(" > ");
-    this.report += `\nFAIL ${title}\n${indent(describeError(error))}\n`;
+    this.failedTitles.push(title);
+    return `\nFAIL ${title}\n${indent(describeError(error))}\n`;
   }
 
-  #addDiagnostic({ message, file }) {
+  #describeDiagnostic({ message, file }) {
     // The runner reports an exception that is thrown after its test has ended only in this way.
-    if (/^(Error|Warning): /.test(message)) this.report += `\n${message}\n`;
-    else if (this.#hasLastTestFailed && file !== undefined) this.report += `${indent(message)}\n`;
+    if (/^(Error|Warning): /.test(message)) return `\n${message}\n`;
+    return this.#hasLastTestFailed && file !== undefined ? `${indent(message)}\n` : undefined;
   }
 }
 
@@ -106,9 +107,10 @@ export default async function* report(events) {
   );
   timer.unref();
   for await (const event of events) {
-    results.observe(event);
+    const failure = results.observe(event);
+    if (failure !== undefined) yield failure;
     // Node.js 22 exits with 0 if a suite fails outside its tests: while its file loads, or in an `after` hook.
-    if (results.failed > 0) process.exitCode = 1;
+    if (results.failedTitles.length > 0) process.exitCode = 1;
     const progress = processes.observe(event);
     if (progress === undefined) continue;
     timer.refresh();
@@ -116,5 +118,7 @@ export default async function* report(events) {
   }
   clearInterval(timer);
   yield* processes.failedOutputs();
-  yield `${results.report}\n${results.passed} passed, ${results.failed} failed, ${results.skipped} skipped\n`;
+  const { passed, failedTitles, skipped } = results;
+  if (failedTitles.length > 0) yield `\nFailed tests:\n${indent(failedTitles.join("\n"))}\n`;
+  yield `\n${passed} passed, ${failedTitles.length} failed, ${skipped} skipped\n`;
 }
