@@ -10,8 +10,6 @@ import { basename, join } from "node:path";
 import process from "node:process";
 import { nodeBinary, nodeVersions } from "./node-versions.mjs";
 import { tryCommand, trySingleFile } from "./packages/command.mjs";
-import { tryFirstUse } from "./packages/first-use.mjs";
-import { lintTarball } from "./packages/lint.mjs";
 import { tryThirdPartyFiles } from "./packages/third-party.mjs";
 import { spawnable } from "./platform.mjs";
 import { root, setup } from "./setup.mjs";
@@ -101,6 +99,9 @@ async function step(name, work) {
 }
 
 setup();
+// These modules are imported late, because they need installed packages.
+const { tryFirstUse } = await import("./packages/first-use.mjs");
+const { lintTarball } = await import("./packages/lint.mjs");
 const files = pack();
 const nodes = all ? nodeVersions.map(nodeBinary) : [process.execPath];
 const results = [

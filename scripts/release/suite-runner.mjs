@@ -1,7 +1,17 @@
 import { execFileSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { publishedResults } from "./suites.mjs";
@@ -110,7 +120,8 @@ export class SuiteRunner {
   async #execute(commands, log, signal) {
     const output = openSync(join(this.#checkout, log), "a");
     // The commands get their own process group, so that an interruption also reaches the servers that they start.
-    const child = spawn("bash", ["-xc", commands.join(" && ")], {
+    // The trap makes Bash wait for the interrupted command.
+    const child = spawn("bash", ["-c", `trap "exit 1" TERM; set -x; ${commands.join(" && ")}`], {
       cwd: this.#checkout,
       stdio: ["ignore", output, output],
       detached: true,
@@ -133,7 +144,9 @@ export class SuiteRunner {
     const untracked = git("ls-files", "-z", "--others", "--exclude-standard", ...paths)
       .split("\0")
       .slice(0, -1);
-    const changes = git("diff", "--no-ext-diff", "HEAD", ...paths) + untracked + git("hash-object", "--", ...untracked);
+    // The list also has symbolic links and nested repositories, which git cannot hash.
+    const files = untracked.filter((path) => lstatSync(join(this.#checkout, path)).isFile());
+    const changes = git("diff", "--no-ext-diff", "HEAD", ...paths) + untracked + git("hash-object", "--", ...files);
     const head = git("rev-parse", "HEAD").slice(0, 8);
     return changes === "" ? head : `${head}+${createHash("sha256").update(changes).digest("hex").slice(0, 8)}`;
   }

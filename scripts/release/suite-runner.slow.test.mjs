@@ -59,6 +59,7 @@ for (const { change, before = "true", after, expected } of [
   { change: "no further change", before: "echo 2 >code; echo 1 >new", after: "true", expected: [] },
   { change: "a new published result", after: "mkdir benchmarks; echo 1 >benchmarks/results.md", expected: [] },
   { change: "a commit", after: `echo 2 >code; ${COMMIT}`, expected: ["a"] },
+  { change: "a new link to a folder", after: "ln -s .cache link", expected: ["a"] },
   { change: "an edit", after: "echo 2 >code", expected: ["a"] },
   { change: "a reverted edit", before: "echo 2 >code", after: "echo 1 >code", expected: ["a"] },
   { change: "an edit of an untracked file", before: "echo 1 >new", after: "echo 2 >new", expected: ["a"] },

@@ -116,4 +116,5 @@ export const publishedResults = [
   "docs/bench",
   "docs/reference/performance.md",
   "docs/reference/powered-by.md",
+  "tests/interop/systems/results.json",
 ];
