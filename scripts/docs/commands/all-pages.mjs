@@ -50,7 +50,7 @@ async function runCommand(t, fixture, { command, output, when = /^/, as = "$&", 
   await terminal.run(`${localized} &`, { output: until });
 }
 
-await needPrograms(["curl", "nc", "openssl"], ["curl", "netcat-openbsd", "openssl"]);
+await needPrograms(["curl", "jq", "nc", "openssl"], ["curl", "jq", "netcat-openbsd", "openssl"]);
 
 const filters = process.argv.slice(2);
 const pages = allPages().filter((page) => filters.length === 0 || filters.some((filter) => page.includes(filter)));

@@ -170,7 +170,7 @@ export const fixtures = {
   "docs/operations/repair.md": { testedBy: "tests/integration/src/cli/repair-command.test.ts" },
   "docs/operations/shell.md": {
     given: `${nodes("/app", "/app/port", "/app/config")}; ${scripts("backup.sh", "report.sh", "reload.sh")}
-      echo 'ls /' >commands.txt; echo 'port <%= await it.get("/app/port") %>' >web.conf.eta`,
+      echo 'ls /' >commands.txt; vivarium shell zk1:2181 create /json '{"server":{"port":80}}'`,
     rules: [
       { when: /^vivarium shell( host-1(?!:)|$)/, as: "vivarium shell zk1:2181" },
       {
@@ -178,7 +178,7 @@ export const fixtures = {
         as: "zk1:2181$1 & while vivarium shell zk1:2181 set /app/config 2; do :; done",
         until: /^ran/m,
       },
-      { when: /HOSTS(?= template)/, as: "zk1:2181", until: /^ran/m },
+      { when: /^ssh |127\.0\.0\.1:12181/, skip: "needs an SSH server" },
       { when: /HOSTS/, as: "zk1:2181" },
       { when: /\.100000001/, as: ".?" },
     ],

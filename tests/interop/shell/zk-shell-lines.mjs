@@ -2,7 +2,6 @@
 // output is then equal, the test fails, which keeps this list accurate.
 
 const zkCliForm = "commands that zkCli also has use zkCli's format";
-const fullPaths = "prints full paths, because names are ambiguous";
 
 /** @type {([line: string] | [line: string, differs: string])[]} */
 export const lines = [
@@ -29,19 +28,10 @@ export const lines = [
   ["add_auth digest u:p"],
   ["set_acls /z/q/r 'world:anyone:r username_password:u:p:cdrwa' true"],
   ["get_acls /z/q/r/s", "prints entries in the syntax of set_acls, not as Python objects"],
-  ["json_get /z/a 'is #{n.k}'"],
-  ["json_count_values /z n.k"],
-  ["json_count_values /z n.k -1 1 false false true"],
-  ["json_dupes_for_keys /z n.k"],
-  ["json_dupes_for_keys /z n.k '' false true"],
-  ["pipe 'find /z member' get"],
-  ["conf set chkzk_zxid_delta 5"],
-  ["conf get chkzk_zxid_delta"],
   ["summary /z/q", "prints times in ISO 8601, and no headings in a pipe"],
   ["session_info state", "uses the state names of @vivarium/client"],
   ["stat /z", zkCliForm],
   ["sync /z", zkCliForm],
-  ["sleep 0"],
   ["du /z"],
   ["find /z eep"],
   ["find /z nothing"],
@@ -51,21 +41,6 @@ export const lines = [
   ["igrep /z HELLO show_matches=true"],
   ["child_matches /z member_"],
   ["exists /nope", zkCliForm],
-  ["json_valid /z/a"],
-  ["json_valid /z/b/Deep"],
-  ["json_valid /z true", fullPaths],
-  ["json_cat /z/a"],
-  ["json_get /z/a n.k"],
-  ["json_get /z/a l.0"],
-  ["json_set /z/a n.k v2 str"],
-  ["json_set_many /z/a n.k v3 str n.z 5 int"],
-  ["json_append /z/a l 3 int"],
-  ["json_cat /z/a"],
-  ["json_remove /z/a l 3 int"],
-  ["json_cat /z/a"],
-  ["zero /z/q"],
-  ["fill /z/q xy 3"],
-  ["get /z/q"],
   ["set /z/q 'new'"],
   ["get /z/q"],
   [`txn 'create /z/t "x"' 'set /z/t "y"' 'check /z/t 1'`],
@@ -78,8 +53,6 @@ export const lines = [
   ["diff /z/b /z/c"],
   ["mirror /z/b /z/c false false true"],
   ["diff /z/b /z/c"],
-  ["loop 2 0 'get /z'"],
-  ["echo 'it is %s' 'get /z'"],
   ["cd /z/b"],
   ["pwd"],
   ["get Deep"],

@@ -7,7 +7,7 @@ import { repoDir } from "../lib/paths.mjs";
 import { pipProgram } from "../lib/python.mjs";
 import { lines } from "./zk-shell-lines.mjs";
 
-/** A sentinel that is echoed after each command to separate the results. */
+/** The data of a sentinel node, which is read after each command to separate the results. */
 const MARK = "next line";
 
 export const zkShellProgram = () => pipProgram("zk-shell", "1.3.4");
@@ -15,7 +15,9 @@ export const zkShellProgram = () => pipProgram("zk-shell", "1.3.4");
 const vivarium = join(repoDir, "packages", "cli", "bin", "vivarium.js");
 
 async function type(command, extraArgs) {
-  const input = lines.map(([line]) => `${line}\necho '${MARK}'\n`).join("");
+  const input = [`create /mark '${MARK}'`, ...lines.flatMap(([line]) => [line, "get /mark"]), "rm /mark", ""].join(
+    "\n",
+  );
   const { stdout } = await run("sh", ["-c", `${command} 2>&1`, "sh", ...extraArgs], { input, timeoutMs: 120_000 });
   return stdout.split(`${MARK}\n`).map(normalize);
 }

@@ -14,11 +14,10 @@ import { runShellScript, Sink } from "./testing/run-script.ts";
 const CONFIG = '{"server":{"port":80},"hosts":["web-3"]}';
 const TREE = [
   ...["/app/config", "/app/old", "/app/older", "/app/test"].map((path) => `create -p ${path}`),
-  `loop 3 0 set /app 'port: 80'`,
-  `loop 3 0 set /app/config '${CONFIG}'`,
+  ...[1, 2, 3].flatMap(() => ["set /app 'port: 80'", `set /app/config '${CONFIG}'`]),
   ...[1, 2].map((id) => `create -p /services/web/member_${id} '{"version":1,"host":"a"}'`),
 ];
-const PROGRAMS = ["backup.sh", "report.sh", "systemctl", "nginx", "editor"];
+const PROGRAMS = ["backup.sh", "report.sh", "systemctl", "editor"];
 
 /** Commands to run before an example. */
 const SETUP: Readonly<Record<string, string>> = {
@@ -36,7 +35,6 @@ const SETUP: Readonly<Record<string, string>> = {
 const RUNS_UNTIL_INTERRUPTED: Readonly<Record<string, string>> = {
   top: "standalone",
   watch: "reload web",
-  template: "-s reload",
 };
 /**
  * Examples that are expected to fail here. A standalone server rejects reconfig, so
@@ -52,7 +50,6 @@ before(async () => {
   for (const name of PROGRAMS) await writeFile(name, '#!/bin/sh\necho "$@" >> ran\n', { mode: 0o755 });
   await writeFile("ran", "");
   await writeFile("app.yaml", "/port: 80\n");
-  await writeFile("nginx.conf.eta", "<%= await get('/app') %>");
   const server = await TestServer.start({ dataDir: join(folder, "data"), settings: { snapCount: 2, preAllocSize: 0 } });
   await runShellScript(server, TREE);
   await server.restart();

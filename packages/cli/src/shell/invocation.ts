@@ -15,8 +15,6 @@ export interface Invocation {
   readonly command: readonly string[];
   /** Whether to read commands without a prompt, even from a terminal. */
   readonly isScript: boolean;
-  /** The SSH jump host through which to reach the servers. */
-  readonly tunnel: string | undefined;
   readonly client: ClientOptions;
   readonly identity: IdentityOptions;
   readonly json: boolean;
@@ -36,7 +34,7 @@ const invocation = command({
   topic: "shell",
   description:
     "A shell for any ZooKeeper server. Runs commands interactively, from the command line, or from standard input.",
-  args: { hosts: verbatim("command") },
+  args: { hosts: verbatim },
   flags: {
     server: valueFlag(
       "",
@@ -52,11 +50,6 @@ const invocation = command({
     waitforconnection: booleanFlag(
       "",
       "Wait for a server that refuses connections, instead of failing a single command at once",
-    ),
-    tunnel: valueFlag(
-      "",
-      { ...text, label: "user@host" },
-      "Connect through this SSH jump host, using key authentication",
     ),
     runOnce: valueFlag("", { ...text, label: "line" }, "Run this command line and exit (as in zk-shell)"),
     runFromStdin: booleanFlag("", "Read commands without a prompt, even from a terminal (as in zk-shell)"),
@@ -99,7 +92,6 @@ export function readInvocation(args: readonly string[], commands: readonly Comma
     hosts: optionValue<string>("server") ?? (isHosts ? hosts : DEFAULT_HOSTS),
     command: [...tokenize(optionValue("runOnce") ?? "").map(({ text }) => text), ...(second["hosts"] as string[])],
     isScript: has("runFromStdin"),
-    tunnel: optionValue("tunnel"),
     client: { sessionTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs, readOnly: has("anyServer") || has("readonly") },
     identity: {
       tls: has("tls"),

@@ -37,7 +37,6 @@ export async function runShell(options: RunShellOptions): Promise<number> {
     const identity = await clientIdentity(parsed.identity, options.environment, { systemProperties, onWarning });
     const invocation = {
       ...parsed,
-      hosts: await resolveHosts(parsed, options),
       client: { ...parsed.client, ...identity, ...options.client },
     };
     const isInteractive =
@@ -68,8 +67,7 @@ async function runNonInteractive(invocation: Invocation, options: RunShellOption
   const { hosts, client, command, readOnly } = invocation;
   const screen = new Screen({ printer: await printerFor(options), output, errors });
   screen.asJson = invocation.json;
-  // A tunnel's local ports refuse connections until ssh has opened them.
-  const failsFast = command.length > 0 && !invocation.waitsForConnection && invocation.tunnel === undefined;
+  const failsFast = command.length > 0 && !invocation.waitsForConnection;
   const failures = new ConnectFailures();
   let hasGivenUp = false;
   const connection = new Connection({
@@ -105,12 +103,6 @@ async function runNonInteractive(invocation: Invocation, options: RunShellOption
     removeSignalHandler?.();
     await connection.close();
   }
-}
-
-async function resolveHosts({ hosts, tunnel }: Invocation, { errors, environment }: RunShellOptions): Promise<string> {
-  if (tunnel === undefined) return hosts;
-  const { tunnelTo } = await import("./tunnel.ts");
-  return tunnelTo(hosts, { jumpHost: tunnel, environment, printError: (text) => errors.write(text) });
 }
 
 /** Selects the TTY printer, which escapes node data, for a terminal, and the plain printer for a pipe or file. */

@@ -30,7 +30,6 @@ export class CommandShell implements Shell {
   readonly connection: Connection;
   readonly watches: Watches;
   readonly history: string[] = [];
-  readonly variables = new Map<string, number>();
   readonly progress: ProgressLine;
   shouldExit = false;
   exitCode = 0;

@@ -1,9 +1,9 @@
 // cspell:ignore frist
-// End-to-end tests of the shell as a process: on a pseudo-terminal, over TLS, through ssh, and against an ensemble.
+// End-to-end tests of the shell as a process: on a pseudo-terminal, over TLS, and against an ensemble.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp, writeFile } from "node:fs/promises";
+import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -18,8 +18,8 @@ const resolvePath = (path: string): string => fileURLToPath(new URL(path, import
 const bin = resolvePath("../../../../packages/cli/bin/vivarium.js");
 
 /** Runs a shell script and returns its output. Rejects if a line fails. */
-async function script(args: readonly string[], lines: readonly string[], env = process.env): Promise<string> {
-  const running = promisify(execFile)(process.execPath, [bin, "shell", "--stop-at-failure", ...args], { env });
+async function script(args: readonly string[], lines: readonly string[]): Promise<string> {
+  const running = promisify(execFile)(process.execPath, [bin, "shell", "--stop-at-failure", ...args]);
   running.child.stdin?.end(lines.join("\n"));
   return (await running).stdout;
 }
@@ -64,7 +64,7 @@ test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => 
     terminal.resize(100);
   });
   await t.test("Ctrl-C interrupts a command or its child process, but not the shell", async () => {
-    await terminal.type("loop 0 60 pwd\r", /\n\/\n/);
+    await terminal.type("elect -l /election\r", /\(no leader\)\n/);
     await terminal.type("\x03", /\^C.*> $/s);
     await terminal.type("lock /l -- sh -c 'echo held; exec cat'\r", /\nheld\n/);
     await terminal.type("\x03", /> $/);
@@ -101,20 +101,6 @@ test("commands that open additional connections work over TLS", async (t) => {
   const hosts = `localhost:${server.secureAddress?.port}`;
   const lines = ["chkzk", "create /a copied", `cp /a zks://${hosts}/b`, "get /b"];
   assert.match(await script([hosts, "--ca", ca, "--cert", bob, "--key", bob], lines), /^passed\n.*\ncopied\n$/);
-});
-
-test("--tunnel connects through ssh -W", async (t) => {
-  const server = await startLiveServer({});
-  t.after(() => server.stop());
-  const folder = await folderOf();
-  const ssh = `#!${process.execPath}
-    require("node:assert").equal(process.argv.slice(-4).join(" "), "-W inner.invalid:2181 -- me@gate");
-    process.stdin.pipe(require("node:net").connect(${server.address.port}, "127.0.0.1")).pipe(process.stdout);`;
-  await writeFile(join(folder, "ssh"), ssh, { mode: 0o755 });
-  assert.equal(
-    await script(["--tunnel", "me@gate", "inner.invalid/zookeeper"], ["ls /"], { PATH: folder }),
-    "[config, quota]\n",
-  );
 });
 
 test("reconfig changes the membership with both zk-shell's and zkCli's syntax", async (t) => {

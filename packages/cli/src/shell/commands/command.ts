@@ -15,8 +15,6 @@ export interface Shell extends PathResolver {
   /** Aborted when the running command is interrupted. */
   readonly signal: AbortSignal;
   readonly progress: ProgressLine;
-  /** Variables set with `conf`. */
-  readonly variables: Map<string, number>;
   /** The current node, as an absolute path. */
   readonly cwd: string;
   /** The lines entered so far, including the current one. */
@@ -61,7 +59,6 @@ export interface Shell extends PathResolver {
 export const topics = {
   nodes: "Nodes",
   trees: "Subtrees",
-  json: "JSON data",
   watches: "Watches",
   access: "ACLs and authentication",
   quotas: "Quotas",

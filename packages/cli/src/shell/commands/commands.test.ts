@@ -57,15 +57,6 @@ for (const [alias, name] of Object.entries({
   find_big_family: "big",
   find_super_nodes: "big",
   get_acls: "getAcls",
-  json_append: "jsonAppend",
-  json_cat: "jsonCat",
-  json_count_values: "jsonCountValues",
-  json_dupes_for_keys: "jsonDupesForKeys",
-  json_get: "jsonGet",
-  json_remove: "jsonRemove",
-  json_set: "jsonSet",
-  json_set_many: "jsonSetMany",
-  json_valid: "jsonValid",
   man: "help",
   rmr: "deleteall",
   session_endpoint: "sessionEndpoint",
@@ -79,7 +70,7 @@ for (const [alias, name] of Object.entries({
 }
 
 test("a misspelled alias suggests the name that the help lists", async () => {
-  assert.match((await runShellScript(server, ["json_gte /z/a n"])).err, /Did you mean jsonGet\?/);
+  assert.match((await runShellScript(server, ["child_counts /z"])).err, /Did you mean childCount\?/);
 });
 
 test("subtree commands print the same output as zk-shell", async () => {
@@ -101,33 +92,6 @@ test("subtree commands print the same output as zk-shell", async () => {
     assert.deepEqual(await runShellScript(server, [line]), { code: 0, out, err: "" }, line);
 });
 
-test("JSON commands read and change values by key, and leave other values unchanged", async () => {
-  const { out, err } = await runShellScript(server, [
-    "json_get /z/a n.k",
-    "json_get /z/a l.1",
-    "json_valid /z/b/Deep",
-    "json_set /z/a n.k v2",
-    "json_set /z/a new.deep 5 int",
-    "json_set_many /z/a n.z true bool n.k v3 str",
-    "json_append /z/a l 2 int",
-    "json_remove /z/a l 2 int",
-    "get /z/a",
-    "json_set /z/a __proto__.x 1 int",
-    "json_count_values /z n.k",
-    "json_get /z/a nothing.there",
-    "json_set /z/b/Deep a b",
-    "json_set /z/a n.k.deeper b",
-  ]);
-  const changed = '{"n":{"k":"v3","z":true},"l":[1,2],"new":{"deep":5}}';
-  assert.deepEqual(out.split("\n"), ["v1", "2", "no.", changed, "v3 = 1", "v1 = 1", ""]);
-  assert.deepEqual(err.trim().split("\n"), [
-    "Path /z/a has no key nothing.there.",
-    "Path /z/b/Deep has bad JSON.",
-    "Cannot set n.k.deeper: k is not an object or array.",
-  ]);
-  assert.equal(({} as { x?: number }).x, undefined);
-});
-
 test("txn is atomic", async () => {
   const { out, err } = await runShellScript(server, [
     `txn 'create /t "x"' 'set /t "y z"' 'check /t 1'`,
@@ -141,20 +105,4 @@ test("txn is atomic", async () => {
     err,
     "version No is not valid : /t\ntxn: get is not allowed in a transaction; use create, set, delete or check.\n",
   );
-});
-
-test("loop, echo and time run other commands; fill and zero set data", async () => {
-  const { out } = await runShellScript(server, [
-    "loop 2 0 get /z",
-    "loop 2 0 'get /z' 'du /z/b/Deep'",
-    "echo 'it is %s, %s' 'get /z' 'du /z/b/Deep'",
-    "create /f",
-    "fill /f ab 3",
-    "get /f",
-    "zero /f",
-    "get /f",
-    "time get /z",
-  ]);
-  assert.match((await runShellScript(server, ["fill /f ab 9999999999"])).err, /too large for a node/);
-  assert.match(out, /^top\ntop\ntop\n11\ntop\n11\nit is top, 11\nababab\nnull\ntop\nTook \d+\.\d+ seconds\n$/);
 });

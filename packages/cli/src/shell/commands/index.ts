@@ -1,19 +1,16 @@
 import { access } from "./access.ts";
 import { builtins } from "./builtins.ts";
 import type { Command } from "./command.ts";
-import { compositeCommands } from "./composite.ts";
-import { conf } from "./conf.ts";
 import { copying } from "./copying.ts";
 import { ensemble } from "./ensemble.ts";
 import { files } from "./files.ts";
 import { importExport } from "./import-export.ts";
-import { jsonNodes } from "./json-nodes.ts";
-import { jsonReports } from "./json-reports.ts";
 import { programs } from "./programs.ts";
 import { quotas } from "./quotas.ts";
 import { reading } from "./reading.ts";
 import { servers } from "./servers.ts";
 import { sessions } from "./sessions.ts";
+import { transactions } from "./transactions.ts";
 import { trees } from "./trees.ts";
 import { watching } from "./watching.ts";
 import { writing } from "./writing.ts";
@@ -22,12 +19,10 @@ import { writing } from "./writing.ts";
 export const commands: readonly Command[] = [
   ...reading,
   ...writing,
-  ...compositeCommands,
+  ...transactions,
   ...trees,
   ...copying,
   ...importExport,
-  ...jsonNodes,
-  ...jsonReports,
   ...watching,
   ...access,
   ...quotas,
@@ -37,5 +32,4 @@ export const commands: readonly Command[] = [
   ...programs,
   ...files,
   ...builtins,
-  conf,
 ];

@@ -23,7 +23,7 @@ export interface ArgumentType<T> {
   readonly read: (token: string, resolver: PathResolver) => T;
 }
 
-export type Arity = "one" | "optional" | "any" | "some" | "verbatim";
+export type Arity = "one" | "optional" | "some" | "verbatim";
 
 /** A positional argument, which may consume several tokens. */
 export interface Argument<Value = unknown> {
@@ -45,15 +45,13 @@ export interface Flag<Value = unknown> {
 
 export const required = <T>(kind: ArgumentType<T>): Argument<T> => ({ kind, count: "one" });
 export const optional = <T>(kind: ArgumentType<T>): Argument<T | undefined> => ({ kind, count: "optional" });
-/** Zero or more values. */
-export const zeroOrMore = <T>(kind: ArgumentType<T>): Argument<T[]> => ({ kind, count: "any" });
 /** One or more values. */
 export const oneOrMore = <T>(kind: ArgumentType<T>): Argument<T[]> => ({ kind, count: "some" });
 /** All remaining tokens, including flags. Used for a nested command. */
-export const verbatim = (completes: "command" | "file"): Argument<string[]> => ({
-  kind: { ...text, label: "command", completes },
+export const verbatim: Argument<string[]> = {
+  kind: { label: "command", completes: "file", read: (token) => token },
   count: "verbatim",
-});
+};
 
 /** A boolean flag. `short` is its letter, or "" if it has only a long name. */
 export const booleanFlag = (short: string, doc: string): Flag<boolean> => ({ short, doc });

@@ -43,7 +43,7 @@ const lock = command({
   topic: "programs",
   description:
     "Runs a program while holding a lock, or holds the lock until Ctrl-C. The program gets a fencing token in VIVARIUM_TOKEN.",
-  args: { path: required(path), command: verbatim("file") },
+  args: { path: required(path), command: verbatim },
   flags: { timeout: valueFlag("t", seconds, "Fail if the lock is not acquired within this time") },
   example: "lock /locks/backup -- ./backup.sh --all",
   writes: true,
@@ -59,7 +59,7 @@ const elect = command({
   name: "elect",
   topic: "programs",
   description: "Joins a leader election and runs a program while this shell is the leader.",
-  args: { path: required(path), command: verbatim("file") },
+  args: { path: required(path), command: verbatim },
   flags: { listen: booleanFlag("l", "Do not join; print the current leader and each change of leader") },
   example: "elect /leader/report -- ./report.sh",
   async *run({ path, command, listen }, shell) {
@@ -84,7 +84,7 @@ const watch = command({
   name: "watch",
   topic: "programs",
   description: "Runs a program on each change in a subtree. Without a program, prints the events until Ctrl-C.",
-  args: { path: required(text), command: verbatim("file") },
+  args: { path: required(text), command: verbatim },
   flags: { node: booleanFlag("n", "Watch only the node and its list of children") },
   example: "watch /app/config -- systemctl reload web",
   async *run({ path, command, node }, shell) {
@@ -137,32 +137,4 @@ const edit = command({
   },
 });
 
-const template = command({
-  name: "template",
-  topic: "programs",
-  description:
-    "Renders a template with node data, such as <%= await get('/app/port') %>. Also provides json(path), children(path) and exists(path).",
-  args: { file: required({ ...text, completes: "file" }), command: verbatim("file") },
-  flags: {
-    out: valueFlag("o", { ...text, label: "file", completes: "file" }, "Write to this file, replacing it atomically"),
-    watch: booleanFlag("w", "Render again whenever a node that the template reads changes"),
-  },
-  example: "template nginx.conf.eta -o nginx.conf -w -- nginx -s reload",
-  async *run({ file, command, out, watch }, shell) {
-    const { Template } = await import("../programs/template.ts");
-    const template = await Template.read(file);
-    let before: string | undefined;
-    do {
-      const { text, changed } = await template.render(shell, watch);
-      if (text !== before) {
-        before = text;
-        if (out === undefined) yield { kind: "piece", text };
-        else await template.write(out, text);
-        if (command.length > 0) shell.exitCode = await runProgram(shell, command, { stop: shell.signal });
-      }
-      if (watch) await Promise.race([changed, waitForAbort([shell.signal])]);
-    } while (watch && !shell.signal.aborted);
-  },
-});
-
-export const programs: readonly Command[] = [lock, elect, watch, edit, template];
+export const programs: readonly Command[] = [lock, elect, watch, edit];

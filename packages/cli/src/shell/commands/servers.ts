@@ -3,7 +3,6 @@ import { fourLetterWord, parseConnectString } from "@vivarium/client";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { type Cell, notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { TOLERANCES } from "./conf.ts";
 import { booleanFlag, ignoredFlag, integer, optional, required, seconds, text, valueFlag } from "./parameters.ts";
 
 /** Returns "host:port" for each server in `hosts`, or for each of the shell's servers if `hosts` is undefined. */
@@ -72,11 +71,20 @@ async function fetchStatus(shell: Shell, server: string, extraWord?: "mntr"): Pr
 
 const number = (text: string | undefined): Cell => (text === undefined ? "" : Number(text));
 
+/** The thresholds that `chkzk` uses to compare servers. `metric` is the name in the output of `srvr` or `mntr`. */
+const TOLERANCES = [
+  { metric: "Node count", label: "node counts", maxDifference: 0 },
+  { metric: "zk_ephemerals_count", label: "ephemeral node counts", maxDifference: 50 },
+  { metric: "zk_approximate_data_size", label: "data sizes", maxDifference: 1000 },
+  { metric: "zk_global_sessions", label: "session counts", maxDifference: 150 },
+  { metric: "Zxid", label: "zxids", maxDifference: 200 },
+] as const;
+
 const chkzk = command({
   name: "chkzk",
   topic: "ensemble",
   description:
-    "Checks that all servers are serving, that there is one leader, and that their statistics differ by no more than the thresholds set with the conf command. Exits with code 1 otherwise.",
+    "Checks that all servers are serving, that there is one leader, and that their statistics are nearly equal. Exits with code 1 otherwise.",
   args: { hosts: optional(text) },
   flags: { verbose: booleanFlag("v", "Show the status of each server"), reverseLookup: ignoredFlag },
   switches: ["verbose", "reverseLookup"],
@@ -101,19 +109,19 @@ const chkzk = command({
     if (leaders > 1) problems.push(`${leaders} servers claim to be the leader.`);
     if (leaders === 0 && modes.includes("follower") && statuses.length > 2)
       problems.push("None of these servers is the leader.");
-    problems.push(...differences(statuses, shell.variables));
+    problems.push(...differences(statuses));
     for (const problem of problems) yield notice(problem);
     yield value({ passed: problems.length === 0 }, problems.length === 0 ? "passed" : "failed");
     if (problems.length > 0) shell.exitCode = 1;
   },
 });
 
-function differences(statuses: readonly ServerStatus[], variables: Shell["variables"]): string[] {
-  return TOLERANCES.flatMap(({ name, metric, label, defaultValue }) => {
+function differences(statuses: readonly ServerStatus[]): string[] {
+  return TOLERANCES.flatMap(({ metric, label, maxDifference }) => {
     // Until the first write of an epoch, the leader reports a zxid with counter 0, which belongs to no transaction.
     const texts = statuses.flatMap(({ fields }) => fields[metric] ?? []).filter((text) => !/^0x\w+0{8}$/.test(text));
     const spread = Math.max(...texts.map(Number)) - Math.min(...texts.map(Number));
-    if (spread <= (variables.get(name) ?? defaultValue)) return [];
+    if (spread <= maxDifference) return [];
     return `The servers have different ${label}: ${[...new Set(texts)].join(", ")}. Under load, this can be temporary.`;
   });
 }

@@ -181,7 +181,7 @@ const summary = command({
 });
 
 /** Applies zk-shell's `top` argument: the first `top` items, the last `-top` if it is negative, or all if it is 0. */
-export const topOf = <T>(all: readonly T[], top: number): T[] => (top > 0 ? all.slice(0, top) : all.slice(top));
+const topOf = <T>(all: readonly T[], top: number): T[] => (top > 0 ? all.slice(0, top) : all.slice(top));
 
 /** Default thresholds of `big`. A node's data, and its list of children, must each fit in jute.maxbuffer bytes. */
 const BIG_BYTES = 100_000;

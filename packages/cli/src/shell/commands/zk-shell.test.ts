@@ -20,19 +20,8 @@ const rows: [lines: string[], out: string | RegExp, err?: RegExp][] = [
   [["find /z ^/a/.$"], "/z/a/x\n/z/a/y\n"],
   [["child_count /z 2"], /^\/z\/a: 2\n\/z\/a\/x: 0\n/],
   [["ls /z false ,"], "a,b\n"],
-  [["cd /z/b", "pipe ls get"], '{"n":1,"h":"web"}\n{"n":2,"h":"web"}\n'],
-  [["json_get /z/a/x '#{h}:#{n}'"], "web:1\n"],
-  [["json_count_values /z n 1 1 reverse=false"], "2 = 1\n"],
-  [["json_dupes_for_keys /z n first=true"], "/z/a/x\n/z/a/y\n"],
-  [
-    ["json_set /z/a/x n 5 int true", "json_get /z/a/x n"],
-    "1\n",
-    /\+ \{"n":5.*\nApply update\? Cannot ask for confirmation/,
-  ],
-  [[`create /id '{"id":9007199254740993}'`, "json_set /id a b", "get /id"], /993\}/, /would lose precision/],
   [["txn 'create /t x true' 'create -e /u'", "getEphemerals /"], /^\[\/[tu], \/[tu]\]/],
   [["txn 'delete /z/a/x one'"], "", /unexpected arguments for delete: one/],
-  [["zero /z/a/x 7"], "", /version No is not valid/],
   [["cp /z /few true false false false 1", "ls -R /few"], /\n\/few\n\/few\/a\n$/],
   [
     ["create /s", "set_acls /s 'world:anyone:ra username_password:u:p:w'", "get_acls /s"],
@@ -60,10 +49,11 @@ test("zk-shell's command-line options are accepted", async () => {
   assert.match((await runShellWith([...options, "rmr /z"])).err, /--read-only/);
 });
 
-test("conf sets the thresholds that chkzk uses to compare servers", async () => {
+test("chkzk fails if the servers have different node counts", async () => {
   const other = await TestServer.start();
   const check = `chkzk ${server.connectString},${other.connectString}`;
-  const { out } = await runShellScript(server, [check, "conf set chkzk_znode_delta 100", check]);
+  const { out, err } = await runShellScript(server, [check]);
   await other.stop();
-  assert.equal(out, "failed\npassed\n");
+  assert.equal(out, "failed\n");
+  assert.match(err, /different node counts/);
 });

@@ -97,7 +97,7 @@ test("flags after the start of a nested command belong to that command", () => {
     description: "Times.",
     example: "time ls",
     flags: { quiet: booleanFlag("q", "Print less output") },
-    args: { command: verbatim("command") },
+    args: { command: verbatim },
     async run() {},
   });
   assert.deepEqual(readInput(time, ["-q", "get", "-s", "--", "-x"], resolver).values, {

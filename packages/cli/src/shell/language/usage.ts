@@ -25,8 +25,6 @@ function argumentText([name, { count }]: [string, Argument]): string {
       return name;
     case "optional":
       return `[${name}]`;
-    case "any":
-      return `[${name} ...]`;
     default:
       return `${name} ...`;
   }

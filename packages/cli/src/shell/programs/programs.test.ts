@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, watch } from "node:fs";
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -85,25 +85,6 @@ test("edit saves the data without the editor's trailing newline", async () => {
   if (before === undefined) delete process.env["VISUAL"];
   else process.env["VISUAL"] = before;
   assert.equal(out, `old and more\n${Buffer.from([0xc0, 0xff, ...Buffer.from(" and more")]).toString("base64")}\n`);
-});
-
-test("template renders node data and reports template errors", async () => {
-  const [good, bad, out] = ["good.eta", "bad.eta", "out"].map((name) => join(folder, name)) as [string, string, string];
-  await writeFile(
-    good,
-    "<% for (const name of await children('/t')) { %><%= name %>=<%= await get('/t/' + name) %>;<% } %>",
-  );
-  await writeFile(bad, "<%= missing %>");
-  await runShellScript(server, ["create /t", "create /t/a '<1>'", "create /t/b 2"]);
-  assert.equal((await run("template", good)).out, "a=<1>;b=2;");
-  await writeFile(out, "old", { mode: 0o600 });
-  const { mode } = await stat(out);
-  await run("template", good, "-o", out);
-  assert.equal((await stat(out)).mode, mode, "the replaced file keeps its mode");
-  assert.equal(await readFile(out, "utf8"), "a=<1>;b=2;");
-  const failed = await run("template", bad);
-  assert.equal(failed.code, 1);
-  assert.match(failed.err, /bad\.eta: missing is not defined/);
 });
 
 test("chkzk passes for a healthy server and fails for an unreachable one", async () => {

@@ -46,10 +46,6 @@ async function candidates(
   if (command === undefined) return [];
   if (typed.startsWith("-")) return flagsOf(command);
   const argument = argumentAt(command, rest);
-  if (argument?.count === "verbatim" && argument.kind.completes === "command") {
-    const nestedArgs = rest.filter((text) => !text.startsWith("-")).slice(Object.keys(command.args).length - 1);
-    return candidates(shell, nestedArgs, typed, token);
-  }
   return argument === undefined ? [] : valuesOf(shell, argument.kind, typed, token);
 }
 

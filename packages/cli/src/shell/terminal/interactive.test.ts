@@ -32,7 +32,7 @@ test("Tab completes commands, nodes and flags, and quotes names that need it", (
     await terminal.type("\r", "\n2");
     await terminal.type("getAllC\t", "getAllChildrenNumber ");
     await terminal.type("\x03ephem\t", "ephemeralEndpoint ");
-    await terminal.type("\x03json_g\t", "json_get ");
+    await terminal.type("\x03child_c\t", "child_count ");
   }));
 
 test("Ctrl-C cancels the current line, a waiting command and type-ahead, but does not exit the shell", () =>

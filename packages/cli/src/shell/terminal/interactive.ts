@@ -119,7 +119,7 @@ class TerminalSession {
 
   async #runLine(line: string): Promise<number> {
     const args = tokenize(line).map(({ text }) => text);
-    // Check every token, to catch nested commands such as `time addauth …`.
+    // Check every token, to catch nested commands such as `txn 'addauth …'`.
     const isSecret =
       PASSWORD.test(line) || line.split(/[\s"']+/).some((word) => this.#shell.commands.get(word)?.secret);
     if (isSecret) this.#editor.removeFromHistory(line);

@@ -171,7 +171,13 @@ test("a failed import names the rejected node, and a second run completes it", a
 test("implied parents are not pruned, and YAML numbers keep their exact text", async () => {
   const file = join(folder, "implied.yaml");
   await writeFile(file, "/a/version: 1.10\n/a/id: { data: 9007199254740993 }\n");
-  const lines = [`import ${file} -u /implied`, `plan ${file} -u /implied --prune`, "cd /implied/a", "pipe ls get"];
+  const lines = [
+    `import ${file} -u /implied`,
+    `plan ${file} -u /implied --prune`,
+    "cd /implied/a",
+    "get id",
+    "get version",
+  ];
   assert.equal((await runShellScript(server, lines)).out, "4 imported\n9007199254740993\n1.10\n");
   await assert.rejects(readEntries("/a: 1\n/a: 2\n", file), /duplicate key \/a/);
 });
