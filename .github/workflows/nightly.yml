@@ -48,7 +48,7 @@ jobs:
           # The upgrade tests build an earlier commit.
           fetch-depth: 0
           persist-credentials: false
-      # Some suites install Helm, SeaweedFS and Python 2 from conda-forge.
+      # Some suites install Helm and SeaweedFS from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -1,6 +1,4 @@
-// Sends the curl examples from the README of Apache's REST interface to the gateway, in front of Apache and of
-// Vivarium. Checks the status codes in its SPEC.txt and the fields that clients read. Then runs Apache's own REST
-// clients.
+// Calls the gateway's /v1 API with curl, in front of Apache and of Vivarium.
 
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
@@ -9,9 +7,11 @@ import { test } from "node:test";
 import { must, needPrograms } from "./lib/command.mjs";
 import { startGateway } from "./lib/gateway.mjs";
 import { against, servers } from "./lib/suite.mjs";
-import { runRestClients } from "./rest-clients.mjs";
 
-const octets = ["-H", "Content-Type: application/octet-stream"];
+const acceptJson = ["-H", "Accept: application/json"];
+const createOnly = ["-H", "If-None-Match: *"];
+const inSession = ["-H", "Zookeeper-Session: SESSION"];
+const put = (data) => ["-X", "PUT", "-d", data];
 const stat = "czxid mzxid ctime mtime version cversion aversion ephemeralOwner dataLength numChildren pzxid".split(" ");
 
 /**
@@ -19,52 +19,31 @@ const stat = "czxid mzxid ctime mtime version cversion aversion ephemeralOwner d
  * returned.
  */
 const examples = [
-  ...[
-    { curlArgs: ["-d", "data1", ...octets, "/znodes/v1/?op=create&name=cluster1&dataformat=utf8"], status: 201 },
-    { curlArgs: ["-d", "data2", ...octets, "/znodes/v1/cluster1?op=create&name=leader&dataformat=utf8"], status: 201 },
-  ].map((example) => ({
-    ...example,
-    isValid: ({ path, uri }) => path.startsWith("/cluster1") && uri.startsWith("http://"),
-  })),
-  { curlArgs: ["/znodes/v1/"], status: 200, isValid: (node) => stat.every((name) => typeof node[name] === "number") },
+  { curlArgs: [...put("data1"), "/v1/nodes/app"], status: 201 },
+  { curlArgs: [...put("data2"), "/v1/nodes/app/leader"], status: 201 },
+  { curlArgs: [...acceptJson, "/v1/nodes/"], status: 200, isValid: (node) => stat.every((name) => name in node.stat) },
+  { curlArgs: ["/v1/children/app"], status: 200, isValid: ({ children }) => children.length === 1 },
+  { curlArgs: ["/v1/nodes/app/leader"], status: 200, isValid: (text) => text === "data2" },
+  { curlArgs: ["-T", "FILE", "/v1/nodes/app/leader"], status: 204 },
   {
-    curlArgs: ["/znodes/v1/?view=children"],
+    curlArgs: [...acceptJson, "/v1/nodes/app/leader"],
     status: 200,
-    isValid: ({ children, child_uri_template: template }) =>
-      children.includes("cluster1") && template.endsWith("/znodes/v1/{child}"),
+    isValid: (node) => node.text === "from a file" && node.stat.version === 1,
   },
-  {
-    curlArgs: ["-H", "Accept: application/xml", "/znodes/v1/cluster1/leader"],
-    status: 200,
-    isValid: (text) =>
-      text.includes("<stat><path>/cluster1/leader</path>") && text.includes("<data64>ZGF0YTI=</data64>"),
-  },
-  {
-    curlArgs: ["/znodes/v1/cluster1/leader?dataformat=utf8"],
-    status: 200,
-    isValid: ({ dataUtf8, version }) => dataUtf8 === "data2" && version === 0,
-  },
-  {
-    curlArgs: ["-T", "FILE", "/znodes/v1/cluster1/leader?dataformat=utf8"],
-    status: 200,
-    isValid: ({ version }) => version === 1,
-  },
-  { curlArgs: ["-T", "FILE", "/znodes/v1/cluster1/leader?version=0"], status: 412 },
-  { curlArgs: ["-d", "", ...octets, "/znodes/v1/?op=create&name=cluster1"], status: 409 },
-  { curlArgs: ["/znodes/v1/none"], status: 404, isValid: ({ request, message }) => Boolean(request && message) },
-  {
-    curlArgs: ["-d", "", ...octets, "/sessions/v1/?op=create&expire=10"],
-    status: 201,
-    isValid: ({ id }) => id.length === 36,
-  },
-  { curlArgs: ["-d", "", ...octets, "/znodes/v1/?op=create&name=e&ephemeral=true&session=SESSION"], status: 201 },
-  { curlArgs: ["/znodes/v1/e"], status: 200, isValid: ({ ephemeralOwner }) => ephemeralOwner !== 0 },
-  { curlArgs: ["-X", "PUT", ...octets, "/sessions/v1/SESSION"], status: 200 },
-  { curlArgs: ["-X", "DELETE", ...octets, "/sessions/v1/SESSION"], status: 204 },
-  { curlArgs: ["/znodes/v1/e"], status: 404 },
-  { curlArgs: ["-d", "", ...octets, "/znodes/v1/?op=create&name=e&ephemeral=true&session=SESSION"], status: 401 },
-  { curlArgs: ["-X", "DELETE", "/znodes/v1/cluster1"], status: 409 },
-  { curlArgs: ["-X", "DELETE", "/znodes/v1/cluster1/leader"], status: 204 },
+  { curlArgs: ["-T", "FILE", "-H", 'If-Match: "1.0"', "/v1/nodes/app/leader"], status: 412 },
+  { curlArgs: [...put(""), ...createOnly, "/v1/nodes/app"], status: 412 },
+  { curlArgs: ["-d", "", "/v1/nodes/app?prefix=item-"], status: 201 },
+  { curlArgs: ["/v1/nodes/app/item-0000000001"], status: 200 },
+  { curlArgs: ["/v1/nodes/none"], status: 404, isValid: ({ code }) => code === "NONODE" },
+  { curlArgs: ["-d", "{}", "/v1/sessions"], status: 201, isValid: ({ id }) => id.length === 36 },
+  { curlArgs: [...put(""), ...inSession, "/v1/nodes/e?kind=ephemeral"], status: 201 },
+  { curlArgs: ["/v1/nodes/e"], status: 200 },
+  { curlArgs: ["-X", "PUT", "/v1/sessions/SESSION"], status: 204 },
+  { curlArgs: ["-X", "DELETE", "/v1/sessions/SESSION"], status: 204 },
+  { curlArgs: ["/v1/nodes/e"], status: 404 },
+  { curlArgs: [...put(""), ...inSession, "/v1/nodes/e?kind=ephemeral"], status: 410 },
+  { curlArgs: ["-X", "DELETE", "/v1/nodes/app"], status: 409 },
+  { curlArgs: ["-X", "DELETE", "/v1/nodes/app/leader"], status: 204 },
 ];
 
 async function testExamples(t, base, file) {
@@ -85,7 +64,7 @@ async function testExamples(t, base, file) {
 }
 
 for (const kind of against) {
-  test(`Apache's REST examples and clients through the gateway, against ${kind}`, async (t) => {
+  test(`the REST API serves nodes and sessions, against ${kind}`, async (t) => {
     await needPrograms(["curl"], ["curl"]);
     const server = await servers[kind]({ config: { tickTime: 500 } });
     const gateway = await startGateway(server);
@@ -93,7 +72,6 @@ for (const kind of against) {
       const file = join(server.dataDir, "data.txt");
       writeFileSync(file, "from a file");
       await testExamples(t, gateway.base, file);
-      await runRestClients(t, { base: gateway.base, cwd: server.dataDir });
     } finally {
       await gateway.stop();
       await server.stop();

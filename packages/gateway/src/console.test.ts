@@ -32,7 +32,7 @@ test("a read-only console cannot write, but other HTTP clients can", async (t) =
     type: "application/problem+json",
   });
   assert.equal((await fixture.send("PUT", "/v1/nodes/a", { body: "1" })).status, 201);
-  assert.equal((await fixture.send("DELETE", "/znodes/v1/a", { headers })).status, 403);
+  assert.equal((await fixture.send("DELETE", "/v1/nodes/a", { headers })).status, 403);
   const signedIn = await fixture.send("POST", "/v1/sign-in", { headers, body: '{"user":"u","password":"p"}' });
   assert.equal(signedIn.status, 204);
   const events = await fixture.send("POST", "/v1/events", { headers, body: '{"paths":["/a"]}' });

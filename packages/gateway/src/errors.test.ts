@@ -49,7 +49,6 @@ test("errors give advice in terms of the REST API", async (t) => {
     ["POST", "/v1/nodes/a", /parents=true/],
     ["POST", "/v1/multi", /create it in an earlier operation/, multi({ path: "/a/b" })],
     ["PUT", "/v1/nodes/locked", /Authorization header/],
-    ["POST", "/znodes/v1/a?name=b", /^(?!.*parents)/is],
   ];
   for (const [method, address, advice, init] of cases) {
     assert.match(await (await send(method, address, init)).text(), advice, `${method} ${address}`);
@@ -93,7 +92,6 @@ test("a chunked body is accepted up to the size limit, and so is a PUT without a
   assert.equal(await statusOf("/v1/nodes/a", ["one ", "two"], chunked), 201);
   assert.equal(await (await send("GET", "/v1/nodes/a")).text(), "one two");
   assert.equal(await statusOf("/v1/nodes/a", ["x".repeat(800), "x".repeat(800)], chunked), 413);
-  assert.equal(await statusOf("/znodes/v1/a", ["x".repeat(800), "x".repeat(800)], chunked), 413);
 
   const socket = connect(gateway.port, "127.0.0.1");
   socket.write("PUT /v1/nodes/b HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");

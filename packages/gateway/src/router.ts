@@ -2,7 +2,6 @@ import { type Context, Hono } from "hono";
 import { type Accounts, checkAdmitted } from "./accounts.ts";
 import type { AdminServer } from "./admin-server.ts";
 import { type ConsoleOptions, consoleHandler } from "./console.ts";
-import { contribRouter } from "./contrib/router.ts";
 import { type GatewaySessions, sessionExpired } from "./gateway-sessions.ts";
 import { PREFLIGHT, rejectConsoleWrite } from "./http/cors.ts";
 import type { Env, Middleware, RequestHandler } from "./http/middleware.ts";
@@ -66,9 +65,9 @@ export interface RouterOptions {
   readonly middleware: Middleware;
 }
 
-/** Builds the gateway's router: the /v1 routes, the OpenAPI document, Apache's REST interface and the console. */
+/** Builds the gateway's router: the /v1 routes, the OpenAPI document and the console. */
 export function createRouter(options: RouterOptions): Hono<Env> {
-  const { accounts, sessions, middleware, console } = options;
+  const { middleware, console } = options;
   const router = new Hono<Env>();
   const serve = (handler: RequestHandler) => middleware.serve(handler, errorReply);
   for (const route of routes) {
@@ -79,10 +78,6 @@ export function createRouter(options: RouterOptions): Hono<Env> {
   router.get(
     "/v1/openapi.json",
     serve(() => document),
-  );
-  router.route(
-    "/",
-    contribRouter({ accounts, sessions, middleware, isConsoleWritable: console?.isWritable !== false }),
   );
   if (console !== undefined) router.on("GET", ["/", "/console/*"], serve(consoleHandler(console)));
   const checkHealth = handlerOf(health, options);

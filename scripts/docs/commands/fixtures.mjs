@@ -97,7 +97,7 @@ export const fixtures = {
     ],
   },
   "docs/guide/rest-api.md": {
-    given: `echo '{}' | tee app.json new.json; ${nodes("/leader", "/log", "/members", "/cluster1", "/cluster1/leader")}
+    given: `echo '{}' | tee app.json new.json; ${nodes("/leader", "/log", "/members")}
       printf 'set /leader %s\\n' 1 2 3 | vivarium shell zk1:2181
       etag() { curl -i localhost:9998/v1/nodes/config/app | grep -i ^etag | grep -o '".*"'; }`,
     rules: [

@@ -120,12 +120,12 @@ export const operatorSteps = {
         fetchArgs,
       );
     assert.equal(await fetchFromPage(`${gateway.base}/v1/nodes/forged`), "refused");
-    await fetchFromPage(`${gateway.base}/znodes/v1/forged?name=a`, {
+    await fetchFromPage(`${gateway.base}/v1/nodes/forged?prefix=a`, {
       method: "POST",
       mode: "no-cors",
       credentials: "include",
     });
-    assert.equal(await read(gateway, "/forged/a"), 404);
+    assert.equal(await read(gateway, "/forged/a0000000000"), 404);
     assert.equal(
       await fetchFromPage(`${corsGateway.base}/v1/nodes/forged/a`, { method: "PUT", headers: basicAuth("anna") }),
       201,

@@ -1,5 +1,5 @@
 /** A way of using Vivarium. Each has its own names for options and operations. */
-export type UserInterface = "client" | "rest" | "apacheRest" | "console" | "shell" | "cli";
+export type UserInterface = "client" | "rest" | "console" | "shell" | "cli";
 
 type Phrases = Readonly<Partial<Record<UserInterface, string>> & { client: string; others: string }>;
 
@@ -20,7 +20,6 @@ export const ADVICE = {
   forbidden: {
     client: "authenticate with addAuth, or change the ACL with setACL",
     rest: "send credentials in the Authorization header, or change the ACL with PUT /v1/acl",
-    apacheRest: "send credentials in the Authorization header",
     console: "sign in as a user with that permission, or edit the node's permissions",
     shell: "authenticate with addauth, or change the ACL with setAcl",
     others: "pass the credentials of a user with that permission (see --help)",

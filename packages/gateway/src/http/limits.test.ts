@@ -52,7 +52,7 @@ test("pipelined requests are handled in order", async (t) => {
 test("the rate limit applies to each client behind a proxy separately", async (t) => {
   const { send } = await startGateway(t, { maxRequestsPerSecond: 1, trustedProxies: ["127.0.0.1"] });
   const from = (address: string, path: string) => send("GET", path, { headers: { "x-forwarded-for": address } });
-  for (const path of ["/v1/nodes/", "/znodes/v1/", "/nothing"]) {
+  for (const path of ["/v1/nodes/", "/nothing"]) {
     assert.equal((await untilStatus(429, () => from("192.0.2.1", path))).get("retry-after"), "1");
   }
   assert.equal((await from("192.0.2.2", "/v1/nodes/")).status, 200);

@@ -35,7 +35,7 @@ export class Middleware {
 
   /**
    * Adapts a handler for Hono.
-   * @param errorReply formats a problem for the API that the handler belongs to
+   * @param errorReply converts a problem to the reply
    */
   serve(handler: RequestHandler, errorReply: (problem: Problem, c: Context<Env>) => Reply) {
     const { limits, origins } = this.#options;

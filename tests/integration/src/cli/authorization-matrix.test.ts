@@ -262,14 +262,6 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   "GET /healthz": PUBLIC,
   "GET /": { rule: everyone, status: 302 },
   "GET /console/*": { rule: everyone, url: () => "/console/" },
-
-  "GET /znodes/v1/*": { rule: reader, url: nodeUrl("/znodes/v1", "?dataformat=utf8"), reveals: [DATA] },
-  "PUT /znodes/v1/*": writeExpectation(200, nodeUrl("/znodes/v1")),
-  "POST /znodes/v1/*": writeExpectation(201, nodeUrl("/znodes/v1", "?name=new")),
-  "DELETE /znodes/v1/*": writeExpectation(204, nodeUrl("/znodes/v1", `/${CHILD}`)),
-  "POST /sessions/v1/*": { rule: client, url: () => "/sessions/v1/?op=create", status: 201 },
-  "PUT /sessions/v1/:id": { rule: client, inSession: true, url: (_, id) => `/sessions/v1/${id}`, refusedStatus: [404] },
-  "DELETE /sessions/v1/:id": { rule: everyone, inSession: true, url: (_, id) => `/sessions/v1/${id}`, status: 204 },
 };
 
 interface Member {

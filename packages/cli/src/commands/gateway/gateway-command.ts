@@ -10,7 +10,6 @@ import { readSettings } from "../server/server-command.ts";
 import { describeFailure } from "../server/start-failure.ts";
 import { gatewayOptionsOf } from "./gateway-options.ts";
 
-/** The port of the REST service in Apache ZooKeeper's contrib directory, so that its clients work unchanged. */
 const DEFAULT_PORT = 9998;
 
 /** `vivarium gateway`: runs the HTTP gateway in front of any ensemble until SIGTERM or SIGINT. */

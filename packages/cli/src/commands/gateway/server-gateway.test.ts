@@ -165,7 +165,6 @@ for (const [title, settings, headers, isLocal] of addresses) {
       (await sendRequest("GET", "/v1/nodes/a")).ok,
       (await sendRequest("GET", "/v1/nodes/a", basic("eve"))).ok,
       (await sendRequest("GET", "/v1/nodes/a", { "zookeeper-session": id })).ok,
-      (await sendRequest("GET", "/znodes/v1/a")).ok,
       String(await historyAt(port, "/deleted", headers)).includes("created"),
       (await sendRequest("DELETE", "/v1/ensemble/clients/0x1")).status !== 401,
     ];

@@ -336,14 +336,6 @@ const gatewaySamples: readonly Sample[] = [
       ],
     },
   }),
-  gateway("GET /znodes/v1/*", 200, { rest, query: { dataformat: "utf8" }, headers: { accept: "application/xml" } }),
-  gateway("GET /znodes/v1/*", 200, { rest, query: { view: "children", callback: "f" } }, { detail: "children" }),
-  gateway("PUT /znodes/v1/*", 200, { rest: "/t/a", query: { version: "-1" }, body: data }),
-  gateway("POST /znodes/v1/*", 201, { rest, query: { name: "contrib", session: "" }, body: data }),
-  gateway("POST /sessions/v1/*", 400, { rest: "/", query: { op: "create", expire: "0" } }),
-  gateway("PUT /sessions/v1/:id", 404, { rest: "/7" }),
-  gateway("DELETE /sessions/v1/:id", 204, { rest: "/7" }),
-  gateway("DELETE /znodes/v1/*", 404, { rest: "/none" }),
   gateway("DELETE /v1/nodes/*", 204, { rest, query: { recursive: "true" } }, DESTROYS),
 ];
 
