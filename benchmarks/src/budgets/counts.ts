@@ -63,6 +63,7 @@ export function countedDisk({ disk, clock, counts }: { disk: Disk; clock: Clock;
     open,
     readDirectory: (path) => disk.readDirectory(path),
     stat: (path) => disk.stat(path),
+    link: (from, to) => disk.link(from, to),
     rename: (from, to) => disk.rename(from, to),
     unlink: (path) => disk.unlink(path),
     makeDirectory: (path) => disk.makeDirectory(path),

@@ -89,6 +89,10 @@ export class KillableDisk implements Disk {
     return this.#track(() => this.#disk.rename(from, to));
   }
 
+  link(from: string, to: string): Promise<void> {
+    return this.#track(() => this.#disk.link(from, to));
+  }
+
   unlink(path: string): Promise<void> {
     return this.#track(() => this.#disk.unlink(path));
   }

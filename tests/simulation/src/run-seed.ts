@@ -1,6 +1,6 @@
 import { errorMessage, setInternalSizes } from "@vivarium/core/base";
 import { OpCode } from "@vivarium/core/protocol";
-import { checkAlarms } from "./checkers/check-alarms.ts";
+import { checkAlarms, hasAlarmToClose } from "./checkers/check-alarms.ts";
 import { checkBackups } from "./checkers/check-backups.ts";
 import { checkDuplicateSessions } from "./checkers/check-duplicate-sessions.ts";
 import { checkDamagedFiles, checkFiles } from "./checkers/check-files.ts";
@@ -35,7 +35,6 @@ import { beginEnsemble } from "./operations/beginnings.ts";
 import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/disaster-recovery.ts";
 import { restartWithFullDisks } from "./operations/full-disks.ts";
 import type { PhaseOptions } from "./operations/phase-options.ts";
-import { acceptData, watchUnconfirmedTrees } from "./operations/unconfirmed-trees.ts";
 import { rollBackVolumes } from "./operations/volume-snapshots.ts";
 import { RecipeWorkload, recipeServerConfig } from "./recipes/recipe-workload.ts";
 import { runReconnects } from "./reconnects/run-reconnects.ts";
@@ -281,8 +280,6 @@ class SeedRun {
     await this.#timeline.advance(this.#swarm.chaosMs);
     trace.add("-", "phase", "healing");
     this.#nemesis.end();
-    if (this.#swarm.faults.apacheFiles !== undefined && this.#options.servers > 1)
-      watchUnconfirmedTrees(this.#phaseOptions);
     if (this.#swarm.hasLastingFaults) await checkLiveness({ ...this.#phaseOptions, slowestMs: this.#slowestMs });
     if (this.#swarm.readers > 0) await this.#loseQuorum();
     for (const client of this.#clients) client.finish();
@@ -521,23 +518,11 @@ class SeedRun {
   }
 
   async #checkServers(): Promise<void> {
-    // The members compare their trees after a restart that has replayed a wrong digest.
-    const suspects = this.#servers.filter(({ alarmCauses }) => alarmCauses.has("wrong digest"));
-    const areClosed = (): boolean =>
-      suspects.every((server) => server.isServing && server.running.status().digestAlarm === "closed");
-    const limitMs = suspects.length === 0 ? 0 : HEAL_MS;
-    await this.#timeline.advance(limitMs, () => areClosed() || suspects.some(({ hasOnlyCopies }) => hasOnlyCopies));
-    for (const server of suspects) if (server.hasOnlyCopies && !areClosed()) acceptData(this.#sim, server);
-    await this.#timeline.until("the digest alarms close", limitMs, areClosed);
+    const areClosed = (): boolean => this.#servers.every((server) => server.isServing && !hasAlarmToClose(server));
+    if (this.#servers.some(hasAlarmToClose)) await this.#timeline.until("the digest alarms close", HEAL_MS, areClosed);
     for (const { name, running, membership } of this.#servers) {
       checkTree(name, running.server.tree, this.#committedHistory);
       this.#memberships.checkFinalMembership(name, membership);
-      const { digestAlarm } = running.status();
-      if (digestAlarm !== "closed") {
-        this.#timeline.report(
-          violation("equal zxid, equal digest", `the digest alarm of ${name} is ${digestAlarm}`, name),
-        );
-      }
     }
     this.#timeline.throwIfViolated();
   }

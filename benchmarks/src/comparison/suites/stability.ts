@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { setTimeout as wait } from "node:timers/promises";
 import type { ZooKeeper } from "@vivarium/client";
 import { NodeDisk } from "@vivarium/core/runtime";
-import { DataDirectories, deleteFiles, findPurgeable, MIN_SNAP_RETAIN_COUNT } from "@vivarium/server/internal/storage";
+import { DataDirectories, findPurgeable, MIN_SNAP_RETAIN_COUNT, purgeFiles } from "@vivarium/server/internal/storage";
 import { fillerData, LoadSession, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
 import { connectTo, FAST_FAILOVER, untilFastFailoverApplies } from "../fast-failover.ts";
 import { FSYNC_STALL_FLAGS, FSYNC_STALL_MS, FSYNC_STALL_SIGNAL } from "../fsync-stall.ts";
@@ -134,7 +134,8 @@ async function metricOf({ port }: RunningServer, name: string): Promise<number> 
 /** Deletes old snapshots and logs. Autopurge runs at most once an hour, and the load would fill the disk before that. */
 async function purge({ dataDir }: RunningServer): Promise<void> {
   const disk = new NodeDisk();
-  await deleteFiles(disk, await findPurgeable(disk, new DataDirectories({ dataDir }), MIN_SNAP_RETAIN_COUNT));
+  const directories = new DataDirectories({ dataDir });
+  await purgeFiles(disk, directories, await findPurgeable(disk, directories, MIN_SNAP_RETAIN_COUNT));
 }
 
 /** Clients with default options that know all servers and write continuously. */

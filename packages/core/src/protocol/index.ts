@@ -2,7 +2,6 @@
 export * from "./acl.ts";
 export * from "./cluster-id.ts";
 export * from "./create-mode.ts";
-export * from "./digest-message.ts";
 export * from "./election-greeting.ts";
 export * from "./ephemeral-owner.ts";
 export * from "./error-code.ts";

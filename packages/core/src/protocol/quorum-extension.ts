@@ -25,8 +25,7 @@ import { ClusterId, CommonPoint, EarlierRefusal, Refusal } from "./cluster-id.ts
 export const Capability = {
   /** The server stores the cluster ID, and compares its transaction history with the leader's when it joins. */
   clusterIdentity: 1 << 0,
-  /** The server understands DIGEST packets. */
-  digestComparison: 1 << 1,
+  // Bits 1 and 2 are retired.
   /**
    * As an observer, the server logs and acknowledges proposals if its leader sends any, so that it can be promoted to a
    * voter.

@@ -68,11 +68,7 @@ export const QuorumPacketType = {
   ACKEPOCH: 18,
   /** zxid: the transaction. data: the designated leader, then the log entry. */
   INFORMANDACTIVATE: 19,
-  /**
-   * A Vivarium extension, sent only to peers that announced the capability. zxid: the point of comparison. data:
-   * DigestMessage.
-   */
-  DIGEST: 100,
+  // The remaining types are Vivarium extensions. Type 100 is retired: never reuse it.
   /**
    * Sent only to peers with `Capability.clusterIdentity`. zxid: -1. data: the ClusterId, which the leader has confirmed
    * since LEADERINFO.

@@ -74,6 +74,8 @@ export interface Disk {
   freeBytes(directory: string): Promise<number>;
   /** Renames a file or a directory, replacing `to` if it is a file or an empty directory. */
   rename(from: string, to: string): Promise<void>;
+  /** Creates `to` as a hard link to the file `from`. Fails with EEXIST if `to` exists. */
+  link(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
   /** Creates a directory and any missing parents. Does nothing if it exists. */
   makeDirectory(path: string): Promise<void>;

@@ -14,6 +14,7 @@ export type DiskOperation =
   | "readDirectory"
   | "stat"
   | "rename"
+  | "link"
   | "unlink"
   | "makeDirectory"
   | "removeDirectory"
@@ -181,6 +182,15 @@ export class MemoryDisk implements Disk {
     );
   }
 
+  link(from: string, to: string): Promise<void> {
+    return this.perform("link", from, () => {
+      const file = this.#parent(from).get(basename(from));
+      if (file === undefined) throw failure("ENOENT", "link", from);
+      if (this.#parent(to).get(basename(to)) !== undefined) throw failure("EEXIST", "link", to);
+      this.#parent(to).set(basename(to), file);
+    });
+  }
+
   unlink(path: string): Promise<void> {
     return this.perform("unlink", path, () => {
       if (!this.#parent(path).delete(basename(path))) throw failure("ENOENT", "unlink", path);
@@ -275,11 +285,10 @@ export class MemoryDisk implements Disk {
     if (this.usedBytes + extra > this.capacityBytes) throw failure("ENOSPC", "write", path);
   }
 
-  /** The total size of all files. */
+  /** The total size of all files. Hard links count once. */
   get usedBytes(): number {
-    let used = 0;
-    for (const directory of this.#directories.values()) for (const file of directory.files()) used += file.size;
-    return used;
+    const files = new Set([...this.#directories.values()].flatMap((directory) => [...directory.files()]));
+    return [...files].reduce((used, { size }) => used + size, 0);
   }
 
   nowMs(): number {

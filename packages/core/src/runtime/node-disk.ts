@@ -1,5 +1,5 @@
 import fs from "node:fs";
-import { mkdir, open, readdir, rmdir, stat, statfs, unlink } from "node:fs/promises";
+import { link, mkdir, open, readdir, rmdir, stat, statfs, unlink } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from "./disk.ts";
 import { createExclusively, FileMode, ignoreMissing } from "./file-modes.ts";
@@ -58,6 +58,10 @@ export class NodeDisk implements Disk {
 
   rename(from: string, to: string): Promise<void> {
     return renameWithRetry(from, to, { platform: this.#platform });
+  }
+
+  link(from: string, to: string): Promise<void> {
+    return link(from, to);
   }
 
   unlink(path: string): Promise<void> {

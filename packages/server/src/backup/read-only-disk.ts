@@ -53,6 +53,7 @@ export abstract class ReadOnlyDisk implements Disk {
   readonly stat = async (): Promise<FileInfo | null> => refuse();
   readonly freeBytes = async (): Promise<number> => 0;
   readonly rename = async (): Promise<void> => refuse();
+  readonly link = async (): Promise<void> => refuse();
   readonly unlink = async (): Promise<void> => refuse();
   readonly makeDirectory = async (): Promise<void> => refuse();
   readonly removeDirectory = async (): Promise<void> => refuse();

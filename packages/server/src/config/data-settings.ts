@@ -140,25 +140,12 @@ export const treeSettings = {
   }),
   digestOnMismatch: withDefault("digest.onMismatch", {
     form: "property",
-    kind: choice<"compare" | "log">({ compare: "compare", log: "log" }),
-    default: "compare",
-    doc: "Action on a digest mismatch. With compare, an alarm is raised and the members compare recomputed digests; a member that disagrees with a quorum stops serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded.",
+    // Builds that voted on digests called the default `compare`.
+    kind: choice<"alarm" | "log">({ alarm: "alarm", compare: "alarm", log: "log" }),
+    default: "alarm",
+    doc: "Action on a digest mismatch. With alarm (or compare, which is the same), the server opens a digest alarm, preserves its snapshots and logs, and keeps serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded.",
     whenToChange:
       "Set it to log for one start to accept the data as it is after an alarm (docs/operations/digests.md).",
-  }),
-  digestCompareIntervalMs: withDefault("digest.compareIntervalMs", {
-    form: "property",
-    kind: integer({ min: 0, unit: "ms" }),
-    default: "10000",
-    doc: "Minimum interval between two digest comparisons of the same members. The interval is also at least ten times as long as the leader took to recompute its digest.",
-    whenToChange: "Raise it if repeated comparisons of a large tree slow the members down.",
-  }),
-  digestCompareTimeoutMs: withDefault("digest.compareTimeoutMs", {
-    form: "property",
-    kind: integer({ min: 1, unit: "ms" }),
-    default: "120000",
-    doc: "Time that the leader waits for the members to recompute their digests.",
-    whenToChange: "Raise it if a slow member cannot recompute the digest of a very large tree in time.",
   }),
   closeSessionTxnEnabled: withDefault("closeSessionTxn.enabled", {
     form: "property",

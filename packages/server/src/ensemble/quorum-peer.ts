@@ -91,7 +91,6 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       serverId: membership.id,
       outOfService:
         (this.isStopping ? "the server is stopping" : undefined) ??
-        this.openDatabase?.digestAlarm.outOfServiceReason ??
         joinReasons(repair?.explanation, term?.syncDescription) ??
         identity?.exclusion ??
         (server === null ? election?.foreignLeader : undefined),
@@ -150,7 +149,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
     const { cycle } = this.#loaded;
     // Open the client port first, so that four-letter words work while the election port is still being bound.
     await this.#listenForClients();
-    if (!cycle.isQuarantined) await this.database.storage.startPurging();
+    await this.database.storage.startPurging();
     if (!this.isStopping) await cycle.start();
   }
 

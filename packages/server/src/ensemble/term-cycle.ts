@@ -3,7 +3,6 @@ import { Role, ServerState } from "@vivarium/core/protocol";
 import type { Logger, Timer } from "@vivarium/core/runtime";
 import type { ClientPort, DiskMonitor, ZooKeeperServer } from "../service/index.ts";
 import { TermWatch, type Vote } from "../zab/index.ts";
-import { Abstention } from "./election/abstention.ts";
 import { ElectionBackoff } from "./election/election-backoff.ts";
 import { ElectionDriver } from "./election/election-driver.ts";
 import type { MemberRepair } from "./integrity/member-repair.ts";
@@ -33,7 +32,7 @@ export interface TermCycleOptions {
   readonly hasSynced: boolean;
 }
 
-/** Before the first election, between a term and the next election, and after a quarantine. */
+/** Before the first election, and between a term and the next election. */
 interface Idle {
   readonly name: "idle";
 }
@@ -43,7 +42,7 @@ interface Electing {
   readonly sinceMs: number;
   /** True if the previous leader designated the next one, so that no votes are exchanged. */
   readonly isHandover: boolean;
-  /** True if this server abstains because the cluster refused it, its epoch is implausible, or it could not lead. */
+  /** True if this server abstains because the cluster refused it, or its epoch is implausible. */
   readonly isExcluded: boolean;
   /** True if the previous term ended with a TRUNC that this server could not carry out. */
   readonly wantsSnapshot: boolean;
@@ -92,7 +91,6 @@ export class TermCycle {
   readonly #observerMasters: ObserverMasters;
   readonly #connections: LearnerConnections;
   readonly #backoff: ElectionBackoff;
-  readonly #abstention: Abstention;
   #phase: Idle | Electing | InTerm | Stopping = IDLE;
   /**
    * True if the tree cannot be trusted, because there are no data files or a repair is unfinished. The server then
@@ -123,7 +121,6 @@ export class TermCycle {
     });
     const { observerElectionDelayMs } = config;
     this.#backoff = new ElectionBackoff({ ...environment, membership, observerElectionDelayMs });
-    this.#abstention = new Abstention(config.tickTimeMs);
     this.longSteps = new LongSteps({
       clock: environment.clock,
       config,
@@ -175,10 +172,6 @@ export class TermCycle {
     return (this.#phase.name === "electing" ? this.#phase.readOnly : this.term)?.server ?? null;
   }
 
-  get isQuarantined(): boolean {
-    return this.#member.database.digestAlarm.state === "quarantined";
-  }
-
   get #nowMs(): number {
     return this.#member.environment.clock.monotonicMs();
   }
@@ -190,7 +183,6 @@ export class TermCycle {
 
   /** Opens the election port and starts the first election. @throws Error if the port cannot be bound */
   async start(): Promise<void> {
-    if (this.isQuarantined) return this.#leaveElections();
     await this.election.listen();
     if (this.#phase.name === "stopping") return;
     const { logger, port } = this.#options;
@@ -212,43 +204,22 @@ export class TermCycle {
   // Elections
 
   /**
-   * Leaves leader election. A quarantined member looks stopped to its peers, and only responds to four-letter words and
-   * health probes.
-   */
-  async #leaveElections(): Promise<void> {
-    const reason = this.#member.database.digestAlarm.outOfServiceReason;
-    this.#options.logger.error("this server neither serves clients nor votes; run vivarium repair on it", { reason });
-    await this.election.close();
-  }
-
-  /**
    * Enters the LOOKING state.
    *
    * @param successor the next leader, if it is known without an election
-   * @param hasLed whether this server led the term that has just ended
    */
-  #lookForLeader({ successor, wantsSnapshot = false }: Partial<EndOfTerm> = {}, hasLed = false): void {
-    const { environment, database, memberLog, identity, buffers, stats, termination } = this.#member;
+  #lookForLeader({ successor, wantsSnapshot = false }: Partial<EndOfTerm> = {}): void {
+    const { database, memberLog, identity, buffers, stats } = this.#member;
     const { repair } = this.#options;
-    if (this.isQuarantined) return void this.#leaveElections().catch(termination.fault);
     buffers.set(memberLog.committed.bytes);
     stats.lookingCount++;
     const sinceMs = this.#nowMs;
     const basis = { zxid: memberLog.committed.last, peerEpoch: database.storage.epochs.currentEpoch };
-    const isRefused = !repair.isActive && identity.beginElection();
-    if (hasLed && successor === undefined && database.digestAlarm.state === "unconfirmed")
-      this.#abstention.begin(sinceMs);
-    const abstentionMs = this.#abstention.remainingMs(sinceMs);
-    const isExcluded = isRefused || abstentionMs > 0;
+    const isExcluded = !repair.isActive && identity.beginElection();
     const abstains = repair.isActive || isExcluded;
     const isHandover = successor !== undefined && !abstains;
     const readOnly = abstains || isHandover ? null : this.#startReadOnlyService();
-    const phase: Electing = { name: "electing", sinceMs, isHandover, isExcluded, wantsSnapshot, readOnly };
-    this.#phase = phase;
-    const voteAgain = (): void => {
-      if (this.#phase === phase) this.#lookForLeader({ wantsSnapshot });
-    };
-    if (abstentionMs > 0) environment.clock.setTimer(abstentionMs, voteAgain, { background: true });
+    this.#phase = { name: "electing", sinceMs, isHandover, isExcluded, wantsSnapshot, readOnly };
     if (isHandover) this.election.appoint(successor, basis);
     else this.election.lookForLeader({ ...basis, abstains });
   }
@@ -259,7 +230,7 @@ export class TermCycle {
     const { logger, port } = this.#options;
     // A member that has never synced would report to read-only clients that the ensemble's nodes do not exist.
     const hasData = this.#hasSynced || database.tree.lastProcessedZxid > 0;
-    if (!config.readOnlyModeEnabled || !hasData || database.digestAlarm.state === "unconfirmed") return null;
+    if (!config.readOnlyModeEnabled || !hasData) return null;
     return new ReadOnlyService({
       clock: environment.clock,
       tickTimeMs: config.tickTimeMs,
@@ -344,12 +315,9 @@ export class TermCycle {
     phase: InTerm,
     { server, epoch, onServing }: { server: ZooKeeperServer; epoch: number; onServing: (() => void) | undefined },
   ): void {
-    const { config, database, identity, stats } = this.#member;
+    const { config, identity, stats } = this.#member;
     const { logger, port, repair } = this.#options;
-    // After a TRUNC the alarm file is read again, and counts as a quarantine if it has been damaged.
-    if (this.isQuarantined) return this.#endTerm(phase, { reason: "it is quarantined", reload: false });
     invariant(!repair.isActive, "a member under repair serves no clients");
-    this.#abstention.end();
     if (phase.wasExcluded) {
       const reason = "the cluster has accepted this server, so it may vote again";
       return this.#endTerm(phase, { reason, reload: false });
@@ -364,19 +332,10 @@ export class TermCycle {
     stats.unavailable.add(unavailableMs);
     if (role === "leader") stats.leaderUnavailable.add(unavailableMs);
     this.election.established(epoch);
-    const acceptClients = (): void => {
-      logger.info("serving clients", { role, epoch, ...port.logFields });
-      this.#member.environment.onEvent?.({ type: "serving", role, epoch });
-      if (role !== "leader" || config.leaderServes) port.listener.service = server;
-      onServing?.();
-    };
-    const { digestAlarm } = database;
-    if (digestAlarm.state !== "unconfirmed") return acceptClients();
-    logger.warn("not serving clients until a quorum has confirmed this server's tree", { role, epoch });
-    digestAlarm.onClosed = () => {
-      digestAlarm.onClosed = () => {};
-      if (this.#phase === phase) acceptClients();
-    };
+    logger.info("serving clients", { role, epoch, ...port.logFields });
+    this.#member.environment.onEvent?.({ type: "serving", role, epoch });
+    if (role !== "leader" || config.leaderServes) port.listener.service = server;
+    onServing?.();
   }
 
   /** See `RunningServer.learnFrom`. */
@@ -401,9 +360,8 @@ export class TermCycle {
     if (isEstablished) this.#unavailableSinceMs = this.#nowMs;
     port.listener.endService("this server has lost its quorum");
     if (end.successor !== undefined) port.listener.awaitSuccessor();
-    const hasLed = term.name === "leader";
     const beginElection = (): void => {
-      if (this.#phase.name !== "stopping") this.#lookForLeader(end, hasLed);
+      if (this.#phase.name !== "stopping") this.#lookForLeader(end);
     };
     // A shutdown waits for the cleanup, but not for the backoff, whose timer does not keep the process alive.
     this.#termCleanup = this.#cleanUpTerm(term, end)

@@ -42,12 +42,11 @@ export const treeMetrics: readonly MetricDefinition[] = [
     "Transactions after which the tree's digest differed from the expected digest.",
     "digestMismatches",
   ),
-  counter("digest_comparisons_count", "comparisons", "Digest comparisons with other members.", "digestComparisons"),
   gauge("digest_alarm", "", "1 while a digest mismatch is unresolved, otherwise 0.", ({ digestAlarm = "closed" }) =>
     Number(digestAlarm !== "closed"),
   ),
-  gauge("digest_quarantined", "", "1 if this member has stopped serving because its tree is wrong.", (source) =>
-    Number(source.digestAlarm === "quarantined"),
+  gauge("digest_alarm_gap", "", "1 if the digest alarm is about a possible gap in the log, otherwise 0.", (source) =>
+    Number(source.digestAlarm === "gap"),
   ),
   gauge(
     "session_passwords_predictable",

@@ -110,7 +110,6 @@ export class ServerStats {
   /** Time from the leader's timestamp in a transaction's header until it is applied on this server. */
   readonly propagation = new Distribution();
   digestMismatches = 0;
-  digestComparisons = 0;
   /** Watchers notified per change, by event type. Changes without a watcher are not counted. */
   readonly watchersOfCreated = new Distribution();
   readonly watchersOfDeleted = new Distribution();

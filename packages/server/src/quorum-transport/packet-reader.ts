@@ -6,7 +6,6 @@ import { ByteQueue } from "./byte-queue.ts";
 const DATA_OFFSET = 4 + 8 + 4;
 const LAST_TYPE = QuorumPacketType.INFORMANDACTIVATE;
 const EXTENSION_TYPES: readonly number[] = [
-  QuorumPacketType.DIGEST,
   QuorumPacketType.CLUSTERID,
   QuorumPacketType.HANDOVER,
   QuorumPacketType.LEASE,

@@ -16,12 +16,9 @@ type ReaperHost = Pick<ZooKeeperServer, "clock" | "config" | "deleteContainer" |
 export class ContainerReaper {
   readonly #server: ReaperHost;
   readonly #clock: Clock;
-  readonly #isPaused: () => boolean;
   #timer: Timer | null = null;
 
-  /** @param isPaused whether the tree must not be used to decide what to delete */
-  constructor(server: ReaperHost, isPaused = () => false) {
-    this.#isPaused = isPaused;
+  constructor(server: ReaperHost) {
     this.#server = server;
     this.#clock = server.clock;
   }
@@ -44,7 +41,6 @@ export class ContainerReaper {
 
   #check(): void {
     const { tree, config } = this.#server;
-    if (this.#isPaused()) return this.#reapLater();
     const maxNeverUsedMs = config.containerMaxNeverUsedIntervalMs;
     this.#reap(tree.reapCandidates(this.#clock.wallMs(), { maxNeverUsedMs }));
   }

@@ -26,7 +26,7 @@ import {
   crc32 as ownCrc32,
   SnapshotLoader,
 } from "../tree/index.ts";
-import { DigestAlarm } from "./digest-alarm.ts";
+import { DIGEST_ERRORS, DigestAlarm } from "./digest-alarm.ts";
 import type { ServerEnvironment } from "./server-environment.ts";
 import { storageConfig } from "./server-limits.ts";
 
@@ -136,9 +136,9 @@ export class Database {
     this.storage = storage;
     this.digestAlarm = new DigestAlarm({
       disk: environment.disk,
-      directory: storage.directories.snapshots,
+      storage,
       logger,
-      isEnabled: config.digestEnabled && config.digestOnMismatch === "compare",
+      isEnabled: config.digestEnabled && config.digestOnMismatch === "alarm",
       currentDigest: () =>
         config.digestEnabled ? { zxid: this.tree.lastProcessedZxid, treeDigest: this.tree.digest() } : null,
       onFatal: options.onFatal,
@@ -177,7 +177,7 @@ export class Database {
   #onLiveMismatch(mismatch: Mismatch): void {
     const { state } = this.digestAlarm;
     this.#reportMismatches(mismatch, 1);
-    this.digestAlarm.open("mismatch", mismatch.zxid);
+    this.digestAlarm.mismatched(mismatch.zxid);
     // This server's next digests come from the suspect tree. In the same file, they would pass for evidence that the
     // tree is right if the server crashed before the alarm is on disk.
     if (this.computesDigests && state !== this.digestAlarm.state) this.storage.rollLog();
@@ -185,10 +185,11 @@ export class Database {
 
   #reportMismatches({ zxid, expected, actual }: Mismatch, count: number): void {
     this.#options.stats.digestMismatches += count;
-    this.#mismatchLog.error(
-      "digest mismatch: the tree differs from the digest in the log; compare this server with other members",
-      { zxid: `0x${zxidHex(zxid)}`, expected: expected.toString(16), actual: actual.toString(16) },
-    );
+    this.#mismatchLog.error(DIGEST_ERRORS.mismatch, {
+      zxid: `0x${zxidHex(zxid)}`,
+      expected: expected.toString(16),
+      actual: actual.toString(16),
+    });
   }
 
   /**
@@ -278,18 +279,16 @@ export class Database {
 
   /**
    * Rebuilds the tree from the files. An unresolved mismatch is on disk when it returns, so a snapshot cannot hide it.
-   * @param isOnlyCopy true if no other member can confirm the tree, so that suspect data is refused
+   * @param isOnlyCopy true if no other member has the data, so that a possible gap is refused. Default: whether this
+   *   is the start of a server that has no other voter.
    * @throws StorageError
    */
-  async load({ isOnlyCopy = false } = {}): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
-    const { config, environment, logger, stats } = this.#options;
-    const hasOtherVoter = config.membership.members.some(
-      ({ id, role }) => role === Role.participant && id !== config.id,
-    );
+  async load({ isOnlyCopy = this.#startsAlone } = {}): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
+    const { environment, logger, stats } = this.#options;
     const startMs = environment.clock.monotonicMs();
     let txnsMs = 0;
     this.discardTree();
-    await this.digestAlarm.load();
+    await this.digestAlarm.load(isOnlyCopy);
     const recovered = await this.replay(
       (evidence) =>
         this.storage.recover(
@@ -303,9 +302,9 @@ export class Database {
             },
           },
           this.#progressReporter(startMs),
-          (inspected) => this.#mayPurge(inspected.state, evidence),
+          (inspected) => this.#mayPurge(inspected, evidence, isOnlyCopy),
         ),
-      hasOtherVoter && !isOnlyCopy,
+      !isOnlyCopy,
     );
     this.#replayedLogs = recovered.replayedLogs;
     const tookMs = environment.clock.monotonicMs() - startMs;
@@ -314,7 +313,7 @@ export class Database {
     stats.startupSnapLoad.add(tookMs - txnsTookMs);
     stats.startupTxnsLoad.add(txnsTookMs);
     stats.startupTxns.add(recovered.replayed);
-    if (isOnlyCopy) this.digestAlarm.refuseIfOutOfService(recovered.verdict.gapBefore);
+    if (isOnlyCopy) this.digestAlarm.refuseGap(recovered.verdict);
     this.tree = recovered.state;
     this.digestAlarm.replayed(recovered.verdict);
     await this.digestAlarm.saved();
@@ -331,12 +330,24 @@ export class Database {
     return { needsSnapshot: recovered.needsSnapshot, lastProcessedZxid: recovered.lastProcessedZxid };
   }
 
+  get #startsAlone(): boolean {
+    const { membership, id: ownId } = this.#options.config;
+    const hasOtherVoter = membership.members.some(({ id, role }) => role === Role.participant && id !== ownId);
+    return this.#replayedLogs === null && !hasOtherVoter;
+  }
+
   /** Whether this is the start of a server that has no reason to refuse its data, or to need the older files. */
-  async #mayPurge(tree: DataTree, evidence: DigestEvidence): Promise<boolean> {
+  async #mayPurge(
+    { state: tree, unprovenBoundaries }: Recovered<DataTree>,
+    evidence: DigestEvidence,
+    isOnlyCopy: boolean,
+  ): Promise<boolean> {
     const { config, checkBeforePurge } = this.#options;
     if (this.#replayedLogs !== null || checkBeforePurge === undefined) return false;
-    const { unresolved } = judgeMismatches(tree.digests.mismatchRuns, evidence);
-    if (unresolved !== null && config.digestOnMismatch === "compare") return false;
+    const { unresolved, gapBefore } = judgeMismatches(tree.digests.mismatchRuns, evidence, unprovenBoundaries);
+    const opensAlarm = unresolved !== null && this.digestAlarm.state === "closed";
+    const isRefused = isOnlyCopy && gapBefore !== undefined;
+    if ((opensAlarm || isRefused) && config.digestOnMismatch === "alarm") return false;
     try {
       await checkBeforePurge(tree, this.storage.directories);
       return true;
@@ -396,8 +407,9 @@ export class Database {
    * StorageError
    */
   async replaceFiles(options: { isRestore?: boolean } = {}): Promise<void> {
+    if (!options.isRestore) this.digestAlarm.treeCopied();
     const file = await this.#timed(() => this.storage.replace(this.tree.snapshotSource(), options));
-    if (file !== null) this.digestAlarm.treeCopied();
+    if (file !== null) this.digestAlarm.filesReplaced();
   }
 
   /** Pauses snapshots and waits until everything appended is on disk. */
@@ -430,8 +442,7 @@ export class Database {
    * @throws StorageError
    */
   async limitLogsSinceSnapshot(): Promise<void> {
-    if ((this.#replayedLogs ?? 0) >= MIN_KEPT_LOGS && this.digestAlarm.state === "closed")
-      await this.#writeDueSnapshot();
+    if ((this.#replayedLogs ?? 0) >= MIN_KEPT_LOGS) await this.#writeDueSnapshot();
   }
 
   /**

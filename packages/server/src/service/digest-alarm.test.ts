@@ -1,12 +1,14 @@
 // The digest alarm of a standalone server, which has no peers to compare with.
 
 import assert from "node:assert/strict";
+import { basename, dirname } from "node:path";
 import { test } from "node:test";
 import { create, type RawClient } from "@vivarium/test-support";
 import { writeDigestAlarm, writeFileAtomically } from "../storage/index.ts";
 import { TestBed } from "./testing/test-bed.ts";
 
 const DIRECTORY = "/data/version-2";
+const PRESERVED = "/data/preserved/version-2";
 
 test("a mismatch found at startup opens an alarm that outlasts a snapshot, and the server keeps serving", async () => {
   const bed = await TestBed.start();
@@ -30,9 +32,9 @@ test("a mismatch found at startup opens an alarm that outlasts a snapshot, and t
 });
 
 /** Logs a correct transaction with a wrong digest, as Apache sometimes does. */
-async function logWrongDigest(bed: TestBed, client: RawClient): Promise<void> {
+async function logWrongDigest(bed: TestBed, client: RawClient, path = "/wrong-digest"): Promise<void> {
   bed.server.tree.nodes.treeDigest.add(1);
-  await client.call(create("/wrong-digest"));
+  await client.call(create(path));
   bed.server.tree.nodes.treeDigest.subtract(1);
 }
 
@@ -55,7 +57,7 @@ test("the server's own digests do not close an alarm, but the operator can", asy
     await (await bed.client()).call(create(path));
   }
   assert.match(bed.logged("error").join(), /digest\.onMismatch=log/);
-  for (const onMismatch of ["log", "compare"]) {
+  for (const onMismatch of ["log", "alarm"]) {
     bed.settings = { "digest.onMismatch": onMismatch };
     await bed.restart();
     assert.equal(bed.running.status().digestAlarm, "closed");
@@ -66,12 +68,10 @@ test("the server's own digests do not close an alarm, but the operator can", asy
 test("digests that the server logged after a live mismatch prove nothing, even if the alarm never reached the disk", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
-  const { nodes, digests, lastProcessedZxid } = bed.server.tree;
-  // Both transactions are prepared with a wrong digest, and the tree has the right one when the second is applied.
-  nodes.treeDigest.add(1);
-  digests.whenApplied(lastProcessedZxid + 1, () => nodes.treeDigest.subtract(1));
-  client.send(create("/first"));
-  await client.call(create("/mismatches"));
+  const { digests, lastProcessedZxid } = bed.server.tree;
+  // The digest of a snapshot that the tree will not match.
+  digests.expect({ zxid: lastProcessedZxid + 1, treeDigest: 1n }, lastProcessedZxid);
+  await logWrongDigest(bed, client);
   await client.call(create("/own-digest"));
   assert.equal(bed.running.status().digestAlarm, "mismatch");
   await bed.stop();
@@ -103,11 +103,16 @@ const quarantines: readonly [about: string, plant: (bed: TestBed) => Promise<voi
 ];
 
 for (const [description, writeAlarmFile, reason] of quarantines) {
-  test(`a standalone server refuses data with ${description}`, async () => {
+  test(`a standalone server refuses data with ${description} until it is accepted`, async () => {
     const bed = await TestBed.start();
     await bed.stop();
     await bed.clock.runUntil(writeAlarmFile(bed));
     await assert.rejects(bed.start(), reason);
+    bed.kill();
+    bed.settings = { "digest.onMismatch": "log" };
+    await bed.start();
+    assert.equal(bed.running.status().digestAlarm, "closed");
+    await bed.stop();
   });
 }
 
@@ -128,5 +133,85 @@ test("a start that has no space for the alarm says how to accept the data, which
   bed.settings = { ...bed.settings, "digest.onMismatch": "log" };
   await bed.start();
   assert.equal(await (await bed.client()).outcome(create("/served")), "OK");
+  await bed.stop();
+});
+
+const dataFilesIn = ({ disk }: TestBed, directory: string): string[] =>
+  [...disk.contents().keys()]
+    .filter((path) => dirname(path) === directory && /^(log|snapshot)\./.test(basename(path)))
+    .map((path) => basename(path))
+    .sort();
+
+async function takeSnapshots(bed: TestBed): Promise<void> {
+  for (let count = 0; count < 5; count++) {
+    // A new session is a transaction.
+    await bed.client();
+    await bed.clock.runUntil(bed.running.status().takeSnapshot());
+  }
+}
+
+const openings: readonly [about: string, open: (bed: TestBed) => Promise<void>][] = [
+  ["a mismatch", async (bed) => logWrongDigest(bed, await bed.client())],
+  [
+    "a mismatch on a file system without hard links",
+    async (bed) => {
+      bed.disk.fault = (operation) => (operation === "link" ? "EPERM" : null);
+      await logWrongDigest(bed, await bed.client());
+    },
+  ],
+  [
+    "an alarm of a build that preserved nothing",
+    async ({ disk }) => disk.setContent(`${DIRECTORY}/digestAlarm`, Buffer.from("state=disputed\nzxid=0x1\n")),
+  ],
+];
+
+for (const [description, open] of openings) {
+  test(`after ${description}, the files are preserved once and purging continues`, async () => {
+    const bed = await TestBed.start({ "autopurge.purgeInterval": 1, preAllocSize: 1 });
+    await takeSnapshots(bed);
+    await open(bed);
+    await bed.stop();
+    const before = dataFilesIn(bed, DIRECTORY);
+    await bed.start();
+    await takeSnapshots(bed);
+    await bed.restart();
+    assert.equal(bed.running.status().digestAlarm, "mismatch");
+    assert.deepEqual(dataFilesIn(bed, PRESERVED), before);
+    assert.ok(!dataFilesIn(bed, DIRECTORY).some((name) => before.includes(name)));
+    await bed.stop();
+  });
+}
+
+test("accepted data keeps its preserved files until the next alarm replaces them", async () => {
+  const bed = await TestBed.start({ "autopurge.purgeInterval": 1, preAllocSize: 1 });
+  await logWrongDigest(bed, await bed.client());
+  await bed.restart();
+  await takeSnapshots(bed);
+  const { settings } = bed;
+  bed.settings = { ...settings, "digest.onMismatch": "log" };
+  await bed.restart();
+  assert.deepEqual(dataFilesIn(bed, PRESERVED), ["log.1", "snapshot.0"]);
+  await takeSnapshots(bed);
+  await logWrongDigest(bed, await bed.client(), "/again");
+  await bed.stop();
+  const before = dataFilesIn(bed, DIRECTORY);
+  bed.settings = settings;
+  await bed.start();
+  assert.deepEqual(dataFilesIn(bed, PRESERVED), before);
+  await bed.stop();
+});
+
+test("a server that cannot preserve its files serves, and deletes none until it can", async () => {
+  const bed = await TestBed.start({ "autopurge.purgeInterval": 1, preAllocSize: 1 });
+  await takeSnapshots(bed);
+  await logWrongDigest(bed, await bed.client());
+  bed.disk.fault = (operation, path) => (operation === "link" && path.endsWith("/log.1") ? "EIO" : null);
+  await bed.restart();
+  assert.equal(await (await bed.client()).outcome(create("/served")), "OK");
+  const hasFirstLog = () => [DIRECTORY, PRESERVED].map((directory) => dataFilesIn(bed, directory).includes("log.1"));
+  assert.deepEqual(hasFirstLog(), [true, false]);
+  bed.disk.fault = () => null;
+  await bed.restart();
+  assert.deepEqual(hasFirstLog(), [false, true]);
   await bed.stop();
 });

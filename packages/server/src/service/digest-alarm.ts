@@ -1,26 +1,34 @@
 import { join } from "node:path";
-import { unreachable } from "@vivarium/core/base";
 import { type Zxid, type ZxidDigest, zxidHex } from "@vivarium/core/protocol";
 import { type Disk, isDiskFull, type Logger } from "@vivarium/core/runtime";
 import {
   DIGEST_ALARM_FILE,
   type DigestAlarmRecord,
   digestAlarmText,
+  PRESERVED_DIRECTORY,
+  preserveIfAlarmIsOpen,
   readDigestAlarm,
+  removePreservedFiles,
+  type Storage,
   StorageError,
   writeAcceptedDigest,
   writeDigestAlarm,
 } from "../storage/index.ts";
 import type { MismatchVerdict } from "../tree/index.ts";
 
-/** The way out of an alarm that no other member can resolve, as a sentence without a final period. */
+/** How the operator closes an alarm, as a sentence without a final period. */
 const ACCEPT_ADVICE = "To accept this data as it is, set digest.onMismatch=log for one start";
+
+/** The errors that a server logs because of a digest mismatch. */
+export const DIGEST_ERRORS = {
+  mismatch: "digest mismatch: the tree differs from the digest in the log; compare this server with other members",
+  alarm: `a digest alarm is open. This server's tree may be the right one, so first compare the members with vivarium doctor. ${ACCEPT_ADVICE}. See docs/operations/digests.md`,
+} as const;
 
 /** Options for {@link DigestAlarm}. */
 export interface DigestAlarmOptions {
   readonly disk: Disk;
-  /** The snapshot directory. */
-  readonly directory: string;
+  readonly storage: Pick<Storage, "directories" | "exclusively">;
   readonly logger: Logger;
   /** Whether the alarm can open. False with `digest.onMismatch=log` or `digest.enabled=false`. */
   readonly isEnabled: boolean;
@@ -31,22 +39,18 @@ export interface DigestAlarmOptions {
 }
 
 /**
- * Records, in memory and on disk, whether this server's tree may be corrupt. See docs/operations/digests.md.
+ * Records, in memory and on disk, whether this server's tree may be wrong. See docs/operations/digests.md.
  *
- *   closed ⇄ disputed ─► mismatch ─► unconfirmed ─► quarantined
- *
- * States may be skipped. Confirmation by other members closes the alarm, but only the operator ends a quarantine.
+ * A match with another server's digest closes the alarm, unless one tree may be a copy of the other. The operator can
+ * always close it. Each change reaches the disk before any later purge, truncation or snapshot from a leader.
  */
 export class DigestAlarm {
   /** Called when a closed alarm opens, possibly while a transaction is being applied. */
   onOpened: () => void = () => {};
-  /** Called when an open alarm closes. */
-  onClosed: () => void = () => {};
   readonly #options: DigestAlarmOptions;
   #record: DigestAlarmRecord | null = null;
   /** The latest zxid at which a digest differed. Only a match at this zxid or later can close the alarm. */
   #latestZxid: Zxid = -1;
-  #accepted: ZxidDigest | null = null;
   #saved: Promise<void> = Promise.resolve();
 
   constructor(options: DigestAlarmOptions) {
@@ -57,41 +61,40 @@ export class DigestAlarm {
     return this.#record?.state ?? "closed";
   }
 
-  /** The first zxid after the possible gap while the tree is unconfirmed; otherwise undefined. */
-  get gapBefore(): Zxid | undefined {
-    return this.#record?.state === "unconfirmed" ? this.#record.zxid : undefined;
+  /** Whether the alarm is open, and a match with another server's digest would close it. */
+  get awaitsMatch(): boolean {
+    return this.#record !== null && !this.#record.isCopied;
   }
 
-  /** Why this server must not serve clients, as a sentence without a final period; undefined if it may. */
-  get outOfServiceReason(): string | undefined {
-    const record = this.#record;
-    if (record?.state === "quarantined") return digestAlarmText(record);
-    if (record?.state !== "unconfirmed") return undefined;
-    return `${digestAlarmText(record)}, and no quorum has confirmed its tree yet. Start the other members. ${ACCEPT_ADVICE}`;
+  get #directory(): string {
+    return this.#options.storage.directories.snapshots;
   }
 
   /**
-   * Call this before serving as the only copy of the data, where no other member can confirm it.
-   * @param gapBefore the first zxid after a possible gap that is not recorded in the alarm
-   * @throws StorageError if the server must not serve clients
+   * Reads the alarm from disk. Call it before the log is replayed, and `replayed` afterwards.
+   * @param isOnlyCopy true if no other member has the data
+   * @throws StorageError, also if the alarm forbids the use of the data
    */
-  refuseIfOutOfService(gapBefore?: Zxid): void {
-    const isSuspect = gapBefore !== undefined && this.#options.isEnabled;
-    if (!isSuspect && this.outOfServiceReason === undefined) return;
-    const { directory } = this.#options;
-    const record = isSuspect ? ({ state: "unconfirmed", zxid: gapBefore } as const) : this.#record;
-    throw new StorageError(
-      isSuspect ? directory : join(directory, DIGEST_ALARM_FILE),
-      `this server's data is not used: ${digestAlarmText(record ?? unreachable("an alarm is open"))}`,
-      `Keep these files, and use another member or restore a backup into a new directory. ${ACCEPT_ADVICE}.`,
-    );
+  async load(isOnlyCopy: boolean): Promise<void> {
+    await this.#saved;
+    const record = await readDigestAlarm(this.#options.disk, this.#directory);
+    this.#record = record;
+    this.#latestZxid = record === null ? -1 : Math.max(this.#latestZxid, record.zxid);
+    if (record?.state === "quarantined" || (isOnlyCopy && record?.state === "gap")) this.#refuse(record, isOnlyCopy);
   }
 
-  /** Reads the alarm from disk. Call it before the log is replayed, and `replayed` afterwards. @throws StorageError */
-  async load(): Promise<void> {
-    await this.#saved;
-    this.#record = await readDigestAlarm(this.#options.disk, this.#options.directory);
-    this.#latestZxid = Math.max(this.#latestZxid, this.#record?.zxid ?? -1);
+  /** Call this before a replayed tree is used as the only copy. @throws StorageError if it may have crossed a gap */
+  refuseGap({ gapBefore }: MismatchVerdict): void {
+    if (gapBefore !== undefined) this.#refuse({ state: "gap", zxid: gapBefore }, true);
+  }
+
+  #refuse(record: DigestAlarmRecord, isOnlyCopy: boolean): void {
+    if (!this.#options.isEnabled) return;
+    const remedy = isOnlyCopy
+      ? "Keep these files, and use another member or restore a backup into a new directory"
+      : "Check the other members with `vivarium doctor`. If their data is right, run `vivarium repair` on this one";
+    const problem = `this server's data is not used: ${digestAlarmText(record)}`;
+    throw new StorageError(this.#directory, problem, `${remedy}. ${ACCEPT_ADVICE}.`);
   }
 
   /**
@@ -99,68 +102,69 @@ export class DigestAlarm {
    * does not show whether this server computed the digests that match.
    */
   replayed({ unresolved, gapBefore }: MismatchVerdict): void {
-    const { logger, isEnabled } = this.#options;
-    if (!isEnabled) {
+    if (!this.#options.isEnabled) {
       if (this.#record === null && unresolved !== null) this.#acceptTree();
       return this.close("digest.onMismatch is log, or digest.enabled is false");
     }
-    if (unresolved !== null) this.open("mismatch", unresolved.zxid);
-    if (gapBefore !== undefined && this.state !== "quarantined") this.#store({ state: "unconfirmed", zxid: gapBefore });
-    if (this.#record === null) return;
-    logger.error(
-      `a digest alarm is open, which stops purging and backups. The members of an ensemble resolve it by comparing their trees; otherwise run vivarium doctor, and restore a backup. ${ACCEPT_ADVICE}`,
-      fieldsOf(this.#record),
+    if (gapBefore !== undefined && this.state !== "gap")
+      this.#raise({ ...this.#record, state: "gap", zxid: gapBefore });
+    else if (this.#record !== null) this.#raise(this.#record);
+    if (unresolved !== null) this.mismatched(unresolved.zxid);
+  }
+
+  /** Records that the tree differs from the digest at `zxid`. */
+  mismatched(zxid: Zxid): void {
+    if (!this.#options.isEnabled) return;
+    this.#latestZxid = Math.max(this.#latestZxid, zxid);
+    if (this.#record !== null) return;
+    this.#raise({ state: "mismatch", zxid });
+    this.onOpened();
+  }
+
+  #raise(record: DigestAlarmRecord): void {
+    const { disk, storage, logger } = this.#options;
+    if (this.#record === null) this.#removePreservedFiles();
+    if (this.#record !== record) this.#store(record);
+    this.#attempt("the files from before the digest alarm cannot be preserved; a purge will try again", () =>
+      preserveIfAlarmIsOpen(disk, storage.directories),
+    );
+    const preserved = join(storage.directories.dataDir, PRESERVED_DIRECTORY);
+    logger.error(DIGEST_ERRORS.alarm, { ...fieldsOf(record), reason: digestAlarmText(record), preserved });
+  }
+
+  /** Records that the tree matched the leader's digest at `zxid`. Closes the alarm unless a digest differed later. */
+  matched(zxid: Zxid): void {
+    if (!this.awaitsMatch || zxid < this.#latestZxid) return;
+    this.close("the digest of a later transaction from the leader matches this server's tree");
+    this.#removePreservedFiles();
+  }
+
+  /** Call this before a snapshot is sent to another server, or stored from one. A copy always matches its original. */
+  treeCopied(): void {
+    if (this.#record === null || this.#record.isCopied) return;
+    this.#store({ ...this.#record, isCopied: true });
+    this.#options.logger.warn(
+      "only the operator can close the digest alarm now, because a tree was copied to or from this server",
     );
   }
 
-  /** Records that the tree differs at `zxid` from a digest in the log (`mismatch`) or from a member (`disputed`). */
-  open(state: "mismatch" | "disputed", zxid: Zxid): void {
-    if (!this.#options.isEnabled) return;
-    this.#latestZxid = Math.max(this.#latestZxid, zxid);
-    const before = this.state;
-    if (before === "closed" || (before === "disputed" && state === "mismatch")) this.#store({ state, zxid });
-    if (before === "closed") this.onOpened();
+  /** Call this before a learner syncs from this server. If its log ends before a possible gap, it copies that gap. */
+  learnerSyncs(lastZxid: Zxid): void {
+    if (this.#record?.state === "gap" && lastZxid < this.#record.zxid) this.treeCopied();
   }
 
-  /** Records that a quorum has another digest at `zxid`. Returns whether the server must stop serving. */
-  quarantine(zxid: Zxid): boolean {
-    if (this.#options.isEnabled) this.#store({ state: "quarantined", cause: "quorum", zxid });
-    return this.#options.isEnabled;
+  /** Records that a snapshot from elsewhere has replaced the files, and with them any gap in this server's log. */
+  filesReplaced(): void {
+    if (this.#record?.state === "gap") this.#store({ ...this.#record, state: "mismatch" });
   }
 
-  /** Records that other members had the same digest at `zxid`. Closes the alarm unless a difference was seen later. */
-  confirm(zxid: Zxid, evidence: string): void {
-    if (this.state !== "quarantined" && zxid >= this.#latestZxid) this.close(evidence);
-  }
-
-  /** Records that a snapshot from elsewhere has replaced the tree, and with it any gap that this server may have crossed. */
-  treeCopied(): void {
-    if (this.#record?.state === "unconfirmed") this.#store({ state: "mismatch", zxid: this.#record.zxid });
-  }
-
-  /** Closes the alarm in any state, for example because the tree was replaced. */
+  /** Closes the alarm in any state. The preserved files stay. */
   close(reason: string): void {
     if (this.#record === null) return;
     this.#options.logger.warn("the digest alarm is closed", { ...fieldsOf(this.#record), reason });
     this.#latestZxid = -1;
     this.#acceptTree();
     this.#store(null);
-    this.onClosed();
-  }
-
-  /** Records the tree as right. The mismatches stay in the log, where restarts, backups and the tools find them again. */
-  #acceptTree(): void {
-    const { disk, directory, logger, currentDigest } = this.#options;
-    const accepted = currentDigest();
-    if (accepted === null) return;
-    this.#accepted = accepted;
-    this.#saved = this.#saved
-      .then(() => (this.#accepted === accepted ? writeAcceptedDigest(disk, directory, accepted) : undefined))
-      // Not fatal, because a server whose disk is full must be able to close the alarm in order to purge.
-      .catch((error: Error) => {
-        if (!(error instanceof StorageError)) return this.#options.onFatal("the digest alarm cannot be closed", error);
-        logger.warn("the accepted digest cannot be written, so the alarm may open again", { problem: error.message });
-      });
   }
 
   /** Resolves when the current state is on disk, or `onFatal` has been called. */
@@ -168,22 +172,44 @@ export class DigestAlarm {
     return this.#saved;
   }
 
+  /** Records the tree as right. The mismatches stay in the log, where restarts, backups and the tools find them again. */
+  #acceptTree(): void {
+    const accepted = this.#options.currentDigest();
+    if (accepted === null) return;
+    // Not fatal, because a server whose disk is full must be able to close the alarm in order to purge.
+    this.#attempt("the accepted digest cannot be written, so the alarm may open again", () =>
+      writeAcceptedDigest(this.#options.disk, this.#directory, accepted),
+    );
+  }
+
+  #removePreservedFiles(): void {
+    const { disk, storage } = this.#options;
+    this.#attempt("the files that a digest alarm preserved cannot be removed", () =>
+      removePreservedFiles(disk, storage.directories),
+    );
+  }
+
+  /** Queues a change without which the server can continue. */
+  #attempt(warning: string, change: () => Promise<void>): void {
+    const { storage, logger, onFatal } = this.#options;
+    this.#saved = storage.exclusively(change).catch((error: Error) => {
+      if (error instanceof StorageError) logger.warn(warning, { problem: error.message });
+      else onFatal(warning, error);
+    });
+  }
+
   #store(record: DigestAlarmRecord | null): void {
-    const { disk, directory, onFatal } = this.#options;
+    const { disk, storage, onFatal } = this.#options;
     this.#record = record;
-    this.#saved = this.#saved
-      // A state that was superseded while it waited is skipped, so an alarm that flaps cannot build up a backlog.
-      .then(() => (this.#record === record ? writeDigestAlarm(disk, directory, record) : undefined))
+    this.#saved = storage
+      .exclusively(() => writeDigestAlarm(disk, this.#directory, record))
       .catch((error: Error) => {
-        // A quarantine is not to be accepted for the sake of space.
-        const isAcceptable = record !== null && record.state !== "quarantined";
-        const advice = `Free some space on this disk, but do not delete snapshots or logs: they are not purged while a mismatch is unresolved. ${ACCEPT_ADVICE}, which also allows purging.`;
         const reported =
-          isAcceptable && isDiskFull(error)
+          record !== null && isDiskFull(error)
             ? new StorageError(
-                join(directory, DIGEST_ALARM_FILE),
+                join(this.#directory, DIGEST_ALARM_FILE),
                 `${digestAlarmText(record)}, and the disk has no space to record that`,
-                advice,
+                `Free some space on this disk, but do not delete snapshots or logs: they may be the only good copy. ${ACCEPT_ADVICE}.`,
                 error,
               )
             : error;

@@ -72,6 +72,7 @@ export class DiskMonitor {
       readDirectory: (path) => this.track(path, disk.readDirectory(path)),
       stat: (path) => this.track(path, disk.stat(path)),
       freeBytes: (path) => this.track(path, disk.freeBytes(path)),
+      link: (from, to) => this.track(from, disk.link(from, to)),
       rename: (from, to) => this.track(from, disk.rename(from, to)),
       unlink: (path) => this.track(path, disk.unlink(path)),
       makeDirectory: (path) => this.track(path, disk.makeDirectory(path)),

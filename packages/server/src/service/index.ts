@@ -8,6 +8,7 @@ export { type Address, ClientPort, type FourLetterWordHandler } from "./client-p
 export { ContainerReaper } from "./container-reaper.ts";
 export { crc32, Database } from "./database.ts";
 export type { DigestAlarm } from "./digest-alarm.ts";
+export { DIGEST_ERRORS } from "./digest-alarm.ts";
 export { DiskMonitor } from "./disk-monitor.ts";
 export type { EnsembleStatus, LeaderMetrics, ObserverLink, RepairStatus } from "./ensemble-status.ts";
 export { watchForPauses } from "./pause-monitor.ts";

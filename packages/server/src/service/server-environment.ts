@@ -41,9 +41,7 @@ export type ServerEvent =
   /** The server is about to close a session that has timed out. */
   | { readonly type: "sessionExpired"; readonly sessionId: bigint; readonly isLocal: boolean }
   /** A member stops using its files, and will wait for a leader to copy from. */
-  | { readonly type: "damageFound"; readonly error: DamagedDataError }
-  /** A leader's digest alarm cannot close, because every other voter has copied its tree. */
-  | { readonly type: "digestAlarmStuck" };
+  | { readonly type: "damageFound"; readonly error: DamagedDataError };
 
 /** The injected I/O of a server. Tests and the simulator replace its parts. */
 export interface ServerEnvironment {

@@ -111,7 +111,7 @@ async function exactTree(database: Database, disk: Disk): Promise<DataTree | nul
       checkDataDirectory({ disk, directories: storage.directories, state, onWarning: () => {} }),
     );
     if (older.lastProcessedZxid !== tree.lastProcessedZxid || isFuzzy(older.state)) return null;
-    database.digestAlarm.refuseIfOutOfService(older.verdict.gapBefore);
+    database.digestAlarm.refuseGap(older.verdict);
     database.digestAlarm.replayed(older.verdict);
     await database.digestAlarm.saved();
     return older.state;

@@ -18,13 +18,14 @@ const ACCEPTED_DIGEST_FILE = "digestAccepted";
 export interface DigestAlarmRecord {
   /**
    * - `mismatch`: the tree did not match the digest in a transaction or snapshot.
-   * - `disputed`: another member recomputed a different digest, and no quorum agreed on either.
-   * - `unconfirmed`: the replay may have crossed a gap in the log. The server votes and syncs, but serves no clients.
-   * - `quarantined`: the tree is known to be wrong. The server must not serve or vote.
+   * - `gap`: the digests stop matching where an epoch starts, so the replay may have crossed a gap in the log.
+   * - `quarantined`: the data must not be used. Only builds that voted on digests wrote this state.
    */
-  readonly state: "mismatch" | "disputed" | "unconfirmed" | "quarantined";
+  readonly state: "mismatch" | "gap" | "quarantined";
   /** The reason for a quarantine: a quorum agreed on a different digest. Undefined if the file is invalid. */
   readonly cause?: "quorum" | undefined;
+  /** True if a tree was copied to or from this server during the alarm. Only the operator can then close it. */
+  readonly isCopied?: boolean | undefined;
   /** Where the difference was found. */
   readonly zxid: Zxid;
 }
@@ -39,8 +40,10 @@ export async function readDigestAlarm(disk: Disk, directory: string): Promise<Di
   if (text === null) return null;
   const [, state, hex = "0", cause] = /^state=(\w+)\nzxid=0x([0-9a-f]{1,14})\n(?:cause=(\w+)\n)?$/.exec(text) ?? [];
   const zxid = Number.parseInt(hex, 16);
-  if (state === "mismatch" || state === "disputed") return { state, zxid };
-  if (state === "quarantined" && cause === "gap") return { state: "unconfirmed", zxid };
+  if (state === "mismatch" || state === "disputed" || (state === "quarantined" && cause === "gap")) {
+    const causes = cause?.split("_") ?? [];
+    return { state: causes.includes("gap") ? "gap" : "mismatch", zxid, isCopied: causes.includes("copied") };
+  }
   return { state: "quarantined", cause: cause === "quorum" ? cause : undefined, zxid };
 }
 
@@ -48,8 +51,7 @@ export async function readDigestAlarm(disk: Disk, directory: string): Promise<Di
 export function digestAlarmText({ state, cause, zxid }: DigestAlarmRecord): string {
   const at = `at zxid 0x${zxidHex(zxid)}`;
   if (state === "mismatch") return `the tree did not match the digest in the log ${at}`;
-  if (state === "disputed") return `another member had a different digest ${at}`;
-  if (state === "unconfirmed") return `its replay may have crossed a gap in the log before zxid 0x${zxidHex(zxid)}`;
+  if (state === "gap") return `its replay may have crossed a gap in the log before zxid 0x${zxidHex(zxid)}`;
   if (cause === "quorum") return `it is quarantined because a quorum agreed on a different digest ${at}`;
   return `it is quarantined because its ${DIGEST_ALARM_FILE} file is invalid`;
 }
@@ -58,9 +60,10 @@ export function digestAlarmText({ state, cause, zxid }: DigestAlarmRecord): stri
 export async function writeDigestAlarm(disk: Disk, directory: string, alarm: DigestAlarmRecord | null): Promise<void> {
   const path = join(directory, DIGEST_ALARM_FILE);
   if (alarm === null) return removeFile(disk, path);
-  // Earlier versions do not know `unconfirmed`. They wrote this form for a gap, and serve no clients if they find it.
-  const { state, cause } = alarm.state === "unconfirmed" ? { state: "quarantined", cause: "gap" } : alarm;
-  const causeLine = cause === undefined ? "" : `cause=${cause}\n`;
+  // Builds that voted on digests accept any cause, but take an unknown state or line for a quarantine.
+  const state = alarm.state === "gap" ? "mismatch" : alarm.state;
+  const causes = [alarm.cause, alarm.state === "gap" && "gap", alarm.isCopied && "copied"].filter(Boolean);
+  const causeLine = causes.length === 0 ? "" : `cause=${causes.join("_")}\n`;
   return writeFileAtomically(disk, path, `state=${state}\nzxid=0x${zxidHex(alarm.zxid)}\n${causeLine}`);
 }
 

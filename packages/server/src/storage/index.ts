@@ -67,7 +67,8 @@ export {
   newHistoryEpoch,
   startNewHistory,
 } from "./new-history.ts";
-export { deleteFiles, findPurgeable, MIN_SNAP_RETAIN_COUNT } from "./purge.ts";
+export { PRESERVED_DIRECTORY, preserveIfAlarmIsOpen, removePreservedFiles } from "./preserved-files.ts";
+export { findPurgeable, MIN_SNAP_RETAIN_COUNT, purgeFiles } from "./purge.ts";
 export {
   listQuarantines,
   locateQuarantine,

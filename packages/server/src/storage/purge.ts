@@ -3,14 +3,13 @@
  * oldest retained snapshot. A log's name gives only its first zxid, so the last log that begins at or before that
  * snapshot is kept.
  */
-import { join } from "node:path";
 import type { Disk } from "@vivarium/core/runtime";
 import type { DataDirectories } from "./data-directories.ts";
-import { DIGEST_ALARM_FILE, readDigestAlarm } from "./digest-alarm-file.ts";
 import { withFile } from "./file-access.ts";
 import { listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
+import { preserveIfAlarmIsOpen } from "./preserved-files.ts";
 import { looksComplete } from "./snapshot-reader.ts";
-import { StorageError, storageErrorFrom } from "./storage-error.ts";
+import { storageErrorFrom } from "./storage-error.ts";
 
 /** The minimum number of snapshots that a purge keeps, as in Apache. */
 export const MIN_SNAP_RETAIN_COUNT = 3;
@@ -28,7 +27,7 @@ export async function purge(
   const isUsable = async (_: Disk, snapshot: SnapshotFile): Promise<boolean> =>
     !damaged.some(({ path }) => path === snapshot.path) && isComplete(disk, snapshot);
   const files = await findPurgeable(disk, directories, snapRetainCount, isUsable);
-  await deleteFiles(disk, files);
+  await purgeFiles(disk, directories, files);
   return files;
 }
 
@@ -44,13 +43,6 @@ export async function findPurgeable(
 ): Promise<string[]> {
   if (snapRetainCount < MIN_SNAP_RETAIN_COUNT) {
     throw new RangeError(`autopurge.snapRetainCount must be at least ${MIN_SNAP_RETAIN_COUNT}, not ${snapRetainCount}`);
-  }
-  if ((await readDigestAlarm(disk, directories.snapshots)) !== null) {
-    throw new StorageError(
-      join(directories.snapshots, DIGEST_ALARM_FILE),
-      "a digest alarm is open, so the older snapshots and logs may be the last good ones and are not purged",
-      "Run vivarium doctor and resolve the alarm before the disk fills up.",
-    );
   }
   const snapshots = await listSnapshots(disk, directories.snapshots);
   const retained: SnapshotFile[] = [];
@@ -73,8 +65,9 @@ export async function findPurgeable(
   ];
 }
 
-/** @throws StorageError */
-export async function deleteFiles(disk: Disk, paths: readonly string[]): Promise<void> {
+/** Deletes the files that `findPurgeable` has chosen. @throws StorageError */
+export async function purgeFiles(disk: Disk, directories: DataDirectories, paths: readonly string[]): Promise<void> {
+  await preserveIfAlarmIsOpen(disk, directories);
   for (const path of paths) {
     await disk.unlink(path).catch((error) => {
       throw storageErrorFrom(error, path, "deleting an old file");

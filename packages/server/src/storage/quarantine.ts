@@ -15,6 +15,7 @@ import { unreachable } from "@vivarium/core/base";
 import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { DataDirectories } from "./data-directories.ts";
+import { DIGEST_ALARM_FILE } from "./digest-alarm-file.ts";
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, resetDamagedEpochFiles } from "./epoch-damage.ts";
 import { copyDurably, exists, withFile } from "./file-access.ts";
 import { namesIn, VERSION_DIRECTORY } from "./file-names.ts";
@@ -146,6 +147,7 @@ export async function quarantineFiles(
     disk,
     directories,
     state.quarantine ?? unreachable("a quarantine is named first"),
+    state,
   );
   for (const name of EPOCH_FILES) {
     const original = join(directories.snapshots, name);
@@ -181,7 +183,7 @@ export async function undoRepair(
   }
   if (state.step !== "undo") {
     // The epoch files stay until their copies replace them: a crash must not leave the directory without them.
-    await moveToQuarantine(disk, directories, await nextName(disk, directories, "undo", wallMs));
+    await moveToQuarantine(disk, directories, await nextName(disk, directories, "undo", wallMs), state);
     await writeRepairState(disk, directories, { ...state, step: "undo" });
   }
   for (const directory of new Set([directories.snapshots, directories.logs])) {
@@ -205,8 +207,15 @@ export async function nextName(
 }
 
 /** Moves every file except the epoch files and the state file. @returns the directories that now hold the files */
-async function moveToQuarantine(disk: Disk, directories: DataDirectories, name: string): Promise<DataDirectories> {
+async function moveToQuarantine(
+  disk: Disk,
+  directories: DataDirectories,
+  name: string,
+  { cause }: RepairState,
+): Promise<DataDirectories> {
   const except = [...EPOCH_FILES, REPAIR_STATE_FILE, `${REPAIR_STATE_FILE}.tmp`];
+  // An automatic repair copies the leader's tree, which does not show that this member's tree was the wrong one.
+  if (cause === "damage") except.push(DIGEST_ALARM_FILE);
   for (const directory of new Set([directories.snapshots, directories.logs])) {
     const { beside, inside } = placesOf(directory, name);
     const moveTo = async (place: string): Promise<void> => {

@@ -18,7 +18,8 @@ export async function shortenFile(disk: Disk, path: string, sizeBytes: number): 
   }
 }
 
-async function replaceWithCopy(disk: Disk, path: string, sizeBytes: number): Promise<void> {
+/** Like `shortenFile`, but other hard links to the file keep its whole content. */
+export async function replaceWithCopy(disk: Disk, path: string, sizeBytes: number): Promise<void> {
   const unfinished = join(dirname(path), UNFINISHED_COPY);
   await withFile(disk.open(path, "read"), (source) =>
     withFile(disk.open(unfinished, "create"), (copy) => copyDurably(source, copy, { sizeBytes })),

@@ -385,7 +385,7 @@ export class Storage {
    * @throws DamagedDataError, StorageError
    */
   truncate(zxid: Zxid): Promise<boolean> {
-    return this.#deleting(async () => {
+    return this.exclusively(async () => {
       await this.#stopSnapshots();
       await this.#log.drained();
       if (!(await canTruncateTo(this.#options.disk, this.directories, zxid))) return false;
@@ -420,7 +420,7 @@ export class Storage {
    * @throws StorageError
    */
   replace(source: SnapshotSource, { isRestore = false } = {}): Promise<SnapshotFile | null> {
-    return this.#deleting(async () => {
+    return this.exclusively(async () => {
       const { zxid } = source;
       try {
         await this.#stopSnapshots();
@@ -442,7 +442,8 @@ export class Storage {
     });
   }
 
-  #deleting<T>(task: () => Promise<T>): Promise<T> {
+  /** Runs `task` after the purges, truncations and replacements that have been requested, and before later ones. */
+  exclusively<T>(task: () => Promise<T>): Promise<T> {
     const result = this.#deletions.then(task);
     // The caller receives the error, and the queue continues with the next task.
     this.#deletions = result.catch(() => {});
@@ -474,7 +475,7 @@ export class Storage {
   purge(): Promise<string[]> {
     if (this.#isFrozen) return Promise.resolve([]);
     const { disk } = this.#options;
-    return this.#deleting(() => purge(disk, this.directories, this.#config.snapRetainCount, this.#damagedSnapshots));
+    return this.exclusively(() => purge(disk, this.directories, this.#config.snapRetainCount, this.#damagedSnapshots));
   }
 
   /** Purges now and every purgeIntervalHours; does nothing if that is 0. Resolves after the first purge. */

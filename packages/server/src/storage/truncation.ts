@@ -7,7 +7,8 @@ import { type LogFile, listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import { type LogFileEnd, scanFile } from "./log-file-scanner.ts";
 import { tailOf, tailText } from "./log-tail.ts";
-import { shortenFile } from "./shorten-file.ts";
+import { isPreserved } from "./preserved-files.ts";
+import { replaceWithCopy, shortenFile } from "./shorten-file.ts";
 import { lastZxidInSnapshot } from "./snapshot-reader.ts";
 import { storageErrorFrom } from "./storage-error.ts";
 import { readTxnLog } from "./txn-log-reader.ts";
@@ -81,7 +82,9 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
   try {
     if (!keepsSnapshots) await removeSnapshotsAfter(disk, directories, zxid);
     await removeAll(disk, logs.filter((log) => log.zxid > zxid).reverse());
-    if (cut !== null && cut.end.kind !== "complete") await shortenFile(disk, cut.path, cut.end.goodBytes);
+    if (cut === null || cut.end.kind === "complete") return;
+    const shorten = (await isPreserved(disk, cut.path)) ? replaceWithCopy : shortenFile;
+    await shorten(disk, cut.path, cut.end.goodBytes);
   } catch (error) {
     throw storageErrorFrom(error, directories.logs, "truncating the log");
   }

@@ -29,7 +29,6 @@ import { type AclTable, OPEN_ACL_ID } from "./acl/acl-table.ts";
 import type { Roles } from "./acl/roles.ts";
 import type { Crc32 } from "./digest/crc32.ts";
 import { DigestHistory, type DigestMismatch } from "./digest/digest-history.ts";
-import type { DigestScan } from "./digest/digest-scan.ts";
 import { Exactness } from "./digest/exactness.ts";
 import type { Hints } from "./hints.ts";
 import type { QuotaStats } from "./quota-stats.ts";
@@ -152,11 +151,6 @@ export class DataTree {
    */
   whileBusy(count: number): void {
     if (count > 0 && count % internalSizes.whileBusyCount === 0) this.#whileBusy?.();
-  }
-
-  /** Starts recomputing the current digest from the nodes. Close the scan before starting another. */
-  scanDigest(): DigestScan {
-    return this.#znodes.scanDigest();
   }
 
   /** The roles that apply in addition to the ACLs; null if the tree has none. */

@@ -10,7 +10,6 @@ export { SaslProvider, type SaslProviderOptions } from "./acl/sasl-provider.ts";
 export { type AlternativeNameRule, X509Provider, type X509ProviderOptions } from "./acl/x509-provider.ts";
 export { DataTree, type DataTreeOptions, type TxnResult, ZNODE_BYTES } from "./data-tree.ts";
 export { type Crc32, crc32 } from "./digest/crc32.ts";
-export type { DigestScan, RecomputedDigest } from "./digest/digest-scan.ts";
 export type { ExactnessListener } from "./digest/exactness.ts";
 export {
   type DigestEvidence,

@@ -3,7 +3,7 @@ import { assertEntryZxid, type Zxid, zxidCounter, zxidEpoch } from "@vivarium/co
 
 export interface LogEntry {
   readonly zxid: Zxid;
-  /** The transaction's header, body and digest, encoded as in the transaction log. */
+  /** The transaction, encoded as in the transaction log. */
   readonly entry: Uint8Array;
 }
 

@@ -12,13 +12,6 @@
  * emitted before that.
  */
 export { COMMIT_LOG_COUNT, CommittedLog, isSuccessor, type LogEntry, MAX_CATCH_UP_BYTES } from "./committed-log.ts";
-export {
-  DigestComparison,
-  type DigestComparisonInput,
-  type DigestComparisonOutput,
-  digestVerdict,
-  quorumDigest,
-} from "./digest-comparison.ts";
 export type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 export { canProposeEpoch, maxLeaderEpoch } from "./epoch-limits.ts";
 export { FastLeaderElection } from "./fast-leader-election.ts";

@@ -52,7 +52,7 @@ export type LeaderInput =
    * The server is shutting down. The leader stops proposing, names a successor if it finds one within `timeoutMs`, and
    * steps down. It waits at most another `timeoutMs` for the followers to leave.
    */
-  | { readonly type: "transfer"; readonly timeoutMs: number; readonly staysUp?: boolean }
+  | { readonly type: "transfer"; readonly timeoutMs: number }
   /** A client's sync request. `link` is null for the leader's own clients. `id` is returned in `synced`. */
   | { readonly type: "sync"; readonly link: Link | null; readonly id: number };
 

@@ -274,7 +274,7 @@ export class Leader {
       case "sync":
         return this.#sync(input.link, input.id);
       case "transfer":
-        return this.#beginTransfer(input.timeoutMs, input.staysUp);
+        return this.#beginTransfer(input.timeoutMs);
       case "busy":
         return links.ping(this.#lastProposed);
       case "tick":
@@ -428,7 +428,7 @@ export class Leader {
     if (successor !== null) this.#leave(successor);
   }
 
-  #beginTransfer(timeoutMs: number, staysUp?: boolean): void {
+  #beginTransfer(timeoutMs: number): void {
     if (!this.isActive) return this.#stepDown(SHUTTING_DOWN);
     const links = this.#links;
     links.ping(this.#lastProposed);
@@ -440,7 +440,6 @@ export class Leader {
       proposals: this.#proposals,
       round: links.pings.round,
       deadlineMs: this.#nowMs + timeoutMs,
-      staysUp,
     });
   }
 

@@ -11,8 +11,6 @@ export interface LeadershipTransferOptions {
   /** The PING round that the leader sent when the transfer began. */
   readonly round: number;
   readonly deadlineMs: number;
-  /** True if the leader keeps running and follows its successor, so that it counts in the next quorum. */
-  readonly staysUp?: boolean | undefined;
 }
 
 /**
@@ -43,7 +41,7 @@ export class LeadershipTransfer {
 
   /** @returns the successor's ID; "wait" if it is too early to tell; "election" if there can be no successor */
   decide(nowMs: number): number | "wait" | "election" {
-    const { id, membership, links, proposals, deadlineMs, staysUp = false } = this.#options;
+    const { id, membership, links, proposals, deadlineMs } = this.#options;
     const followers = membership.voters.filter(
       (voter) =>
         voter !== id &&
@@ -51,7 +49,7 @@ export class LeadershipTransfer {
         links.supports(voter, Capability.leadershipTransfer),
     );
     const hasQuorumWith = (voters: readonly number[]): boolean =>
-      membership.hasQuorum((voter) => (voter === id ? staysUp : voters.includes(voter)));
+      membership.hasQuorum((voter) => voters.includes(voter));
     if (!hasQuorumWith(followers)) return "election";
     const isOverdue = nowMs >= deadlineMs;
     const candidates = followers.filter((voter) => membership.weight(voter) > 0).sort((a, b) => a - b);

@@ -11,7 +11,7 @@ import { planSync, planSyncFromDisk, type SyncContext, type SyncPlan } from "./s
 const CONCURRENT_SYNCS = { snap: 10, diff: 100 };
 
 export interface LearnerSyncOptions
-  extends Pick<LinkOptions, "committedLog" | "membership" | "syncFromDisk" | "gapBefore" | "concurrentSyncs"> {
+  extends Pick<LinkOptions, "committedLog" | "membership" | "syncFromDisk" | "concurrentSyncs"> {
   readonly epoch: number;
   readonly outbox: Outbox;
   readonly feed: LearnerFeed;
@@ -46,9 +46,7 @@ export class LearnerSync {
    * @returns the reason to disconnect the learner, or null on success
    */
   begin(learner: LearnerLink): string | null {
-    const { committedLog, syncFromDisk, gapBefore, outbox } = this.#options;
-    const crossesGap = learner.zxid < (gapBefore?.() ?? 0) && learner.zxid !== committedLog.last;
-    if (crossesGap) return this.#execute(learner, { mode: "snap" });
+    const { committedLog, syncFromDisk, outbox } = this.#options;
     const plan = planSync(this.#contextFor(learner));
     if (plan.mode !== "readLog" || !(syncFromDisk ?? true)) return this.#execute(learner, plan);
     const refusal = this.#acquireSlot(learner, "diff");

@@ -37,8 +37,6 @@ export interface LinkOptions {
   readonly committedLog: CommittedLog;
   /** Whether learners that are too far behind for the committed log may be synced from the transaction log. */
   readonly syncFromDisk?: boolean;
-  /** Returns the first zxid after a possible gap in this server's log, if there is one. No DIFF crosses that gap. */
-  readonly gapBefore?: () => Zxid | undefined;
   /** The number of concurrent SNAP and DIFF syncs at which observers are rejected. Defaults: 10 and 100. */
   readonly concurrentSyncs?: { readonly snap: number; readonly diff: number };
 }

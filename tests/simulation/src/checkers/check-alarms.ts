@@ -1,5 +1,6 @@
 import { basename } from "node:path";
 import type { ServerStatus } from "@vivarium/server/internal/service";
+import type { QuorumPeer } from "@vivarium/server/internal/startup";
 import { DamagedDataError } from "@vivarium/server/internal/storage";
 import type { AlarmCause, ServerNode } from "../ensemble/server-node.ts";
 import type { Simulation } from "../environment/simulation.ts";
@@ -19,7 +20,6 @@ const ALARMS: Readonly<Record<string, Alarm>> = {
     causes: ["damage"],
   },
   "a digest alarm": { isRaised: ({ digestAlarm }) => digestAlarm !== "closed", causes: ["damage", "wrong digest"] },
-  "a quarantine": { isRaised: ({ digestAlarm }) => digestAlarm === "quarantined", causes: ["damage"] },
   "a refusal": {
     isRaised: (_, { isRefused }) => isRefused,
     causes: ["damage", "other history"],
@@ -28,7 +28,7 @@ const ALARMS: Readonly<Record<string, Alarm>> = {
 
 /**
  * Checks for the rest of a run that the servers raise no false alarm. Crashes, partitions, I/O errors and full disks
- * explain errors in a server's log, but never a refusal, a repair, a quarantine or a digest alarm.
+ * explain errors in a server's log, but never a refusal, a repair or a digest alarm.
  *
  * It also checks that a member moves no log or snapshot away unless there has been a leader to copy from since that
  * member started, or since the start that began its repair.
@@ -61,6 +61,16 @@ export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], rep
       else if (!isRepairing) fail("no file moves without a leader", `moves ${path} away`);
     };
   }
+}
+
+/**
+ * Whether a server has a digest alarm that must not stay open. After a wrong digest, two kinds wait for the operator:
+ * the leader's, and one that was open while a tree was copied.
+ */
+export function hasAlarmToClose({ running, alarmCauses }: ServerNode): boolean {
+  const { digestAlarm, serverState } = running.status();
+  if (serverState === "standalone" || !alarmCauses.has("wrong digest")) return digestAlarm !== "closed";
+  return serverState !== "leader" && (running as QuorumPeer).database.digestAlarm.awaitsMatch;
 }
 
 const REPAIR_STATE_FILE = "repair";

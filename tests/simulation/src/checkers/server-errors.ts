@@ -1,7 +1,8 @@
-/** Classifies a server's errors without reading their messages. */
+/** Classifies a server's errors without depending on their wording. */
 import { basename } from "node:path";
 import { zxidHex } from "@vivarium/core/protocol";
 import type { LogRecord } from "@vivarium/core/runtime";
+import { DIGEST_ERRORS } from "@vivarium/server/internal/service";
 import { type DamagedDataError, LogGapError } from "@vivarium/server/internal/storage";
 
 /** Describes damage for the `fails` pattern of a mutant, such as "damage in log.7 (gap from 0x2 to 0x6)". */
@@ -11,7 +12,7 @@ export function describeDamage(error: DamagedDataError): string {
   return `damage in ${basename(error.file)} (${error.damage}${range})`;
 }
 
-/** Whether a logged error has the fields of a digest mismatch, a digest comparison or an open digest alarm. */
-export function isDigestError({ fields }: LogRecord): boolean {
-  return "zxid" in fields && ["expected", "digest", "state"].some((name) => name in fields);
+/** Whether a logged error reports a digest mismatch or an open digest alarm. */
+export function isDigestError({ message }: LogRecord): boolean {
+  return message === DIGEST_ERRORS.mismatch || message === DIGEST_ERRORS.alarm;
 }

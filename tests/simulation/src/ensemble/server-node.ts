@@ -83,8 +83,6 @@ export class ServerNode {
   starts = 0;
   /** The events of all of this server's processes, oldest first. */
   readonly events: ServerEvent[] = [];
-  /** Whether this leader has reported that no other voter has a tree of its own to compare with. */
-  hasOnlyCopies = false;
   /** The simulated time of the latest start. */
   startedMs = 0;
   /** What the simulator has done to this server or its files, and what may therefore raise an alarm. */
@@ -378,7 +376,6 @@ export class ServerNode {
     this.#highestZxid = this.highestZxid;
     this.#ledUntilMs = this.ledUntilMs;
     this.#state = "down";
-    this.hasOnlyCopies = false;
     this.#serving = false;
     this.#running = null;
   }
@@ -401,11 +398,7 @@ export class ServerNode {
   #explains(error: LogRecord): boolean {
     if (error.message === HANDSHAKE_EXCEPTION_MESSAGE) return false;
     if (this.#expectsErrors) return true;
-    if (!this.alarmCauses.has("wrong digest")) return false;
-    const { alsoSuppressed, ...details } = error.fields;
-    if (Object.keys(details).length > 0) return isDigestError(error);
-    // Two lines have no details: the count of repetitions of an error that was already checked, and the stuck alarm.
-    return alsoSuppressed !== undefined || this.hasOnlyCopies;
+    return this.alarmCauses.has("wrong digest") && isDigestError(error);
   }
 
   #onEvent(event: ServerEvent, serverProcess: Process): void {
@@ -416,7 +409,6 @@ export class ServerNode {
         sim.loop.after(0, null, () => this.#onServing(event, serverProcess));
         break;
       case "termEnded":
-        this.hasOnlyCopies = false;
         this.#ledUntilMs = this.ledUntilMs;
         this.#serving = false;
         this.#view.recordServingStop();
@@ -433,9 +425,6 @@ export class ServerNode {
           committedHistory.report(violation("a server starts from its own files", description, this.name));
         break;
       }
-      case "digestAlarmStuck":
-        this.hasOnlyCopies = true;
-        break;
     }
   }
 

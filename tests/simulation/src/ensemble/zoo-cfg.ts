@@ -51,7 +51,6 @@ export function zooCfg(id: number, swarm: SwarmOptions): string {
     ...(swarm.readers > 0 ? ["readonlymode.enabled=true"] : []),
     ...(servers === 1 ? [] : [`initLimit=${swarm.initLimit}`, `syncLimit=${swarm.syncLimit}`]),
     ...(swarm.faults.damagedFile === undefined ? [] : ["repair.maxAttempts=1000"]),
-    ...(swarm.faults.apacheFiles === undefined ? [] : [`digest.compareIntervalMs=${tickTimeMs}`]),
     ...(swarm.apacheMember === "relayedObserver" ? [`observerMasterPort=${OBSERVER_MASTER_PORT}`] : []),
     ...(servers > 1 && id > servers ? ["peerType=observer"] : []),
     ...(swarm.faults.memberChange === undefined

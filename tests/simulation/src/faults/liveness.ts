@@ -83,9 +83,7 @@ export async function checkLiveness(options: LivenessOptions): Promise<void> {
   const limitMs = SYNC_LIMITS * swarm.syncLimit * swarm.tickTimeMs + FIXED_WAITS_MS + slowestMs;
   const areServing = (): boolean => probe.createdPaths.length === WRITES && healthy.every(({ isServing }) => isServing);
   await time.advance(limitMs, areServing);
-  // A leader that may have crossed a gap syncs no member from before that gap, so its quorum may need a faulty server.
-  const needsFaultyServer = healthy.some(isUnconfirmed) && !healthy.every(({ isSynced }) => isSynced);
-  if (!areServing() && !needsFaultyServer) {
+  if (!areServing()) {
     const what = `${healthy.map(({ name }) => name).join(", ")} serve without the others`;
     time.report(violation("the system makes progress", `${what}: not within ${limitMs} ms`));
     time.throwIfViolated();
@@ -93,10 +91,6 @@ export async function checkLiveness(options: LivenessOptions): Promise<void> {
   probe.kill();
   sim.trace.add("-", "phase", "the remaining faults end");
   for (const end of endFaults) end();
-}
-
-function isUnconfirmed(server: ServerNode): boolean {
-  return server.isUp && server.running.status().digestAlarm === "unconfirmed";
 }
 
 /** Chooses the leader, a random server, or a server that is in the middle of a sync. */

@@ -63,7 +63,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
         to: "this.#log.append(entry, zxid); if (zxid % this.#config.snapCount === 0) this.#log.roll();",
       },
       { file: "storage/storage.ts", from: "this.#needsCatchUp = recovered.replayed > 0;", to: "" },
-      { file: "service/database.ts", from: "?? 0) >= MIN_KEPT_LOGS &&", to: "?? 0) < 0 &&" },
+      { file: "service/database.ts", from: "?? 0) >= MIN_KEPT_LOGS)", to: "?? 0) < 0)" },
     ],
     from: 42,
     fails: /damage in \S+ \(gap/,
@@ -90,16 +90,16 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     isSuitable: ({ servers }) => servers > 1,
   },
   {
-    title: "healthy members quarantine themselves because Apache logged wrong digests",
+    title: "healthy members refuse to start because Apache logged wrong digests",
     edits: [
       {
-        file: "service/digest-alarm.ts",
-        from: 'this.#store({ state: "unconfirmed", zxid: gapBefore });',
-        to: 'this.#store({ state: "quarantined", cause: "quorum", zxid: gapBefore });',
+        file: "service/database.ts",
+        from: "if (isOnlyCopy) this.digestAlarm.refuseGap(",
+        to: "this.digestAlarm.refuseGap(",
       },
     ],
     from: 137,
-    fails: /reports a quarantine/,
+    fails: /starts from its own files|recovers from its files alone/,
     isSuitable: ({ servers, faults }) => servers > 1 && faults.apacheFiles !== undefined,
   },
   {

@@ -1,15 +1,18 @@
-import { zxidHex } from "@vivarium/core/protocol";
+import type { Zxid } from "@vivarium/core/protocol";
 import { type Disk, isDiskFull, NodeDisk } from "@vivarium/core/runtime";
-import { BackupError } from "@vivarium/server/internal/backup";
 import { DigestReplay } from "@vivarium/server/internal/data-files";
 import {
   checkDataDirectory,
   DataDirectories,
-  deleteFiles,
   findPurgeable,
   isSnapshotIntact,
   MIN_SNAP_RETAIN_COUNT,
+  PRESERVED_DIRECTORY,
+  purgeFiles,
+  readDigestAlarm,
   refuseUnfinishedRepair,
+  removePreservedFiles,
+  writeDigestAlarm,
 } from "@vivarium/server/internal/storage";
 import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
@@ -17,6 +20,8 @@ import { ProgressLine } from "../../progress-line.ts";
 import { reportError } from "../backup/backup-command.ts";
 import { type DataLocation, readDataLocation } from "../backup/locations.ts";
 import { serverPidFor } from "../service/server-process.ts";
+
+const PRESERVED_NOTE = `This data has a digest mismatch, so a purge keeps the files from before it in the directory "${PRESERVED_DIRECTORY}". Run \`vivarium doctor\`.`;
 
 function readPlan(line: CommandLine) {
   const [target = ""] = line.operands;
@@ -36,10 +41,16 @@ export async function purgeCommand({ line, terminal }: Invocation): Promise<Exit
       // A running server has loaded the data already. A second copy of the tree could exhaust its container's memory.
       const isRunning = plan.isOnline && (await serverPidFor(dataDir)) !== undefined;
       if (isRunning) await refuseUnfinishedRepair(disk, directories);
-      else await requireRecoverable(disk, directories, (warning) => progress.note(warning));
+      const note = (message: string): void => progress.note(message);
+      const mismatchZxid = isRunning ? undefined : await requireRecoverable(disk, directories, note);
       const keep = plan.keep ?? Math.max(snapRetainCount, MIN_SNAP_RETAIN_COUNT);
       const files = await findPurgeable(disk, directories, keep, isSnapshotIntact);
-      if (!plan.isDryRun) await deleteFiles(disk, files);
+      const hasAlarm = (await readDigestAlarm(disk, directories.snapshots)) !== null;
+      if (!plan.isDryRun && files.length > 0) {
+        if (!hasAlarm && mismatchZxid !== undefined) await openAlarm(disk, directories, mismatchZxid);
+        await purgeFiles(disk, directories, files);
+      }
+      if (hasAlarm || mismatchZxid !== undefined) note(PRESERVED_NOTE);
       for (const file of files) terminal.print(`${file}\n`);
       progress.note(`${plan.isDryRun ? "Files to delete" : "Files deleted"}: ${files.length}.`);
       return ExitCode.ok;
@@ -72,15 +83,17 @@ async function openDirectories(disk: Disk, location: DataLocation, isOnline: boo
 
 /**
  * Checks that the data loads. If the newest files are damaged, the old ones may be the last good copy.
- * @throws BackupError, StorageError
+ * @returns the zxid of the first unresolved digest mismatch, if there is one
+ * @throws StorageError
  */
 async function requireRecoverable(disk: Disk, directories: DataDirectories, onWarning: (message: string) => void) {
   const replay = await DigestReplay.of({ disk, snapshots: directories.snapshots, logs: directories.logs });
   const { state } = await checkDataDirectory({ disk, directories, onWarning, state: replay });
-  const { unresolved } = replay.verdict(state);
-  if (unresolved === null) return;
-  throw new BackupError(
-    `${directories.dataDir} has a digest mismatch at 0x${zxidHex(unresolved.zxid)}, so its older files may be the last good copy`,
-    "Nothing was deleted. Run `vivarium doctor` on it.",
-  );
+  return replay.verdict(state).unresolved?.zxid;
+}
+
+/** Opens the digest alarm as the server's next start would, so that the purge preserves the files. */
+async function openAlarm(disk: Disk, directories: DataDirectories, zxid: Zxid): Promise<void> {
+  await removePreservedFiles(disk, directories);
+  await writeDigestAlarm(disk, directories.snapshots, { state: "mismatch", zxid });
 }

@@ -40,7 +40,6 @@ import {
   type Link,
 } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
-import { LeaderDigests } from "../integrity/leader-digests.ts";
 import { LeaderLease } from "../lease/leader-lease.ts";
 import { EARLIER_LEASES_MS } from "../lease/lease-timing.ts";
 import { MachineDriver } from "../machine-driver.ts";
@@ -77,8 +76,6 @@ const FORWARDED_TYPES: ReadonlySet<number> = new Set([
 /** The limit on queued forwarded requests, as a multiple of the bytes that one learner may have in flight. */
 const QUEUE_LIMIT_FACTOR = 4;
 
-const UNCONFIRMED = "no quorum has confirmed this server's tree";
-
 const EMPTY = new Uint8Array(0);
 
 export interface LeaderTermOptions extends TermOptions {
@@ -105,7 +102,6 @@ export class LeaderTerm implements Term {
   readonly #driver: MachineDriver<LeaderInput, LeaderOutput>;
   readonly #streams: LearnerStreams;
   readonly #flow: LeaderFlow;
-  readonly #digests: LeaderDigests;
   readonly #sessions: SessionTracker;
   readonly #reportedSessions: ReportedSessions;
   readonly #syncs = new Map<number, () => void>();
@@ -114,12 +110,8 @@ export class LeaderTerm implements Term {
   readonly #sessionSecret: string | undefined;
   readonly #times: ProposalTimes;
   readonly #flushTimes: FlushTimes;
-  /** The learners that were refused a copy of an unconfirmed tree. */
-  readonly #refusedLearners = new Set<number>();
   #isEnded = false;
   #canTransfer = true;
-  /** True if the leadership transfer is due to an unconfirmed tree rather than a shutdown. */
-  #isResigning = false;
   /** Set during a leadership transfer. See {@link LeaderTerm.transferLeadership}. */
   #transfer: { onLeaving(successor: number | undefined): void; onEnded(): void } | null = null;
   #listener: QuorumListener | null = null;
@@ -155,7 +147,6 @@ export class LeaderTerm implements Term {
     this.#leader = new Leader({
       ...machineOptions(peer),
       sessionSecret: this.#sessionSecret,
-      gapBefore: () => database.digestAlarm.gapBefore,
       maxEpochJump: config.maxEpochJump,
       identity: {
         clusterId: peer.identity.clusterId,
@@ -182,30 +173,15 @@ export class LeaderTerm implements Term {
         if (session !== undefined) this.#sessions.keepAlive(session, remainingMs, this.#nowMs);
       },
     });
-    this.#digests = new LeaderDigests({
-      ...peer,
-      clock,
-      learners,
-      lastZxid: () => this.#zxid,
-      broadcast: (packet) => this.#streams.broadcastDigest(packet),
-      resign: () => {
-        const timeoutMs = config.leaderTransferTimeoutMs;
-        if (timeoutMs === 0) peer.endTerm({ reason: UNCONFIRMED, reload: false });
-        else if (this.#transfer === null) this.transferLeadership(timeoutMs, { staysUp: true });
-      },
-    });
     const streamOptions = { ...peer, clock, work: this.#work };
     this.#streams = new LearnerStreams(streamOptions, {
-      input: (input) => {
-        this.#driver.input(input);
-        if (input.type === "disconnected") this.#digests.disconnected(input.link);
-      },
+      input: (input) => this.#driver.input(input),
       learners,
-      digestReceived: (link, packet) => this.#digests.onPacket(link, packet),
       leaseGrantor: () => this.#lease?.grantor,
       reportedSessions: this.#reportedSessions,
       onPacket: (link, { type, zxid }) => {
         if (type === QuorumPacketType.ACK) this.#recordAck(link, zxid);
+        if (type === QuorumPacketType.ACKEPOCH) database.digestAlarm.learnerSyncs(zxid);
       },
       onWrite: (link, packets, waitedMs) => {
         const serverId = learners.serverOf(link);
@@ -238,16 +214,12 @@ export class LeaderTerm implements Term {
   }
 
   /**
-   * Hands leadership to a follower, because this server is shutting down or its tree is unconfirmed. Call it only
-   * while this leader serves.
+   * Hands leadership to a follower, because this server is shutting down. Call it only while this leader serves.
    *
    * @returns `successor`, which resolves when the leader has stopped committing (to undefined if the other servers must
    *   hold an election), and `ended`, which resolves when the followers have left. Each takes at most `timeoutMs`.
    */
-  transferLeadership(
-    timeoutMs: number,
-    { staysUp = false } = {},
-  ): { successor: Promise<number | undefined>; ended: Promise<void> } {
+  transferLeadership(timeoutMs: number): { successor: Promise<number | undefined>; ended: Promise<void> } {
     const transfer = { onLeaving: (_successor: number | undefined) => {}, onEnded: () => {} };
     const successor = new Promise<number | undefined>((resolve) => {
       transfer.onLeaving = resolve;
@@ -256,9 +228,8 @@ export class LeaderTerm implements Term {
       transfer.onEnded = resolve;
     });
     this.#transfer = transfer;
-    this.#isResigning = staysUp;
     if (!this.#canTransfer) this.endTransfer();
-    else this.#driver.input({ type: "transfer", timeoutMs, staysUp });
+    else this.#driver.input({ type: "transfer", timeoutMs });
     return { successor, ended };
   }
 
@@ -273,7 +244,7 @@ export class LeaderTerm implements Term {
     this.#isEnded = true;
     this.#driver.stop();
     this.#flow.stop();
-    this.#digests.end();
+    this.#peer.database.computesDigests = false;
     this.#server?.committer.stop();
     this.#forwardedQueue?.stop();
     this.#expiry?.stop();
@@ -391,35 +362,14 @@ export class LeaderTerm implements Term {
         if (output.packet.type === QuorumPacketType.UPTODATE) this.#path?.learnerJoined();
         return this.#streams.perform(output);
       case "sendSnapshot":
-        if (this.#digests.isUnconfirmed) return this.#refuseSnapshot(output.to);
-        this.#digests.onSnapshotSend(output.to);
+        this.#peer.database.digestAlarm.treeCopied();
         return this.#streams.perform(output);
       case "stepDown":
         this.endTransfer();
-        return this.#peer.endTerm({ ...output, ...(this.#isResigning && { reason: UNCONFIRMED }), reload: false });
+        return this.#peer.endTerm({ ...output, reload: false });
       default:
         return this.#streams.perform(output);
     }
-  }
-
-  /**
-   * Disconnects a learner that needs a copy of an unconfirmed tree: it would serve that copy, and later confirm the
-   * original with it. A leader that has no quorum without such learners lets the other voters elect another one.
-   */
-  #refuseSnapshot(link: Link): void {
-    const { environment, config, membership } = this.#peer;
-    const serverId = this.#leader.learners.serverOf(link);
-    this.#streams.close(link, `it needs a snapshot or a DIFF across a possible gap, but ${UNCONFIRMED}`);
-    if (this.#server !== null || serverId === undefined || !membership.voters.includes(serverId)) return;
-    this.#refusedLearners.add(serverId);
-    const canSync = (id: number): boolean =>
-      id === this.leaderId || (this.hasLearner(id) && !this.#refusedLearners.has(id));
-    const resignIfAlone = (): void => {
-      if (this.#isEnded || this.#server !== null || membership.hasQuorum(canSync)) return;
-      this.#peer.endTerm({ reason: UNCONFIRMED, reload: false });
-    };
-    // The voters that can confirm the tree may connect a little later.
-    environment.clock.setTimer(config.tickTimeMs, resignIfAlone, { background: true });
   }
 
   #forward(forwarded: Forwarded): void {
@@ -467,8 +417,7 @@ export class LeaderTerm implements Term {
     const path = new LeaderPath(server, {
       crc32,
       sessions,
-      checkSession: (write, isEphemeral) =>
-        this.#digests.isUnconfirmed ? ErrorCode.THROTTLEDOP : checkSession(write, isEphemeral),
+      checkSession,
       replication: {
         nextZxid: () => ++this.#zxid,
         released: () => reusableThroughZxid(database, memberLog.committed),
@@ -497,11 +446,11 @@ export class LeaderTerm implements Term {
     sessions.adopt(server.tree.sessions, this.#nowMs, timing === null ? 0 : EARLIER_LEASES_MS);
     server.tree.markExact();
     this.#peer.database.resumeSnapshots();
-    this.#digests.activate(epoch);
+    database.computesDigests = true;
     this.#server = server;
     this.#expiry = new SessionExpiry(server, () => this.#reportedSessions.creditStalls(this.#nowMs));
     this.#expiry.start();
-    this.#containerReaper = new ContainerReaper(server, () => this.#digests.isUnconfirmed);
+    this.#containerReaper = new ContainerReaper(server);
     this.#containerReaper.start();
     server.sessionCloser.closeOrphaned();
     this.#peer.serve(server, epoch);

@@ -1,7 +1,6 @@
 import { ProtocolError } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
-  Capability,
   copyOfPacket,
   type QuorumExtension,
   type QuorumPacket,
@@ -48,10 +47,6 @@ export interface LinkHandlers {
   readonly learners: ConnectedLearners;
   /** Set only for an observer master: the current epoch, in which an observer may be ahead of the master. */
   readonly followedEpoch?: number;
-  /**
-   * Handles a DIGEST packet from a learner that takes part in comparisons. The state machine does not receive it. @throws ProtocolError
-   */
-  digestReceived(link: Link, packet: BorrowedPacket): void;
   /** Returns the recipient of LEASE packets; undefined if this server grants no leases, or not yet. */
   leaseGrantor(): LeaseGrantor | undefined;
   /** Called for each packet except REQUEST, before the state machine receives it. */
@@ -127,7 +122,6 @@ export class LearnerStreams {
     this.#streams.set(link, stream);
     let hasLearnerInfo = false;
     stream.onPacket = (packet) => {
-      if (packet.type === QuorumPacketType.DIGEST) return this.#digestReceived(link, packet);
       onPacket?.(link, packet);
       const isLearnerInfo =
         packet.type === QuorumPacketType.FOLLOWERINFO || packet.type === QuorumPacketType.OBSERVERINFO;
@@ -199,20 +193,6 @@ export class LearnerStreams {
     for (const [link, packet] of deferred) this.#onLearnerInfo(link, packet);
   }
 
-  get #digestLinks(): Link[] {
-    return this.#handlers.learners.activeWith(Capability.digestComparison);
-  }
-
-  #digestReceived(link: Link, packet: BorrowedPacket): void {
-    if (!this.#digestLinks.includes(link)) return this.close(link, "DIGEST is not expected now");
-    try {
-      this.#handlers.digestReceived(link, packet);
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      this.close(link, error.message);
-    }
-  }
-
   #leaseRequested({ link, serverId, packet }: StreamOutput & { type: "lease" }): void {
     const stream = this.#streams.get(link);
     try {
@@ -221,11 +201,6 @@ export class LearnerStreams {
       if (!(error instanceof ProtocolError)) throw error;
       this.close(link, error.message);
     }
-  }
-
-  /** Sends a DIGEST packet to the learners that support digest comparisons. */
-  broadcastDigest(packet: BorrowedPacket): void {
-    this.#send(this.#digestLinks, packet);
   }
 
   /**

@@ -164,7 +164,6 @@ export class LearnerTerm implements Term {
     stream.onPacket = (packet) => {
       this.#serving?.markExactIfDue();
       if (this.#isEnded) return;
-      if (packet.type === QuorumPacketType.DIGEST) return this.#serving?.digestReceived(packet);
       if (packet.type === QuorumPacketType.LEASE) return this.#serving?.leaseGranted(packet);
       this.#retain(packet);
       this.#driver.input({ type: "packet", packet });

@@ -1,7 +1,6 @@
 import { type BorrowedBytes, BorrowedReader, copyOf, ProtocolError } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
-  Capability,
   ForwardedRequestHeader,
   OpCode,
   ownCapabilities,
@@ -37,14 +36,10 @@ export interface ObserverPortOptions
   readonly epoch: number;
   /** Whether both this server and its leader offer the protocol extensions. */
   readonly hasExtensions: boolean;
-  /** Whether the leader runs digest comparisons. If it does not, observers must not wait for one. */
-  readonly hasDigestComparison: boolean;
   readonly forwarding: Forwarding;
   readonly sessions: LearnerSessions;
   /** Undefined if this follower has no lease. */
   readonly leaseGrantor: LeaseGrantor | undefined;
-  /** Handles a DIGEST packet from an observer. @throws ProtocolError */
-  digestReceived(packet: BorrowedPacket): void;
 }
 
 const EMPTY = new Uint8Array(0);
@@ -93,7 +88,7 @@ export class ObserverPort {
   }
 
   #serve(listener: QuorumListener): Service {
-    const { clock, identity, sessionSecret, epoch, hasExtensions, hasDigestComparison } = this.#options;
+    const { clock, identity, sessionSecret, epoch, hasExtensions } = this.#options;
     const { config, settings, database, sessions, leaseGrantor } = this.#options;
     const capabilities = ownCapabilities({
       extensionsEnabled: hasExtensions,
@@ -101,7 +96,7 @@ export class ObserverPort {
     });
     const machine = new ObserverMaster({
       ...machineOptions(this.#options),
-      capabilities: capabilities & ~(hasDigestComparison ? 0 : Capability.digestComparison),
+      capabilities,
       epoch,
       clusterId: () => identity.clusterId,
       sessionSecret: sessionSecret.current,
@@ -128,7 +123,6 @@ export class ObserverPort {
       followedEpoch: epoch,
       reportedSessions,
       leaseGrantor: () => leaseGrantor,
-      digestReceived: (_, packet) => this.#options.digestReceived(packet),
     });
     return { listener, machine, driver, streams, reportedSessions };
   }
@@ -161,11 +155,6 @@ export class ObserverPort {
     const leaderChange = designatedLeader === undefined ? {} : { designatedLeader };
     this.#service?.driver.input({ type: "committed", zxid, entry, ...leaderChange });
     this.#service?.streams.committed();
-  }
-
-  /** Relays a DIGEST packet from the leader to the observers. */
-  relayDigest(packet: BorrowedPacket): void {
-    this.#service?.streams.broadcastDigest(packet);
   }
 
   /**

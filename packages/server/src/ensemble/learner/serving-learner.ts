@@ -1,5 +1,5 @@
 import { internalSizes } from "@vivarium/core/base";
-import { encode, ProtocolError } from "@vivarium/core/jute";
+import { encode } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
   Capability,
@@ -19,7 +19,7 @@ import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { ZooKeeperServer } from "../../service/index.ts";
 import { SessionExpiry } from "../../sessions/index.ts";
 import type { CommittedEntry, Learner, LearnerInput, LearnerOutput } from "../../zab/index.ts";
-import { LearnerDigests } from "../integrity/learner-digests.ts";
+import { DigestAlarmCloser } from "../integrity/digest-alarm-closer.ts";
 import { LearnerLease } from "../lease/learner-lease.ts";
 import type { MachineDriver } from "../machine-driver.ts";
 import { FlushTimes } from "../term/proposal-metrics.ts";
@@ -62,7 +62,7 @@ export class ServingLearner {
   readonly #sessions: LearnerSessions;
   readonly #forwarding: Forwarding;
   readonly #path: LearnerPath;
-  readonly #digests: LearnerDigests;
+  readonly #alarmCloser: DigestAlarmCloser;
   /** Null unless both this server and its master have `fastFailover` enabled. */
   readonly #lease: LearnerLease | null;
   /** Expires local sessions; null if they are disabled. */
@@ -78,7 +78,7 @@ export class ServingLearner {
   #isExactDue = false;
 
   constructor(options: ServingLearnerOptions) {
-    const { settings, environment, stats, servers, limits, cxids, machine, driver, stream } = options;
+    const { settings, environment, stats, servers, limits, cxids, machine, driver } = options;
     const { clock } = environment;
     this.#options = options;
     this.#flushTimes = new FlushTimes(stats);
@@ -112,12 +112,11 @@ export class ServingLearner {
     server.path = this.#path;
     this.#expiry = server.sessions.local === null ? null : new SessionExpiry(server);
     this.#expiry?.start();
-    this.#digests = new LearnerDigests({
+    this.#alarmCloser = new DigestAlarmCloser({
       ...options,
       clock,
       epoch: machine.epoch,
-      send: this.#hasDigestComparison ? (packet) => stream.send(packet) : null,
-      relay: (packet) => this.#observerPort?.relayDigest(packet),
+      requestDigest: () => this.#requestLeaderDigest(),
     });
   }
 
@@ -145,24 +144,19 @@ export class ServingLearner {
     return hasCapability(this.#options.machine.leaderExtension, Capability.protocolExtensions);
   }
 
-  get #hasDigestComparison(): boolean {
-    return hasCapability(this.#options.machine.leaderExtension, Capability.digestComparison);
-  }
-
   /** Starts accepting clients. This may end the term instead. */
   begin(): void {
-    const { database, machine, serve } = this.#options;
+    const { machine, serve } = this.#options;
     this.#lease?.start();
     this.#awaitExactTree();
     serve(this.server, machine.epoch, () => this.#serveObservers());
-    if (!this.#hasDigestComparison && database.digestAlarm.state !== "closed") this.#requestLeaderDigest();
   }
 
   /** Applies the remaining committed transactions, and stops the timers. The caller ends {@link observerPort}. */
   stop(): void {
     this.server.committer.flush();
     this.server.committer.stop();
-    this.#digests.end();
+    this.#alarmCloser.end();
     this.#lease?.stop();
     this.#expiry?.stop();
   }
@@ -185,10 +179,7 @@ export class ServingLearner {
     this.#options.database.tree.markExact();
   }
 
-  /**
-   * Makes a leader that runs no comparisons log a transaction, because an idle one would never send a digest that can
-   * close the alarm. Closing a session that never existed changes nothing.
-   */
+  /** Makes the leader log a transaction. Closing a session that never existed changes nothing. */
   #requestLeaderDigest(): void {
     const { servers, cxids } = this.#options;
     const header = { sessionId: servers.sessionIds.next(), cxid: cxids.next(), type: OpCode.closeSession };
@@ -208,9 +199,7 @@ export class ServingLearner {
       sessions: this.#sessions,
       leaseGrantor: this.#lease?.grantor,
       hasExtensions: config.extensionsEnabled && this.#hasCapableLeader,
-      hasDigestComparison: this.#hasDigestComparison,
       applyCommitted: () => this.server.committer.flush(),
-      digestReceived: (packet) => this.#digests.fromObserver(packet),
     });
     this.#observerPort.open().catch(termination.fault);
   }
@@ -273,15 +262,6 @@ export class ServingLearner {
     const done = this.#syncs.get(id);
     this.#syncs.delete(id);
     done?.();
-  }
-
-  digestReceived(packet: BorrowedPacket): void {
-    try {
-      this.#digests.fromMaster(packet);
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      this.#options.stream.close(error.message);
-    }
   }
 
   /** @throws ProtocolError if the packet is malformed */

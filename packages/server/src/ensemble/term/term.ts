@@ -57,7 +57,7 @@ export interface TermOptions extends MemberParts {
   isExcused(serverId: number): boolean;
   /**
    * Starts accepting clients once the term is established.
-   * @param onServing called when clients are accepted, which an unconfirmed tree delays
+   * @param onServing called when clients are accepted, and not if the term ends instead
    */
   serve(server: ZooKeeperServer, epoch: number, onServing?: () => void): void;
   /** Ends the term, and returns to leader election. */

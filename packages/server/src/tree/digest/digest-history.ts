@@ -39,7 +39,6 @@ export class DigestHistory {
   #snapshotDigest: ZxidDigest | undefined;
   #mayBeInconsistent = false;
   #matchedZxid: Zxid = -1;
-  #waiter: { readonly zxid: Zxid; readonly action: () => void } | null = null;
 
   constructor(tree: TreeDigest, onMismatch: DigestMismatch | undefined, accepted?: ZxidDigest) {
     this.#accepted = accepted;
@@ -80,16 +79,6 @@ export class DigestHistory {
     return this.#runs;
   }
 
-  /** Calls `action` once, directly after the first transaction at or beyond `zxid`. Replaces an earlier request. */
-  whenApplied(zxid: Zxid, action: () => void): void {
-    this.#waiter = { zxid, action };
-  }
-
-  /** Withdraws the request made with {@link whenApplied}. */
-  cancelWhenApplied(): void {
-    this.#waiter = null;
-  }
-
   markInconsistent(): void {
     this.#mayBeInconsistent = true;
   }
@@ -115,10 +104,6 @@ export class DigestHistory {
   applied(zxid: Zxid, digest: TxnDigest | null): void {
     this.#check(zxid, digest);
     if (this.#runs.length > 0) this.#compareAccepted(zxid);
-    const waiter = this.#waiter;
-    if (waiter === null || zxid < waiter.zxid) return;
-    this.#waiter = null;
-    waiter.action();
   }
 
   #check(zxid: Zxid, digest: TxnDigest | null): void {

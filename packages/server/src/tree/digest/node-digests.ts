@@ -63,16 +63,6 @@ export class NodeDigests {
     return this.withData(id, this.crc32(path, 0, pathEnd, 0) | 0) >>> 0;
   }
 
-  /**
-   * The node's unsigned contribution to the tree digest, computed from its path, data and Stat instead of cached
-   * values.
-   */
-  recompute(id: NodeId): number {
-    if (this.isUndigested(id)) return 0;
-    copyDigestedStat(this.#memory, id, this.#stat);
-    return crc32OfView(this.#stat, 0, DIGEST_STAT_BYTES, this.computePrefixCrc(id)) >>> 0;
-  }
-
   /** Whether the node is below /zookeeper, and so excluded from the tree digest. */
   isUndigested(id: NodeId): boolean {
     return this.hasUndigested(this.#memory.records.int(id, at.PARENT));

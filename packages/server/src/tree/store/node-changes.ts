@@ -1,7 +1,6 @@
 import { copyBytes } from "@vivarium/core/jute";
 import type { SetDataTxn } from "@vivarium/core/protocol";
 import { OPEN_ACL_ID } from "../acl/acl-table.ts";
-import type { DigestScan } from "../digest/digest-scan.ts";
 import { digestChange } from "../digest/new-node-digest.ts";
 import type { Hints } from "../hints.ts";
 import { LARGE_DATA_BYTES } from "./node-extras.ts";
@@ -20,8 +19,6 @@ export interface ChangeStamp {
  * notes. Use them only through {@link Znodes}, which also updates watches, quotas and owners.
  */
 export class NodeChanges {
-  /** The open digest scan, which must see each node before it changes. */
-  scan: DigestScan | null = null;
   readonly #memory: NodeMemory;
   readonly #parts: NodeParts;
 
@@ -45,7 +42,6 @@ export class NodeChanges {
   ): NodeId {
     const { index, cells, links } = this.#parts;
     const id = this.#memory.records.allocate();
-    this.scan?.created(id);
     index.insert(hashState, id);
     cells.allocate(id, path, nameStart, pathEnd - nameStart, data === null ? -1 : data.length);
     const { slab } = this.#memory;
@@ -99,7 +95,6 @@ export class NodeChanges {
     known: Hints | number,
   ): void {
     const { digests, cells } = this.#parts;
-    this.scan?.changing(id);
     cells.replaceData(id, data);
     const crc = typeof known === "number" ? digests.withData(id, known) : known.prefixCrc;
     const extra = this.#parts.extras.ensure(id, crc);
@@ -115,7 +110,6 @@ export class NodeChanges {
   /** Changes the data without changing versions or timestamps. Used for quota statistics. */
   replaceData(id: NodeId, data: Uint8Array | null): void {
     const { digests, cells, extras } = this.#parts;
-    this.scan?.changing(id);
     cells.replaceData(id, data);
     const crc = digests.computePrefixCrc(id);
     this.#memory.extras.setInt(extras.ensure(id, crc), at.PREFIX_CRC, crc);
@@ -144,7 +138,6 @@ export class NodeChanges {
 
   /** Updates a parent's cversion and pzxid after a child is created or deleted. */
   setChildrenChanged(id: NodeId, cversion: number, pzxid: number, digest?: number): void {
-    this.scan?.changing(id);
     const { extras } = this.#memory;
     const extra = this.#parts.extras.ensure(id);
     const fields = extras.chunk(extra);

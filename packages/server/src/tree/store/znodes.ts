@@ -19,7 +19,6 @@ import {
 import { AclTable, OPEN_ACL_ID } from "../acl/acl-table.ts";
 import { Roles, RolesError } from "../acl/roles.ts";
 import { crc32OfView } from "../digest/crc32.ts";
-import { DigestScan } from "../digest/digest-scan.ts";
 import type { Hints } from "../hints.ts";
 import { QuotaStats } from "../quota-stats.ts";
 import { CreateReplayer } from "../snapshot/create-replayer.ts";
@@ -109,17 +108,6 @@ export class Znodes {
     this.watches = new WatchTable(options.hashSeed);
     this.owned = new OwnedNodes(this.#parts);
     this.quotas = new QuotaStats(this.nodes, this.#changes, options.hashSeed);
-  }
-
-  /** Starts recomputing the current digest. Only one scan may be open at a time. */
-  scanDigest(): DigestScan {
-    invariant(this.#changes.scan === null, "one digest scan is open at a time");
-    const scan = new DigestScan(this.#parts, () => {
-      if (this.walks.delete(scan)) this.#changes.scan = null;
-    });
-    this.walks.add(scan);
-    this.#changes.scan = scan;
-    return scan;
   }
 
   create(
