@@ -5,8 +5,9 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { collectLogs } from "../../packages/core/dist/runtime/index.js";
+import { openGateway } from "../../packages/gateway/dist/index.js";
 import { run } from "./lib/command.mjs";
-import { startGateway } from "./lib/gateway.mjs";
 import { freePort } from "./lib/net.mjs";
 import { cached } from "./lib/paths.mjs";
 import { pipProgram } from "./lib/python.mjs";
@@ -44,12 +45,17 @@ test("the gateway conforms to its OpenAPI document", async (t) => {
     config: { tickTime: 500, maxClientCnxns: 0, "admin.enableServer": true, "admin.serverPort": adminPort },
     properties: { "zookeeper.extendedTypesEnabled": true },
   });
-  // Schemathesis opens hundreds of sessions, and would report the 503 at the limit as a server error.
-  const sessionLimit = ["--set", "gateway.maxSessionsPerClient=1000"];
-  const gateway = await startGateway(server, ["--admin", `http://127.0.0.1:${adminPort}/commands`, ...sessionLimit]);
+  const gateway = await openGateway({
+    connectString: server.hostPort,
+    admin: `http://127.0.0.1:${adminPort}/commands`,
+    port: 0,
+    logger: collectLogs().logger,
+    // Schemathesis opens hundreds of sessions, and would report the 503 at the limit as a server error.
+    maxSessionsPerClient: 1000,
+  });
   try {
     const limits = ["--max-examples", String(examples), "--seed", "1", "--exclude-path-regex", "/v1/events"];
-    const args = ["--config-file", config, "run", `${gateway.base}/v1/openapi.json`, ...limits];
+    const args = ["--config-file", config, "run", `http://127.0.0.1:${gateway.port}/v1/openapi.json`, ...limits];
     const { code, stdout } = await run(program, args, {
       cwd: cached("schemathesis"),
       timeoutMs: (long ? 30 : 5) * 60_000,
@@ -57,7 +63,7 @@ test("the gateway conforms to its OpenAPI document", async (t) => {
     assert.equal(code, 0, stdout.slice(-6000));
     t.diagnostic(`${/(\d+) generated/.exec(stdout)?.[1] ?? "0"} requests`);
   } finally {
-    await gateway.stop();
+    await gateway.close();
     await server.stop();
     rmSync(server.dataDir, { recursive: true, force: true });
   }

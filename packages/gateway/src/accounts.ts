@@ -155,7 +155,7 @@ export class Accounts {
   #evictFor(address: string): void {
     const victim = this.#pool.evictFor(address, EVICTION);
     if (victim === undefined) {
-      throw new Problem(503, "Too many different users at a time (gateway.maxIdentities). Try again later.", {
+      throw new Problem(503, "Too many different users at a time. Try again later.", {
         headers: { "retry-after": "5" },
       });
     }

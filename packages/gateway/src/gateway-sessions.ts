@@ -97,8 +97,8 @@ export class GatewaySessions {
       : this.#pool.evictFor(client, { isIdle, surplus: () => undefined });
     if (victim !== undefined) return void this.close(victim.id);
     const detail = isAtClientLimit
-      ? `Your address has ${clientSessions.length} sessions open (gateway.maxSessionsPerClient). Close one, or raise the limit.`
-      : "Too many sessions are open (gateway.maxSessions). Try again later.";
+      ? `Your address has ${clientSessions.length} sessions open, which is the limit. Close or reuse one.`
+      : "Too many sessions are open. Try again later.";
     throw new Problem(503, detail, { headers: { "retry-after": "10" } });
   }
 

@@ -30,6 +30,8 @@ import { WalkLimiter } from "./walk-limiter.ts";
 const MAX_EVENT_BUFFER_BYTES = 32 << 20;
 /** The number of concurrent subtree operations. Further ones wait. */
 const MAX_WALKS = 8;
+/** At this number of HTTP connections, a connection of the client with the most connections is closed. */
+const MAX_CONNECTIONS = 10_000;
 
 /** Adds TLS to an HTTP server. Implemented by the server's `Https` class. */
 export interface TlsLayer {
@@ -71,12 +73,7 @@ export interface GatewayOptions extends ClientLimitOptions {
   readonly allowedHosts?: readonly string[];
   /** Serves the web console at /console/. Default: no console. */
   readonly console?: ConsoleOptions | undefined;
-  /**
-   * The maximum number of HTTP connections. At the limit, a connection of the client with the most connections is
-   * closed. Default 10,000.
-   */
-  readonly maxConnections?: number;
-  /** The maximum number of concurrent event subscriptions. Default 80% of `maxConnections`, and at least 8,000. */
+  /** The maximum number of concurrent event subscriptions. Default 8,000. */
   readonly maxStreams?: number;
   /** The maximum number of sessions opened through the sessions endpoints. Default 1,000. */
   readonly maxSessions?: number;
@@ -132,23 +129,15 @@ function refuseInvalidUrl(error: unknown): Response {
 }
 
 /**
- * Starts an HTTP gateway. Every resource that an unauthenticated caller can consume has a limit in `options`.
+ * Starts an HTTP gateway. Every resource that an unauthenticated caller can consume has a limit.
  * @throws the listener's error, such as EADDRINUSE, or ClientOptionError
  */
 export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   const { connectString, client = {}, host = "127.0.0.1", logger, inProcess, https } = options;
-  const {
-    maxConnections = 10_000,
-    maxIdentities = inProcess === undefined ? 40 : 1000,
-    maxBodyBytes = 0xfffff,
-  } = options;
+  const { maxIdentities = inProcess === undefined ? 40 : 1000, maxBodyBytes = 0xfffff } = options;
   const callers = new Callers(options.trustedProxies ?? [], (socket) => https?.securityOf(socket));
-  const clientLimits = new ClientLimits(options, maxConnections);
-  const {
-    maxSessions = 1000,
-    maxStreams = Math.max(8000, Math.floor(0.8 * maxConnections)),
-    budget = new MemoryBudget(),
-  } = options;
+  const clientLimits = new ClientLimits(options);
+  const { maxSessions = 1000, maxStreams = 8000, budget = new MemoryBudget() } = options;
   const defaultSessionsPerClient = Math.min(
     Math.ceil(maxSessions / 2),
     inProcess === undefined ? SESSIONS_OVER_TCP : maxSessions,
@@ -200,7 +189,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     logger,
     handle: (request, response) => (request.httpVersion === "1.0" ? handleHttp10 : handleHttp11)(request, response),
     tls: https,
-    maxConnections,
+    maxConnections: MAX_CONNECTIONS,
     // A proxy's connections are shared by its clients, so the per-client limit does not apply.
     maxConnectionsOf: (peer) =>
       callers.isProxy(plainAddress(peer))

@@ -124,6 +124,6 @@ export class SignIns {
 }
 
 function tooManySignIns(): Problem {
-  const detail = "Too many users are signed in (ten times gateway.maxIdentities). Try again later.";
+  const detail = "Too many users are signed in. Try again later.";
   return new Problem(503, detail, { headers: { "retry-after": "60" } });
 }

@@ -39,7 +39,6 @@ const properties = {
 /** Apache ignores these. */
 const vivariumLimits = {
   "rateLimit.test": `2 writes below ${RATE_LIMITED_PATH}`,
-  "rateLimit.maxWait": 10,
   bufferMemoryLimit: 32 << 20,
 };
 

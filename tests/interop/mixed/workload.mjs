@@ -111,7 +111,8 @@ class Client {
       [12, () => this.#count()],
       [15, () => this.#syncAndRead()],
       [2, () => this.#record(`${LEDGER}/`, 1)],
-      [0.5, () => this.#record(`${RATE_LIMITED_PATH}/`, 8)],
+      // This step is rare, because the rate limit pauses the client for up to 2 seconds.
+      [0.1, () => this.#record(`${RATE_LIMITED_PATH}/`, 8)],
       [0.02, () => this.#session.send(behindLargeTransaction)],
       [1, () => this.#session.send([request("createTTL", `${SCRATCH}/ttl-`, { flags: 6, ttl: 100 })])],
       [this.home === undefined ? 8 : 0.5, () => this.#moveWithWritesInFlight()],

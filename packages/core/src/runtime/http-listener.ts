@@ -236,7 +236,7 @@ class Connections {
     const victim = this.#pool.add(connection, key, this.#options.maxConnectionsOf(address));
     if (victim === undefined) return;
     const fields = { port: socket.localPort, client: victim.socket.remoteAddress };
-    this.#log.warn("closed an HTTP connection to stay within maxConnections and maxConnectionsPerClient", fields);
+    this.#log.warn("closed an HTTP connection to stay within the connection limits", fields);
     victim.socket.destroy();
   }
 

@@ -54,7 +54,7 @@ export class FeedPool {
     if (this.#slots.size >= this.#maxStreams) {
       const victim = this.#slots.evictFor(subscriber.client, {});
       if (victim === undefined) {
-        throw new Problem(503, "Too many streams are open (see gateway.maxConnections). Try again later.", {
+        throw new Problem(503, "Too many streams are open. Try again later.", {
           headers: { "retry-after": "10" },
         });
       }

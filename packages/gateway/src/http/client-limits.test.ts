@@ -25,8 +25,3 @@ test("by default only remote clients have a connection limit", () => {
   const limits = new ClientLimits({});
   assert.deepEqual([limits.maxConnectionsOf("127.0.0.1"), limits.maxConnectionsOf("10.0.0.1")], [Infinity, 1000]);
 });
-
-test("a remote client may have a tenth of all connections, and at least 1,000", () => {
-  const limitAt = (maxConnections: number) => new ClientLimits({}, maxConnections).maxConnectionsOf("10.0.0.1");
-  assert.deepEqual([6, 10_000, 50_000].map(limitAt), [1000, 1000, 5000]);
-});

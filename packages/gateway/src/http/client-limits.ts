@@ -3,7 +3,7 @@ import { isLoopback } from "./callers.ts";
 
 /**
  * The limits per client address. For each limit, 0 means unlimited. The default is 1,000 for remote clients and
- * unlimited for loopback clients. A remote client may have a tenth of all connections, if that is more.
+ * unlimited for loopback clients.
  */
 export interface ClientLimitOptions {
   readonly maxRequestsPerSecond?: number | undefined;
@@ -16,15 +16,12 @@ const SECOND_MS = 1000;
 /** Per-client limits on the request rate and on concurrent connections. */
 export class ClientLimits {
   readonly #limits: ClientLimitOptions;
-  readonly #remoteConnections: number;
   /** Request counts for the current second. Clearing the map every second bounds its size. */
   readonly #requests = new Map<string, number>();
   #secondEndsMs = 0;
 
-  /** @param maxConnections the limit for all clients together */
-  constructor(limits: ClientLimitOptions, maxConnections = 0) {
+  constructor(limits: ClientLimitOptions) {
     this.#limits = limits;
-    this.#remoteConnections = Math.max(DEFAULT_REMOTE_LIMIT, Math.floor(maxConnections / 10));
   }
 
   /** Counts a request. Returns false if the client has reached its limit for this second. */
@@ -38,12 +35,12 @@ export class ClientLimits {
 
   /** The most connections that a client may hold; Infinity for no limit. */
   maxConnectionsOf(address: string): number {
-    return limitOf(address, this.#limits.maxConnectionsPerClient, this.#remoteConnections) || Number.POSITIVE_INFINITY;
+    return limitOf(address, this.#limits.maxConnectionsPerClient) || Number.POSITIVE_INFINITY;
   }
 }
 
-const limitOf = (address: string, configured: number | undefined, remoteLimit = DEFAULT_REMOTE_LIMIT): number =>
-  configured ?? (isLoopback(address) ? 0 : remoteLimit);
+const limitOf = (address: string, configured: number | undefined): number =>
+  configured ?? (isLoopback(address) ? 0 : DEFAULT_REMOTE_LIMIT);
 
 function take(counts: Map<string, number>, address: string, configured: number | undefined): boolean {
   const limit = limitOf(address, configured);

@@ -205,8 +205,12 @@ recipeTest(
     const { server, connect, advance } = context;
     const { zk, errors, onError } = await setUp(context);
     const lock = await server.advanceUntil(new Mutex(zk, "/lock", { onError }).acquire());
-    const reads = await Promise.allSettled([1, 2, 3].map(() => zk.exists(lock.path)));
-    assert.ok(reads.some((read) => read.status === "rejected" && read.reason instanceof ThrottledOpError));
+    // The server has paused the connection for the read of the acquisition.
+    await advance(1000);
+    // Another client uses up the rate for longer than the server delays a request.
+    const reads = (await connect()).multiRead();
+    await reads.getData("/lock").getData("/lock").getData("/lock").getData("/lock").commit();
+    await assert.rejects(zk.exists(lock.path), ThrottledOpError);
     const { signal } = lock;
     await advance(5000);
     assert.ok(!signal.aborted);
@@ -215,7 +219,7 @@ recipeTest(
     assert.equal(signal.reason?.reason, "deleted");
     assert.deepEqual(errors, []);
   },
-  { settings: { "rateLimit.lock": "1 reads below /lock", "rateLimit.maxWait": 0 } },
+  { settings: { "rateLimit.lock": "1 reads below /lock" } },
 );
 
 /** Each recipe runs a task that ignores the loss of its lock, and returns the path of that lock. */

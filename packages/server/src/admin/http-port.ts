@@ -11,6 +11,8 @@ const REQUEST_TIMEOUT_MS = 300_000;
  * still connect when ZooKeeper clients have reached their limit.
  */
 const SPARE_DESCRIPTORS = 32;
+/** The limit for each port. At the limit, a connection of the client with the most connections is closed. */
+const MAX_CONNECTIONS = 256;
 /** The limit for one IPv4 address or IPv6 /64 network. At the limit, a new connection replaces an older one. */
 export const MAX_CONNECTIONS_PER_CLIENT = 128;
 
@@ -36,7 +38,7 @@ export async function openHttpPort({ config, router, https, ...options }: HttpPo
       // `hostname` stands in for a missing Host header, as in the HTTP/1.0 checks of load balancers.
       handle: getRequestListener(router.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
       tls: https,
-      maxConnections: config.adminMaxConnections,
+      maxConnections: MAX_CONNECTIONS,
       maxConnectionsOf: () => MAX_CONNECTIONS_PER_CLIENT,
       alwaysAdmits: true,
       spareDescriptors: SPARE_DESCRIPTORS,

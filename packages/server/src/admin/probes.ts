@@ -1,6 +1,9 @@
 import type { RunningServer, ServerStatus } from "../service/index.ts";
 import type { DiskCheck } from "./disk-check.ts";
 
+/** The time that a server may lag behind its leader and still be ready. */
+const MAX_LAG_MS = 10_000;
+
 /** The result of each check: null if it passed, otherwise the reason for the failure. */
 export type CheckResults = Readonly<Record<string, string | null>>;
 
@@ -55,7 +58,7 @@ function reachable({ ensemble }: ServerStatus): string | null {
   return `no election connection to server ${voters.join(", ")} yet; it is down, or a DNS answer is stale`;
 }
 
-function lag({ ensemble, config }: ServerStatus): string | null {
+function lag({ ensemble }: ServerStatus): string | null {
   const lagMs = ensemble?.lagMs ?? 0;
-  return lagMs > config.adminMaxLagMs ? `the server has been behind its leader for ${Math.round(lagMs)} ms` : null;
+  return lagMs > MAX_LAG_MS ? `the server has been behind its leader for ${Math.round(lagMs)} ms` : null;
 }

@@ -91,7 +91,7 @@ export const storageSettings = {
     default: "0.55",
     doc: "Delays a snapshot until the transaction log since the last one is this fraction of the snapshot's uncompressed size, plus up to a fifth at random, or the last one is about an hour old. 0 schedules snapshots as Apache ZooKeeper does, and is the default if snapCount is set. Ignored if txnLogSizeLimitInKb is set.",
     whenToChange: "Lower it if restart time matters more than disk writes.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   txnLogSizeLimitBytes: withDefault("txnLogSizeLimitInKb", {
     form: "property",

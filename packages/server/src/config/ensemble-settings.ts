@@ -220,7 +220,7 @@ export const ensembleSettings = {
     doc: "Time that a leader waits after SIGTERM for a follower to catch up and take over. Without a successor, the other servers hold an election. 0 disables the transfer.",
     whenToChange:
       "Raise it if followers on a slow network cannot catch up in time. Set it to 0 if a script expects the server to exit at once.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   electionPortBindRetry: withDefault("electionPortBindRetry", {
     form: "property",

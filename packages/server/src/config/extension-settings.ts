@@ -8,7 +8,7 @@ export const extensionSettings = {
     form: "property",
     kind: strictFlag,
     default: "true",
-    doc: "Enables the protocol extensions: write resolution, watch replay, paged children and ClickHouse Keeper's operations. If false, the server announces none of them and refuses their requests as Apache ZooKeeper does.",
+    doc: "Enables the protocol extensions: write resolution, watch replay, paged children and ClickHouse Keeper's operations. If false, the server announces none of them and refuses their requests as Apache ZooKeeper does. Keeper's operations are experimental.",
     whenToChange:
       "Set it to false while an ensemble that ClickHouse uses has Apache ZooKeeper members, or to rule out the extensions as the cause of a problem.",
   }),
@@ -26,7 +26,7 @@ export const extensionSettings = {
     default: "16777216",
     doc: "Memory for recent watch events, which are replayed to persistent watches after a connection loss. A client that missed older events gets a gap event. Capped at an eighth of `bufferMemoryLimit`. 0 disables watch replay.",
     whenToChange: "Raise it if `watch_replay_gap_count` grows while no server restarts.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   announceMultiRead: withDefault("announceMultiRead", {
     form: "property",
@@ -42,7 +42,7 @@ export const extensionSettings = {
     doc: "Maximum number of nodes that one request may examine for filtered lists, lists with data and recursive lists. Each distinct ACL and each lookup in the roles counts as several nodes. A request that exceeds it fails with MARSHALLINGERROR.",
     whenToChange:
       "Raise it if a client needs an atomic list of more nodes, and other clients can wait while it is built.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   recursiveDeleteMaxNodes: withDefault("recursiveDeleteMaxNodes", {
     form: "property",
@@ -50,6 +50,6 @@ export const extensionSettings = {
     default: "2048",
     doc: "Maximum number of nodes that one request may remove with an atomic recursive delete. A larger subtree fails with NOTEMPTY.",
     whenToChange: "Raise it if larger subtrees must be deleted atomically, and other clients can wait meanwhile.",
-    isUnstable: true,
+    isExperimental: true,
   }),
 };

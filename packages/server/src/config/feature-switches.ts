@@ -44,9 +44,9 @@ const feature = (settings: RegExp, example: string, ...switches: Feature["switch
   example,
 });
 
-/** The only feature here that Apache ZooKeeper 3.9 enables by default. The connection limit applies to the metrics port too. */
+/** The only feature here that Apache ZooKeeper 3.9 enables by default. */
 const ADMIN_SERVER = feature(
-  /^admin\.(?!maxConnections)|^IPAuthenticationProvider\./,
+  /^admin\.|^IPAuthenticationProvider\./,
   "true",
   "admin.enableServer",
   ...ADMIN_PORT_SETTINGS,

@@ -3,8 +3,6 @@
 import { choice, ensembleLinks, host, integer, type Kind, list, port, strictFlag } from "./kinds.ts";
 import { optional, withDefault } from "./setting.ts";
 
-const limit = integer({ min: 1 });
-
 /** A list whose items must all match `form`. */
 function listOf(form: RegExp, expected: string): Kind<readonly string[]> {
   const parse = (text: string) => {
@@ -53,7 +51,7 @@ export const gatewaySettings = {
     form: "property",
     kind: strictFlag,
     default: "false",
-    doc: "In an embedded gateway, passes each caller's address to ip ACLs and the audit log. Each address then counts towards gateway.maxIdentities. If false, callers other than 127.0.0.1 and ::1 appear as 0.0.0.0.",
+    doc: "In an embedded gateway, passes each caller's address to ip ACLs and the audit log. Each address then counts towards the gateway's limit of 1,000 concurrent identities. If false, callers other than 127.0.0.1 and ::1 appear as 0.0.0.0.",
     whenToChange: "Enable it if ip ACLs or the audit log must distinguish HTTP callers.",
   }),
   gatewayConsole: withDefault("gateway.console", {
@@ -77,42 +75,11 @@ export const gatewaySettings = {
     doc: "Origins that may call the gateway from a browser (CORS). Example: https://console.example.com.",
     whenToChange: "Set it if a web application on another origin calls the gateway.",
   }),
-  gatewayMaxConnections: withDefault("gateway.maxConnections", {
-    form: "property",
-    kind: limit,
-    default: "10000",
-    doc: "Maximum number of open HTTP connections. At the limit, a connection of the client with the most connections is closed, preferably an idle one. Event streams may use 80% of the connections (at least 8,000), and one remote client a tenth (at least 1,000).",
-    whenToChange: "Raise it if you need more event streams, or more connections from one client.",
-    isUnstable: true,
-  }),
   gatewayMaxRequestsPerSecond: optional("gateway.maxRequestsPerSecond", {
     form: "property",
     kind: integer({ min: 0 }),
     doc: "Maximum request rate per client address. Excess requests receive status 429. 0 means no limit. If unset: 1000 for remote clients, and no limit for local ones.",
     whenToChange: "Raise it if a legitimate client, or many behind one NAT address, receive status 429.",
-    isUnstable: true,
-  }),
-  gatewayMaxSessions: withDefault("gateway.maxSessions", {
-    form: "property",
-    kind: limit,
-    default: "1000",
-    doc: "Maximum number of sessions that the gateway holds for HTTP clients. Excess requests receive status 503.",
-    whenToChange: "Raise it if more HTTP clients than this hold locks or ephemeral nodes at once.",
-    isUnstable: true,
-  }),
-  gatewayMaxSessionsPerClient: optional("gateway.maxSessionsPerClient", {
-    form: "property",
-    kind: limit,
-    doc: "Maximum number of such sessions per client address. If unset: half of gateway.maxSessions, and at most 16 in a standalone gateway, whose sessions count towards maxClientCnxns.",
-    whenToChange:
-      "Raise it if one host needs more sessions. For a standalone gateway, also raise maxClientCnxns on the servers.",
-    isUnstable: true,
-  }),
-  gatewayMaxIdentities: optional("gateway.maxIdentities", {
-    form: "property",
-    kind: limit,
-    doc: "Maximum number of distinct concurrent users. Each uses one server session. If unset: 1000 in an embedded gateway, and 40 in a standalone gateway, whose sessions count towards maxClientCnxns.",
-    whenToChange: "Raise it if callers receive status 503 because too many different users are active.",
-    isUnstable: true,
+    isExperimental: true,
   }),
 };

@@ -88,6 +88,7 @@ export const otlpSettings = {
     kind: collectorUrl,
     doc: "URL of an OpenTelemetry collector that receives metrics and traces by OTLP over HTTP. Example: http://127.0.0.1:4318.",
     whenToChange: "Set it if you monitor with OpenTelemetry.",
+    isExperimental: true,
   }),
   otlpIntervalMs: withDefault("otlp.interval", {
     form: "property",
@@ -95,6 +96,7 @@ export const otlpSettings = {
     default: "60000",
     doc: "Interval at which metrics are exported to the collector.",
     whenToChange: "Lower it if your dashboards or alerts need a finer resolution.",
+    isExperimental: true,
   }),
   otlpTraces: withDefault("otlp.traces", {
     form: "property",
@@ -102,6 +104,7 @@ export const otlpSettings = {
     default: "true",
     doc: "Records a server span for each request that the client traces, as a child of the client's span.",
     whenToChange: "Set it to false if the collector accepts only metrics.",
+    isExperimental: true,
   }),
   otlpSampleRate: withDefault("otlp.sampleRate", {
     form: "property",
@@ -109,6 +112,7 @@ export const otlpSettings = {
     default: "0",
     doc: "Fraction of untraced requests for which the server starts a new trace.",
     whenToChange: "Set it, for example to 0.001, to trace clients that send no trace context, such as Apache's.",
+    isExperimental: true,
   }),
 };
 
@@ -141,14 +145,6 @@ export const adminSettings = {
     kind: milliseconds,
     default: "30000",
     doc: "Time after which an idle admin connection is closed.",
-  }),
-  adminMaxConnections: withDefault("admin.maxConnections", {
-    form: "property",
-    kind: integer({ min: 1 }),
-    default: "256",
-    doc: "Maximum number of open connections on the admin port, and separately on the metrics port. At the limit, a connection of the client with the most connections is closed. One IPv4 address or IPv6 /64 network may have 128.",
-    whenToChange: "Raise it if more monitoring agents than this keep connections open.",
-    isUnstable: true,
   }),
   httpAllowedHosts: withDefault("http.allowedHosts", {
     form: "property",
@@ -206,15 +202,6 @@ export const adminSettings = {
     default: "false",
     doc: "Uses the last address in the X-Forwarded-For header as the client's address. Enable it only if the admin server is behind a proxy.",
   }),
-  adminMaxLagMs: withDefault("admin.maxLag", {
-    form: "property",
-    kind: milliseconds,
-    default: "10000",
-    doc: "Time that a server may lag behind its leader before /readyz reports it as not ready.",
-    whenToChange:
-      "Lower it if a load balancer must avoid servers with stale data sooner. Raise it for observers on a slow link.",
-    isUnstable: true,
-  }),
   adminReachabilityTimeoutMs: withDefault("admin.reachabilityTimeoutMs", {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),
@@ -222,6 +209,6 @@ export const adminSettings = {
     doc: "After a member starts, /readyz fails until every other voter has answered on an election connection, but at most for this time. 0 disables the check.",
     whenToChange:
       "Set it a little above the time for which DNS answers are cached, if servers get new IP addresses in a rolling restart.",
-    isUnstable: true,
+    isExperimental: true,
   }),
 };

@@ -35,6 +35,7 @@ export const listenerSettings = {
     doc: "Number of worker threads that accept, read, decrypt and write client connections. With 0, the main thread does that. More than one requires Linux and Node.js 22.12 or later; elsewhere the server warns and starts one.",
     whenToChange:
       "Set it if the main thread is saturated and the machine has idle cores, especially with TLS. `vivarium doctor` reports this.",
+    isExperimental: true,
   }),
   clientTcpKeepAlive: withDefault("clientTcpKeepAlive", {
     form: "property",
@@ -48,7 +49,7 @@ export const listenerSettings = {
     default: "150",
     doc: "While requests arrive within this interval of each other, the server busy-polls this long for the next one before it sleeps. This lowers latency and raises CPU usage. 0 disables it.",
     whenToChange: "Set it to 0 if CPU usage matters more than the latency of a single busy client.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   useNodeInternals: withDefault("useNodeInternals", {
     form: "property",
@@ -56,7 +57,7 @@ export const listenerSettings = {
     default: "true",
     doc: "Uses undocumented Node.js APIs for zero-copy reads, to count file descriptors, and to avoid a memory leak and OCSP failures with mutual TLS on Node.js 24.21. If false, the whole process uses only documented APIs, which are slower, and `busyPollMicros` has no effect.",
     whenToChange: "Set it to false if a new version of Node.js breaks those APIs.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   maxClientCnxns: withDefault("maxClientCnxns", {
     form: "zoo.cfg",
@@ -131,7 +132,7 @@ export const requestSettings = {
     doc: "Maximum size of the transactions waiting to be written to disk, including those delayed while a reconfiguration is persisted. Above it, the member leaves the ensemble until its log is written, then rejoins.",
     whenToChange:
       "Lower it on a member with less than 1 GiB of memory, so that it leaves the ensemble before a stalled disk exhausts that memory.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   largeRequestThresholdBytes: withDefault("largeRequestThreshold", {
     form: "property",
@@ -151,7 +152,7 @@ export const requestSettings = {
     default: "33554432",
     doc: "Maximum response size of a multiRead. If it is exceeded while operations remain, the request fails with MARSHALLINGERROR. Capped at a quarter of `bufferMemoryLimit`.",
     whenToChange: "Raise it if the log reports refused reads that name it, for example large batches from ClickHouse.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   getChildrenMaxBytes: withDefault("getChildrenMaxBytes", {
     form: "property",
@@ -160,7 +161,7 @@ export const requestSettings = {
     doc: "Maximum response size of getChildren. A larger response fails with MARSHALLINGERROR. Capped at a quarter of `bufferMemoryLimit`.",
     whenToChange:
       "Raise it if a client that cannot list in pages must read a larger list. Lower it if single lists stall other clients.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   memoryLimit: withDefault("memoryLimit", {
     form: "property",
@@ -184,7 +185,7 @@ export const requestSettings = {
     doc: "Part of the memory budget from which an ensemble member sizes its replication buffers: the committed log, the queues of lagging learners, transactions waiting for the disk, and writes in flight. A percentage refers to `bufferMemoryLimit`. With 0, only the fixed limits apply.",
     whenToChange:
       "Raise it if the leader pauses writes for lagging members, few clients are connected, and `bufferMemoryLimit` cannot grow.",
-    isUnstable: true,
+    isExperimental: true,
   }),
   authMaxPacketBytes: withDefault("auth.maxPacketBytes", {
     form: "property",

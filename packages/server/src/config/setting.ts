@@ -39,11 +39,11 @@ export interface Setting<T = unknown> {
    * without such a situation is a constant, or is derived from another setting.
    */
   readonly whenToChange?: string;
-  /** Marks one of Vivarium's tuning settings, which a minor release may change or remove. */
-  readonly isUnstable?: true;
+  /** Marks one of Vivarium's own settings that a minor release may change or remove. */
+  readonly isExperimental?: true;
 }
 
-type Row<T> = Pick<Setting<T>, "form" | "kind" | "doc" | "aliases" | "whenToChange" | "isUnstable">;
+type Row<T> = Pick<Setting<T>, "form" | "kind" | "doc" | "aliases" | "whenToChange" | "isExperimental">;
 
 /** Whether a setting is Vivarium's own, and not one of Apache ZooKeeper. */
 export function isOwn(setting: Setting): boolean {

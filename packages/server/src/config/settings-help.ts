@@ -7,14 +7,14 @@ import { settingPatterns, settingsByArea, unimplementedSettings } from "./settin
 export function settingsHelp(): string {
   const lines = [
     "Settings for zoo.cfg and --set name=value. Full reference: https://unpkg.com/vivarium/docs/reference/configuration.md",
-    "A minor release may change or remove a setting that is marked unstable.",
+    "A minor release may change or remove anything that is marked experimental.",
   ];
   for (const [area, group] of Object.entries(settingsByArea)) {
     lines.push("", `${area}:`);
     for (const setting of Object.values<Setting>(group)) {
       const facts = [setting.kind.label, defaultText(setting)];
       if (isOwn(setting)) facts.push("Vivarium only");
-      if (setting.isUnstable) facts.push("unstable");
+      if (setting.isExperimental) facts.push("experimental");
       lines.push(`  ${setting.name}  (${facts.join("; ")})`, `      ${description(setting)}`);
     }
   }

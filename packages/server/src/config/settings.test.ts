@@ -136,7 +136,6 @@ test("every setting of Apache ZooKeeper is in the table, with its default and fo
 const vivariumOnly = [
   "enforce.auth.commands",
   "admin.allowSuperuserBackup",
-  "admin.maxLag",
   "snapLogRatio",
   "admin.reachabilityTimeoutMs",
   "fastFailover",
@@ -144,15 +143,12 @@ const vivariumOnly = [
   "syncMinBytesPerSecond",
   "syncThrottleLimitMs",
   "quorumUseSourceAddress",
-  "admin.maxConnections",
   "http.allowedHosts",
   "otlp.endpoint",
   "otlp.interval",
   "otlp.traces",
   "otlp.sampleRate",
-  "rateLimit.maxWait",
   "metrics.perNamespace",
-  "metrics.maxNamespaces",
   "extensionsEnabled",
   "writeHistoryBytes",
   "watchHistoryBytes",
@@ -181,14 +177,10 @@ const vivariumOnly = [
     "console",
     "ensembles",
     "allowedOrigins",
-    "maxConnections",
-    "maxSessions",
-    "maxIdentities",
     "https",
     "trustedProxies",
     "passAddresses",
     "maxRequestsPerSecond",
-    "maxSessionsPerClient",
   ].map((part) => `gateway.${part}`),
   "ssl.quorum.allowUnlistedServers",
   "ssl.crl.location",
@@ -230,18 +222,37 @@ test("the table has no other settings and no duplicates", () => {
   );
 });
 
-test("each of Vivarium's own settings says when to change it, and only those can be unstable", () => {
-  for (const { name, whenToChange, isUnstable } of allSettings) {
+test("each of Vivarium's own settings says when to change it, and only those can be experimental", () => {
+  for (const { name, whenToChange, isExperimental } of allSettings) {
     if (vivariumOnly.includes(name)) assert.match(whenToChange ?? "", /^[A-Z].*\.$/, name);
-    else assert.deepEqual([whenToChange, isUnstable], [undefined, undefined], name);
+    else assert.deepEqual([whenToChange, isExperimental], [undefined, undefined], name);
   }
 });
+
+for (const [name, mark] of [
+  ["ioThreads", "experimental)"],
+  ["otlp.endpoint", "experimental)"],
+  ["otlp.interval", "experimental)"],
+  ["otlp.traces", "experimental)"],
+  ["otlp.sampleRate", "experimental)"],
+  ["snapLogRatio", "experimental)"],
+  ["extensionsEnabled", "Keeper's operations are experimental"],
+  ["failureDetector.connections", "parameters are experimental"],
+  ["failureDetector.sessions", "parameters are experimental"],
+] as const) {
+  test(`the help and the reference say what is experimental about ${name}`, () => {
+    const helpEntries = settingsHelp().split(/\n {2}(?=\S)/);
+    const referenceRows = configurationPage().split("\n");
+    assert.ok(helpEntries.find((entry) => entry.startsWith(`${name} `))?.includes(mark));
+    assert.ok(referenceRows.find((row) => row.startsWith(`| \`${name}\``))?.includes(mark));
+  });
+}
 
 test("the 20 most useful settings exist, and are supported and stable", () => {
   assert.equal(new Set(mostUsefulSettings.map(([name]) => name)).size, 20);
   for (const [name] of mostUsefulSettings) {
     const lookup = findSetting(name);
-    const isStable = lookup.as === "setting" && lookup.setting.status === "supported" && !lookup.setting.isUnstable;
+    const isStable = lookup.as === "setting" && lookup.setting.status === "supported" && !lookup.setting.isExperimental;
     assert.ok(isStable || lookup.as === "pattern", name);
   }
 });

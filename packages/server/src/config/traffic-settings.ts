@@ -7,28 +7,12 @@ import { optional, withDefault } from "./setting.ts";
 const minutes = (min: number) => integer({ min, max: 35_000, unit: "minutes", scale: 60_000 });
 
 export const trafficSettings = {
-  rateMaxWaitMs: withDefault("rateLimit.maxWait", {
-    form: "property",
-    kind: integer({ min: 0, unit: "ms" }),
-    default: "2000",
-    doc: "Maximum time that a rateLimit.X rule delays a request, capped at a quarter of the session timeout. A request that would wait longer fails with THROTTLEDOP.",
-    whenToChange: "Set it to 0 if clients should fail at once instead of waiting.",
-    isUnstable: true,
-  }),
   namespaceMetricsEnabled: optional("metrics.perNamespace", {
     form: "property",
     kind: strictFlag,
     doc: "Enables the metrics read_per_namespace and write_per_namespace. If unset, they are enabled when the admin server, the Prometheus endpoint or otlp.endpoint is.",
     whenToChange:
       "Enable it if you collect these metrics only with mntr. Disable it to save their cost on every request.",
-  }),
-  maxNamespaces: withDefault("metrics.maxNamespaces", {
-    form: "property",
-    kind: integer({ min: 0 }),
-    default: "100",
-    doc: "Maximum number of namespaces with separate metrics. Further namespaces are counted together as _others.",
-    whenToChange: "Raise it if you have more top-level znodes than this and need metrics for each.",
-    isUnstable: true,
   }),
   pathStatsEnabled: withDefault("pathStats.enabled", {
     form: "property",

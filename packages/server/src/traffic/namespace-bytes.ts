@@ -8,6 +8,8 @@ const STAT_BYTES = 68;
 const SIZE_BYTES = 4;
 const SLASH = 0x2f;
 const MULTI_HEADER_BYTES = 9;
+/** The number of namespaces with separate metrics. Further ones are counted together as `OTHERS`. */
+const MAX_NAMESPACES = 100;
 const OTHERS = "_others";
 
 type Sums = Map<string, Distribution>;
@@ -38,7 +40,7 @@ export class NamespaceBytes {
   #lastReadNamespace = NONE;
   #lastWriteNamespace = NONE;
 
-  constructor(stats: ServerStats, maxNamespaces: number) {
+  constructor(stats: ServerStats, maxNamespaces = MAX_NAMESPACES) {
     this.#stats = stats;
     this.#maxNamespaces = maxNamespaces;
   }

@@ -14,6 +14,15 @@ const exempt = new Set<number>([OpCode.ping, OpCode.closeSession, OpCode.setWatc
  * and disconnect after two thirds without a response.
  */
 const SHARE_OF_TIMEOUT = 1 / 4;
+/** The longest delay of a request in a session with a long timeout. */
+const MAX_WAIT_MS = 2000;
+
+interface RateLimitOptions {
+  readonly config: ServerConfig;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly maxRateWaitMs?: number;
+}
 
 /**
  * Enforces the rateLimit.X rules. A client that is too fast is slowed down, which works with every client library. A
@@ -32,10 +41,10 @@ export class RateLimits {
   readonly #clock: Clock;
   readonly #log: LogThrottle;
 
-  constructor(host: TrafficHost, { config, clock, logger }: { config: ServerConfig; clock: Clock; logger: Logger }) {
+  constructor(host: TrafficHost, { config, clock, logger, maxRateWaitMs = MAX_WAIT_MS }: RateLimitOptions) {
     this.#host = host;
     this.#rates = config.rateRules.map((rule) => new Rate(rule));
-    this.#maxWaitMs = config.rateMaxWaitMs;
+    this.#maxWaitMs = maxRateWaitMs;
     this.#clock = clock;
     this.#log = new LogThrottle({ logger, clock });
   }

@@ -47,12 +47,12 @@ const configOf = (lines: string) =>
     text: `dataDir=/data\nclientPort=2181\nclientPortAddress=10.0.0.1\npreAllocSize=0\ntickTime=1000\n${lines}`,
   }).config;
 
-async function start(lines = "") {
+async function start(lines = "", limits: { maxRateWaitMs?: number; maxNamespaces?: number } = {}) {
   const [config, clock, random] = [configOf(lines), new VirtualClock(), new SeededRandom(1)];
   const { logger, records } = collectLogs();
   const network = new MemoryNetwork({ clock });
   // A separate random generator keeps the samples independent of the server's other random numbers.
-  const traffic = new Traffic({ config, clock, random: new SeededRandom(1), logger });
+  const traffic = new Traffic({ config, clock, random: new SeededRandom(1), logger, ...limits });
   const environment = createEnvironment({
     clock,
     random,
@@ -128,7 +128,7 @@ for (const [rule, request, expectedCounts] of [
   ["10 for ip:10.0.0.8", exists("/a"), [20, 20, 10, 20]],
 ] as const) {
   test(`the rule "${rule}" lets ${expectedCounts.join(", ")} requests of type ${request.type} through`, async () => {
-    const { client, clock } = await start(`rateLimit.maxWait=0\nrateLimit.r=${rule}`);
+    const { client, clock } = await start(`rateLimit.r=${rule}`, { maxRateWaitMs: 0 });
     const all = [await client("bob:guess"), await client("bob:pw"), await client("bob:pw", "10.0.0.8"), await client()];
     for (const rawClient of all) {
       rawClient.sendBatch(...times(20, request));
@@ -177,8 +177,8 @@ test("a client far above its rate is answered in order and keeps its session, an
   assert.deepEqual([greedy.isClosed, stats.sessionsExpired], [false, 0]);
 });
 
-test("bytes are counted for up to metrics.maxNamespaces namespaces, and counting restarts after a reset", async () => {
-  const { client, stats } = await start("metrics.perNamespace=true\nmetrics.maxNamespaces=2");
+test("bytes are counted for a limited number of namespaces, and counting restarts after a reset", async () => {
+  const { client, stats } = await start("metrics.perNamespace=true", { maxNamespaces: 2 });
   const rawClient = await client();
   const sums = (all: Map<string, Distribution>) =>
     [...all].map(([name, { count, total }]) => `${name} ${count} ${total}`);
@@ -246,7 +246,7 @@ test("pathStats.enabled logs the paths requested since the last report", async (
 });
 
 test("a write that a rate limit refuses has no zxid, and later writes of its stream apply", async () => {
-  const bed = await start("rateLimit.maxWait=0\nrateLimit.slow=1 writes below /slow");
+  const bed = await start("rateLimit.slow=1 writes below /slow", { maxRateWaitMs: 0 });
   const client = await bed.client();
   await client.call(openStream());
   client.take();

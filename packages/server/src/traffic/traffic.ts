@@ -17,6 +17,10 @@ interface TrafficOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** For tests: replaces the longest time that a rate limit delays a request. */
+  readonly maxRateWaitMs?: number;
+  /** For tests: replaces the number of namespaces with separate metrics. */
+  readonly maxNamespaces?: number;
 }
 
 /**
@@ -95,11 +99,11 @@ export class Traffic implements TrafficMonitor {
   }
 
   beginTerm(host: TrafficHost): Read {
-    const { config } = this.#options;
+    const { config, maxNamespaces } = this.#options;
     this.#stats = host.stats;
     if (config.pathStatsEnabled && this.#nextReport === undefined) this.#reportIn(config.pathStatsFirstMs);
     if (config.rateRules.length > 0) this.#rates = new RateLimits(host, this.#options);
-    if (config.namespaceMetricsEnabled) this.#namespaces = new NamespaceBytes(host.stats, config.maxNamespaces);
+    if (config.namespaceMetricsEnabled) this.#namespaces = new NamespaceBytes(host.stats, maxNamespaces);
     return this.#namespaces?.wrapRead(host.read) ?? host.read;
   }
 

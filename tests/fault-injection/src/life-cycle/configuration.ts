@@ -21,7 +21,6 @@ export interface Configuration {
   readonly maxClientCnxns: number;
   readonly maxCnxns: number;
   readonly maxHandshakes: number;
-  readonly maxHttpConnections: number;
   /** The file descriptor limit, from which the limits of the peer ports are derived. Default: inherited. */
   readonly openFiles: number | undefined;
 }
@@ -43,7 +42,6 @@ export function drawConfiguration(seed: number, random: SeededRandom): Configura
     maxClientCnxns: pick(random, [4, 8]),
     maxCnxns: pick(random, [0, 12, 20]),
     maxHandshakes: pick(random, [6, 40]),
-    maxHttpConnections: pick(random, [6, 20]),
     openFiles: cycle(1, [512, undefined, 512, undefined, 1024, undefined, 512]),
   };
 }
@@ -62,7 +60,7 @@ QuorumLearner {
 export const TIMEOUT_MS = 2000;
 
 export function settingsOf(configuration: Configuration): Settings {
-  const { clients, peers, admin, gateway, quorumSasl, maxHttpConnections } = configuration;
+  const { clients, peers, admin, gateway, quorumSasl } = configuration;
   const quorumStores = Object.entries(stores).map(([name, file]) => [name.replace("ssl.", "ssl.quorum."), file]);
   return {
     ...stores,
@@ -82,8 +80,6 @@ export function settingsOf(configuration: Configuration): Settings {
     maxClientCnxns: configuration.maxClientCnxns,
     maxCnxns: configuration.maxCnxns,
     "netty.server.outstandingHandshake.limit": configuration.maxHandshakes,
-    "admin.maxConnections": maxHttpConnections,
-    "gateway.maxConnections": maxHttpConnections,
     minSessionTimeout: TIMEOUT_MS,
     quorumCnxnTimeoutMs: TIMEOUT_MS,
     "nio.sessionlessCnxnTimeout": TIMEOUT_MS,

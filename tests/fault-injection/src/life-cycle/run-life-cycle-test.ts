@@ -47,6 +47,9 @@ export interface LifeCycleReport {
 const CONCURRENT_CONNECTIONS = 48;
 /** More than the largest limit on the concurrent logins of peers. */
 const BURST_CONNECTIONS = 1500;
+/** More than the admin and metrics ports allow, and more than the gateway allows with 512 file descriptors. */
+const HTTP_BURST_CONNECTIONS = 300;
+const HTTP_REQUEST = Buffer.from("GET /unknown HTTP/1.1\r\nHost: localhost\r\n\r\n");
 /** The share of the connections after which the servers have loaded and compiled most of their code. */
 const WARM_UP_SHARE = 1 / 4;
 /** Allows for compiled code and the bounded histories of transactions. One leaked socket holds several kilobytes. */
@@ -192,16 +195,19 @@ class LifeCycleRun {
     const fork = (_: unknown, index: number) => random.fork(`${connections} connections, fuzzer ${index}`);
     await Promise.all(Array.from({ length: CONCURRENT_CONNECTIONS }, fork).map(fuzzSome));
 
-    const port = pick(
-      random,
-      ports.filter(({ name }) => name === "election"),
-    );
+    const pickPort = (name: string): Port => {
+      const candidates = ports.filter((port) => port.name === name);
+      return pick(random, candidates);
+    };
+    for (const name of ["admin", "metrics", "gateway"]) {
+      await this.#fuzzer.burst(pickPort(name), { count: HTTP_BURST_CONNECTIONS, random, bytes: () => HTTP_REQUEST });
+    }
     const bytes = () => {
       const greeting = electionGreeting(random);
       if (random.int(8) === 0) return join(greeting, greeting);
       return configuration.quorumSasl === "off" ? greeting : join(greeting, FIRST_LOGIN_PACKET);
     };
-    await this.#fuzzer.burst(port, { count: BURST_CONNECTIONS, random, bytes });
+    await this.#fuzzer.burst(pickPort("election"), { count: BURST_CONNECTIONS, random, bytes });
     this.#checkRunning();
   }
 

@@ -21,11 +21,7 @@ export async function gatewayOptionsOf(
     allowedOrigins: config.gatewayOrigins,
     trustedProxies: config.gatewayProxies,
     maxBodyBytes: config.maxBufferBytes,
-    maxConnections: config.gatewayMaxConnections,
     maxRequestsPerSecond: config.gatewayMaxRequestsPerSecond,
-    maxSessions: config.gatewayMaxSessions,
-    maxSessionsPerClient: config.gatewayMaxSessionsPerClient,
-    maxIdentities: config.gatewayMaxIdentities,
   };
 }
 

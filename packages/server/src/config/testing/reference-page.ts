@@ -99,9 +99,8 @@ Vivarium accepts every setting both in the file and with \`--set\`. The column *
 | unprefixed | A Java property without the \`zookeeper.\` prefix |
 | Vivarium only | Nowhere. The description ends with the situation in which to change the setting. Otherwise, keep its default |
 
-A setting that is marked *unstable* tunes the current implementation. A minor release may change its default or its meaning, or remove it,
-even after version 1.0. A [removed setting](#removed-settings) causes a warning and is ignored, so the server still starts. All other
-settings follow the [versioning policy](versioning.md#unstable-settings).`;
+A setting that is marked *experimental* tunes the current implementation or belongs to an experimental feature. A minor release may change
+its default or its meaning, or remove it, even after version 1.0. All other settings are stable, as the [versioning policy](versioning.md) defines.`;
 
 const formLabels = {
   "zoo.cfg": "file",
@@ -122,7 +121,7 @@ function section(heading: string, settings: readonly Setting[]): string {
     const names = [name, ...(aliases ?? [])].map((alias) => `\`${alias}\``).join(", ");
     const defaultCell =
       setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
-    const mark = setting.isUnstable ? " *(unstable)*" : "";
+    const mark = setting.isExperimental ? " *(experimental)*" : "";
     const where = isOwn(setting) ? "Vivarium only" : formLabels[form];
     return `| ${names}${mark} | ${cell(kind.label)} | ${defaultCell} | ${where} | ${cell(description(setting))} |`;
   });
