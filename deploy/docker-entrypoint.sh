@@ -38,12 +38,8 @@ checksum() { grep -E "$membership|^standaloneEnabled" | cksum; }
 has_own_membership() {
   [ -e "$1" ] || return 1
   ! grep -q '^dynamicConfigFile=' "$1" || return 0
-  if recorded=$(grep '^# membership: ' "$1"); then
-    [ "$recorded" != "# membership: $(checksum <"$1")" ]
-  else
-    # Older images recorded no checksum. `vivarium recover` puts this line before the only server line.
-    [ "$(tail -n 2 "$1" | cut -d . -f 1 | tr '\n' ' ')" = "standaloneEnabled=false server " ]
-  fi
+  recorded=$(grep '^# membership: ' "$1") || return 1
+  [ "$recorded" != "# membership: $(checksum <"$1")" ]
 }
 
 # Prints zoo.cfg with the membership of the file $1.

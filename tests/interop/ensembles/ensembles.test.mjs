@@ -7,10 +7,10 @@ import { prepareLoad } from "./load.mjs";
 import { migration } from "./migration.mjs";
 import { mixed } from "./mixed.mjs";
 import { partitions } from "./partitions.mjs";
-import { rollingUpgrades, roundTrip } from "./upgrade.mjs";
+import { rollingUpgrade, roundTrip } from "./upgrade.mjs";
 
 /** @type {{title: string, isLong?: boolean, run: (options: object) => Promise<unknown>}[]} */
-const scenarios = [...mixed, partitions, migration, ...rollingUpgrades, roundTrip];
+const scenarios = [...mixed, partitions, migration, rollingUpgrade, roundTrip];
 
 for (const { title, isLong = false, run } of scenarios) {
   if (isLong && !long) continue;

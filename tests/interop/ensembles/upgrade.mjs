@@ -1,4 +1,4 @@
-// Tests the cluster ID across versions, under load: upgrades from earlier commits of Vivarium and back, and a migration
+// Tests the cluster ID across versions, under load: an upgrade from an earlier commit of Vivarium and back, and a migration
 // to Apache and back. No member may be rejected, and the ensemble must end with one confirmed ID.
 
 import { execFileSync } from "node:child_process";
@@ -66,12 +66,15 @@ async function rollingRestart(scenario, { to, kind, leaderFirst = false, prepare
   }
 }
 
-const rollingUpgrade = (commit, title) => ({
-  title,
+/** The oldest build that can share an ensemble with this one. */
+const OLDEST_COMMIT = "3a2c9eb9";
+
+export const rollingUpgrade = {
+  title: `rolling upgrade from commit ${OLDEST_COMMIT}, and back`,
   async run(options) {
-    const checkout = previousCheckout(commit);
+    const checkout = previousCheckout(OLDEST_COMMIT);
     if (checkout === undefined) {
-      return options.t.skip(`commit ${commit} is not in this clone`);
+      return options.t.skip(`commit ${OLDEST_COMMIT} is not in this clone`);
     }
     const oldVersionIds = new Set([1, 2, 3]);
     const vivarium = (sid) => (oldVersionIds.has(sid) ? { checkout } : {});
@@ -83,7 +86,7 @@ const rollingUpgrade = (commit, title) => ({
         kind: "vivarium",
         prepare: ({ sid }) => oldVersionIds.delete(sid),
       });
-      await scenario.step("the ensemble acquires one ID", () => confirmedId(scenario));
+      await scenario.step("the ensemble has one ID", () => confirmedId(scenario));
       await rollingRestart(scenario, {
         to: "the old version",
         kind: "vivarium",
@@ -94,12 +97,7 @@ const rollingUpgrade = (commit, title) => ({
       await scenario.step("the ensemble has one ID again", () => confirmedId(scenario));
     });
   },
-});
-
-export const rollingUpgrades = [
-  rollingUpgrade("0f07563", "cluster ID: rolling upgrade from a Vivarium without IDs"),
-  rollingUpgrade("03fd9218", "rolling upgrade from a Vivarium without fast failover, and back"),
-];
+};
 
 export const roundTrip = {
   title: "cluster ID: Vivarium, Apache, and Vivarium again",

@@ -53,15 +53,10 @@ export const ClusterId: Codec<ClusterId> = {
   },
 };
 
-/**
- * Identifies one transaction. The two checksums differ only if members of one history can log the transaction with
- * different bytes.
- */
+/** Identifies one transaction. */
 export interface TxnMark {
   readonly zxid: Zxid;
-  /** Version 1, which depends on the bytes that this member has logged. Older Vivarium servers know only this one. */
-  readonly checksum: number;
-  /** Version 2. Two members with different values at one zxid have different histories. */
+  /** Two members with different values at one zxid have different histories. */
   readonly stableChecksum: number;
 }
 
@@ -71,10 +66,7 @@ export interface TxnMark {
  */
 export interface CommonPoint {
   readonly zxid: Zxid;
-  /**
-   * The transaction's checksum: {@link TxnMark.stableChecksum} if both servers announce `Capability.stableChecksums`,
-   * otherwise {@link TxnMark.checksum}. Null if the transaction is no longer in the log, or the learner cannot compare it.
-   */
+  /** The transaction's {@link TxnMark.stableChecksum}. Null if the transaction is no longer in the log. */
   readonly checksum: number | null;
   /** Whether the leader is certain that it has no transaction between this zxid and the learner's last zxid. */
   readonly isLast: boolean;

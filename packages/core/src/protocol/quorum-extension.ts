@@ -1,6 +1,6 @@
 /**
  * Vivarium's extension of the messages between servers. It follows the standard data of FOLLOWERINFO, OBSERVERINFO,
- * LEADERINFO and election notifications, where Apache ZooKeeper and older Vivarium servers ignore extra bytes.
+ * LEADERINFO and election notifications, where Apache ZooKeeper ignores extra bytes.
  *
  *   standard data | "VIVA" | int capabilities | (int tag | int length | bytes)…
  *
@@ -43,7 +43,7 @@ export const Capability = {
    * announce it, one packet acknowledges or commits a batch.
    */
   cumulativePackets: 1 << 6,
-  /** The server knows version 2 of a transaction's checksum. If both ends announce it, the common point has that version. */
+  /** Always announced, because a server of commit 3a2c9eb9 otherwise uses another checksum at the common point. */
   stableChecksums: 1 << 7,
   /** The server has `fastFailover` enabled: it grants leases to its learners, and requests one as a learner. */
   leases: 1 << 8,

@@ -56,7 +56,7 @@ test("the flock alone excludes a server, as it does between containers", { skip:
   await (await lockDirectory(directory, "us")).release();
 });
 
-test("the socket lock of an older Vivarium version is enough to exclude a server", { skip: notLinux }, async (t) => {
+test("the socket lock alone is enough to exclude a server", { skip: notLinux }, async (t) => {
   const directory = createTempDirectory(t);
   const { dev, ino, birthtimeNs } = statSync(directory, { bigint: true });
   const socketLock = net.createServer().listen(`\0vivarium/${dev}/${ino}/${birthtimeNs}`);

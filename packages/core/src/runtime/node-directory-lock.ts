@@ -4,7 +4,7 @@
  *
  * Linux uses two locks. An flock on the directory works across network and PID namespaces, and therefore between
  * containers. A listening socket in the abstract namespace, named after the directory's device, inode and birth time,
- * works within one network namespace: it excludes older versions of Vivarium, and `holderOf` can test it without taking
+ * works within one network namespace: it also works where flock is unavailable, and `holderOf` can test it without taking
  * it. macOS opens the lock file with an exclusive flag that libuv passes through. Windows uses a named pipe in place of
  * the socket, because no other process could read a file that is opened exclusively there.
  *

@@ -37,13 +37,13 @@ export class AdminClient {
     return body && { lastZxid: Number(body.last_zxid), files: body.files };
   }
 
-  /** Makes a Vivarium server sync with its leader and returns its status. Older versions do not report `latest`. */
+  /** Makes a Vivarium server sync with its leader and returns its status. */
   async status(): Promise<(OriginStatus & { readonly isLeader: boolean }) | null> {
-    const body = await this.json<{ last_zxid: string; latest_zxid?: string | null; server_state?: string }>(
+    const body = await this.json<{ last_zxid: string; latest_zxid: string | null; server_state: string }>(
       "files?sync=true",
     );
     if (body === null) return null;
-    const { last_zxid: committed, latest_zxid: latest = null, server_state: state } = body;
+    const { last_zxid: committed, latest_zxid: latest, server_state: state } = body;
     return {
       committed: Number(committed),
       latest: latest === null ? null : Number(latest),

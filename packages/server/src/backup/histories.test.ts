@@ -5,13 +5,7 @@ import { test } from "node:test";
 import { encode } from "@vivarium/core/jute";
 import { TxnHeader, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import {
-  DamagedDataError,
-  DIGEST_ALARM_FILE,
-  readSmallFile,
-  writeClusterId,
-  writeFileAtomically,
-} from "../storage/index.ts";
+import { DamagedDataError, DIGEST_ALARM_FILE, writeClusterId, writeFileAtomically } from "../storage/index.ts";
 import { FAILED_MULTI } from "../storage/testing/txn-forms.ts";
 import {
   applyRetention,
@@ -368,23 +362,6 @@ for (const writes of [0, 2]) {
     assert.equal((await fixture.restore({ timeMs: START_MS + 7500 })).zxid, committed);
   });
 }
-
-test("a manifest without a cluster ID is restored, continued and aged out with its successors", async () => {
-  const fixture = new BackupFixture();
-  const server = await fixture.server("/data", 5, CLUSTER_A);
-  const { backup } = await fixture.backUp("/data", { status: { committed: server.zxid, latest: server.zxid } });
-  const path = `${backup.path}/backup.json`;
-  const { clusterId, history, committed, ...older } = JSON.parse((await readSmallFile(fixture.disk, path)) ?? "");
-  assert.deepEqual([clusterId, history, committed], [CLUSTER_A, CLUSTER_A, "0x100000005"]);
-  await writeFileAtomically(fixture.disk, path, JSON.stringify(older));
-  await fixture.assertRestores(server);
-  assert.match((await fixture.restore({ timeMs: NOW_MS })).warnings, /older Vivarium.*may be missing/);
-  await server.create(2);
-  const continued = await fixture.backUp("/data");
-  assert.deepEqual([continued.isNew, continued.backup.manifest.checkedMs], [false, server.nowMs]);
-  await fixture.backUp("/data", { isFull: true });
-  assert.deepEqual(await fixture.applyRetentionPolicy({ count: 1 }), [backup.name]);
-});
 
 for (const [name, file, content, refusal] of [
   ["under repair", "repair", "any", /has not finished copying it from a leader/],

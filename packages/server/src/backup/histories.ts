@@ -45,7 +45,7 @@ function headOf(history: readonly Backup[]): Backup {
  * lagging member.
  */
 export function isAheadOf({ manifest }: Backup, other: Backup): boolean {
-  return (manifest.committed ?? endOf(manifest)) > endOf(other.manifest);
+  return manifest.committed > endOf(other.manifest);
 }
 
 /**
@@ -118,8 +118,7 @@ export function continuesHistory(before: Backup, landmarks: readonly string[], n
   }
   if (isOtherCluster(manifest, next.cluster) || next.isForked) return false;
   if (next.end >= end) return true;
-  const isTailTruncated =
-    next.end >= (manifest.committed ?? manifest.snapshot.zxid) && next.syncedEpoch > zxidEpoch(end);
+  const isTailTruncated = next.end >= manifest.committed && next.syncedEpoch > zxidEpoch(end);
   if (isTailTruncated) return true;
   const isRolledBack = next.isCurrent || next.lastChangeMs > (manifest.last?.timeMs ?? manifest.snapshot.latestMs);
   if (isRolledBack) return false;

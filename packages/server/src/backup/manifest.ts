@@ -56,15 +56,15 @@ export interface Manifest {
    * backups taken separately (`--to -`) belong together. A later history uses the name of its first backup.
    */
   readonly history: string;
-  /** Transactions after this zxid were not known to be committed. Null in older manifests. */
-  readonly committed: Zxid | null;
+  /** Transactions after this zxid were not known to be committed. */
+  readonly committed: Zxid;
   readonly snapshot: StoredSnapshot;
   readonly logs: readonly StoredLog[];
   /** The last transaction, used to find where to resume in the origin's log; null if the backup has no log yet. */
   readonly last: LogMark | null;
   /**
    * The zxids at which the origin started a log file, which `judgeMismatches` needs. The backup's own files are cut
-   * elsewhere. Empty in older manifests.
+   * elsewhere.
    */
   readonly logStarts: readonly Zxid[];
   /** The latest tree that the origin has accepted as right, despite any earlier mismatch; null if there is none. */
@@ -92,7 +92,7 @@ export function manifestText(manifest: Manifest, seal: ((text: string) => string
     checked: timeText(checkedMs),
     clusterId,
     history,
-    committed: committed === null ? null : zxidText(committed),
+    committed: zxidText(committed),
     snapshot: snapshotFields(snapshot),
     logs: logs.map(({ first, through, earliestMs, latestMs, ...file }) => ({
       ...file,
@@ -170,8 +170,8 @@ function manifestOf(fields: Fields): Manifest {
     begunMs: fields.time("begun"),
     checkedMs: fields.time("checked"),
     clusterId: fields.has("clusterId") ? fields.text("clusterId") : null,
-    history: fields.has("history") ? fields.text("history") : "",
-    committed: fields.has("committed") ? fields.zxid("committed") : null,
+    history: fields.text("history"),
+    committed: fields.zxid("committed"),
     snapshot: {
       ...fileOf(snapshot),
       zxid: snapshot.zxid("zxid"),
@@ -193,7 +193,7 @@ function manifestOf(fields: Fields): Manifest {
       file: last.text("file"),
       offset: last.count("offset"),
     },
-    logStarts: fields.has("logStarts") ? fields.zxids("logStarts") : [],
+    logStarts: fields.zxids("logStarts"),
     accepted: accepted && { zxid: accepted.zxid("zxid"), treeDigest: accepted.digest("digest") },
     landmarks: fields.texts("landmarks"),
     keyId: fields.isNull("keyId") ? null : fields.text("keyId"),
@@ -228,7 +228,7 @@ class Fields {
     return value;
   }
 
-  /** Whether a field is present and not null. Used for fields that older manifests lack. */
+  /** Whether a field is present and not null. */
   has(name: string): boolean {
     return (this.#values[name] ?? null) !== null;
   }

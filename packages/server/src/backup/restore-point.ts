@@ -38,15 +38,6 @@ export async function findRestorePoint(
       ? { backup: latest, through: endOf(latest.manifest) }
       : await onlyCandidate(backups, point, warnings);
   if (point === undefined) warnings.push(...alternativesTo(latest, backups));
-  const { committed, last, snapshot } = selection.backup.manifest;
-  if (committed === null && point !== undefined && "timeMs" in point) {
-    const lastMs = last?.timeMs ?? snapshot.latestMs;
-    if (point.timeMs > lastMs) {
-      warnings.push(
-        `${selection.backup.path} was taken by an older Vivarium, which did not check that the server was up to date. Writes after ${timeText(lastMs)} may be missing.`,
-      );
-    }
-  }
   return { ...selection, warnings: [...warnings, ...(await checkCommitted(backups, selection))] };
 }
 
@@ -165,7 +156,7 @@ async function lastAt(backup: Backup, timeMs: number): Promise<Zxid | null> {
  */
 async function checkCommitted(backups: readonly Backup[], { backup, through }: Candidate): Promise<string[]> {
   const { committed, history } = backup.manifest;
-  if (committed !== null && through <= committed) return [];
+  if (through <= committed) return [];
   const transaction = `Transaction 0x${zxidHex(through)}`;
   for (const newer of backups.slice(0, backups.indexOf(backup))) {
     const { manifest } = newer;
@@ -175,15 +166,11 @@ async function checkCommitted(backups: readonly Backup[], { backup, through }: C
       throw error;
     });
     if (isKept !== false) continue;
-    // With an older manifest, a truncation cannot be distinguished from a rollback by `restore`.
-    if (committed === null)
-      return [`${transaction} was later truncated or rolled back: ${newer.path} does not have it.`];
     throw new BackupError(
       `${transaction} was never committed: the ensemble truncated it, as the newer backup ${newer.path} shows`,
       `Restore another point, or add --backup ${backup.name} to restore it anyway.`,
     );
   }
-  if (committed === null) return [];
   return [
     `The transactions after 0x${zxidHex(committed)} were not known to be committed when they were copied. Some may never have been acknowledged, and the ensemble may have truncated them.`,
   ];
@@ -204,7 +191,7 @@ export function rangeOf({ path, manifest }: Backup): string {
   return [
     `  ${path}: 0x${zxidHex(snapshot.wholeFrom)} to 0x${zxidHex(end)}`,
     fromMs <= checkedMs ? `${timeText(fromMs)} to ${timeText(checkedMs)}` : "restorable by zxid only",
-    ...(committed === null || committed >= end ? [] : [`known to be committed up to 0x${zxidHex(committed)}`]),
+    ...(committed >= end ? [] : [`known to be committed up to 0x${zxidHex(committed)}`]),
     ...(clusterId === null ? [] : [`cluster ${clusterId}`]),
   ].join(", ");
 }

@@ -161,13 +161,11 @@ async function continueBackup(
     if (from === null && parts.length > 0 && parts[0]?.first !== after + 1) return "it has no log to continue from";
     if (suffix.mayHideGap) return "the leader has changed, and the log cannot be shown to be complete";
     const logs = await storeLogs(backup, parts, run);
-    // Older manifests record the time of the run in `checkedMs`, even if the server was not up to date.
-    const coveredMs = manifest.committed === null ? (manifest.last?.timeMs ?? 0) : manifest.checkedMs;
     await commitRestorable(backup, parts, run, {
       ...manifest,
-      checkedMs: coveredUntil(coveredMs, suffix, source),
+      checkedMs: coveredUntil(manifest.checkedMs, suffix, source),
       clusterId: manifest.clusterId ?? source.cluster?.id ?? null,
-      committed: Math.max(manifest.committed ?? 0, suffix.committed),
+      committed: Math.max(manifest.committed, suffix.committed),
       logs,
       last: parts.at(-1)?.last ?? from,
     });

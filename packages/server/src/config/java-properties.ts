@@ -84,8 +84,6 @@ export function mergeSystemProperties(input: {
   const otherLines = inFile.filter(isIgnoredByApache).filter(({ name, value }) => {
     const plain = plainName(name);
     if (plain === name || isInFile(name) || properties.some((property) => property.name === name)) return true;
-    // The warning about a removed setting says all that the operator needs to know.
-    if (findSetting(name).as === "removed") return true;
     const isUnsafe = UNSAFE_VALUES.some(([setting, unsafe]) => setting.test(plain) && unsafe.test(value.value));
     const message = isUnsafe
       ? `has no effect because of the prefix "${PREFIX}", as in Apache ZooKeeper`

@@ -4,9 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConfigError, type ConfigProblem, formatProblem } from "./config-error.ts";
 import { type Override, parseConfig } from "./parse-config.ts";
-import { removedSettings } from "./removed-settings.ts";
 import type { ServerConfig } from "./server-config.ts";
-import { allSettings, unimplementedSettings } from "./settings.ts";
+import { unimplementedSettings } from "./settings.ts";
 
 const base = "dataDir=/zk\nclientPort=2181\n";
 
@@ -408,31 +407,6 @@ test("questionable settings cause a warning, not an error", () => {
     const { warnings } = read(lines);
     assert.equal(warnings.length, 1, `${lines}: ${warnings.map(formatProblem).join("; ")}`);
     assert.match(warnings.map(formatProblem).join(), expected);
-  }
-});
-
-test("a removed setting causes one warning that names its replacement, and changes nothing", () => {
-  const file = "clientPort=2181\ndataDir=/zk\n";
-  const expected = parseConfig({ text: file }).config;
-  for (const [name, replacement] of removedSettings) {
-    assert.ok(!allSettings.some((setting) => setting.name === name), name);
-    for (const value of ["1", "invalid"]) {
-      const sources = {
-        "zoo.cfg": { text: `${file}${name}=${value}` },
-        "zoo.cfg, with the prefix": { text: `${file}zookeeper.${name}=${value}` },
-        "--set": { text: file, overrides: [{ name, value }] },
-        "-D": { text: file, systemProperties: [{ name: `zookeeper.${name}`, value, source: "JVMFLAGS" }] },
-      };
-      for (const [source, options] of Object.entries(sources)) {
-        const { config, warnings } = parseConfig(options);
-        assert.deepEqual(
-          warnings.map(({ key, message, hint }) => [key.includes(name), message, hint]),
-          [[true, "no longer has an effect; remove it", replacement]],
-          `${name} in ${source}`,
-        );
-        assert.deepEqual(config, expected, `${name} in ${source}`);
-      }
-    }
   }
 });
 

@@ -283,7 +283,6 @@ function describeUnknownKey(lookup: Exclude<ReturnType<typeof findSetting>, { as
   message: string;
   hint: string;
 } {
-  if (lookup.as === "removed") return { message: "no longer has an effect; remove it", hint: lookup.replacement };
   if (lookup.as === "label") {
     return {
       message: "a name from Apache's guides, not a setting; it has no effect",

@@ -13,7 +13,6 @@ import { gatewaySettings } from "./gateway-settings.ts";
 import { ignoredSettings } from "./ignored-settings.ts";
 import { adminSettings, metricsSettings, otlpSettings, pauseSettings } from "./monitoring-settings.ts";
 import { connectionThrottleSettings, listenerSettings, requestSettings, timeSettings } from "./network-settings.ts";
-import { removedSettings } from "./removed-settings.ts";
 import { quorumSaslSettings, saslSettings } from "./sasl-settings.ts";
 import type { Setting, ValuesOf } from "./setting.ts";
 import { certificateIdSettings, clientTlsSettings, peerTlsSettings, tlsPortSettings } from "./tls-settings.ts";
@@ -166,7 +165,6 @@ const knownNames: readonly string[] = [...byName.keys(), ...settingPatterns.map(
 export type SettingLookup =
   | { readonly as: "setting"; readonly setting: Setting }
   | { readonly as: "pattern"; readonly name: PatternName; readonly part: string }
-  | { readonly as: "removed"; readonly replacement: string }
   | { readonly as: "label"; readonly instead: string }
   | { readonly as: "unknown"; readonly nearest: string | undefined };
 
@@ -175,8 +173,6 @@ export function findSetting(key: string): SettingLookup {
   const bare = key.startsWith("zookeeper.") ? key.slice("zookeeper.".length) : key;
   const setting = byName.get(key) ?? byName.get(bare);
   if (setting !== undefined) return { as: "setting", setting };
-  const replacement = removedSettings.get(bare);
-  if (replacement !== undefined) return { as: "removed", replacement };
   for (const { name, pattern } of settingPatterns) {
     const match = pattern.exec(bare);
     if (match !== null) return { as: "pattern", name, part: match[1] ?? "" };

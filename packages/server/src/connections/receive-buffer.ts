@@ -12,8 +12,8 @@ import { ReadControl } from "./read-control.ts";
  *
  * - `ready`: only for the requests before it. It is a read, or it is answered with its `refusal`.
  * - `submitted`: a write that waits for its transaction to be applied.
- * - `held`: a write that is not submitted until the sync before it is answered. An older Vivarium leader could otherwise
- *   commit the write while it confirms the sync with its quorum, and a read between the two would see it.
+ * - `held`: a write that is not submitted until the sync before it is answered. A read between the two therefore
+ *   never sees the write, in whichever order the leader handles them.
  * - `syncing`: a sync that waits for the leader. It then becomes `ready`.
  * - `resuming`: an internal sync that waits for the writes from the session's previous connection. It gets no reply.
  */

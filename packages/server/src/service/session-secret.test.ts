@@ -6,7 +6,7 @@ import { readSmallFile, writeFileAtomically } from "../storage/index.ts";
 import { type Settings, TestBed } from "./testing/test-bed.ts";
 
 const SECRET_FILE = "/data/version-2/sessionSecret";
-/** Behaves as Apache ZooKeeper and earlier versions do. */
+/** Behaves as Apache ZooKeeper does. */
 const WITHOUT_SECRET = { "session.generateSecret": false };
 
 /** @returns the session with the password that the server has now issued; undefined if it was refused */

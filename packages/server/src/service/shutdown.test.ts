@@ -121,7 +121,7 @@ test("acknowledged writes survive a kill at any time, and no write is partly app
   await bed.stop();
 });
 
-test("an ephemeral without a session, which a crash of an older version could leave, is deleted at startup", async () => {
+test("an ephemeral without a session is deleted at startup", async () => {
   const bed = await TestBed.start({ snapCount: 4 });
   const [client, other] = [await bed.client(), await bed.client()];
   await client.call(create("/e", { mode: CreateMode.EPHEMERAL }));

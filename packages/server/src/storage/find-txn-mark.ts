@@ -18,16 +18,16 @@ import type { LogIndex } from "./log-index.ts";
 import { readTxnLog } from "./txn-log-reader.ts";
 import { readWatermark, type VersionDirectories } from "./watermark-file.ts";
 
-/** Like {@link CommonPoint}, with the transaction's mark in place of one checksum. */
+/** Like {@link CommonPoint}, with the transaction's mark in place of its checksum. */
 export interface LoggedPoint extends Omit<CommonPoint, "checksum"> {
   /** Null if the transaction is no longer in the log. */
   readonly mark: TxnMark | null;
 }
 
 /**
- * Returns the mark of a log entry. Both checksums exclude the tree digest, so that a wrong or disabled digest is not
- * mistaken for a diverged history. They also exclude the body of closeSession, which Apache omits with
- * `closeSessionTxn.enabled=false`. The stable checksum excludes every body that has several forms; the session, cxid and
+ * Returns the mark of a log entry. Its checksum excludes the tree digest, so that a wrong or disabled digest is not
+ * mistaken for a diverged history. It also excludes the body of closeSession, which Apache omits with
+ * `closeSessionTxn.enabled=false`, and every body that has several forms; the session, cxid and
  * time in the header still identify the transaction.
  *
  * @throws ProtocolError if the entry is not a transaction
@@ -35,9 +35,8 @@ export interface LoggedPoint extends Omit<CommonPoint, "checksum"> {
 export function txnMarkOf(entry: Uint8Array): TxnMark {
   const { header, body, digest } = readTxn(new Reader(entry));
   const bodyEnd = entry.length - (digest === null ? 0 : TXN_DIGEST_BYTES);
-  const checksum = adler32(entry, 0, header.type === OpCode.closeSession ? TXN_HEADER_BYTES : bodyEnd) | 0;
-  const stableChecksum = hasSeveralForms(body) ? adler32(entry, 0, TXN_HEADER_BYTES) | 0 : checksum;
-  return { zxid: header.zxid, checksum, stableChecksum };
+  const isHeaderOnly = header.type === OpCode.closeSession || hasSeveralForms(body);
+  return { zxid: header.zxid, stableChecksum: adler32(entry, 0, isHeaderOnly ? TXN_HEADER_BYTES : bodyEnd) | 0 };
 }
 
 /** A character outside the Basic Multilingual Plane, or the replacement character that it turns into. */

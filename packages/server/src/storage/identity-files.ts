@@ -20,7 +20,7 @@ export interface StoredClusterId extends ClusterId {
    * have replaced the data in a later epoch, so a member whose data is newer treats the ID as provisional.
    */
   readonly epoch: number;
-  /** Set if a standalone server created the ID while it was empty. Every restore drops it, also that of an older build. */
+  /** Set if a standalone server created the ID while it was empty. Every restore drops it. */
   readonly startedEmpty?: true | undefined;
 }
 
@@ -68,15 +68,12 @@ export function removeRefusal(disk: Disk, directory: string): Promise<void> {
   return removeFile(disk, join(directory, REFUSAL_FILE));
 }
 
-/** The content of the file `commitPoint`. Older Vivarium servers neither write nor read `stableChecksum`. */
-export type StoredCommitPoint = Omit<TxnMark, "stableChecksum"> & Partial<TxnMark>;
-
 /**
  * Reads the last transaction that the member knew to be committed. The log itself does not record commits.
  * @returns null if the file is missing or damaged
  * @throws StorageError
  */
-export function readCommitPoint(disk: Disk, directory: string): Promise<StoredCommitPoint | null> {
+export function readCommitPoint(disk: Disk, directory: string): Promise<TxnMark | null> {
   return readChecked(disk, join(directory, COMMIT_POINT_FILE));
 }
 

@@ -36,7 +36,6 @@ export {
   removeCommitPoint,
   removeRefusal,
   type StoredClusterId,
-  type StoredCommitPoint,
   type StoredRefusal,
   type StoredSessionSecret,
   writeClusterId,

@@ -20,7 +20,7 @@ export interface ContinuityEvidence {
   readonly snapshots?: readonly Zxid[];
   readonly watermark?: Watermark | null;
   /**
-   * True if Apache or an older Vivarium has joined a leader with this directory since the watermark file was written.
+   * True if Apache has joined a leader with this directory since the watermark file was written.
    * It may then have truncated the log.
    */
   readonly hasForeignEpoch?: boolean;
@@ -77,7 +77,7 @@ export class LogContinuity {
     this.watermark = watermark;
     this.hasForeignEpoch = hasForeignEpoch;
     this.#snapshots = snapshots.toSorted((a, b) => a - b);
-    // Apache or an older Vivarium may have deleted a received snapshot when it truncated the log.
+    // Apache may have deleted a received snapshot when it truncated the log.
     this.replacedAt = (watermark?.replacedAt ?? []).filter((zxid) => !hasForeignEpoch || snapshots.includes(zxid));
     this.#epochStarts = new Map(watermark?.epochStarts.map((start) => [start[0], start]));
   }

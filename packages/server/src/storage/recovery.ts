@@ -216,7 +216,7 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
   const durable = continuity.watermark?.zxid ?? -1;
   if (durable > scan.last) {
     onWarning(
-      `${directories.logs}: the data ends at 0x${zxidHex(Math.max(scan.last, 0))}, before the watermark 0x${zxidHex(durable)}; Apache ZooKeeper or an older Vivarium has used this directory since, so the watermark is ignored`,
+      `${directories.logs}: the data ends at 0x${zxidHex(Math.max(scan.last, 0))}, before the watermark 0x${zxidHex(durable)}; Apache ZooKeeper has used this directory since, so the watermark is ignored`,
     );
   }
   const lastProcessedZxid = Math.max(scan.last, mayBeEmpty || dbAutoCreate || trustEmptySnapshot ? 0 : -1);

@@ -45,42 +45,21 @@ export function identityConflict(cluster: ClusterId | null, { clusterId, lastZxi
 export interface OwnMarks {
   /** The learner's transaction at the common point, or null if its log has none. */
   readonly atCommonPoint: TxnMark | null;
-  /** Whether the common point has the stable checksum. An older leader sends version 1. */
-  readonly isStable: boolean;
   /** The last zxid that the learner knows to be committed, or -1. */
   readonly committedZxid: Zxid;
 }
 
-/** Whether members of one history can have different version 1 checksums of this transaction. */
-export function dependsOnForm(mark: TxnMark): boolean {
-  return mark.checksum !== mark.stableChecksum;
-}
-
-/** Returns the version of the checksum that the leader uses; null without a mark. */
-export function checksumOf(mark: TxnMark | null, { isStable }: { isStable: boolean }): number | null {
-  return (isStable ? mark?.stableChecksum : mark?.checksum) ?? null;
-}
-
-/** The start of a reason for refusal. `historyRefused` files of older versions have it too, so it must not change. */
-const DIFFERENT_TRANSACTION = "has a different transaction than the leader at zxid ";
-
 /** The start of the reason for refusing a member that has committed more than the leader has. */
 export const AHEAD_OF_LEADER = "has committed transactions up to zxid ";
-
-/** Returns the zxid of the differing transaction that a reason for refusal names; null if it is another reason. */
-export function disputedZxid(reason: string): Zxid | null {
-  return reason.startsWith(DIFFERENT_TRANSACTION) ? Number(reason.slice(DIFFERENT_TRANSACTION.length)) : null;
-}
 
 /**
  * Compares a learner's history with the leader's at their common point.
  *
  * @returns why the histories have diverged, worded to follow "server N"; null if there is no evidence that they have
  */
-export function forkConflict(point: CommonPoint, { atCommonPoint, isStable, committedZxid }: OwnMarks): string | null {
-  const isComparable = point.checksum !== null && atCommonPoint !== null && (isStable || !dependsOnForm(atCommonPoint));
-  if (isComparable && checksumOf(atCommonPoint, { isStable }) !== point.checksum) {
-    return `${DIFFERENT_TRANSACTION}0x${zxidHex(point.zxid)}`;
+export function forkConflict(point: CommonPoint, { atCommonPoint, committedZxid }: OwnMarks): string | null {
+  if (point.checksum !== null && atCommonPoint !== null && atCommonPoint.stableChecksum !== point.checksum) {
+    return `has a different transaction than the leader at zxid 0x${zxidHex(point.zxid)}`;
   }
   // Uncommitted transactions after the common point are normal. The sync removes them with TRUNC.
   if (!point.isLast || committedZxid <= point.zxid) return null;

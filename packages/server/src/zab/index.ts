@@ -19,10 +19,7 @@ export { FlowControl, type LearnerBacklog, THROTTLE_THRESHOLD } from "./flow-con
 export type { History } from "./foreign-history.ts";
 export {
   AHEAD_OF_LEADER,
-  checksumOf,
   containsHistory,
-  dependsOnForm,
-  disputedZxid,
   forkConflict,
   identityConflict,
 } from "./history-conflict.ts";

@@ -37,7 +37,7 @@ export class LearnerLink {
    */
   follower = false;
   /**
-   * Vivarium's protocol extension from FOLLOWERINFO or OBSERVERINFO; null for Apache and for older Vivarium servers.
+   * Vivarium's protocol extension from FOLLOWERINFO or OBSERVERINFO; null for Apache servers.
    */
   extension: QuorumExtension | null = null;
   /** Whether both ends have announced `Capability.cumulativePackets`. */

@@ -119,8 +119,8 @@ export class Learner {
   }
 
   /**
-   * Vivarium's protocol extension from LEADERINFO. Null before that packet, and if the leader is an Apache or older
-   * Vivarium server.
+   * Vivarium's protocol extension from LEADERINFO. Null before that packet, and if the leader is an Apache
+   * ZooKeeper server.
    */
   get leaderExtension(): QuorumExtension | null {
     return this.#leaderExtension;

@@ -60,7 +60,7 @@ export interface LearnerStatus {
   readonly isFollower: boolean;
   readonly isVoter: boolean;
   /**
-   * Whether the learner is an Apache or older Vivarium server that is syncing. Such a server neither reads nor reports
+   * Whether the learner is an Apache server that is syncing. Such a server neither reads nor reports
    * progress while it stores the sync.
    */
   readonly maySyncSilently: boolean;

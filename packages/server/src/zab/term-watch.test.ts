@@ -44,7 +44,7 @@ const cases: {
   { title: "a learner leaves a silent leader", wait: () => learns(), endsAt: TIMEOUT },
   { title: "a learner waits for a silent Apache leader", wait: () => learns(), isApache: true },
   { title: "a learner that receives data needs no reply", wait: (check) => learns({ receivedBytes: check }) },
-  { title: "a learner waits for an older leader that replies", wait: () => learns(), replies: [says(LEADING, 2)] },
+  { title: "a learner waits for an Apache leader that replies", wait: () => learns(), replies: [says(LEADING, 2)] },
   {
     title: "a learner leaves a leader that has lost its connection",
     wait: () => learns(),

@@ -66,16 +66,6 @@ test("the environment files are Bash scripts, which build on each other", posix,
   assert.equal(evaluateEnvironmentFiles("/elsewhere/zoo.cfg", { PATH, ZOOCFGDIR: dirname(file) }).files.length, 2);
 });
 
-test("a removed setting in an environment variable causes a warning and is ignored", posix, async () => {
-  const file = configWith({ "java.env": "export SERVER_JVMFLAGS=-Dzookeeper.treeHeapLimit=invalid" });
-  const { config, warnings } = await loadServerConfig({ file });
-  assert.deepEqual(
-    warnings.map(({ key, message }) => `${key}: ${message}`),
-    ["-Dzookeeper.treeHeapLimit in SERVER_JVMFLAGS: no longer has an effect; remove it"],
-  );
-  assert.equal(config.given.has("treeHeapLimit"), false);
-});
-
 test("an environment file that fails or is world-writable is reported", posix, () => {
   const evaluate = (script: string, { mode = 0o644, path = PATH } = {}) => {
     const file = configWith({ "java.env": script });

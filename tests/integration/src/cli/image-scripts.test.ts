@@ -33,11 +33,6 @@ const RECOVERED = ["server.1=a:1:2:participant", "standaloneEnabled=false"];
 for (const [about, edit, expected] of [
   ["follows ZOO_SERVERS", (text: string) => text, ["group.1=1", "server.1=b:1:2", "standaloneEnabled=true"]],
   ["keeps a recovered membership", recover, RECOVERED],
-  [
-    "keeps a membership that an older image recovered",
-    (text: string) => recover(text.replace(/^#.*/gm, "")),
-    RECOVERED,
-  ],
   ["keeps a reconfigured membership", reconfigure, ["dynamicConfigFile=/d.1"]],
   [
     "keeps a membership that was reconfigured after a recovery",

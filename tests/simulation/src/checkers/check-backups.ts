@@ -56,8 +56,7 @@ async function checkAtZxid(check: BackupCheck, zxid: Zxid, fail: (message: strin
   if (result !== null && result.through !== zxid) fail(`${option} ends at 0x${zxidHex(result.through)}`);
   if (result !== null || check.committedHistory.get(zxid) === undefined) return;
   const coveringBackup = check.backups.find(
-    ({ manifest }) =>
-      manifest.snapshot.wholeFrom <= zxid && zxid <= (manifest.committed ?? -1) && zxid <= endOf(manifest),
+    ({ manifest }) => manifest.snapshot.wholeFrom <= zxid && zxid <= manifest.committed && zxid <= endOf(manifest),
   );
   if (coveringBackup !== undefined) fail(`${option} is refused, but ${coveringBackup.path} lists it in its range`);
 }

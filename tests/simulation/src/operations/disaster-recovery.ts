@@ -41,8 +41,7 @@ export async function restoreFromBackup(options: PhaseOptions, sets: readonly Ba
   const { backups } = rng.pick(sets);
   const points = committedHistory.transactions.filter(({ zxid }) =>
     backups.some(
-      ({ manifest }) =>
-        manifest.snapshot.wholeFrom <= zxid && zxid <= Math.min(endOf(manifest), manifest.committed ?? -1),
+      ({ manifest }) => manifest.snapshot.wholeFrom <= zxid && zxid <= Math.min(endOf(manifest), manifest.committed),
     ),
   );
   if (points.length === 0) return options;

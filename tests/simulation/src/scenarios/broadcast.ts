@@ -87,7 +87,7 @@ export const scenarios: readonly Scenario[] = [
         file: "requests/request-dispatcher.ts",
         from: "isExecutedWrite && connection.receiveBuffer.syncs === 0",
         to: "isExecutedWrite",
-        // An older leader can commit a later write before it answers the sync.
+        // The leader would hide the bug, because it answers a sync before it commits a later write.
         also: [{ file: "zab/leader.ts", from: "this.#answerSyncs(zxid, true);", to: "" }],
         fails: /replies arrive in request order/,
       },

@@ -52,7 +52,7 @@ async function storedEvidence(snapshots: string, config: SessionConfig | undefin
 }
 
 /**
- * Checks the servers that respond to `mntr`. A server without these metrics is Apache ZooKeeper or an older Vivarium.
+ * Checks the servers that respond to `mntr`. A server without these metrics is Apache ZooKeeper.
  */
 export function examineLivePasswords(servers: readonly Pick<ServerInfo, "name" | "metrics">[]): Diagnosis {
   const states = servers
@@ -102,6 +102,6 @@ function differentSecretsFinding(where: string, evidence: readonly string[]): Fi
     cause: "A client that moves between these servers loses its session.",
     evidence,
     remedy:
-      "Give every member the same session.secretFile, or none. While a member is Apache ZooKeeper or an older Vivarium, set session.passwords=computed on the others.",
+      "Give every member the same session.secretFile, or none. While a member is Apache ZooKeeper, set session.passwords=computed on the others.",
   };
 }

@@ -10,7 +10,7 @@ import type { RunningPeer, Situation } from "./start-decision.ts";
 /** The response of a server to `/readyz`. */
 export interface Readiness {
   readonly isReady: boolean;
-  /** The version of its stored membership. Undefined while it loads its configuration, and in older releases. */
+  /** The version of its stored membership. Undefined while it loads its configuration. */
   readonly version: Zxid | undefined;
 }
 

@@ -16,7 +16,7 @@ const FIRST_LOOKUP_DELAY_MS = 10_000;
 
 export interface PodStartOptions {
   /** What the pod's command line says. */
-  readonly pod: Pick<Situation, "release" | "id" | "adoptServers" | "restore" | "restoreFrom">;
+  readonly pod: Pick<Situation, "release" | "id" | "adoptServers" | "restore">;
   readonly volume: DataVolume;
   readonly api: ObjectStore;
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -131,7 +131,7 @@ export class PodStart {
     const { release, id } = situation;
     const recordOf = ({ clusterId }: { clusterId: string }) => ({
       settings,
-      record: { host: podHost(release, id), clusterId, ...appliedRestore(situation) },
+      record: { host: podHost(release, id), clusterId, restore: appliedRestore(situation) },
     });
     switch (step.action) {
       case "wait":

@@ -263,17 +263,6 @@ test(
     }
     assert.match((await release.prepare(0, restore)).log, /starting with the data/);
 
-    // An older release stored only the location, and nothing about the restore in the ConfigMap.
-    const { clusterId = "" } = release.state.data;
-    const oldRecord = { host: "127.0.0.1", clusterId, restoreFrom: backups };
-    await release.write(0, "data/conf/pod.json", JSON.stringify(oldRecord));
-    const [upgraded, reinstalled] = [{ clusterId }, {}];
-    for (const state of [upgraded, reinstalled]) {
-      release.state.data = state;
-      const { log } = await release.prepare(0, [...restore, "--restore-at", "0x200000001"]);
-      assert.match(log, /starting with the data.*the restore values have no effect/s);
-    }
-
     await release.loseVolumes(0);
     const refusal = await release.prepare(0, restore);
     assert.equal(refusal.code, 1);

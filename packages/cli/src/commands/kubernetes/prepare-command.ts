@@ -75,9 +75,8 @@ class Preparation {
       source,
     });
     const adoptServers = line.has("adopt-servers") ? line.number("adopt-servers") : undefined;
-    const restoreFrom = line.value("restore-from");
     this.#start = new PodStart({
-      pod: { release: this.#release, id, adoptServers, restore: describeRestore(line), restoreFrom },
+      pod: { release: this.#release, id, adoptServers, restore: describeRestore(line) },
       volume: this.#volume,
       api: this.#api,
       clock: { monotonicMs: () => terminal.nowMs() },

@@ -38,7 +38,6 @@ const alone = data({ isOnlyVoter: true, version: 5 });
 const formerVoter = (voters: number[]) => data({ myid: "2", record: record("A", 2), voters, version: 5 });
 const versions = (byId: Record<number, number>) => new Map(Object.entries(byId).map(([id, it]) => [Number(id), it]));
 const restored = (restore: string) => data({ record: { ...record("A"), restore } });
-const restoredByOlderRelease = data({ record: { ...record("A"), restoreFrom: "/b" } });
 const apiProblem = "no route";
 
 /** Each row changes this situation: pod 0 of three with an empty volume, in a release without a cluster. */
@@ -81,8 +80,6 @@ const cases: [string, Partial<Situation>, RegExp][] = [
   ["a restore does not ignore existing data", { volume: data(), restore: "/b" }, /^refuse a restore from \/b/],
   ["a restored release may lose its recorded ID", { volume: restored("/b at 1"), restore: "/b at 1" }, /^record A {2}\/b at 1/],
   ["a reinstall with another restore point", { volume: restored("/b at 1"), restore: "/b at 2" }, /^refuse .*\/b at 2.*restored from \/b at 1/],
-  ["a reinstall with the location that an older release restored", { volume: restoredByOlderRelease, restore: "/b at 1", restoreFrom: "/b" }, /^record A *$/],
-  ["a reinstall with another location than an older release restored", { volume: restoredByOlderRelease, restore: "/c", restoreFrom: "/c" }, /^refuse .*\/c.*restored from \/b/],
   ["another pod's volume", { volume: data({ myid: "2" }), state: state("A") }, /^refuse .*belongs to server 2/],
   ["another release's volume", { volume: data({ record: { host: "other", clusterId: "A" } }) }, /^refuse .*belongs to other/],
   ["another cluster's volume", { volume: data(), state: state("B") }, /^refuse .*another cluster/],
@@ -141,7 +138,6 @@ const warnings: [string, Partial<Situation>, RegExp][] = [
   ["the restore values of the install", { restore: "/b", state: startedBy(1, { restore: "/b" }) }, /^$/],
   ["restore values in an upgrade", { restore: "/c", state: startedBy(1, { restore: "/b" }) }, /have no effect/],
   ["the restore values on the volume, which the ConfigMap has lost", { volume: restored("/b"), restore: "/b", state: state("A") }, /^$/],
-  ["a restore point that an older release did not store, without the API server", { volume: restoredByOlderRelease, restore: "/b at 1", restoreFrom: "/b", apiProblem }, /have no effect/],
   ["a pod from kubectl scale", { id: 4 }, /beyond the chart's value/],
   ["a reinstall with a majority of the voters", { volume: data({ voters: [1, 2, 3, 4, 5] }) }, /^$/],
   ["a reinstall with half of the voters", { servers: 2, volume: data({ voters: [1, 2, 3, 4] }) }, /upgrade with servers=4/],

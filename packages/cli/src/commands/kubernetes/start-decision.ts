@@ -50,8 +50,6 @@ export interface VolumeRecord {
   readonly clusterId: string;
   /** The release's restore options at that time, if its cluster had started with them. */
   readonly restore?: string | undefined;
-  /** The value `restore.from` among them. An older release stores and reads only this. */
-  readonly restoreFrom?: string | undefined;
 }
 
 interface EmptyVolume {
@@ -97,8 +95,6 @@ export interface Situation {
   readonly adoptServers?: number | undefined;
   /** The chart's values `restore.from`, `restore.at` and `restore.backup`, as one text. */
   readonly restore?: string | undefined;
-  /** The value `restore.from` alone. */
-  readonly restoreFrom?: string | undefined;
   readonly volume: Volume;
   readonly state: ReleaseState;
   /** Set if the API server is unavailable. `state` is then the copy that the kubelet has mounted. */
@@ -238,7 +234,7 @@ function stepWithData(situation: Situation, volume: VolumeWithData): Step {
 
   const { clusterId } = state;
   if (clusterId === undefined && restore !== undefined && appliedRestore(situation) === undefined) {
-    const source = record?.restore ?? record?.restoreFrom;
+    const source = record?.restore;
     const origin = source === undefined ? "" : ` that was restored from ${source}`;
     return refuse(
       `a restore from ${restore} was requested, but the volume has data${origin}. To restore, uninstall the release and delete its PersistentVolumeClaims first. To keep the data, remove the restore values.`,
@@ -309,8 +305,7 @@ function formerVoterConflict(situation: Situation, volume: VolumeWithData, clust
   const { version = 0 } = volume;
   const name = podName(release, onlyVoter);
   const isReady = peer?.isReady === true;
-  // An older release reports no version.
-  if ((versions?.get(onlyVoter) ?? (isReady ? version : -1)) >= version) return undefined;
+  if ((versions?.get(onlyVoter) ?? -1) >= version) return undefined;
   if (isReady) {
     return `the volume has a later membership than ${name}, which serves as the only voter from an old volume. This pod could form a second cluster, and each may have writes that the other lacks. To keep this pod's data, delete PersistentVolumeClaim data-${name} and that pod. ${discardAdvice(situation)}`;
   }
@@ -325,17 +320,11 @@ function rivalOf(id: number, { voters = [] }: VolumeWithData, state: ReleaseStat
   return others.includes(id) && 2 * others.length > voters.length ? onlyVoter : undefined;
 }
 
-/**
- * The restore options to store on the volume; undefined if the cluster did not start with the requested ones. For data
- * that an older release restored, only the location can be compared, and the restore point stays unknown.
- */
-export function appliedRestore(situation: Situation): Pick<VolumeRecord, "restore" | "restoreFrom"> | undefined {
-  const { restore, restoreFrom, state, volume } = situation;
-  if (restore === undefined) return undefined;
+/** The restore options to store on the volume; undefined if the cluster did not start with the requested ones. */
+export function appliedRestore({ restore, state, volume }: Situation): string | undefined {
   const record = volume.kind === "data" ? volume.record : undefined;
   const recorded = record?.restore ?? (state.clusterId === undefined ? undefined : state.restore);
-  if (recorded !== undefined) return recorded === restore ? { restore, restoreFrom } : undefined;
-  return restoreFrom !== undefined && restoreFrom === record?.restoreFrom ? { restoreFrom } : undefined;
+  return recorded === restore ? restore : undefined;
 }
 
 /** Explains why a pod that may start will probably not vote or not find a quorum, or ignores the restore options. */
@@ -348,7 +337,7 @@ export function startWarning(situation: Situation): string | undefined {
   if (voters.length > 0 && 2 * voters.filter((voter) => voter <= servers).length <= voters.length) {
     return `the membership on the volume has ${voters.length} voters, and a release with servers=${servers} has no majority of them. If this pod does not become ready, run helm upgrade with servers=${Math.max(...voters)}, and scale down afterwards`;
   }
-  if (restore === appliedRestore(situation)?.restore) return undefined;
+  if (restore === appliedRestore(situation)) return undefined;
   return "the restore values have no effect, because this release has a cluster already. To restore, uninstall the release and delete its PersistentVolumeClaims first. Otherwise remove the values";
 }
 

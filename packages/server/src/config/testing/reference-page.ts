@@ -1,6 +1,5 @@
 // Renders the settings table as docs/reference/configuration.md, for scripts/configuration-page.mjs and its test.
 
-import { removedSettings } from "../removed-settings.ts";
 import { isOwn, type Setting } from "../setting.ts";
 import { ignoredSettings, settingPatterns, settingsByArea } from "../settings.ts";
 import { byFeature, description } from "../settings-help.ts";
@@ -47,7 +46,6 @@ export function configurationPage(): string {
       "## Environment variables of Apache's scripts\n\nApache's `zkServer.sh` reads these variables. The table shows how Vivarium treats each.",
       ignoredSettings.filter(({ form }) => form === "environment"),
     ),
-    removedSection(),
   ].join("\n\n")}\n`;
 }
 
@@ -143,11 +141,6 @@ function anchorOf(name: string): string {
     .toLowerCase()
     .replaceAll(/[^a-z ]/g, "")
     .replaceAll(" ", "-");
-}
-
-function removedSection(): string {
-  const rows = [...removedSettings].map(([name, replacement]) => `| \`${name}\` | ${cell(replacement)} |`);
-  return `## Removed settings\n\nThese names no longer have an effect. Each causes a warning at startup; remove it from your configuration.\n\n| Name | What applies instead |\n|--|--|\n${rows.join("\n")}`;
 }
 
 function patternSection(): string {

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { encode, Writer } from "@vivarium/core/jute";
 import {
   Capability,
+  hasCapability,
   LearnerInfo,
   makeZxid,
   type QuorumExtension,
@@ -11,13 +12,13 @@ import {
   QuorumPacketType,
   quorumPacket,
   readLeaderExtension,
+  TXN_HEADER_BYTES,
   TxnHeader,
   withExtension,
 } from "@vivarium/core/protocol";
 import { PacketReader } from "../../quorum-transport/index.ts";
-import { adler32, txnMarkOf, writeLogHeader, writeRecord, writeRefusal } from "../../storage/index.ts";
+import { adler32, writeLogHeader, writeRecord, writeRefusal } from "../../storage/index.ts";
 import { FAILED_MULTI, TXN_FORMS, type TxnForms } from "../../storage/testing/txn-forms.ts";
-import { forkConflict } from "../../zab/index.ts";
 import { remove, VERSION_2, write } from "../testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "../testing/ensemble.ts";
 import { type Member, QUORUM_PORT } from "../testing/member.ts";
@@ -84,18 +85,17 @@ test("an observer master admits an observer that has logged a failed multi in an
 const FORK_REASON = "has a different transaction than the leader at zxid 0x100000002";
 
 const refusals = [
-  { name: "a failed multi", reason: FORK_REASON, tail: [] },
-  { name: "a failed multi before an uncommitted tail", reason: FORK_REASON, tail: [failedWrite(3)] },
-  { name: "another reason", reason: "has cluster ID a, but the cluster's ID is b", tail: [] },
+  { name: "a failed multi", reason: FORK_REASON },
+  { name: "another reason", reason: "has cluster ID a, but the cluster's ID is b" },
 ];
 
-for (const { name, reason, tail } of refusals) {
+for (const { name, reason } of refusals) {
   for (const isFork of [false, true]) {
-    test(`a member that an older version refused for ${name} ${isFork ? "stays refused if it is a fork" : "is admitted"}`, async () => {
-      const own = [entry(2, FAILED_MULTI, 1, isFork ? 2 : 1), ...tail];
-      const ensemble = await ensembleWith((id) => [failedWrite(1), ...(id === 1 ? own : [entry(2, FAILED_MULTI, 0)])]);
+    test(`a member that was refused for ${name} ${isFork ? "stays refused if it is a fork" : "is admitted"}`, async () => {
+      const own = entry(2, FAILED_MULTI, 1, isFork ? 2 : 1);
+      const ensemble = await ensembleWith((id) => [failedWrite(1), id === 1 ? own : entry(2, FAILED_MULTI, 0)]);
       const member = ensemble.member(1);
-      const refusal = { lastZxid: zxidAt(1 + own.length), currentEpoch: 1, reason };
+      const refusal = { lastZxid: zxidAt(2), currentEpoch: 1, reason };
       await ensemble.clock.runUntil(writeRefusal(member.disk, VERSION_2, refusal));
       await startLast(ensemble, member);
       await ensemble.run(10_000);
@@ -129,42 +129,18 @@ async function leaderInfoFor(ensemble: Ensemble, extension: QuorumExtension): Pr
   return readLeaderExtension(reader.next()?.data ?? null);
 }
 
-const leaderLog = [failedWrite(1), entry(2, FAILED_MULTI, 0), entry(3, FAILED_MULTI, 0)];
-const oldChecksum = (counter: number) => adler32(leaderLog[counter - 1] as Uint8Array) | 0;
-
-const olderLearners = [
-  { name: "at another transaction", last: 1, point: { zxid: zxidAt(1), checksum: oldChecksum(1), isLast: true } },
-  { name: "at a failed multi", last: 3, point: { zxid: zxidAt(1), checksum: oldChecksum(1), isLast: false } },
-  { name: "after a failed multi", last: 4, point: { zxid: zxidAt(3), checksum: null, isLast: true } },
-  {
-    name: "at a failed multi and that was refused",
-    last: 3,
-    refused: { reason: "was refused", lastChecksum: oldChecksum(3) },
-    point: { zxid: zxidAt(3), checksum: oldChecksum(3), isLast: true },
-  },
-];
-
-for (const { name, last, refused, point } of olderLearners) {
-  test(`an older member whose log ends ${name} gets a common point that it can compare`, async () => {
-    const ensemble = await ensembleWith(() => leaderLog);
-    for (const id of [2, 3]) await ensemble.member(id).start();
-    await ensemble.waitUntilServing();
-    const history = { currentEpoch: 1, lastZxid: zxidAt(last) };
-    const leader = await leaderInfoFor(ensemble, { capabilities: Capability.clusterIdentity, history, refused });
-    assert.deepEqual([leader?.commonPoint, leader?.refusal], [point, undefined]);
-    await ensemble.end();
+test("a leader announces stableChecksums, and sends the checksum of only the header of a failed multi", async () => {
+  const last = entry(2, FAILED_MULTI, 0);
+  const ensemble = await ensembleWith(() => [failedWrite(1), last]);
+  for (const id of [2, 3]) await ensemble.member(id).start();
+  await ensemble.waitUntilServing();
+  const capabilities = Capability.clusterIdentity | Capability.stableChecksums;
+  const leader = await leaderInfoFor(ensemble, { capabilities, history: { currentEpoch: 1, lastZxid: zxidAt(2) } });
+  assert.ok(hasCapability(leader, Capability.stableChecksums));
+  assert.deepEqual(leader?.commonPoint, {
+    zxid: zxidAt(2),
+    checksum: adler32(last, 0, TXN_HEADER_BYTES) | 0,
+    isLast: true,
   });
-}
-
-const olderLeaders = [
-  { name: "another form of a failed multi", own: entry(2, FAILED_MULTI, 1), isFork: false },
-  { name: "another kind of transaction", own: failedWrite(2), isFork: true },
-];
-
-for (const { name, own, isFork } of olderLeaders) {
-  test(`a member with ${name} than an older leader is ${isFork ? "a" : "no"} fork`, () => {
-    const point = { zxid: zxidAt(2), checksum: oldChecksum(2), isLast: true };
-    const conflict = forkConflict(point, { atCommonPoint: txnMarkOf(own), isStable: false, committedZxid: -1 });
-    assert.equal(conflict, isFork ? FORK_REASON : null);
-  });
-}
+  await ensemble.end();
+});

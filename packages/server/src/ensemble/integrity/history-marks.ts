@@ -1,13 +1,5 @@
 import { ProtocolError } from "@vivarium/core/jute";
-import {
-  Capability,
-  type CommonPoint,
-  hasCapability,
-  type QuorumExtension,
-  type TxnMark,
-  type Zxid,
-  zxidCounter,
-} from "@vivarium/core/protocol";
+import { type CommonPoint, type TxnMark, type Zxid, zxidCounter } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import {
   findCommonPoint,
@@ -17,12 +9,10 @@ import {
   StorageError,
   txnMarkOf,
 } from "../../storage/index.ts";
-import { type CommittedLog, dependsOnForm } from "../../zab/index.ts";
+import type { CommittedLog } from "../../zab/index.ts";
 
 /** The number of disk lookups to cache. A refused member requests the same zxid every second. */
 const MAX_CACHED_LOOKUPS = 16;
-/** How many transactions before the common point are searched for one that an older learner can compare. */
-const MAX_STEPS_BACK = 4;
 
 /**
  * Returns the mark (zxid and checksum) of a transaction in the committed log, or null if the log does not contain it.
@@ -57,29 +47,12 @@ export class HistoryMarks {
     this.#log = log;
   }
 
-  /**
-   * Returns the point at which a learner compares its history with this member's, with the version of the checksum that
-   * the learner knows; null if it cannot be determined.
-   */
-  async commonPoint(lastZxid: Zxid, learner: QuorumExtension | null): Promise<CommonPoint | null> {
+  /** Returns the point at which a learner compares its history with this member's; null if it cannot be determined. */
+  async commonPoint(lastZxid: Zxid): Promise<CommonPoint | null> {
     const point = await this.#lastThrough(lastZxid);
     if (point === null) return null;
     const { zxid, mark, isLast } = point;
-    if (mark === null) return { zxid, checksum: null, isLast };
-    if (hasCapability(learner, Capability.stableChecksums)) return { zxid, checksum: mark.stableChecksum, isLast };
-    // An older learner takes any difference for a fork. If it is refused already, only this checksum can readmit it.
-    if (!dependsOnForm(mark) || learner?.refused !== undefined) return { zxid, checksum: mark.checksum, isLast };
-    // A learner with later transactions needs this zxid to check that none of them is committed.
-    const earlier = zxid === lastZxid ? await this.#singleFormBefore(zxid) : null;
-    return earlier === null
-      ? { zxid, checksum: null, isLast }
-      : { zxid: earlier.zxid, checksum: earlier.checksum, isLast: false };
-  }
-
-  /** Returns the mark of a transaction shortly before `zxid` that all members log with the same bytes, if there is one. */
-  async #singleFormBefore(zxid: Zxid, steps = MAX_STEPS_BACK): Promise<TxnMark | null> {
-    const mark = steps === 0 ? null : ((await this.#lastThrough(zxid - 1))?.mark ?? null);
-    return mark !== null && dependsOnForm(mark) ? this.#singleFormBefore(mark.zxid, steps - 1) : mark;
+    return { zxid, checksum: mark?.stableChecksum ?? null, isLast };
   }
 
   /** Returns this member's last transaction at or before `zxid`, or null if it cannot be determined. */

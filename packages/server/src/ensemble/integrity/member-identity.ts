@@ -1,9 +1,8 @@
 import { isProgrammingError } from "@vivarium/core/base";
 import {
-  Capability,
   type ClusterId,
-  hasCapability,
   type QuorumExtension,
+  type TxnMark,
   type Zxid,
   zxidEpoch,
   zxidHex,
@@ -18,22 +17,12 @@ import {
   readRefusal,
   removeRefusal,
   type StoredClusterId,
-  type StoredCommitPoint,
   type StoredRefusal,
   writeClusterId,
   writeCommitPoint,
   writeRefusal,
 } from "../../storage/index.ts";
-import {
-  type CommittedLog,
-  canProposeEpoch,
-  checksumOf,
-  containsHistory,
-  dependsOnForm,
-  disputedZxid,
-  forkConflict,
-  maxLeaderEpoch,
-} from "../../zab/index.ts";
+import { type CommittedLog, canProposeEpoch, containsHistory, forkConflict, maxLeaderEpoch } from "../../zab/index.ts";
 import { type HistoryMarks, recentMark } from "./history-marks.ts";
 
 /** What the operator can do about servers with different histories, which need not have a leader. */
@@ -62,7 +51,7 @@ export class MemberIdentity {
   readonly #options: MemberIdentityOptions;
   #storedClusterId: StoredClusterId | null = null;
   #refusal: StoredRefusal | null = null;
-  #commitPoint: StoredCommitPoint | null = null;
+  #commitPoint: TxnMark | null = null;
   /** Records the commit point periodically while this member serves. */
   #timer: Timer | null = null;
   #isWritingCommitPoint = false;
@@ -186,22 +175,9 @@ export class MemberIdentity {
   async learnerInfoFields(marks: HistoryMarks): Promise<Omit<QuorumExtension, "capabilities">> {
     const clusterId = this.clusterId ?? undefined;
     if (this.#refusal === null) return { clusterId };
-    const { reason } = this.#refusal;
-    const mark = await marks.markAt(await this.#zxidToVerify(this.#refusal, marks));
-    // The leader's version is not known yet, so only a checksum that is the same in both versions can be reported.
-    // Otherwise `verifyLeader` alone decides.
-    if (mark !== null && dependsOnForm(mark)) return { clusterId };
-    return { clusterId, refused: { reason, lastChecksum: mark?.checksum ?? null } };
-  }
-
-  /**
-   * Returns the transaction that a leader must have for a refusal to end, which is normally this member's last. An older
-   * version may have refused the member only for the form of a transaction. A match there disproves the refusal, even if
-   * uncommitted transactions follow.
-   */
-  async #zxidToVerify({ reason, lastZxid }: StoredRefusal, marks: HistoryMarks): Promise<Zxid> {
-    const disputed = await marks.markAt(disputedZxid(reason) ?? -1);
-    return disputed !== null && dependsOnForm(disputed) ? disputed.zxid : lastZxid;
+    const { reason, lastZxid } = this.#refusal;
+    const mark = await marks.markAt(lastZxid);
+    return { clusterId, refused: { reason, lastChecksum: mark?.stableChecksum ?? null } };
   }
 
   /**
@@ -212,18 +188,16 @@ export class MemberIdentity {
    */
   async verifyLeader(leader: QuorumExtension | null, marks: HistoryMarks): Promise<string | null> {
     const { clusterId, commonPoint } = leader ?? {};
-    const isStable = hasCapability(leader, Capability.stableChecksums);
     if (this.#refusal !== null) {
-      const { reason } = this.#refusal;
-      const lastZxid = await this.#zxidToVerify(this.#refusal, marks);
-      const lastChecksum = checksumOf(await marks.markAt(lastZxid), { isStable });
+      const { reason, lastZxid } = this.#refusal;
+      const lastChecksum = (await marks.markAt(lastZxid))?.stableChecksum ?? null;
       const member = { clusterId: this.clusterId, lastZxid, lastChecksum };
       if (!leader?.isEstablished || !containsHistory({ clusterId, commonPoint }, member)) return reason;
     }
     if (commonPoint !== undefined) {
       const atCommonPoint = commonPoint.checksum === null ? null : await marks.markAt(commonPoint.zxid);
       const committedZxid = await this.#committedAfter(commonPoint.zxid, marks);
-      const conflict = forkConflict(commonPoint, { atCommonPoint, isStable, committedZxid });
+      const conflict = forkConflict(commonPoint, { atCommonPoint, committedZxid });
       if (conflict !== null) return conflict;
     }
     this.#liftRefusal();
@@ -241,9 +215,8 @@ export class MemberIdentity {
     // With an oracle (`oraclePath`), the commit point is ignored. The oracle may let either of two voters continue
     // alone, which by design can lose the other voter's last commits.
     if (point === null || point.zxid <= zxid || this.#options.config.oraclePath !== undefined) return -1;
-    const isStable = point.stableChecksum !== undefined;
-    const checksum = checksumOf(await marks.markAt(point.zxid), { isStable });
-    return checksum === (point.stableChecksum ?? point.checksum) ? point.zxid : -1;
+    const mark = await marks.markAt(point.zxid);
+    return mark !== null && mark.stableChecksum === point.stableChecksum ? point.zxid : -1;
   }
 
   /**

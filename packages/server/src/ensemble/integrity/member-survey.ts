@@ -90,7 +90,7 @@ function isQuestion({ electionEpoch, extension }: Notification): boolean {
 }
 
 /**
- * Apache and older Vivarium servers answer only with their vote. During an election it names the latest data that the
+ * Apache servers answer only with their vote. During an election it names the latest data that the
  * sender knows of. Afterwards it is out of date, and so is a vote for the member that asks.
  */
 function lastZxidIn({ extension, state, leader, zxid }: Notification, askingId: number): Zxid | null {

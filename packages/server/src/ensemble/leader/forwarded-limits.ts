@@ -9,7 +9,7 @@ import { LIGHT_WRITE_BYTES } from "../../requests/index.ts";
 
 /**
  * The zxid of a REQUEST that an observer master passes on for an Apache observer. Other REQUEST packets have -1. Apache
- * and older Vivarium leaders ignore the field.
+ * leaders ignore the field.
  */
 export const RELAYED_FOR_APACHE = 0;
 

@@ -166,7 +166,7 @@ export class SyncingLearner {
    * Handles a conflict between this server's history and the leader's. Records a final refusal, or ignores this leader
    * for a limited time if the refusal is not final. Logs an error if `isAlarm` is set.
    *
-   * @param refusal undefined if the leader gave no reason, which is the case for Apache and older Vivarium servers
+   * @param refusal undefined if the leader gave no reason, which is the case for Apache servers
    */
   #onRefused(refusal: Refusal | undefined, { isAlarm }: { isAlarm: boolean }): void {
     const { identity, alarms, database, memberLog, vote, election } = this.#options;
