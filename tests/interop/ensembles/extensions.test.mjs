@@ -42,8 +42,6 @@ const keeper = {
   checkNotExists: (path) => [501, withPath(path).int(-1).bytes()],
   createIfNotExists: (path) => [502, openAcl(withPath(path).string("data")).int(0).bytes()],
   removeRecursive: (path) => [503, withPath(path).int(100_000).bytes()],
-  checkStat: (path) => [504, withPath(path).int(-1).raw(Buffer.alloc(68, 0xff)).bytes()],
-  tryRemove: (path) => [505, withPath(path).int(-1).bytes()],
   multi(...parts) {
     const out = new Out();
     for (const [op, record] of parts) out.int(op).bool(false).int(-1).raw(record);
@@ -104,8 +102,8 @@ async function refusesExtendedWrites(t, follower) {
   const client = await rawClient(t, follower);
   await client.request("create", { path: "/kept" });
   const { lastZxid } = client;
-  const writes = [keeper.createIfNotExists("/new"), keeper.removeRecursive("/kept"), keeper.tryRemove("/kept")];
-  for (const request of [...writes, keeper.multi(keeper.checkNotExists("/new"), keeper.checkStat("/kept"))])
+  const writes = [keeper.createIfNotExists("/new"), keeper.removeRecursive("/kept")];
+  for (const request of [...writes, keeper.multi(keeper.checkNotExists("/new"))])
     assert.equal(await send(client, request), UNIMPLEMENTED, `op ${request[0]}`);
   await client.request("sync", { path: "/" });
   assert.equal(client.lastZxid, lastZxid, "the connection stays open, and the leader has logged nothing");
@@ -136,23 +134,18 @@ async function fallsBack(t, member) {
 async function usesKeeperWrites(t, member) {
   const client = await rawClient(t, member);
   const root = `/keeper-${member.sid}`;
-  const { checkNotExists, createIfNotExists, removeRecursive, checkStat, tryRemove, multi } = keeper;
+  const { checkNotExists, createIfNotExists, removeRecursive, multi } = keeper;
   // Requests that change nothing are logged as checks, also of nodes that do not exist.
   const requests = [
     ...[root, root, `${root}/a`, `${root}/a/b`, `${root}/c`].map(createIfNotExists),
-    ...[`${root}/a`, `${root}/none`, `${root}/c`].map(tryRemove),
+    ...[`${root}/none`, `${root}/c`].map(removeRecursive),
     removeRecursive(`${root}/none/deep`),
-    multi(
-      checkNotExists(`${root}/none`),
-      checkStat(root),
-      createIfNotExists(`${root}/a/new`),
-      removeRecursive(`${root}/a`),
-    ),
-    multi(createIfNotExists(`${root}/a`), tryRemove(`${root}/a`), createIfNotExists(`${root}/last`)),
+    multi(checkNotExists(`${root}/none`), createIfNotExists(`${root}/a/new`), removeRecursive(`${root}/a`)),
+    multi(createIfNotExists(`${root}/a`), removeRecursive(`${root}/a`), createIfNotExists(`${root}/last`)),
   ];
   for (const [at, request] of requests.entries()) assert.equal(await send(client, request), OK, `request ${at}`);
   assert.equal(await send(client, createIfNotExists(`${root}/none/deep`)), NONODE);
-  assert.equal(await send(client, multi(removeRecursive(root), checkStat(root))), "failed");
+  assert.equal(await send(client, multi(removeRecursive(root), checkNotExists("/"))), "failed");
   assert.deepEqual((await client.request("getChildren", { path: root })).children, ["last"]);
   await client.close();
 }
@@ -255,7 +248,7 @@ test("the protocol extensions in a mixed ensemble", async (t) => {
     await moved.close();
   });
   for (const [role, member] of Object.entries({ leader, follower })) {
-    await step(t, `ops 501 to 505 on the ${role}`, () => usesKeeperWrites(t, member));
+    await step(t, `ops 501 to 503 on the ${role}`, () => usesKeeperWrites(t, member));
     await step(t, `write resolution and watch replay on the ${role}`, () =>
       resolvesAndReplays(t, member, apacheClient),
     );

@@ -24,9 +24,7 @@ const PART_FIELDS = {
   501: "4",
   502: "ba4",
   503: "4",
-  505: "4",
   506: "1111",
-  507: "4",
 };
 
 function* partsOf(input) {

@@ -17,6 +17,7 @@ import { startCountingProxy } from "./counting-proxy.mjs";
 const NONODE = -101;
 const NOAUTH = -102;
 const MULTI_READ = 22;
+const FILTERED_LIST = 500;
 const EXPECTED_OPS = { checkNotExists: 501, createIfNotExists: 502, removeRecursive: 503 };
 
 const python = await installClickHouse();
@@ -124,6 +125,18 @@ for (const [role, portOf] of Object.entries(ports)) {
     });
   }
 }
+
+// The current version sends getChildren2 for a list without a filter. This test installs a second engine.
+test("the ClickHouse of chdb-core 26.1 lists children with op 500", { skip: !includeSlow }, async (t) => {
+  const python = await installClickHouse("26.1.0");
+  const proxy = await startCountingProxy(standalone.port);
+  const clickHouse = new ClickHouse({ python, root: "/filtered", section: sectionFor(proxy.port, {}) });
+  t.after(() => clickHouse.kill().then(proxy.close));
+  await clickHouse.query("create table m(k Int8, v Int8) engine = KeeperMap('/m') primary key k");
+  await clickHouse.query("insert into m select number, 1 from numbers(20)");
+  assert.equal(await clickHouse.query("select sum(v) from m"), "20");
+  assert.ok(proxy.ops.has(FILTERED_LIST));
+});
 
 for (const announceMultiRead of [false, true]) {
   test(`a KeeperMap table of 20,000 rows can be read with announceMultiRead=${announceMultiRead}`, async (t) => {

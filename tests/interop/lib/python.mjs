@@ -11,7 +11,7 @@ export async function pipProgram(name, version) {
 /** Installs a package from PyPI into its own virtual environment in the cache, and returns that directory. */
 export async function pipEnvironment(name, version, pipFlags = []) {
   await needPrograms(["python3"], ["python3", "python3-venv"]);
-  const venv = cached(name);
+  const venv = cached(`${name}-${version}`);
   const stamp = join(venv, "installed");
   // A virtual environment contains absolute paths, so it must be reinstalled if the cache has moved.
   const expected = `${version} ${venv}`;

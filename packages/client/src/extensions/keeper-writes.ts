@@ -52,7 +52,7 @@ export function multiOperationOf(ops: readonly MultiOp[]): Operation {
 }
 
 function isExtendedPart({ type }: MultiOp): boolean {
-  return type >= ExtendedOp.checkNotExists && type <= ExtendedOp.tryRemove;
+  return type >= ExtendedOp.checkNotExists && type <= ExtendedOp.removeRecursive;
 }
 
 /**

@@ -12,7 +12,7 @@ import {
   vector,
   type Writer,
 } from "../jute/index.ts";
-import { CheckStatRequest, RemoveRecursiveRequest } from "./extensions/keeper-writes.ts";
+import { RemoveRecursiveRequest } from "./extensions/keeper-writes.ts";
 import { ExtendedOp, OpCode, opName } from "./op-code.ts";
 import {
   CheckVersionRequest,
@@ -40,10 +40,9 @@ export type MultiOp =
   | ({ type: typeof OpCode.delete } & DeleteRequest)
   | ({ type: typeof OpCode.setData } & SetDataRequest)
   | ({ type: typeof OpCode.check } & CheckVersionRequest)
-  | ({ type: typeof ExtendedOp.checkNotExists | typeof ExtendedOp.tryRemove } & CheckVersionRequest)
+  | ({ type: typeof ExtendedOp.checkNotExists } & CheckVersionRequest)
   | ({ type: typeof ExtendedOp.createIfNotExists } & CreateRequest)
   | ({ type: typeof ExtendedOp.removeRecursive } & RemoveRecursiveRequest)
-  | ({ type: typeof ExtendedOp.checkStat } & CheckStatRequest)
   | ({ type: typeof OpCode.getData | typeof OpCode.getChildren } & WatchedPathRequest);
 
 // biome-ignore lint/suspicious/noExplicitAny: MultiOp restores the type of each entry.
@@ -58,8 +57,6 @@ const requests: Record<number, CopyingCodec<any>> = {
   [ExtendedOp.checkNotExists]: CheckVersionRequest,
   [ExtendedOp.createIfNotExists]: CreateRequest,
   [ExtendedOp.removeRecursive]: RemoveRecursiveRequest,
-  [ExtendedOp.checkStat]: CheckStatRequest,
-  [ExtendedOp.tryRemove]: CheckVersionRequest,
   [OpCode.getData]: WatchedPathRequest,
   [OpCode.getChildren]: WatchedPathRequest,
 };
@@ -88,7 +85,7 @@ export type MultiResult =
   | { type: typeof OpCode.create2; path: string; stat: Stat }
   | { type: typeof OpCode.delete | typeof OpCode.check }
   | { type: typeof ExtendedOp.createIfNotExists; path: string }
-  | { type: (typeof ExtendedOp)["checkNotExists" | "removeRecursive" | "checkStat" | "tryRemove"] }
+  | { type: (typeof ExtendedOp)["checkNotExists" | "removeRecursive"] }
   | { type: typeof OpCode.setData; stat: Stat }
   | { type: typeof OpCode.getChildren; children: string[] }
   | { type: typeof OpCode.getData; data: Uint8Array | null; stat: Stat }
@@ -103,8 +100,6 @@ const results: Record<number, Codec<any>> = {
   [ExtendedOp.checkNotExists]: record({}),
   [ExtendedOp.createIfNotExists]: record({ path: ustring }),
   [ExtendedOp.removeRecursive]: record({}),
-  [ExtendedOp.checkStat]: record({}),
-  [ExtendedOp.tryRemove]: record({}),
   [OpCode.setData]: record({ stat: Stat }),
   [OpCode.getChildren]: record({ children: vector(ustring) }),
   [OpCode.getData]: record({ data: buffer, stat: Stat }),

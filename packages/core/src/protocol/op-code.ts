@@ -45,16 +45,11 @@ export type OpCode = (typeof OpCode)[keyof typeof OpCode];
  * docs/internals/protocol-extensions.md.
  */
 export const ExtendedOp = {
-  /** From LinkedIn's fork of ZooKeeper. */
-  getChildrenPaginated: 71,
   filteredList: 500,
   checkNotExists: 501,
   createIfNotExists: 502,
   removeRecursive: 503,
-  checkStat: 504,
-  tryRemove: 505,
   listWithData: 506,
-  listRecursive: 507,
   openStream: 601,
   getEvents: 602,
   listChildren: 603,

@@ -39,7 +39,7 @@ export const extensionSettings = {
     form: "property",
     kind: integer({ min: 1 }),
     default: "50000",
-    doc: "Maximum number of nodes that one request may examine for filtered lists, lists with data and recursive lists. Each distinct ACL and each lookup in the roles counts as several nodes. A request that exceeds it fails with MARSHALLINGERROR.",
+    doc: "Maximum number of nodes that one request may examine for filtered lists and lists with data. Each distinct ACL and each lookup in the roles counts as several nodes. A request that exceeds it fails with MARSHALLINGERROR.",
     whenToChange:
       "Raise it if a client needs an atomic list of more nodes, and other clients can wait while it is built.",
     isExperimental: true,

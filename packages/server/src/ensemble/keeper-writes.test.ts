@@ -6,7 +6,6 @@ import { CreateMode, ExtendedOp, errorName, MultiResponse, OpCode, opName, Virtu
 import {
   alone,
   checkNotExists,
-  checkStat,
   create,
   createdPath,
   createIfNotExists,
@@ -17,15 +16,13 @@ import {
   ping,
   type RawClient,
   removeRecursive,
-  tryRemove,
 } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
 const WRITES = [
-  ...[createIfNotExists, removeRecursive, tryRemove].map((build) => alone(build("/a"))),
+  ...[createIfNotExists, removeRecursive].map((build) => alone(build("/a"))),
   multi(checkNotExists("/a")),
-  multi(checkStat("/")),
 ];
 
 function eachRole(ensemble: Ensemble): Member[] {
@@ -56,21 +53,24 @@ for (const [via, settings] of Object.entries({ leader: {}, "observer master": { 
         { type: ExtendedOp.checkNotExists },
         { type: ExtendedOp.createIfNotExists, path: "/a" },
       ]);
-      const failed = decode(MultiResponse, (await client.call(multi(removeRecursive("/a"), checkStat("/a")))).body);
+      const failed = decode(
+        MultiResponse,
+        (await client.call(multi(removeRecursive("/a"), createIfNotExists("/a/b")))).body,
+      );
       assert.deepEqual(
         failed.map((part) => "err" in part && errorName(part.err)),
         ["OK", "NONODE"],
       );
       assert.equal(await client.outcome(alone(removeRecursive("/"))), "BADARGUMENTS");
-      assert.equal(await client.outcome(alone(checkStat("/a"))), "OK");
-      assert.equal(await client.outcome(alone(tryRemove("/a"))), "OK");
+      assert.equal(await client.outcome(alone(checkNotExists("/none"))), "OK");
+      assert.equal(await client.outcome(alone(removeRecursive("/a"))), "OK");
       assert.deepEqual(logged, [
         "multi create",
         "multi check",
         "multi create delete delete check check create",
         "multi error error",
         "error",
-        "multi delete",
+        "multi delete check",
       ]);
       ensemble.leader.onApplied = () => {};
     }
@@ -97,7 +97,7 @@ test("under a leader without the extensions, writes are refused in order and che
   assert.doesNotMatch(dataOf(await client.call(getData(VirtualPath.extensions))), /keeper-writes/);
   const zxid = ensemble.leader.tree.lastProcessedZxid;
   client.take();
-  client.sendBatch(create("/a"), ...WRITES, alone(checkNotExists("/a")), alone(checkStat("/a")));
+  client.sendBatch(create("/a"), ...WRITES, alone(checkNotExists("/a")), alone(checkNotExists("/none")));
   await ensemble.settle();
   const outcomes = client.replies.map(({ err }) => errorName(err));
   assert.deepEqual(outcomes, ["OK", ...WRITES.map(() => "UNIMPLEMENTED"), "NODEEXISTS", "OK"]);
@@ -113,7 +113,7 @@ test("a read-only server refuses the writes and answers the checks", async () =>
   const client = await optedIn(ensemble, remaining, { readOnly: true });
   for (const request of WRITES) assert.equal(await client.outcome(request), "NOTREADONLY");
   assert.equal(await client.outcome(alone(checkNotExists("/"))), "NODEEXISTS");
-  assert.equal(await client.outcome(alone(checkStat("/"))), "OK");
+  assert.equal(await client.outcome(alone(checkNotExists("/none"))), "OK");
   await ensemble.end();
 });
 

@@ -31,11 +31,11 @@ test("a standalone server lists every feature and its request size limit", async
 
 // ClickHouse itself rejects any request above the announced size, so that size must cover a multiRead.
 for (const [settings, flags, maxRequestBytes] of [
-  [{}, [0xbb, 0xf6], 1_048_575],
-  [{ extendedTypesEnabled: true }, [0xbb, 0xfe], 1_048_575],
-  [{ announceMultiRead: true }, [0xff, 0xf6], 16 << 20],
-  [{ announceMultiRead: true, bufferMemoryLimit: 32 << 20 }, [0xff, 0xf6], 8 << 20],
-  [{ announceMultiRead: true, "jute.maxbuffer": 20 << 20 }, [0xff, 0xf6], 20 << 20],
+  [{}, [0xb9, 0xa6], 1_048_575],
+  [{ extendedTypesEnabled: true }, [0xb9, 0xae], 1_048_575],
+  [{ announceMultiRead: true }, [0xfd, 0xa6], 16 << 20],
+  [{ announceMultiRead: true, bufferMemoryLimit: 32 << 20 }, [0xfd, 0xa6], 8 << 20],
+  [{ announceMultiRead: true, "jute.maxbuffer": 20 << 20 }, [0xfd, 0xa6], 20 << 20],
 ] as const) {
   test(`Keeper's feature flags and request size limit with ${JSON.stringify(settings)}`, async () => {
     const bed = await TestBed.start(settings);

@@ -93,7 +93,7 @@ export class Extensions implements DiscoverySource {
     this.#reads = reads;
     this.#keeperReads = new KeeperReads({ tree, auth, reads, maxNodes: config.listMaxNodes, ...replyLimits });
     this.#support = support;
-    this.#pagedChildren = new PagedChildren({ tree, reads, maxBufferBytes: config.maxBufferBytes });
+    this.#pagedChildren = new PagedChildren({ tree, reads });
   }
 
   /** The features that this connection can use. */
@@ -172,21 +172,17 @@ export class Extensions implements DiscoverySource {
       case OpCode.getData:
         return this.#getData(caller, reader, writer);
       case ExtendedOp.checkNotExists:
-      case ExtendedOp.checkStat:
-        return answerCheck(readPart(type, reader), caller, this.#tree.nodes, this.#reads);
+        return answerCheck(readPart(type, reader).op, caller, this.#tree.nodes, this.#reads);
       case OpCode.multiRead:
         if (caller.dialect === "apache") return this.#reads.execute(type, caller, reader, writer);
         return this.#keeperReads.multiRead(caller, reader, writer);
       case ExtendedOp.filteredList:
       case ExtendedOp.listWithData:
-      case ExtendedOp.listRecursive:
         return this.#keeperReads.list(type, caller, reader, writer);
       case ExtendedOp.getEvents:
         return this.watchReplay?.getEvents(caller, reader, writer) ?? ErrorCode.UNIMPLEMENTED;
       case ExtendedOp.listChildren:
         return this.#pagedChildren.listChildren(caller, reader, writer);
-      case ExtendedOp.getChildrenPaginated:
-        return this.#pagedChildren.getChildrenPaginated(caller, reader, writer);
       default:
         return this.#reads.execute(type, caller, reader, writer);
     }

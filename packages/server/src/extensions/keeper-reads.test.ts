@@ -36,8 +36,6 @@ const getChildren2 = (path: string, watch = 0) => request(12, path, watch);
 const filtered = (path: string, filter: number, watch = 0) => request(500, path, watch, filter);
 const withData = (path: string, { watch = 0, filter = 0, stats = 1, data = 1 } = {}) =>
   request(506, path, watch, filter, stats, data);
-const recursive = (path: string, limit = 0xffff_ffff) =>
-  request(507, path, ...[24, 16, 8, 0].map((shift) => (limit >>> shift) & 0xff));
 
 function header(type: number, err: number, isDone = false): Buffer {
   const bytes = Buffer.alloc(9);
@@ -58,7 +56,7 @@ async function summarize(client: RawClient, sent: Request): Promise<string> {
   if (err !== 0) return errorName(err);
   const reader = new Reader(body);
   const fields = [vector(reader, () => reader.ustring()).join()];
-  if (sent.type !== 507) fields.push(`of ${Stat.read(reader).numChildren}`);
+  fields.push(`of ${Stat.read(reader).numChildren}`);
   if (sent.type === 506) {
     fields.push(`lengths ${vector(reader, () => Stat.read(reader).dataLength)}`);
     fields.push(`data ${vector(reader, () => String(reader.nullableUstring()))}`);
@@ -109,14 +107,8 @@ test("the lists return the selected children, with or without discovery", async 
       [withData("/d/p"), "x | of 1 | lengths 0 | data null"],
       [withData("/d/e"), " | of 0 | lengths  | data "],
       [withData("/none"), "NONODE"],
-      [recursive("/d"), "/d/p,/d/e,/d/c,/d/p/x,/d/c/y,/d/p/x/é"],
-      [recursive("/d", 4), "/d/p,/d/e,/d/c,/d/p/x"],
-      [recursive("/d", 0), ""],
-      [recursive("/", 3), "/zookeeper,/d,/zookeeper/quota"],
-      [recursive("/d/e"), ""],
-      [recursive("/none"), "NONODE"],
       [request(506, "/d", 0, 0), "MARSHALLINGERROR"],
-      [raw(507, Uint8Array.of(255, 255, 255, 255, 0, 0, 0, 1)), "MARSHALLINGERROR"],
+      [raw(506, Uint8Array.of(255, 255, 255, 255, 0, 0, 0, 1)), "MARSHALLINGERROR"],
     ]);
     await bed.stop();
   }
@@ -138,10 +130,8 @@ for (const [protection, protect] of Object.entries({
       [filtered("/d", 2, 1), "NOAUTH"],
       [withData("/d", { data: 0, watch: 1 }), "NOAUTH"],
       [withData("/d", { stats: 0 }), "NOAUTH"],
-      [recursive("/d"), "/d/e,/d/c,/d/c/y"],
       [filtered("/d/p", 0), "NOAUTH"],
       [withData("/d/p"), "NOAUTH"],
-      [recursive("/d/p"), "NOAUTH"],
     ]);
     assert.equal(bed.server.tree.watches.isEmpty, true);
     await bed.stop();
@@ -154,16 +144,12 @@ test("a request beyond a limit fails as a whole", async () => {
     [{ listMaxNodes: 2 }, withData("/d", { watch: 1 }), "MARSHALLINGERROR"],
     [{ listMaxNodes: 2 }, filtered("/d", 2), "MARSHALLINGERROR"],
     [{ listMaxNodes: 2 }, filtered("/d", 0), "OK"],
-    [{ listMaxNodes: 5 }, recursive("/d"), "MARSHALLINGERROR"],
-    [{ listMaxNodes: 5 }, recursive("/d", 5), "OK"],
     [{ listMaxNodes: 5 }, multiRead(getData("/d", true), filtered("/d", 2), filtered("/d", 2)), "MARSHALLINGERROR"],
     [{ getChildrenMaxBytes: 14 }, filtered("/d", 0, 1), "MARSHALLINGERROR"],
     [{ getChildrenMaxBytes: 14 }, withData("/d"), "MARSHALLINGERROR"],
-    [{ getChildrenMaxBytes: 14 }, recursive("/d"), "MARSHALLINGERROR"],
     [{ getChildrenMaxBytes: 14 }, filtered("/d", 1), "OK"],
     [{ multiReadMaxBytes: 200 }, withData("/d"), "MARSHALLINGERROR"],
     [{ multiReadMaxBytes: 200 }, withData("/d", { stats: 0 }), "OK"],
-    [{ multiReadMaxBytes: 40 }, recursive("/d"), "MARSHALLINGERROR"],
     [{ multiReadMaxBytes: 40 }, multiRead(exists("/d", true), exists("/d")), "MARSHALLINGERROR"],
     [{}, multiRead(exists("/d", true), setData("/d", "x")), "MARSHALLINGERROR"],
   ];
@@ -200,7 +186,6 @@ const PARTS = (path: string) => [
   getChildren2(path),
   filtered(path, 1),
   withData(path),
-  recursive(path),
 ];
 const NONODE = -101;
 const keeperFailure = (type: number) => header(type, NONODE);
@@ -269,7 +254,6 @@ test("a list of unknown cost is not queued behind a write, and still sees it", a
     [multiRead(exists("/d"), getChildren2("/d"), filtered("/d", 0)), true],
     [filtered("/d", 1), false],
     [withData("/d"), false],
-    [recursive("/d"), false],
     [multiRead(exists("/d"), getChildren2("/d"), filtered("/d", 0), withData("/d")), false],
   ];
   for (const [at, [sent, isQueued]] of cases.entries()) {
@@ -286,18 +270,27 @@ test("a list of unknown cost is not queued behind a write, and still sees it", a
 
 test("the lists are counted in the metrics", async () => {
   const { bed, client } = await start();
-  for (const sent of [filtered("/d", 1), withData("/d"), withData("/d"), recursive("/d")]) await client.call(sent);
-  const counts = (await bed.fourLetterWord("mntr")).match(/zk_op_count_list_(filtered|recursive|with_data)\t\d+/g);
+  for (const sent of [filtered("/d", 1), withData("/d"), withData("/d")]) await client.call(sent);
+  const counts = (await bed.fourLetterWord("mntr")).match(/zk_op_count_list_(filtered|with_data)\t\d+/g);
   assert.deepEqual(
     counts?.map((line) => line.slice("zk_op_count_list_".length)),
-    ["filtered\t1", "recursive\t1", "with_data\t2"],
+    ["filtered\t1", "with_data\t2"],
   );
+  await bed.stop();
+});
+
+test("the operations of other servers that Vivarium does not have are unknown requests", async () => {
+  const { bed } = await start();
+  for (const type of [71, 504, 505, 507]) {
+    const client = await bed.client();
+    assert.equal(await client.outcome(request(type, "/d", 0, 0, 0, 1)), "UNIMPLEMENTED", `op ${type}`);
+  }
   await bed.stop();
 });
 
 test("with extensionsEnabled=false, a list is an unknown request", async () => {
   const { bed } = await start({ extensionsEnabled: false }, null);
-  for (const sent of [filtered("/d", 0), withData("/d"), recursive("/d")]) {
+  for (const sent of [filtered("/d", 0), withData("/d")]) {
     const client = await bed.client();
     assert.deepEqual([await client.outcome(sent), client.isClosed], ["UNIMPLEMENTED", true]);
   }

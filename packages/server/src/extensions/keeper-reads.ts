@@ -39,11 +39,10 @@ interface Read {
   /** The position of the path in the request. The path is decoded only to set a watch. */
   readonly pathStart: number;
   readonly pathEnd: number;
-  watch: boolean;
+  readonly watch: boolean;
   filter: number;
   withStat: boolean;
   withData: boolean;
-  limit: number;
 }
 
 /** The state of one request, which all parts of a multiRead share. */
@@ -65,12 +64,10 @@ const PART_TYPES = new Set<number>([
   OpCode.getChildren2,
   ExtendedOp.filteredList,
   ExtendedOp.listWithData,
-  ExtendedOp.listRecursive,
 ]);
-const SLASH = 0x2f;
 
 /**
- * Executes ClickHouse Keeper's list requests (ops 500, 506 and 507), and the multiRead of a connection that has opted in
+ * Executes ClickHouse Keeper's list requests (ops 500 and 506), and the multiRead of a connection that has opted in
  * to the extensions.
  *
  * Both methods return an ErrorCode, and throw a ProtocolError if the request is malformed or exceeds a limit. The caller
@@ -85,7 +82,7 @@ export class KeeperReads {
     this.#nodes = options.tree.nodes;
   }
 
-  /** Executes op 500, 506 or 507. */
+  /** Executes op 500 or 506. */
   list(type: number, caller: ExtendedCaller, reader: BorrowedReader, writer: Writer): number {
     const execution = this.#begin(caller, reader, writer);
     const err = this.#execute(parseRead(type, reader), execution);
@@ -152,9 +149,6 @@ export class KeeperReads {
       case OpCode.getData:
         writeData(writer, this.#nodes, node);
         writeStat(writer, this.#nodes, node);
-        return ErrorCode.OK;
-      case ExtendedOp.listRecursive:
-        this.#writeDescendants(node, read.limit, execution);
         return ErrorCode.OK;
       default:
         return this.#writeList(read, node, execution);
@@ -227,42 +221,6 @@ export class KeeperReads {
     writer.int(withData ? children.length : 0);
     if (withData) for (const child of children) writeData(writer, this.#nodes, child);
   }
-
-  /**
-   * Writes the paths below `top` breadth first, up to `limit`, and skips unreadable subtrees. Each path starts with a
-   * copy of its parent's path from earlier in the response, so its cost does not depend on its depth.
-   */
-  #writeDescendants(top: NodeId, limit: number, execution: Execution): void {
-    const nodes = this.#nodes;
-    const { writer, access } = execution;
-    const countAt = writer.claim(4);
-    let count = 0;
-    const parents = [{ node: top, pathAt: -1, pathLength: nodes.pathLength(top) }];
-    for (const parent of parents) {
-      if (count === limit) break;
-      const mayRead = access.childrenOf(parent.node);
-      for (let node = nodes.firstChild(parent.node); node !== NONE && count < limit; node = nodes.nextSibling(node)) {
-        if (!mayRead(node)) continue;
-        const pathLength = parent.pathLength + 1 + nodes.nameLength(node);
-        checkFits(execution, 4 + pathLength);
-        this.#checkNameBytes(writer.length - countAt + pathLength);
-        writer.int(pathLength);
-        const pathAt = writer.claim(pathLength);
-        const { bytes } = writer;
-        if (parent.pathAt === -1) {
-          nodes.copyPath(top, bytes, pathAt);
-          parent.pathAt = pathAt;
-        } else {
-          bytes.copyWithin(pathAt, parent.pathAt, parent.pathAt + parent.pathLength);
-        }
-        bytes[pathAt + parent.pathLength] = SLASH;
-        nodes.copyName(node, bytes, pathAt + parent.pathLength + 1);
-        count++;
-        if (nodes.numChildren(node) > 0) parents.push({ node, pathAt, pathLength });
-      }
-    }
-    writer.setInt(countAt, count);
-  }
 }
 
 function parseRead(type: number, reader: BorrowedReader): Read {
@@ -274,15 +232,11 @@ function parseRead(type: number, reader: BorrowedReader): Read {
     type,
     pathStart,
     pathEnd: pathStart + size,
-    watch: false,
+    watch: reader.bool(),
     filter: ListFilter.all,
     withStat: false,
     withData: false,
-    limit: 0,
   };
-  // No response can hold 2³¹ paths, so larger values of the unsigned limit mean the same.
-  if (type === ExtendedOp.listRecursive) read.limit = Math.min(reader.int() >>> 0, 0x7fffffff);
-  else read.watch = reader.bool();
   if (type === ExtendedOp.filteredList || type === ExtendedOp.listWithData) read.filter = reader.byte() & 0xff;
   if (type === ExtendedOp.listWithData) {
     read.withStat = reader.bool();

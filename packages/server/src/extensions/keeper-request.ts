@@ -1,6 +1,6 @@
-/** Decodes writes that use ClickHouse Keeper's operations 501 to 505, alone or in a multi. */
+/** Decodes writes that use ClickHouse Keeper's operations 501 to 503, alone or in a multi. */
 import { type BorrowedReader, ProtocolError } from "@vivarium/core/jute";
-import { ExtendedOp, MultiHeader, OpCode, opName, Stat } from "@vivarium/core/protocol";
+import { ExtendedOp, MultiHeader, OpCode, opName } from "@vivarium/core/protocol";
 import { readMultiOp, readWriteOp, type WriteOp } from "../tree/index.ts";
 
 /** One operation of such a write. */
@@ -9,8 +9,6 @@ export interface Part {
   readonly type: number;
   /** The arguments, as the Apache operation with the same layout. The limit of op 503 is in `version`. */
   readonly op: WriteOp;
-  /** The expected Stat of op 504. */
-  readonly stat: Stat | null;
 }
 
 /** The bytes of a MultiHeader that follow its `done` flag. */
@@ -37,11 +35,11 @@ export function readPart(type: number, reader: BorrowedReader): Part {
   const layout = type === ExtendedOp.createIfNotExists ? OpCode.create : OpCode.check;
   const op = isKeeperPart(type) ? readWriteOp(layout, reader) : readMultiOp(type, reader);
   if (op.nullPath) throw new ProtocolError(`a null path in ${opName(type)}`);
-  return { type, op, stat: type === ExtendedOp.checkStat ? Stat.read(reader) : null };
+  return { type, op };
 }
 
 export function isKeeperPart(type: number): boolean {
-  return type >= ExtendedOp.checkNotExists && type <= ExtendedOp.tryRemove;
+  return type >= ExtendedOp.checkNotExists && type <= ExtendedOp.removeRecursive;
 }
 
 /**

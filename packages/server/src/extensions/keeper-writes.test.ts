@@ -1,7 +1,6 @@
-/** ClickHouse Keeper's ops 501 to 505 on a standalone server, sent as raw frames. */
+/** ClickHouse Keeper's ops 501 to 503 on a standalone server, sent as raw frames. */
 
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { setInternalSizes } from "@vivarium/core/base";
 import { decode } from "@vivarium/core/jute";
@@ -22,35 +21,29 @@ import {
 import {
   addWatch,
   alone,
-  auth,
   checkNotExists,
-  checkStat,
   create,
   createBody,
-  createContainer,
   createIfNotExists,
-  createTTL,
   exists,
   getData,
   multi,
   type RawClient,
   type Reply,
   raw,
-  remove,
   removeRecursive,
   setACL,
   setData,
   summarizePackets,
   sync,
-  tryRemove,
 } from "@vivarium/test-support";
 import { type Settings, TestBed } from "../service/testing/test-bed.ts";
 import { NONE, ROOT } from "../tree/index.ts";
 
 const { EPHEMERAL, CONTAINER } = CreateMode;
-const SUPER_DIGEST = `super:${createHash("sha1").update("super:secret").digest("base64")}`;
 const without = (perms: number): ACL[] => [{ perms: Perms.ALL & ~perms, id: ANYONE }];
 const createOp = (path: string): MultiOp => ({ type: OpCode.create, ...createBody(path) });
+const deleteOp = (path: string): MultiOp => ({ type: OpCode.delete, path, version: -1 });
 
 async function start(settings: Settings = {}) {
   const bed = await TestBed.start(settings);
@@ -130,22 +123,6 @@ const CASES: [string, MultiOp, string, string[]?][] = [
   ["/zookeeper", removeRecursive("/zookeeper"), "BADARGUMENTS"],
   ["the roles node", removeRecursive(ROLES_PATH), "BADARGUMENTS"],
   ["a name that starts like /zookeeper", removeRecursive("/zookeepers"), "OK"],
-
-  ["any Stat", checkStat("/leaf"), "OK"],
-  ["the same version", checkStat("/leaf", {}, 1), "OK"],
-  ["another version", checkStat("/leaf", {}, 0), "BADVERSION"],
-  ["a missing node", checkStat("/new"), "NONODE"],
-  ["an unreadable node", checkStat("/unreadable", {}, 5), "NOAUTH"],
-
-  ["a leaf", tryRemove("/leaf"), "OK", ["-/leaf"]],
-  ["the same version", tryRemove("/leaf", 1), "OK", ["-/leaf"]],
-  ["a leaf without DELETE in its own ACL", tryRemove("/mixed/leaf"), "OK", ["-/mixed/leaf"]],
-  ["another version", tryRemove("/leaf", 0), "OK"],
-  ["a node with children", tryRemove("/a"), "OK"],
-  ["a missing node", tryRemove("/new"), "OK"],
-  ["a missing parent", tryRemove("/new/x"), "OK"],
-  ["a missing node without DELETE on its parent", tryRemove("/frozen/new"), "NOAUTH"],
-  ["/zookeeper", tryRemove("/zookeeper"), "BADARGUMENTS"],
 ];
 
 for (const [title, op, expected, changes = []] of CASES) {
@@ -182,8 +159,6 @@ test("requests and replies have Keeper's byte layout", async () => {
     [501, `${PATH} ffffffff`, ""],
     [502, `${PATH} 00000001 78 ${OPEN_ACL} 00000000`, PATH],
     [502, `${PATH} 00000001 79 ${OPEN_ACL} 00000000`, PATH],
-    [504, `${PATH} 00000000 ${"ff".repeat(52)} 00000001 ${"ff".repeat(12)}`, ""],
-    [505, `${PATH} 00000007`, ""],
     [503, `${PATH} 000003e8`, ""],
   ];
   for (const [type, record, body] of steps) {
@@ -198,29 +173,10 @@ test("requests and replies have Keeper's byte layout", async () => {
   assert.deepEqual(Buffer.from(reply.body), hex(results + end));
 });
 
-test("checkStat compares each field with the Stat that clients see", async () => {
-  const { bed, client } = await start({ extendedTypesEnabled: true });
-  client.sendBatch(create("/p"), create("/p/a"), create("/p/b"), remove("/p/a"), setData("/p", "data"));
-  client.sendBatch(create("/ephemeral", { mode: EPHEMERAL }), createContainer("/container"), createTTL("/ttl", 1e6));
-  await bed.settle();
-  for (const path of ["/p", "/ephemeral", "/container", "/ttl"]) {
-    const stat = await statOf(client, path);
-    const outcomes = async (expected: Partial<Stat>) => [
-      await client.outcome(alone(checkStat(path, expected))),
-      ...partsOf(await client.call(multi(checkStat(path, expected)))),
-    ];
-    assert.deepEqual(await outcomes(stat), ["OK", "checkStat"], path);
-    for (const [field, value] of Object.entries(stat)) {
-      const other = typeof value === "bigint" ? value + 1n : value + 1;
-      assert.deepEqual(await outcomes({ [field]: other }), ["BADVERSION", "BADVERSION"], `${path} ${field}`);
-    }
-  }
-});
-
 test("createIfNotExists creates ephemeral and container nodes", async () => {
   const { bed, client } = await start();
   await client.call(alone(createIfNotExists("/e", { mode: EPHEMERAL })));
-  await client.call(multi(createIfNotExists("/c", { mode: CONTAINER }), createOp("/c/x"), tryRemove("/c/x")));
+  await client.call(multi(createIfNotExists("/c", { mode: CONTAINER }), createOp("/c/x"), deleteOp("/c/x")));
   assert.equal((await statOf(client, "/e")).ephemeralOwner, client.session.sessionId);
   assert.deepEqual(bed.server.tree.reapCandidates(0, { maxNeverUsedMs: 0 }), ["/c"]);
 });
@@ -232,7 +188,6 @@ test("the parts of a multi see each other's effects, and each gets one result", 
     { type: OpCode.delete, path: "/a/old", version: -1 },
     createOp("/a/new"),
     createIfNotExists("/a/new/x"),
-    checkStat("/a", { numChildren: 1, cversion: 3 }),
     removeRecursive("/a", 3),
     checkNotExists("/a"),
     createIfNotExists("/a"),
@@ -240,7 +195,7 @@ test("the parts of a multi see each other's effects, and each gets one result", 
     removeRecursive("/a", 2),
     createOp("/b"),
     { type: OpCode.setData, path: "/b", data: null, version: 0 },
-    tryRemove("/b", 1),
+    deleteOp("/b"),
   ];
   assert.deepEqual(
     partsOf(await client.call(multi(...ops))),
@@ -257,7 +212,7 @@ test("a failed multi has one error for each part and changes nothing", async () 
   await client.call(multi(createOp("/a"), createOp("/a/b"), createOp("/a/b/c")));
   const digest = bed.server.tree.digest();
   const reply = await client.call(
-    multi(removeRecursive("/a"), createIfNotExists("/a"), checkNotExists("/a"), tryRemove("/a")),
+    multi(removeRecursive("/a"), createIfNotExists("/a"), checkNotExists("/a"), deleteOp("/a")),
   );
   assert.deepEqual(partsOf(reply), ["OK", "OK", "NODEEXISTS", "RUNTIMEINCONSISTENCY"]);
   assert.equal(bed.server.tree.digest(), digest);
@@ -317,29 +272,16 @@ test("quotas refuse a createIfNotExists only if it creates, and count a recursiv
   for (const path of ["/q/1", "/q/2"]) assert.equal(await client.outcome(alone(createIfNotExists(path))), "OK");
 });
 
-test("tryRemove deletes the roles node only for the superuser", async () => {
-  const { bed, client } = await start({ "DigestAuthenticationProvider.superDigest": SUPER_DIGEST });
-  const superuser = await bed.client();
-  await superuser.call(auth("digest", "super:secret"));
-  const roles = { everyone: { members: ["world:anyone"], paths: { "/**": "cdrwa" } } };
-  assert.equal(await superuser.outcome(create(ROLES_PATH, { data: JSON.stringify(roles) })), "OK");
-  assert.equal(await client.outcome(alone(tryRemove("/zookeeper/missing"))), "OK");
-  assert.equal(await client.outcome(alone(tryRemove(ROLES_PATH))), "NOAUTH");
-  assert.equal(await superuser.outcome(alone(tryRemove(ROLES_PATH))), "OK");
-  assert.equal(bed.server.tree.roles, null);
-});
-
 test("the audit log has each write that was sent alone, and every node that a write changed", async () => {
   const { bed, client } = await start({ "audit.enable": true });
   const requests = [
     alone(createIfNotExists("/a", { mode: CONTAINER })),
     alone(createIfNotExists("/a")),
-    multi(createIfNotExists("/a/b"), createIfNotExists("/c"), tryRemove("/c"), tryRemove("/c")),
+    multi(createIfNotExists("/a/b"), createIfNotExists("/c"), deleteOp("/c"), removeRecursive("/c")),
     multi(removeRecursive("/a"), checkNotExists("/")),
     alone(checkNotExists("/a")),
     alone(removeRecursive("/a", 1)),
     alone(removeRecursive("/a")),
-    alone(tryRemove("/a")),
   ];
   for (const request of requests) await client.call(request);
   const events = bed.logs.records
@@ -359,7 +301,6 @@ test("the audit log has each write that was sent alone, and every node that a wr
     "removeRecursive /a success",
     "delete /a/b success",
     "delete /a success",
-    "tryRemove /a success",
   ]);
 });
 
@@ -400,7 +341,7 @@ test("a multi may use Keeper's parts only after its connection has opted in", as
 
 test("a truncated request or a null path gives MARSHALLINGERROR and changes nothing", async () => {
   const { bed, client } = await start();
-  const ops = [createIfNotExists("/a"), checkNotExists("/b"), removeRecursive("/b"), checkStat("/a"), tryRemove("/b")];
+  const ops = [createIfNotExists("/a"), checkNotExists("/b"), removeRecursive("/b")];
   const digest = bed.server.tree.digest();
   client.take();
   for (const { type, record } of [...ops.map(alone), multi(...ops)]) {
@@ -418,7 +359,7 @@ test("a truncated request or a null path gives MARSHALLINGERROR and changes noth
 
 test("with extensions disabled, each operation is refused and its connection is closed", async () => {
   const bed = await TestBed.start({ extensionsEnabled: false });
-  for (const build of [checkNotExists, createIfNotExists, removeRecursive, checkStat, tryRemove]) {
+  for (const build of [checkNotExists, createIfNotExists, removeRecursive]) {
     const client = await bed.client();
     assert.equal(await client.outcome(alone(build("/a"))), "UNIMPLEMENTED");
     assert.equal(client.isClosed, true);

@@ -1,5 +1,5 @@
 /**
- * Prepares writes that use ClickHouse Keeper's operations 501 to 505. The leader decides what each operation does, and
+ * Prepares writes that use ClickHouse Keeper's operations 501 to 503. The leader decides what each operation does, and
  * logs the effects as one ordinary multi, which Apache ZooKeeper can apply. An operation without an effect is logged as
  * a check. It must still be committed, because its result may depend on a proposal that is not committed yet.
  *
@@ -12,13 +12,11 @@ import {
   isCreateMode,
   isEphemeral,
   isSequential,
-  isSpecialPath,
   isTtl,
   OpCode,
   Perms,
   PROC_PATH,
   pathProblem,
-  type Stat,
   TXN_DIGEST_BYTES,
   type TxnBody,
 } from "@vivarium/core/protocol";
@@ -100,8 +98,7 @@ class KeeperWrite {
     return this.#limits.maxBufferBytes - TXN_DIGEST_BYTES - this.#context.draft.sizeBytes;
   }
 
-  #perform(part: Part): number {
-    const { type, op } = part;
+  #perform({ type, op }: Part): number {
     if (!isKeeperPart(type)) return this.#multi.perform(op);
     const sessionError = this.#context.rules.checkSession(this.#request, isEphemeral(op.flags));
     if (sessionError !== ErrorCode.OK) return sessionError;
@@ -111,17 +108,16 @@ class KeeperWrite {
         return this.#createIfNotExists(op);
       case ExtendedOp.removeRecursive:
         return this.#removeRecursive(op);
-      case ExtendedOp.tryRemove:
-        return this.#tryRemove(op);
       default:
-        return this.#check(part);
+        return this.#checkNotExists(op);
     }
   }
 
-  #check(part: Part): number {
-    const node = this.#context.records.find(part.op.path);
-    if (node !== undefined && !this.#allows(node, Perms.READ)) return ErrorCode.NOAUTH;
-    return evaluateCheck(part, node === undefined ? null : statOf(node)) || this.#placeholder(part.op);
+  #checkNotExists(op: WriteOp): number {
+    const node = this.#context.records.find(op.path);
+    if (node === undefined) return this.#placeholder(op);
+    if (!this.#allows(node, Perms.READ)) return ErrorCode.NOAUTH;
+    return evaluateCheck(op, node.version) || this.#placeholder(op);
   }
 
   #createIfNotExists(op: WriteOp): number {
@@ -133,14 +129,6 @@ class KeeperWrite {
     if (!isCreateMode(op.flags) || isSequential(op.flags) || isTtl(op.flags)) return ErrorCode.BADARGUMENTS;
     if (records.find(op.path) !== undefined) return this.#placeholder(op);
     return this.#multi.perform(op.flags === CreateMode.CONTAINER ? { ...op, type: OpCode.createContainer } : op);
-  }
-
-  #tryRemove(op: WriteOp): number {
-    if (isSpecialPath(op.path)) return ErrorCode.BADARGUMENTS;
-    if (!this.#parentAllowsDelete(op)) return ErrorCode.NOAUTH;
-    const node = this.#context.records.find(op.path);
-    const isRemovable = node?.numChildren === 0 && (op.version === -1 || op.version === node.version);
-    return isRemovable ? this.#delete(op, op.path) : this.#placeholder(op);
   }
 
   #removeRecursive(op: WriteOp): number {
@@ -185,12 +173,4 @@ class KeeperWrite {
     this.#multi.appendPlaceholder(path);
     return ErrorCode.OK;
   }
-}
-
-/** The Stat that getData will show for a node. Two of its fields differ from the stored ones. */
-function statOf(node: ChangeRecord): Stat {
-  const { czxid, mzxid, ctime, mtime, version, aversion, dataLength, numChildren, pzxid } = node;
-  const cversion = (2 * node.cversion - numChildren) | 0;
-  const ephemeralOwner = node.kind === Kind.ephemeral ? BigInt.asIntN(64, node.owner) : 0n;
-  return { czxid, mzxid, ctime, mtime, version, cversion, aversion, ephemeralOwner, dataLength, numChildren, pzxid };
 }

@@ -10,8 +10,6 @@ import {
   type NodeId,
   type NodeStore,
   type Reads,
-  WHOLE_LIST,
-  writeChildren,
   writeStat,
 } from "../tree/index.ts";
 
@@ -19,15 +17,10 @@ export interface PagedChildrenOptions {
   readonly tree: DataTree;
   /** Checks ACLs and roles. */
   readonly reads: Reads;
-  /** `jute.maxbuffer`, which LinkedIn's clients expect no reply to exceed. */
-  readonly maxBufferBytes: number;
 }
 
 const LENGTH_BYTES = 4;
 const CZXID_BYTES = 8;
-/** The part of `jute.maxbuffer` that op 71 reserves for the reply's header, Stat and cursor. */
-const PAGINATED_OVERHEAD_BYTES = 100;
-const NO_NAME = new Uint8Array(0);
 
 /**
  * Lists a node's children in pages, ordered by czxid and name. The server keeps no state between pages, so a client can
@@ -36,12 +29,10 @@ const NO_NAME = new Uint8Array(0);
 export class PagedChildren {
   readonly #tree: DataTree;
   readonly #reads: Reads;
-  readonly #paginatedMaxBytes: number;
 
-  constructor({ tree, reads, maxBufferBytes }: PagedChildrenOptions) {
+  constructor({ tree, reads }: PagedChildrenOptions) {
     this.#tree = tree;
     this.#reads = reads;
-    this.#paginatedMaxBytes = maxBufferBytes - PAGINATED_OVERHEAD_BYTES;
   }
 
   /** Executes a `ListChildrenRequest` (op 603) and returns an ErrorCode. */
@@ -67,7 +58,7 @@ export class PagedChildren {
     const maxCzxid = requestedMaxCzxid === NO_PAGE_POSITION ? lastChange : requestedMaxCzxid;
 
     const iterator = children.after(after);
-    const page = new Page(nodes, writer, { limit, maxBytes: internalSizes.childrenPageBytes, extraBytes: CZXID_BYTES });
+    const page = new Page(nodes, writer, limit);
     let more = false;
     for (let { child } = iterator; child !== NONE; child = iterator.child) {
       const czxid = nodes.czxid(child);
@@ -85,101 +76,32 @@ export class PagedChildren {
     return ErrorCode.OK;
   }
 
-  /** Executes a `GetChildrenPaginatedRequest` (op 71 of LinkedIn's fork) and returns an ErrorCode. */
-  getChildrenPaginated(caller: Caller, reader: BorrowedReader, writer: Writer): number {
-    const { nodes } = this.#tree;
-    const path = readText(reader, "path");
-    const maxReturned = reader.int();
-    const start = { czxid: reader.number(), offset: reader.int() };
-    const watch = reader.bool();
-    if (maxReturned < 1) return ErrorCode.BADARGUMENTS;
-    const parent = nodes.find(path.bytes, path.start, path.end);
-    const err = this.#reads.checkAccess(parent, Perms.READ, caller);
-    if (err !== ErrorCode.OK) return err;
-
-    const listBytes = LENGTH_BYTES * nodes.numChildren(parent) + nodes.childNameBytes(parent);
-    let next = LAST_PAGE;
-    if (maxReturned === WHOLE_LIST && start.czxid <= 0 && listBytes <= this.#paginatedMaxBytes) {
-      writeChildren(writer, nodes, parent);
-    } else {
-      next = this.#writePaginated(parent, start, maxReturned, writer);
-    }
-    writeStat(writer, nodes, parent);
-    writer.number(next.czxid);
-    writer.int(next.offset);
-    // LinkedIn's client sends the flag with every page, and registers its watcher only with the last one.
-    if (watch && next === LAST_PAGE) this.#watch(path, caller);
-    return ErrorCode.OK;
-  }
-
-  /** Writes the names of one page of op 71, and returns the position of the next. */
-  #writePaginated(parent: NodeId, start: OffsetCursor, maxReturned: number, writer: Writer): OffsetCursor {
-    const { nodes } = this.#tree;
-    const children = nodes.sortedChildren(parent);
-    const firstWith = (czxid: number) => children.after({ czxid, bytes: NO_NAME, start: 0, end: 0 });
-    let { czxid } = start;
-    const iterator = firstWith(czxid);
-    let offset = iterator.skip(start.offset, firstWith(czxid + 1));
-    const page = new Page(nodes, writer, {
-      limit: Math.min(maxReturned, MAX_PAGE_CHILDREN),
-      maxBytes: Math.min(internalSizes.childrenPageBytes, this.#paginatedMaxBytes),
-      extraBytes: 0,
-    });
-    for (let { child } = iterator; child !== NONE; child = iterator.child) {
-      if (nodes.czxid(child) !== czxid) {
-        czxid = nodes.czxid(child);
-        offset = 0;
-      }
-      if (!page.add(child)) break;
-      offset++;
-      iterator.advance();
-    }
-    page.end();
-    return iterator.child === NONE ? LAST_PAGE : { czxid, offset };
-  }
-
   #watch({ bytes, start, end }: Text, caller: Caller): void {
     this.#tree.watches.addChild(utf8Read(bytes, start, end), caller.watcher);
   }
-}
-
-/** A position in op 71: a czxid, and the number of children with that czxid before the position. */
-interface OffsetCursor {
-  readonly czxid: number;
-  readonly offset: number;
-}
-
-const LAST_PAGE: OffsetCursor = { czxid: NO_PAGE_POSITION, offset: NO_PAGE_POSITION };
-
-interface PageLimits {
-  readonly limit: number;
-  readonly maxBytes: number;
-  /** The bytes that the caller writes after each name. */
-  readonly extraBytes: number;
 }
 
 /** Writes the vector of one page. The first name is written even if it exceeds the size limit. */
 class Page {
   readonly #nodes: NodeStore;
   readonly #writer: Writer;
-  readonly #limits: PageLimits;
+  readonly #limit: number;
   readonly #countAt: number;
   #count = 0;
   #bytes = 0;
 
-  constructor(nodes: NodeStore, writer: Writer, limits: PageLimits) {
+  constructor(nodes: NodeStore, writer: Writer, limit: number) {
     this.#nodes = nodes;
     this.#writer = writer;
-    this.#limits = limits;
+    this.#limit = limit;
     this.#countAt = writer.claim(LENGTH_BYTES);
   }
 
   /** Writes a child's name. Returns false, and writes nothing, if the page is full. */
   add(child: NodeId): boolean {
-    const { limit, maxBytes, extraBytes } = this.#limits;
     const size = this.#nodes.nameLength(child);
-    this.#bytes += LENGTH_BYTES + size + extraBytes;
-    if (this.#count === limit || (this.#count > 0 && this.#bytes > maxBytes)) return false;
+    this.#bytes += LENGTH_BYTES + size + CZXID_BYTES;
+    if (this.#count === this.#limit || (this.#count > 0 && this.#bytes > internalSizes.childrenPageBytes)) return false;
     this.#count++;
     this.#writer.int(size);
     const at = this.#writer.claim(size);

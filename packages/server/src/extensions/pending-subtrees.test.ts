@@ -7,13 +7,11 @@ import { SeededRandom } from "@vivarium/core/runtime";
 import {
   alone,
   checkNotExists,
-  checkStat,
   createBody,
   createIfNotExists,
   multi,
   type Request,
   removeRecursive,
-  tryRemove,
 } from "@vivarium/test-support";
 import { NONE, type Prepared } from "../tree/index.ts";
 import { PrepareFixture } from "../tree/testing/prepare-fixture.ts";
@@ -30,6 +28,7 @@ function submit(fixture: PrepareFixture, { type, record }: Request, sessionId = 
 }
 
 const createOp = (path: string, mode = 0): MultiOp => ({ type: OpCode.create, ...createBody(path, { mode }) });
+const deleteOp = (path: string): MultiOp => ({ type: OpCode.delete, path, version: -1 });
 
 function deletedBy({ txn: { body } }: Prepared): string[] {
   assert.equal(body.type, OpCode.multi);
@@ -41,7 +40,7 @@ test("a recursive delete includes pending creates, and excludes pending deletes 
   submit(fixture, multi(...["/a", "/a/kept", "/a/deleted", "/a/replaced", "/ab"].map((path) => createOp(path))));
   submit(fixture, multi(createOp("/a/lock", CreateMode.EPHEMERAL)), 2n);
   fixture.apply();
-  submit(fixture, multi(tryRemove("/a/deleted"), tryRemove("/a/replaced"), createOp("/a/replaced")));
+  submit(fixture, multi(deleteOp("/a/deleted"), deleteOp("/a/replaced"), createOp("/a/replaced")));
   submit(fixture, multi(createOp("/a/new"), createOp("/a/new/x"), createOp("/ab/x")));
   submit(fixture, multi(createOp("/a/rolled-back"), checkNotExists("/a")));
   fixture.submit(OpCode.closeSession, new Uint8Array(0), { sessionId: 2n });
@@ -69,8 +68,8 @@ test("random writes have the same results whether or not the earlier ones are ap
       ...Array.from({ length: 6 }, () => createIfNotExists),
       (path: string) => createIfNotExists(path, { mode: CreateMode.EPHEMERAL }),
       (path: string) => removeRecursive(path, random.int(8)),
-      (path: string) => checkStat(path, { numChildren: random.int(2) }),
-      tryRemove,
+      checkNotExists,
+      deleteOp,
     ];
     const randomOp = () => (builders[random.int(builders.length)] as (path: string) => MultiOp)(randomPath());
     const [serial, pipelined] = [fixtureWith(), fixtureWith()];
@@ -125,13 +124,7 @@ test("the search for pending children is bounded", () => {
 test("every operation checks the session, even if it would change nothing", () => {
   const fixture = fixtureWith();
   fixture.checkSession = () => ErrorCode.SESSIONEXPIRED;
-  for (const op of [
-    checkNotExists("/a"),
-    createIfNotExists("/"),
-    removeRecursive("/a"),
-    checkStat("/"),
-    tryRemove("/a"),
-  ]) {
+  for (const op of [checkNotExists("/a"), createIfNotExists("/"), removeRecursive("/a")]) {
     assert.equal(errorName(submit(fixture, multi(op)).err), "SESSIONEXPIRED");
   }
 });
@@ -139,4 +132,18 @@ test("every operation checks the session, even if it would change nothing", () =
 test("a leader without the extensions logs an error for an extended write", () => {
   const { txn } = submit(new PrepareFixture(), alone(createIfNotExists("/a")));
   assert.deepEqual([txn.header.type, txn.body], [OpCode.error, { type: OpCode.error, err: ErrorCode.UNIMPLEMENTED }]);
+});
+
+test("a forwarded write with an operation that this leader does not have fails and changes nothing", () => {
+  const fixture = fixtureWith();
+  // Keeper's TryRemove, which has the layout of op 501. A follower of commit 3a2c9eb9 forwards it.
+  const type = 505;
+  const single = { ...alone(checkNotExists("/a")), type };
+  const inMulti = multi(createOp("/a"), checkNotExists("/a"));
+  const record = Buffer.from(inMulti.record);
+  record.writeInt32BE(type, record.indexOf("000001f5", 0, "hex"));
+  for (const request of [single, { ...inMulti, record }]) {
+    assert.equal(errorName(submit(fixture, request).err), "MARSHALLINGERROR");
+  }
+  assert.equal(errorName(submit(fixture, multi(checkNotExists("/a"))).err), "OK");
 });

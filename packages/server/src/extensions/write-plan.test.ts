@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { ErrorCode, errorName, OpCode } from "@vivarium/core/protocol";
-import { multi, removeRecursive, tryRemove } from "@vivarium/test-support";
+import { multi, removeRecursive } from "@vivarium/test-support";
 import { NONE } from "../tree/index.ts";
 import { planWrite } from "./write-plan.ts";
 
@@ -14,8 +14,8 @@ for (const [types, expected] of [
   [[remove, remove], "SESSIONMOVED"],
   [[check, check, check], "SESSIONMOVED"],
 ] as const) {
-  test(`a recursive delete and a tryRemove give ${expected} for a transaction of the types [${types}]`, () => {
-    const { type, record } = multi(removeRecursive("/a"), tryRemove("/b"));
+  test(`a recursive delete and a delete give ${expected} for a transaction of the types [${types}]`, () => {
+    const { type, record } = multi(removeRecursive("/a"), { type: remove, path: "/b", version: -1 });
     const resultWith = (type: number) => ({ type, err: ErrorCode.OK, node: NONE });
     const plan = planWrite(type, "keeper", new Reader(record));
     assert.ok(plan !== null);

@@ -92,7 +92,6 @@ const OPERATIONS = {
   add_watch: [OpCode.addWatch],
   check_watches: [OpCode.checkWatches],
   check_not_exists: [ExtendedOp.checkNotExists],
-  check_stat: [ExtendedOp.checkStat],
   close_session: [OpCode.closeSession],
   create: [OpCode.create, OpCode.create2, OpCode.createContainer, OpCode.createTTL],
   create_if_not_exists: [ExtendedOp.createIfNotExists],
@@ -101,11 +100,10 @@ const OPERATIONS = {
   exists: [OpCode.exists],
   get_acl: [OpCode.getACL],
   get_all_children_number: [OpCode.getAllChildrenNumber],
-  get_children: [OpCode.getChildren, OpCode.getChildren2, ExtendedOp.listChildren, ExtendedOp.getChildrenPaginated],
+  get_children: [OpCode.getChildren, OpCode.getChildren2, ExtendedOp.listChildren],
   get_data: [OpCode.getData],
   get_ephemerals: [OpCode.getEphemerals],
   list_filtered: [ExtendedOp.filteredList],
-  list_recursive: [ExtendedOp.listRecursive],
   list_with_data: [ExtendedOp.listWithData],
   multi: [OpCode.multi],
   multi_read: [OpCode.multiRead],
@@ -118,7 +116,6 @@ const OPERATIONS = {
   set_data: [OpCode.setData],
   set_watches: [OpCode.setWatches, OpCode.setWatches2],
   sync: [OpCode.sync],
-  try_remove: [ExtendedOp.tryRemove],
   who_am_i: [OpCode.whoAmI],
 } as const;
 

@@ -79,7 +79,6 @@ const ABBREVIATIONS: Record<string, string> = {
   getChildren: "GETC",
   getChildren2: "GETC",
   listChildren: "GETC",
-  getChildrenPaginated: "GETC",
   sync: "SYNC",
   multi: "MULT",
   multiRead: "MLTR",

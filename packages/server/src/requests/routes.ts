@@ -51,15 +51,11 @@ const extendedRoutes = new Map<number, Route>([
   [ExtendedOp.getEvents, "read"],
   [ExtendedOp.openStream, "write"],
   [ExtendedOp.listChildren, "read"],
-  [ExtendedOp.getChildrenPaginated, "read"],
   [ExtendedOp.checkNotExists, "read"],
   [ExtendedOp.createIfNotExists, "write"],
   [ExtendedOp.removeRecursive, "write"],
-  [ExtendedOp.checkStat, "read"],
-  [ExtendedOp.tryRemove, "write"],
   [ExtendedOp.filteredList, "read"],
   [ExtendedOp.listWithData, "read"],
-  [ExtendedOp.listRecursive, "read"],
 ]);
 
 /** The route of a request on a server whose protocol extensions are disabled. */
@@ -73,7 +69,6 @@ export function routeOf(type: number): Route {
 
 /** Whether a request of this type can take milliseconds even if the request and its reply are small. */
 export function mayTakeLong(type: number): boolean {
-  if (type === ExtendedOp.getChildrenPaginated) return true;
   if (type >= ExtendedOp.filteredList && routeOf(type) === "read") return true;
   return type === OpCode.multiRead || type === OpCode.getEphemerals || type === OpCode.closeSession;
 }

@@ -49,8 +49,7 @@ export class Rate {
     const { below } = this.rule;
     if (path.startsWith(this.#prefix) || path === below) return true;
     if (type === ExtendedOp.listWithData) return (path === "/" ? "" : path) === parentPath(below);
-    const isRecursive = type === ExtendedOp.removeRecursive || type === ExtendedOp.listRecursive;
-    return isRecursive && (path === "/" || below.startsWith(`${path}/`));
+    return type === ExtendedOp.removeRecursive && (path === "/" || below.startsWith(`${path}/`));
   }
 
   /** The time until the account may send another request. */

@@ -43,7 +43,6 @@ const beginsWithPath = new Set<number>([
   OpCode.getChildren,
   OpCode.getChildren2,
   ExtendedOp.listChildren,
-  ExtendedOp.getChildrenPaginated,
   OpCode.sync,
   OpCode.addWatch,
   OpCode.checkWatches,
@@ -53,11 +52,8 @@ const beginsWithPath = new Set<number>([
   ExtendedOp.checkNotExists,
   ExtendedOp.createIfNotExists,
   ExtendedOp.removeRecursive,
-  ExtendedOp.checkStat,
-  ExtendedOp.tryRemove,
   ExtendedOp.filteredList,
   ExtendedOp.listWithData,
-  ExtendedOp.listRecursive,
 ]);
 
 /** A request, or one part of a multi or multiRead. */

@@ -7,7 +7,6 @@ import {
   ErrorCode,
   ExtendedMultiReadRequest,
   ExtendedOp,
-  ListRecursiveRequest,
   ListWithDataRequest,
   OpCode,
   VirtualPath,
@@ -17,7 +16,6 @@ import {
   alone,
   auth,
   checkNotExists,
-  checkStat,
   closeSession,
   create,
   createBody,
@@ -34,7 +32,6 @@ import {
   remove,
   removeRecursive,
   setData,
-  tryRemove,
 } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
 import { answerFourLetterWord } from "../four-letter-words/index.ts";
@@ -82,17 +79,12 @@ const servedCount = ({ replies }: RawClient) => replies.filter(({ err }) => err 
 const multiCreate = (...paths: string[]) =>
   multi(...paths.map((path) => ({ type: OpCode.create, ...createBody(path) })));
 
-const listRecursive = (path: string) => ({ type: ExtendedOp.listRecursive, path, limit: 9 }) as const;
-const recursiveList = (path: string) =>
-  raw(ExtendedOp.listRecursive, encode(ListRecursiveRequest, listRecursive(path)));
-const listWithData = (path: string) =>
-  raw(
-    ExtendedOp.listWithData,
-    encode(ListWithDataRequest, { path, watch: false, filter: 0, withStat: true, withData: true }),
-  );
+const listPart = (path: string) =>
+  ({ type: ExtendedOp.listWithData, path, watch: false, filter: 0, withStat: true, withData: true }) as const;
+const listWithData = (path: string) => raw(ExtendedOp.listWithData, encode(ListWithDataRequest, listPart(path)));
 const KEEPER_READS = [
-  recursiveList("/a"),
-  raw(OpCode.multiRead, encode(ExtendedMultiReadRequest, [listRecursive("/none"), listRecursive("/a")])),
+  listWithData("/a"),
+  raw(OpCode.multiRead, encode(ExtendedMultiReadRequest, [listPart("/none"), listPart("/a")])),
 ];
 
 // Each row lists how many of 20 requests are served for: a client that impersonates Bob, Bob, Bob at another address,
@@ -110,15 +102,11 @@ for (const [rule, request, expectedCounts] of [
   ["10 below /a", exists("/ab"), [20, 20, 20, 20]],
   ["10 below /a", multiCreate("/b", "/a/1", "/a/2"), [5, 0, 0, 0]],
   ["10 reads below /a", alone(checkNotExists("/a")), [10, 0, 0, 0]],
-  ["10 reads below /a", alone(checkStat("/a")), [10, 0, 0, 0]],
   ["10 writes below /a", alone(createIfNotExists("/a")), [10, 0, 0, 0]],
-  ["10 writes below /a", alone(tryRemove("/a")), [10, 0, 0, 0]],
-  ["10 writes below /a", multi(tryRemove("/a/1"), checkStat("/b"), createIfNotExists("/a/2")), [5, 0, 0, 0]],
+  ["10 writes below /a", multi(removeRecursive("/a/1"), checkNotExists("/b"), createIfNotExists("/a/2")), [5, 0, 0, 0]],
   ["10 writes below /a/b", alone(removeRecursive("/a")), [10, 0, 0, 0]],
   ["10 writes below /ab", alone(removeRecursive("/a")), [20, 20, 20, 20]],
-  ["10 writes below /a/b", multi(checkStat("/a"), removeRecursive("/other")), [20, 20, 20, 20]],
-  ...["/a", "/", ""].map((path) => ["10 reads below /a/b/c", recursiveList(path), [10, 0, 0, 0]] as const),
-  ["10 reads below /ab/c", recursiveList("/a"), [20, 20, 20, 20]],
+  ["10 writes below /a/b", multi(checkNotExists("/a"), removeRecursive("/other")), [20, 20, 20, 20]],
   ["10 reads below /a/b", listWithData("/a"), [10, 0, 0, 0]],
   ...["/", ""].map((path) => ["10 reads below /a", listWithData(path), [10, 0, 0, 0]] as const),
   ["10 reads below /a/b/c", listWithData("/a"), [20, 20, 20, 20]],

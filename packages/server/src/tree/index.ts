@@ -38,7 +38,7 @@ export {
 export type { WriteRules } from "./prepare/write-rules.ts";
 export { type QuotaChange, quotaExceeded } from "./quota.ts";
 export { writeChildren, writeData, writeStat } from "./reads/node-reply.ts";
-export { MAX_PAGE_CHILDREN, WHOLE_LIST } from "./reads/page-weight.ts";
+export { MAX_PAGE_CHILDREN } from "./reads/page-weight.ts";
 export { PARSED_BYTE_WEIGHT, readWeight } from "./reads/read-weight.ts";
 export { type Caller, type ReadableTree, Reads } from "./reads/reads.ts";
 export { SnapshotLoader } from "./snapshot/snapshot-loader.ts";

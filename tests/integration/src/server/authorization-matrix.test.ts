@@ -19,12 +19,10 @@ import {
   ExtendedOp,
   errorName,
   FilteredListRequest,
-  GetChildrenPaginatedRequest,
   GetEphemeralsRequest,
   GetEventsRequest,
   ListChildrenRequest,
   ListFilter,
-  ListRecursiveRequest,
   ListWithDataRequest,
   type MultiOp,
   MultiRequest,
@@ -161,8 +159,6 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
       inMulti("checkNotExists", READ, (node) => probe.checkNotExists(node, 7)),
       inMulti("createIfNotExists", CREATE, (node) => probe.createIfNotExists(`${node}/container`)),
       inMulti("removeRecursive", DELETE, (node) => probe.removeRecursive(`${node}/${CHILD}`)),
-      inMulti("checkStat", READ, (node) => probe.checkStat(node)),
-      inMulti("tryRemove", DELETE, (node) => probe.tryRemove(`${node}/${CHILD}`)),
     ].map((expectation): Expectation => ({ ...expectation, optsIn: true })),
   ],
 
@@ -209,7 +205,6 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
           { type: OpCode.getChildren2, path, watch: true },
           { type: ExtendedOp.filteredList, ...keeperList(path) },
           { type: ExtendedOp.listWithData, ...keeperList(path) },
-          { type: ExtendedOp.listRecursive, path, limit: 10 },
         ]),
     },
   ],
@@ -283,22 +278,7 @@ const EXTENDED_EXPECTATIONS: Record<keyof typeof ExtendedOp, readonly Expectatio
         watch: true,
       }),
   })),
-  getChildrenPaginated: [10, 2 ** 31 - 1].map((maxReturned) => ({
-    name: `of ${maxReturned} names`,
-    needs: READ,
-    reveals: [CHILD],
-    notifies: true,
-    request: (path) =>
-      encodeRequest(ExtendedOp.getChildrenPaginated, GetChildrenPaginatedRequest, {
-        path,
-        maxReturned,
-        minCzxid: 0,
-        czxidOffset: 0,
-        watch: true,
-      }),
-  })),
   checkNotExists: [{ needs: READ, allowed: "NODEEXISTS", request: (node) => probe.alone(probe.checkNotExists(node)) }],
-  checkStat: [{ needs: READ, request: (node) => probe.alone(probe.checkStat(node)) }],
   createIfNotExists: [
     write(CREATE, (node) => probe.alone(probe.createIfNotExists(`${node}/new`))),
     { name: "existing", needs: CREATE, request: (node) => probe.alone(probe.createIfNotExists(`${node}/container`)) },
@@ -306,10 +286,6 @@ const EXTENDED_EXPECTATIONS: Record<keyof typeof ExtendedOp, readonly Expectatio
   removeRecursive: [
     write(DELETE, (node) => probe.alone(probe.removeRecursive(`${node}/${CHILD}`))),
     { name: "missing", needs: DELETE, request: (node) => probe.alone(probe.removeRecursive(`${node}/missing`)) },
-  ],
-  tryRemove: [
-    write(DELETE, (node) => probe.alone(probe.tryRemove(`${node}/${CHILD}`))),
-    { name: "missing", needs: DELETE, request: (node) => probe.alone(probe.tryRemove(`${node}/missing`)) },
   ],
   getEvents: (["persistentPaths", "recursivePaths"] as const).map((list) => ({
     name: list,
@@ -337,13 +313,6 @@ const EXTENDED_EXPECTATIONS: Record<keyof typeof ExtendedOp, readonly Expectatio
       request: (node) => encodeRequest(ExtendedOp.listWithData, ListWithDataRequest, keeperList(node)),
       reveals: [CHILD],
       notifies: true,
-    },
-  ],
-  listRecursive: [
-    {
-      needs: READ,
-      request: (path) => encodeRequest(ExtendedOp.listRecursive, ListRecursiveRequest, { path, limit: 10 }),
-      reveals: [CHILD],
     },
   ],
   openStream: [{ needs: "session", request: () => probe.openStream() }],

@@ -6,7 +6,6 @@ import {
   type Codec,
   type CopyingCodec,
   type Infer,
-  int,
   ProtocolError,
   type Reader,
   record,
@@ -39,10 +38,6 @@ export const ListWithDataResponse = record({
 });
 export type ListWithDataResponse = Infer<typeof ListWithDataResponse>;
 
-/** Op 507. `limit` is unsigned. */
-export const ListRecursiveRequest = record({ path: ustring, limit: int });
-export const ListRecursiveResponse = record({ paths: vector(ustring) });
-
 const Names = record({ children: vector(ustring) });
 const NamesAndStat = record({ ...Names.fields, stat: Stat });
 
@@ -54,7 +49,6 @@ const PARTS = {
   [OpCode.getChildren2]: { request: WatchedPathRequest, result: NamesAndStat },
   [ExtendedOp.filteredList]: { request: FilteredListRequest, result: NamesAndStat },
   [ExtendedOp.listWithData]: { request: ListWithDataRequest, result: ListWithDataResponse },
-  [ExtendedOp.listRecursive]: { request: ListRecursiveRequest, result: ListRecursiveResponse },
 } as const;
 type Parts = typeof PARTS;
 

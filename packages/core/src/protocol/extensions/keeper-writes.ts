@@ -1,19 +1,14 @@
 /**
- * The records of ClickHouse Keeper's checks and writes (ops 501 to 505), and how their results relate to the multi that
- * is logged for them. Ops 501 and 505 have the layout of a check request, and op 502 that of a create request. See
+ * The records of ClickHouse Keeper's checks and writes (ops 501 to 503), and how their results relate to the multi that
+ * is logged for them. Op 501 has the layout of a check request, and op 502 that of a create request. See
  * docs/internals/protocol-extensions.md.
  */
 import { type Infer, int, record, ustring } from "../../jute/index.ts";
 import { ExtendedOp, OpCode } from "../op-code.ts";
-import { Stat } from "../stat.ts";
 
 /** Op 503. `limit` is the most nodes to delete. It is unsigned, so -1 is the highest limit. */
 export const RemoveRecursiveRequest = record({ path: ustring, limit: int });
 export type RemoveRecursiveRequest = Infer<typeof RemoveRecursiveRequest>;
-
-/** Op 504. The value -1 in `version` or in a field of `stat` matches any value. */
-export const CheckStatRequest = record({ path: ustring, version: int, stat: Stat });
-export type CheckStatRequest = Infer<typeof CheckStatRequest>;
 
 /** The type of the transaction that a successful write of this type becomes. */
 export function txnTypeOf(requestType: number): number {

@@ -1,8 +1,8 @@
-/** The records of the two operations that list children in pages. See docs/internals/protocol-extensions.md. */
+/** The records of the operation that lists children in pages. See docs/internals/protocol-extensions.md. */
 import { bool, type Infer, int, number, record, ustring, vector } from "../../jute/index.ts";
 import { Stat } from "../stat.ts";
 
-/** The `afterCzxid` and `maxCzxid` of a first page, and the `nextCzxid` and `nextOffset` of op 71's last page. */
+/** The `afterCzxid` and `maxCzxid` of a first page. */
 export const NO_PAGE_POSITION = -1;
 
 /** Op 603. It selects the children after (`afterCzxid`, `afterName`) whose czxid is at most `maxCzxid`. */
@@ -24,21 +24,3 @@ export const ListChildrenResponse = record({
   more: bool,
 });
 export type ListChildrenResponse = Infer<typeof ListChildrenResponse>;
-
-/** Op 71 of LinkedIn's fork. The page starts at `minCzxid`, after the first `czxidOffset` children with that czxid. */
-export const GetChildrenPaginatedRequest = record({
-  path: ustring,
-  maxReturned: int,
-  minCzxid: number,
-  czxidOffset: int,
-  watch: bool,
-});
-export type GetChildrenPaginatedRequest = Infer<typeof GetChildrenPaginatedRequest>;
-
-export const GetChildrenPaginatedResponse = record({
-  children: vector(ustring),
-  stat: Stat,
-  nextCzxid: number,
-  nextOffset: int,
-});
-export type GetChildrenPaginatedResponse = Infer<typeof GetChildrenPaginatedResponse>;

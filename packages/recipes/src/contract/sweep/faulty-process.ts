@@ -26,7 +26,6 @@ const WRITES: Readonly<Record<number, string>> = {
   21: "createTTL",
   502: "createIfNotExists",
   503: "removeRecursive",
-  505: "tryRemove",
 };
 const OTHER_OPS: Readonly<Record<number, string>> = {
   3: "exists",

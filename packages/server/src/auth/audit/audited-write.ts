@@ -70,7 +70,6 @@ function read(type: number, reader: BorrowedReader): AuditedWrite | undefined {
       return { ...auditedCreate(request), operation: "createIfNotExists", types: typesIn([{ type, ...request }]) };
     }
     case ExtendedOp.removeRecursive:
-    case ExtendedOp.tryRemove:
       return { operation: opName(type), znode: reader.ustring(), types: new Map() };
     case OpCode.reconfig:
       return { operation: "reconfig" };

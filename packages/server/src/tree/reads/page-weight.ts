@@ -1,12 +1,9 @@
 import type { BorrowedReader } from "@vivarium/core/jute";
-import { ExtendedOp } from "@vivarium/core/protocol";
 import { MAX_UNINDEXED_CHILDREN } from "../store/child-index.ts";
 import { NONE, type NodeStore } from "../store/node-store.ts";
 
 /** The maximum number of names in a page of children. */
 export const MAX_PAGE_CHILDREN = 10_000;
-/** The `maxReturned` with which op 71 asks for the whole list if it fits into one reply. */
-export const WHOLE_LIST = 2 ** 31 - 1;
 
 /** It is higher than in getChildren, because children in sorted order can be scattered in memory. */
 const CHILD_WEIGHT = 256;
@@ -14,19 +11,16 @@ const CHILD_WEIGHT = 256;
 const MAX_PAGE_BYTES = 1 << 20;
 
 /** Estimates the cost of one page of children, in the unit of `readWeight`. It consumes part of the request. */
-export function pageWeight(nodes: NodeStore, type: number, reader: BorrowedReader): number {
+export function pageWeight(nodes: NodeStore, reader: BorrowedReader): number {
   const pathAt = reader.skip(Math.max(0, reader.size()));
   const parent = nodes.find(reader.bytes, pathAt, reader.offset);
   if (parent === NONE) return 0;
-  if (type === ExtendedOp.listChildren) {
-    reader.number();
-    reader.skip(Math.max(0, reader.size()));
-    reader.number();
-  }
+  reader.number();
+  reader.skip(Math.max(0, reader.size()));
+  reader.number();
   const limit = Math.max(0, reader.int());
-  const mayBeWhole = type === ExtendedOp.getChildrenPaginated && limit === WHOLE_LIST;
   // A small parent's children are all sorted, however few are requested.
-  const visited = mayBeWhole ? limit : Math.max(MAX_UNINDEXED_CHILDREN, Math.min(limit, MAX_PAGE_CHILDREN));
+  const visited = Math.max(MAX_UNINDEXED_CHILDREN, Math.min(limit, MAX_PAGE_CHILDREN));
   const count = Math.min(nodes.numChildren(parent), visited);
   return count * CHILD_WEIGHT + Math.min(nodes.childNameBytes(parent), MAX_PAGE_BYTES);
 }

@@ -60,8 +60,7 @@ function weightOfPart(tree: DataTree, type: number, read: ReadToWeigh): number {
     read.reader.skip(Math.max(0, read.reader.size()) + 1);
     return 0;
   }
-  if (type === ExtendedOp.filteredList || type === ExtendedOp.listWithData || type === ExtendedOp.listRecursive)
-    return weightOfResponse(tree, type, read);
+  if (type === ExtendedOp.filteredList || type === ExtendedOp.listWithData) return weightOfResponse(tree, type, read);
   throw new ProtocolError(`${type} cannot be part of a multiRead`);
 }
 
@@ -78,12 +77,10 @@ function weightOfResponse(tree: DataTree, type: number, { caller, reader, growth
       return reader.byte() === ListFilter.all ? weight : UNKNOWN_WEIGHT;
     }
     case ExtendedOp.listWithData:
-    case ExtendedOp.listRecursive:
     case ExtendedOp.getEvents:
       return UNKNOWN_WEIGHT;
     case ExtendedOp.listChildren:
-    case ExtendedOp.getChildrenPaginated:
-      return growthBytes + pageWeight(tree.nodes, type, reader);
+      return growthBytes + pageWeight(tree.nodes, reader);
     case OpCode.getEphemerals:
       return (growthBytes + tree.owned.ephemeralPathBytes(caller.sessionId)) * PARSED_BYTE_WEIGHT;
     case OpCode.whoAmI:

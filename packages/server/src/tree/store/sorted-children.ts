@@ -225,23 +225,7 @@ export class ChildIterator {
 
   /** Moves to the next child. The iterator must not be at the end. */
   advance(): void {
-    this.#advanceInBlock(1);
-  }
-
-  /** Skips up to `count` children, a block at a time, but does not pass `end`. Returns how many it skipped. */
-  skip(count: number, end: ChildIterator): number {
-    let skipped = 0;
-    while (skipped < count && (this.#index < end.#index || (this.#index === end.#index && this.#slot < end.#slot))) {
-      const endSlot = this.#index === end.#index ? end.#slot : (this.#blocks[this.#index] as Block).length;
-      const step = Math.min(count - skipped, endSlot - this.#slot);
-      this.#advanceInBlock(step);
-      skipped += step;
-    }
-    return skipped;
-  }
-
-  #advanceInBlock(count: number): void {
-    this.#slot += count;
+    this.#slot++;
     if (this.#slot < (this.#blocks[this.#index] as Block).length) return;
     this.#index++;
     this.#slot = 0;

@@ -105,13 +105,6 @@ const protocolSamples: readonly Sample[] = [
   bare(OpCode.whoAmI),
   op(ExtendedOp.filteredList, protocol.FilteredListRequest, { ...watched, filter: 0 }),
   op(ExtendedOp.listWithData, protocol.ListWithDataRequest, { ...watched, filter: 0, withStat: true, withData: true }),
-  op(ExtendedOp.listRecursive, protocol.ListRecursiveRequest, { path, limit: 1_000_000 }),
-  op(ExtendedOp.getChildrenPaginated, protocol.GetChildrenPaginatedRequest, {
-    ...watched,
-    maxReturned: 1_000_000,
-    minCzxid: 0,
-    czxidOffset: 0,
-  }),
   op(ExtendedOp.listChildren, protocol.ListChildrenRequest, {
     ...watched,
     afterCzxid: 0,
@@ -128,9 +121,7 @@ const protocolSamples: readonly Sample[] = [
   }),
   op(ExtendedOp.openStream, protocol.OpenStreamRequest, { anchorZxid: 0, maxReplyBytes: 1 << 20 }),
   built(requests.checkNotExists("/none"), requests.alone),
-  built(requests.checkStat(path), requests.alone),
   built(requests.createIfNotExists("/t/a"), requests.alone),
-  built(requests.tryRemove("/none"), requests.alone),
   op(OpCode.create, protocol.CreateRequest, { ...created, flags: 2 }),
   op(OpCode.create2, protocol.CreateRequest, { ...created, flags: 3 }),
   op(OpCode.createContainer, protocol.CreateRequest, { ...created, flags: 4 }),
