@@ -2,14 +2,14 @@
 // to Apache and back. No member may be rejected, and the ensemble must end with one confirmed ID.
 
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../lib/net.mjs";
 import { cached, cliPackageIn, repoDir } from "../lib/paths.mjs";
 import { EnsembleScenario } from "./scenario.mjs";
 
 /**
- * Builds a commit with this checkout's dependencies.
+ * Builds a commit with its own dependencies.
  * @returns its directory, or undefined if this clone does not have the commit
  */
 function previousCheckout(commit) {
@@ -23,17 +23,9 @@ function previousCheckout(commit) {
     return undefined;
   }
   execFileSync("tar", ["-xf", archive], { cwd: checkout });
-  // Resolve `@vivarium/*` to the old commit's sources, and all other packages to this repository's node_modules.
-  const modules = join(checkout, "node_modules");
-  rmSync(modules, { recursive: true, force: true });
-  mkdirSync(join(modules, "@vivarium"), { recursive: true });
-  for (const name of readdirSync(join(checkout, "packages"))) {
-    symlinkSync(join(checkout, "packages", name), join(modules, "@vivarium", name));
-  }
-  for (const name of readdirSync(join(repoDir, "node_modules")).filter((entry) => !/^(@vivarium|\.)/.test(entry))) {
-    symlinkSync(join(repoDir, "node_modules", name), join(modules, name));
-  }
-  const compiler = join(repoDir, "node_modules", "typescript", "bin", "tsc");
+  const installFlags = ["--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"];
+  execFileSync("npm", ["ci", ...installFlags], { cwd: checkout, stdio: "inherit" });
+  const compiler = join(checkout, "node_modules", "typescript", "bin", "tsc");
   execFileSync(process.execPath, [compiler, "-b", cliPackageIn(checkout)], { cwd: checkout, stdio: "inherit" });
   writeFileSync(built, "");
   return checkout;
