@@ -1,7 +1,7 @@
 /** Compares the digests stored in snapshots and transactions with the tree that the files rebuild. */
 import { basename } from "node:path";
 import { ProtocolError } from "@vivarium/core/jute";
-import { OpCode, readTxn, type Txn, type Zxid } from "@vivarium/core/protocol";
+import { digestFromBigInt, OpCode, readTxn, type Txn, type Zxid } from "@vivarium/core/protocol";
 import {
   Damage,
   DamagedDataError,
@@ -74,7 +74,8 @@ export class DigestReplay implements StateBuilder<DataTree> {
       },
       finish: () => {
         const tree = loader.finish();
-        this.#isSnapshotConfirmed = tree.digest() === this.#snapshotDigest;
+        this.#isSnapshotConfirmed =
+          this.#snapshotDigest !== undefined && tree.digests.matches(digestFromBigInt(this.#snapshotDigest));
         // The tree matches the snapshot's digest, so a mismatch in any later transaction is a real error.
         if (this.#isSnapshotConfirmed) tree.digests.markConsistent();
         return tree;

@@ -274,7 +274,36 @@ export class Database {
     parser.finish();
     if (parser.lastProcessedZxid === null)
       throw new ProtocolError("the snapshot does not contain its last processed zxid");
-    return loader.finish(parser.lastProcessedZxid);
+    // A mismatch opens no alarm, because a snapshot that was written during writes matches its digest only with its log.
+    this.#isReplaying = true;
+    try {
+      const tree = loader.finish(parser.lastProcessedZxid);
+      for (const { first, count } of tree.digests.mismatchRuns) this.#reportMismatches(first, count);
+      return tree;
+    } finally {
+      this.#isReplaying = false;
+    }
+  }
+
+  /**
+   * Call this after `load` on a standalone server. If the log ends before the fuzzy snapshot does, no leader can supply
+   * the rest, and new transactions will reuse those zxids. So the tree is stored as it is, with its own digest.
+   * @throws StorageError
+   */
+  async adoptFuzzyTree(): Promise<void> {
+    const { digests, lastProcessedZxid } = this.tree;
+    if (digests.awaited === undefined) return;
+    this.#options.logger.warn(
+      "the snapshot was written during writes that are not in the log, so the data may hold only part of those writes",
+      { after: `0x${zxidHex(lastProcessedZxid)}`, through: `0x${zxidHex(digests.awaited.zxid)}` },
+    );
+    digests.abandonAwaited();
+    try {
+      await this.takeSnapshot();
+    } catch (error) {
+      // The log may still have space, and in a replay its digests overrule that of the old snapshot.
+      if (!isDiskFull(error)) throw error;
+    }
   }
 
   /**

@@ -63,6 +63,7 @@ export class StandaloneServer extends BaseServer implements RunningServer {
     await refuseUnfinishedRepair(environment.disk, database.storage.directories);
     const { needsSnapshot } = await database.load({ isOnlyCopy: true });
     database.computesDigests = true;
+    await database.adoptFuzzyTree();
     database.tree.markExact();
     if (needsSnapshot) await database.takeSnapshot();
     this.#clusterId = await loadStandaloneId(database, environment);

@@ -69,6 +69,7 @@ export interface DataTreeOptions extends OwnerRules {
   onApplied?: ((txn: Txn, tree: DataTree) => void) | undefined;
 }
 
+const TWO_POW_32 = 0x1_0000_0000;
 const EMPTY = new Uint8Array(0);
 /** The approximate memory of a znode besides its path and data. */
 export const ZNODE_BYTES = 128;
@@ -99,6 +100,8 @@ export class DataTree {
   /** Timeout in milliseconds by session id. */
   readonly sessions = new Map<bigint, number>();
   lastProcessedZxid: Zxid = 0;
+  /** The highest czxid in the snapshot that was loaded. If that was fuzzy, it can exceed `lastProcessedZxid`. */
+  highestLoadedCzxid: Zxid = 0;
   /** Receives the result of each transaction before the next one is applied. */
   resultRecorder: { record(txn: Txn, result: TxnResult): void } | null = null;
   /** Receives each transaction after it is applied, for metrics. */
@@ -125,7 +128,7 @@ export class DataTree {
       this.exactness.end();
       onDigestMismatch?.(zxid, expected, actual);
     };
-    this.digests = new DigestHistory(this.nodes.treeDigest, onMismatch, options.acceptedDigest);
+    this.digests = new DigestHistory(this.nodes, onMismatch, options.acceptedDigest);
     this.#onApplied = options.onApplied;
     this.#peakSize = options.peakSize ?? { bytes: 0 };
     this.#whileBusy = options.whileBusy;
@@ -376,6 +379,9 @@ export class DataTree {
    * @throws ProtocolError if its parent has not been loaded
    */
   restoreNode(node: SnapshotNode): void {
+    const { view, statAt } = node;
+    const czxid = view.getInt32(statAt) * TWO_POW_32 + view.getUint32(statAt + 4);
+    if (czxid > this.highestLoadedCzxid) this.highestLoadedCzxid = czxid;
     this.#znodes.restore(node);
   }
 

@@ -309,6 +309,9 @@ function bootAdvice(old: string, { from, to }: Services): string[] {
 const implementationOf = ({ version }: ServerView) =>
   releaseOf(version) === "vivarium" ? "Vivarium" : "Apache ZooKeeper";
 
+const LOCALE_NOTE =
+  "Note: Apache ZooKeeper ran without a UTF-8 locale, so it computes other digests for non-ASCII znode names. That does not harm the data, and Vivarium accepts those digests. While the ensemble is mixed, the members report different digests, and Apache members log digest mismatches under a Vivarium leader. See docs/operations/migrate.md#non-ascii-znode-names.";
+
 function describe({ self, others }: Survey, data: VerifiedData): string {
   const { id, client, state, version } = self;
   const statusText =
@@ -317,6 +320,7 @@ function describe({ self, others }: Survey, data: VerifiedData): string {
   return [
     `Server ${id} at ${client} ${statusText}.`,
     `Data: ${data.znodes} znodes up to 0x${zxidHex(data.zxid)}${data.differsAt === null ? ", all matching the leader's digests" : ""}.`,
+    ...(data.hasOtherLocale ? [LOCALE_NOTE] : []),
     ...(others.length === 0 ? [] : [`${serving} of ${others.length} other members are serving.`]),
   ].join("\n");
 }

@@ -20,6 +20,8 @@ export interface VerifiedData {
   readonly zxid: Zxid;
   /** The first transaction with an unresolved digest mismatch, or null if the tree is right. */
   readonly differsAt: Zxid | null;
+  /** Whether an Apache server without a UTF-8 locale has hashed non-ASCII paths for these files. */
+  readonly hasOtherLocale: boolean;
   /** The size of the largest node's data in the snapshot, or of the largest transaction after it. */
   readonly largestRecordBytes: number;
   readonly hasTtlNodes: boolean;
@@ -78,6 +80,7 @@ export async function verifyData(config: VerifyConfig, through: Zxid): Promise<V
     znodes: tree.nodes.size,
     zxid: tree.lastProcessedZxid,
     differsAt,
+    hasOtherLocale: tree.digests.hasMatchedOtherLocale,
     largestRecordBytes,
     ...featuresOf(tree, config),
   };

@@ -9,6 +9,7 @@ const session: TxnBody = { type: OpCode.createSession, timeOut: 1 };
 /**
  * Replays transactions whose digests are right (+), wrong (-), absent (0), or wrong on an error record (e). Between
  * them, a log file starts (|), an epoch starts that may follow a gap (/), an alarm opens (!), or one is closed (=).
+ * The replay may start from a fuzzy snapshot that ends (s) with a digest that the tree does not have.
  * @returns the numbers of unresolved mismatches and of wrong digests, and whether there may be a gap
  */
 function replay(history: string): [unresolved: number, wrongDigests: number, isGap: boolean] {
@@ -24,6 +25,7 @@ function replay(history: string): [unresolved: number, wrongDigests: number, isG
   const options = { extendedTypes: false, emulate353Ttl: false, digest: true };
   const treeDigest = new DataTree(options).digest();
   const tree = new DataTree({ ...options, acceptedDigest: { zxid: before("=")[0] ?? 0, treeDigest } });
+  for (const zxid of before("s")) tree.digests.expect({ zxid, treeDigest: 1n }, 0);
   for (const { kind, zxid } of txns) {
     const body: TxnBody = kind === "e" ? { type: OpCode.error, err: ErrorCode.NONODE } : session;
     const digest = kind === "0" ? null : digestFromBigInt(kind === "+" ? treeDigest : 1n);
@@ -38,6 +40,10 @@ function replay(history: string): [unresolved: number, wrongDigests: number, isG
 const histories: readonly [about: string, history: string, verdict: ReturnType<typeof replay>][] = [
   ["absent digests and digests on error records are not mismatches", "+0e+", [0, 0, false]],
   ["a later match in the same file and epoch resolves mismatches", "+|--0+-+", [0, 3, false]],
+  ["a log that matches overrules the digest of a snapshot that was restored without its log", "++s", [0, 0, false]],
+  ["the log also overrules it if the snapshot ends at an error record", "+es", [0, 0, false]],
+  ["the digest of a snapshot counts if the log does not match either", "+-s", [1, 0, false]],
+  ["the digest of a snapshot counts if the log has none", "00s", [1, 0, false]],
   ["a match in another file resolves nothing", "+-|+", [1, 0, false]],
   ["a match in another epoch resolves nothing", "+-/+", [1, 0, false]],
   ["a match that was logged after the alarm opened resolves nothing", "-+-!+", [1, 1, false]],

@@ -7,6 +7,7 @@ import {
   type ZxidDigest,
   zxidCounter,
 } from "@vivarium/core/protocol";
+import type { NodeStore } from "../store/node-store.ts";
 import type { MismatchRun } from "./judge-mismatches.ts";
 import type { TreeDigest } from "./tree-digest.ts";
 
@@ -29,6 +30,7 @@ export type DigestMismatch = (zxid: Zxid, expected: bigint, actual: bigint) => v
  * @see Apache's DataTree.compareDigest
  */
 export class DigestHistory {
+  readonly #nodes: NodeStore;
   readonly #tree: TreeDigest;
   readonly #onMismatch: DigestMismatch | undefined;
   readonly #history: ZxidDigest[] = [];
@@ -37,13 +39,30 @@ export class DigestHistory {
   /** The run that no match has ended yet. */
   #openRun: MismatchRun | null = null;
   #snapshotDigest: ZxidDigest | undefined;
+  /** The digest of the latest transaction that had one while the snapshot's digest was awaited. */
+  #loggedDigest: TxnDigest | undefined;
+  #hasMatchedOtherLocale = false;
   #mayBeInconsistent = false;
   #matchedZxid: Zxid = -1;
 
-  constructor(tree: TreeDigest, onMismatch: DigestMismatch | undefined, accepted?: ZxidDigest) {
+  constructor(nodes: NodeStore, onMismatch: DigestMismatch | undefined, accepted?: ZxidDigest) {
     this.#accepted = accepted;
-    this.#tree = tree;
+    this.#nodes = nodes;
+    this.#tree = nodes.treeDigest;
     this.#onMismatch = onMismatch;
+  }
+
+  /** Whether the tree has this digest, as Vivarium or an Apache server without a UTF-8 locale computes it. */
+  matches(digest: TxnDigest): boolean {
+    if (this.#tree.equals(digest)) return true;
+    if (!this.#nodes.hasDigestInOtherLocale(digest)) return false;
+    this.#hasMatchedOtherLocale = true;
+    return true;
+  }
+
+  /** Whether a digest has shown that an Apache server without a UTF-8 locale computed it. */
+  get hasMatchedOtherLocale(): boolean {
+    return this.#hasMatchedOtherLocale;
   }
 
   /** The latest digests, oldest first. */
@@ -88,6 +107,11 @@ export class DigestHistory {
     this.#mayBeInconsistent = false;
   }
 
+  /** Call if the transactions up to the zxid of {@link awaited} are lost, so that the tree is used as it is. */
+  abandonAwaited(): void {
+    this.#snapshotDigest = undefined;
+  }
+
   /**
    * Registers the digest of a newly loaded snapshot, to be compared when replay reaches its zxid (possibly
    * immediately).
@@ -107,13 +131,15 @@ export class DigestHistory {
   }
 
   #check(zxid: Zxid, digest: TxnDigest | null): void {
+    const txnDigest = digest !== null && digest.version === DIGEST_VERSION ? digest : undefined;
     if (this.#snapshotDigest !== undefined) {
+      // Copied, because the replay reuses the object.
+      if (txnDigest !== undefined) this.#loggedDigest = { ...txnDigest };
       this.#compareSnapshot(zxid);
       return;
     }
-    const txnDigest = digest !== null && digest.version === DIGEST_VERSION ? digest : undefined;
     if (this.#mayBeInconsistent) {
-      if (txnDigest === undefined || !this.#tree.equals(txnDigest)) return;
+      if (txnDigest === undefined || !this.matches(txnDigest)) return;
       this.#mayBeInconsistent = false;
     }
     if (zxidCounter(zxid) % HISTORY_INTERVAL === 0) {
@@ -127,11 +153,16 @@ export class DigestHistory {
     const expected = this.#snapshotDigest;
     if (expected === undefined || zxid < expected.zxid) return;
     this.#snapshotDigest = undefined;
-    if (zxid === expected.zxid) this.#compare(zxid, digestFromBigInt(expected.treeDigest));
+    if (zxid !== expected.zxid) return;
+    // A standalone server that starts from a fuzzy snapshot without its log uses the same zxids for other transactions.
+    // The snapshot's digest then belongs to the lost history, and only the log describes this one.
+    const logged = this.#loggedDigest;
+    const isConfirmedByLog = logged !== undefined && this.matches(logged);
+    this.#compare(zxid, isConfirmedByLog ? logged : digestFromBigInt(expected.treeDigest));
   }
 
   #compare(zxid: Zxid, expected: TxnDigest): void {
-    if (!this.#tree.equals(expected)) return this.#mismatched(zxid, digestToBigInt(expected), this.#tree.toBigInt());
+    if (!this.matches(expected)) return this.#mismatched(zxid, digestToBigInt(expected), this.#tree.toBigInt());
     this.#matchedZxid = zxid;
     if (this.#openRun === null || this.#runs.length === MAX_MISMATCH_RUNS) return;
     this.#openRun.matchedAfter = zxid;

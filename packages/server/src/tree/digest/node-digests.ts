@@ -4,6 +4,7 @@ import * as at from "../store/node-record.ts";
 import { copyDigestedStat } from "../store/node-stat.ts";
 import { WORDS_MAX_BYTES } from "../store/slab.ts";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";
+import { LocaleDigests } from "./locale-digests.ts";
 import { newNodeDigest } from "./new-node-digest.ts";
 import { DIGEST_STAT_BYTES, TreeDigest } from "./tree-digest.ts";
 
@@ -20,6 +21,7 @@ const UNDIGESTED = "zookeeper";
  */
 export class NodeDigests {
   readonly ofTree = new TreeDigest();
+  readonly inOtherLocales: LocaleDigests;
   readonly isEnabled: boolean;
   readonly crc32: Crc32;
   readonly #memory: NodeMemory;
@@ -29,6 +31,15 @@ export class NodeDigests {
     this.#memory = memory;
     this.isEnabled = options.digest;
     this.crc32 = options.crc32 ?? portableCrc32;
+    this.inOtherLocales = new LocaleDigests(memory, (id, path) => this.#withPath(id, path));
+  }
+
+  /** The node's unsigned contribution to the tree digest if its path is encoded as given. */
+  #withPath(id: NodeId, path: Uint8Array): number {
+    if (this.isUndigested(id)) return 0;
+    const prefixCrc = this.withData(id, this.crc32(path, 0, path.length, 0) | 0);
+    copyDigestedStat(this.#memory, id, this.#stat);
+    return crc32OfView(this.#stat, 0, DIGEST_STAT_BYTES, prefixCrc) >>> 0;
   }
 
   /**
@@ -97,7 +108,10 @@ export class NodeDigests {
     this.#set(id, crc32OfView(this.#stat, 0, DIGEST_STAT_BYTES, crc));
   }
 
-  /** Like {@link update}, for a node that has no digest yet and no extra record. Its record is at `record[r]`. */
+  /**
+   * Like {@link update}, for a node that has no digest yet and no extra record. Its record is at `record[r]`. Its path
+   * must be ASCII once the snapshot is loaded, because {@link inOtherLocales} is not updated.
+   */
   addNew(record: Int32Array, r: number, prefixCrc: number): void {
     if (!this.isEnabled) return;
     const digest = newNodeDigest(prefixCrc, record, r + at.CZXID, r + at.CTIME);
@@ -112,5 +126,6 @@ export class NodeDigests {
     this.ofTree.subtract((record[index] as number) >>> 0);
     this.ofTree.add(digest >>> 0);
     record[index] = digest;
+    this.inOtherLocales.changed(id);
   }
 }

@@ -245,7 +245,8 @@ export class ChangeRecords {
   #removeChildren(parent: ChangeRecord, count: number, zxid: Zxid): void {
     this.changing(parent, zxid);
     parent.numChildren -= count;
-    parent.pzxid = zxid;
+    // As in the tree, a delete never lowers pzxid. It can be ahead after a restore from a fuzzy snapshot without its log.
+    parent.pzxid = Math.max(parent.pzxid, zxid);
     this.changed(parent);
   }
 

@@ -16,6 +16,7 @@ interface WalkedTree {
   readonly digests: DigestHistory;
   readonly digestEnabled: boolean;
   readonly lastProcessedZxid: Zxid;
+  readonly highestLoadedCzxid: Zxid;
   digest(): bigint;
   endWalk(walk: SnapshotWalk): void;
 }
@@ -53,8 +54,7 @@ export class SnapshotWalk implements SnapshotSource {
     this.acls = tree.acls.entries();
     this.#lastAclId = tree.acls.lastId;
     // A tree loaded from a fuzzy snapshot may contain nodes newer than its zxid that no remaining log can recreate.
-    const { mayBeInconsistent, awaited } = tree.digests;
-    this.#lastCzxid = mayBeInconsistent ? Number.POSITIVE_INFINITY : Math.max(this.zxid, awaited?.zxid ?? 0);
+    this.#lastCzxid = Math.max(this.zxid, tree.highestLoadedCzxid);
   }
 
   writeNodes(writer: Writer, untilBytes: number): boolean {

@@ -81,6 +81,7 @@ export class NodeChanges {
     this.#parts.childIndex.removing(id);
     links.detach(id, pathEnd);
     digests.ofTree.subtract(nodes.digest(id));
+    digests.inOtherLocales.removed(id);
     cells.free(id);
     const extra = memory.records.int(id, at.EXTRA);
     if (extra !== at.NO_EXTRA) memory.extras.free(extra);

@@ -7,6 +7,7 @@ import {
   utf8Read,
   utf8Write,
 } from "@vivarium/core/jute";
+import type { TxnDigest } from "@vivarium/core/protocol";
 import { STAT_BYTES, Stat } from "@vivarium/core/protocol";
 import type { NodeDigests } from "../digest/node-digests.ts";
 import type { TreeDigest } from "../digest/tree-digest.ts";
@@ -86,6 +87,11 @@ export class NodeStore {
   /** The sum of the digests of all nodes outside /zookeeper/; 0 if digests are disabled. */
   get treeDigest(): TreeDigest {
     return this.#digests.ofTree;
+  }
+
+  /** Whether Apache ZooKeeper computes this digest for the tree if it has no UTF-8 locale. */
+  hasDigestInOtherLocale(digest: TxnDigest): boolean {
+    return this.#digests.inOtherLocales.matches(this, digest);
   }
 
   // Path, parent and children
