@@ -5,10 +5,17 @@ import { test } from "node:test";
 import { encode } from "@vivarium/core/jute";
 import { TxnHeader, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { DamagedDataError, DIGEST_ALARM_FILE, writeClusterId, writeFileAtomically } from "../storage/index.ts";
+import {
+  DamagedDataError,
+  DIGEST_ALARM_FILE,
+  writeClusterId,
+  writeDigestAlarm,
+  writeFileAtomically,
+} from "../storage/index.ts";
 import { FAILED_MULTI } from "../storage/testing/txn-forms.ts";
 import {
   applyRetention,
+  type Backup,
   BackupFolder,
   findRestorePoint,
   loadBackup,
@@ -363,26 +370,70 @@ for (const writes of [0, 2]) {
   });
 }
 
-for (const [name, file, content, refusal] of [
-  ["under repair", "repair", "any", /has not finished copying it from a leader/],
-  ["with a digest mismatch", DIGEST_ALARM_FILE, "state=mismatch\nzxid=0x7\n", /open digest alarm.*did not match/],
-  [
-    "in quarantine",
-    DIGEST_ALARM_FILE,
-    "state=quarantined\nzxid=0x7\ncause=quorum\n",
-    /open digest alarm.*a quorum agreed/,
-  ],
+test("a member under repair is not backed up", async () => {
+  const fixture = new BackupFixture();
+  const server = await fixture.server("/data", 5);
+  await fixture.backUp("/data");
+  await server.create(3);
+  await writeFileAtomically(fixture.disk, "/data/version-2/repair", "any");
+  for (const isFull of [false, true])
+    await assert.rejects(fixture.backUp("/data", { isFull }), /has not finished copying it from a leader/);
+  assert.equal((await fixture.restore()).zxid, 0x100000005);
+});
+
+const isMarked = (backup: Backup) => /digest alarm/.test(rangeOf(backup));
+
+for (const [name, content, isInLog] of [
+  ["a mismatch in the log", "state=mismatch\nzxid=0x100000006\n", true],
+  ["a mismatch that was purged", "state=mismatch\nzxid=0x7\n", false],
+  ["a possible gap", "state=quarantined\nzxid=0x100000006\ncause=gap\n", true],
+  ["a quarantine", "state=quarantined\nzxid=0x7\ncause=quorum\n", false],
 ] as const) {
-  test(`a member ${name} is not backed up`, async () => {
-    const fixture = new BackupFixture();
-    const server = await fixture.server("/data", 5);
-    await fixture.backUp("/data");
-    await server.create(3);
-    await writeFileAtomically(fixture.disk, `/data/version-2/${file}`, content);
-    for (const isFull of [false, true]) await assert.rejects(fixture.backUp("/data", { isFull }), refusal);
-    assert.equal((await fixture.restore()).zxid, 0x100000005);
-  });
+  for (const isFull of [false, true]) {
+    test(`${isFull ? "full" : "incremental"} backups under an alarm for ${name} are marked, and keep the last unmarked one`, async () => {
+      const fixture = new BackupFixture();
+      const marks = async () => (await fixture.backups()).map(isMarked);
+      const server = await fixture.server("/data", 5);
+      await fixture.backUp("/data");
+      await fixture.backUp("/data", { isFull: true });
+      await (isInLog ? logWrongDigest(server) : server.create(1));
+      server.storage.rollLog();
+      await writeFileAtomically(fixture.disk, `/data/version-2/${DIGEST_ALARM_FILE}`, content);
+      await fixture.backUp("/data", { isFull });
+      await server.create(2);
+      assert.equal((await fixture.backUp("/data", { isFull })).isNew, isFull);
+      await fixture.applyRetentionPolicy(isFull ? { count: 1 } : { ms: 1 });
+      assert.deepEqual(await marks(), [true, false]);
+      await fixture.assertRestores(server);
+      assert.match((await fixture.restore({ zxid: 0x100000006 })).warnings, /digest alarm/);
+      assert.doesNotMatch((await fixture.restore({ zxid: 0x100000005 })).warnings, /digest alarm/);
+
+      await acceptTree(fixture, server);
+      await writeDigestAlarm(fixture.disk, "/data/version-2", null);
+      await fixture.backUp("/data", { isFull });
+      assert.deepEqual(await marks(), [false, true, false]);
+      await fixture.applyRetentionPolicy({ count: 1 });
+      assert.deepEqual(await marks(), [false]);
+    });
+  }
 }
+
+test("an alarm that opens during a run of the archive, and is not on disk yet, starts a marked backup", async () => {
+  const fixture = new BackupFixture();
+  const source = await fixture.server("/data", 5);
+  await fixture.backUp("/data");
+  await logWrongDigest(source);
+  let digestAlarm = "closed";
+  const latestCommitted = async () => {
+    digestAlarm = "mismatch";
+    return source.zxid;
+  };
+  const server = { latestCommitted, tree: source.tree };
+  const status = () => ({ server, digestAlarm, serverState: "follower", lastSafe: source.zxid });
+  await fixture.backUp(originOfServer(fixture.disk, { dataDir: "/data" }, status) ?? assert.fail());
+  assert.deepEqual((await fixture.backups()).map(isMarked), [true, false]);
+  await fixture.assertRestores(source);
+});
 
 test("the archive fails if the log ends before a committed transaction", async () => {
   const fixture = new BackupFixture();

@@ -4,7 +4,7 @@ import { compressionOf, DamagedDataError, readSnapshot, readTxnLog } from "../st
 import { type DataTree, judgeMismatches, SnapshotLoader } from "../tree/index.ts";
 import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
-import { endOf } from "./manifest.ts";
+import { endOf, isMarked } from "./manifest.ts";
 
 export interface LoadedBackup {
   readonly tree: DataTree;
@@ -14,7 +14,8 @@ export interface LoadedBackup {
 
 /**
  * Rebuilds the tree from a backup. This also verifies the backup: each file's checksum, the snapshot's internal
- * checksums, the continuity of the log, and the tree digest after each transaction.
+ * checksums, the continuity of the log, and the tree digest after each transaction. A digest mismatch is no error in a
+ * backup that was taken under an alarm: the caller reports its mark instead.
  * @param through the last transaction to apply
  * @param onFile called before each file is verified
  * @throws BackupError if the backup is damaged or does not contain `through`
@@ -23,6 +24,7 @@ export async function loadBackup(backup: Backup, through: Zxid, onFile = (_: str
   const { accepted } = backup.manifest;
   const end = endOf(backup.manifest);
   const loaded = await rebuild(backup, through, onFile);
+  if (isMarked(backup)) return loaded;
   // The origin has accepted a later tree, which the backup does not reach. That resolved every mismatch before it.
   if (accepted !== null && accepted.zxid > end) return loaded;
   let mismatchZxid = firstUnresolved(backup, loaded);

@@ -69,6 +69,8 @@ export interface Manifest {
   readonly logStarts: readonly Zxid[];
   /** The latest tree that the origin has accepted as right, despite any earlier mismatch; null if there is none. */
   readonly accepted: ZxidDigest | null;
+  /** The zxid of the digest alarm under which the backup was taken, so that its data may be wrong; otherwise null. */
+  readonly alarmZxid: Zxid | null;
   /** Hashes of the oldest znodes, which identify the ensemble (see `landmarkOf`). */
   readonly landmarks: readonly string[];
   /** The ID of the encryption key; null if the files are not encrypted. */
@@ -78,6 +80,11 @@ export interface Manifest {
 /** The zxid of the backup's last transaction. */
 export function endOf({ snapshot, logs }: Manifest): Zxid {
   return logs.at(-1)?.through ?? snapshot.zxid;
+}
+
+/** Whether a backup was taken under a digest alarm. */
+export function isMarked({ manifest }: { readonly manifest: Manifest }): boolean {
+  return manifest.alarmZxid !== null;
 }
 
 /** Serializes a manifest. @param seal computes the HMAC that authenticates it; null without a key */
@@ -104,6 +111,7 @@ export function manifestText(manifest: Manifest, seal: ((text: string) => string
     last: last && lastFields(last),
     logStarts: manifest.logStarts.map(zxidText),
     accepted: manifest.accepted && acceptedFields(manifest.accepted),
+    alarmZxid: manifest.alarmZxid === null ? null : zxidText(manifest.alarmZxid),
     landmarks,
     keyId,
   };
@@ -195,6 +203,7 @@ function manifestOf(fields: Fields): Manifest {
     },
     logStarts: fields.zxids("logStarts"),
     accepted: accepted && { zxid: accepted.zxid("zxid"), treeDigest: accepted.digest("digest") },
+    alarmZxid: fields.has("alarmZxid") ? fields.zxid("alarmZxid") : null,
     landmarks: fields.texts("landmarks"),
     keyId: fields.isNull("keyId") ? null : fields.text("keyId"),
   };

@@ -2,7 +2,6 @@ import type { Zxid, ZxidDigest } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { DataDirectories } from "../storage/index.ts";
 import type { DataTree } from "../tree/index.ts";
-import { BackupError } from "./backup-error.ts";
 
 /** The status reported by a running server. It cannot be derived from the files alone. */
 export interface OriginStatus {
@@ -26,7 +25,9 @@ export interface Origin {
   through(): Promise<Zxid>;
   /** True if it is known not to be an ensemble member, even though it may have epoch files. */
   readonly isStandalone?: boolean;
-  /** A tree that it has served with no open digest alarm. That resolves the earlier mismatches in its log. */
+  /** Whether it has an open digest alarm, whose file may not be written yet. */
+  hasAlarm?(): boolean;
+  /** A tree that it has served. If no digest alarm is open, that resolves the earlier mismatches in its log. */
   accepted?(): ZxidDigest | undefined;
   /** Requests the server's status. Returns null, or is omitted, if the server is stopped or unreachable. */
   status?(): Promise<OriginStatus | null>;
@@ -62,9 +63,6 @@ export function originOfServer(disk: Disk, location: DataLocation, getStatus: ()
   let committed = lastSafe;
   const through = async () => {
     const now = getStatus();
-    // The alarm's file may not be written yet.
-    if ((now.digestAlarm ?? "closed") !== "closed")
-      throw new BackupError(`${location.dataDir} has an open digest alarm`, "See docs/operations/digests.md.");
     // Ignore lastSafe once the server has stopped leading or following, because it then includes uncommitted
     // transactions.
     if (now.server === server) committed = now.lastSafe;
@@ -84,5 +82,6 @@ export function originOfServer(disk: Disk, location: DataLocation, getStatus: ()
     // The log before the snapshot from which the server started may have wrong digests, which it has never seen.
     return firstTree !== undefined && firstTree.zxid <= committed ? firstTree : undefined;
   };
-  return { ...originOf(disk, location), through, accepted, status };
+  const hasAlarm = () => (getStatus().digestAlarm ?? "closed") !== "closed";
+  return { ...originOf(disk, location), through, hasAlarm, accepted, status };
 }

@@ -3,17 +3,19 @@
  * ensemble is restored from the same tree.
  */
 import { unreachable } from "@vivarium/core/base";
-import type { SnapshotSource } from "@vivarium/core/protocol";
+import type { SnapshotSource, Zxid } from "@vivarium/core/protocol";
 import type { Clock, Disk } from "@vivarium/core/runtime";
 import {
   CLUSTER_ID_FILE,
   Compression,
   DataDirectories,
+  DIGEST_ALARM_FILE,
   EpochFiles,
   type NewHistory,
   type NewHistorySettings,
   type SnapshotFile,
   startNewHistory,
+  writeDigestAlarm,
   writeSnapshot,
 } from "../storage/index.ts";
 import type { DataTree } from "../tree/index.ts";
@@ -28,19 +30,23 @@ export interface RestoreDirectoryOptions extends NewHistorySettings {
   readonly tree: DataTree;
   /** The highest epoch in any backup. The new history starts above it, so clients of the old one are not refused. */
   readonly lastEpoch: number;
+  /** `Manifest.alarmZxid` of the backup. If it is set, the server starts with an open digest alarm. */
+  readonly alarmZxid?: Zxid | null;
   /** Makes the cluster ID unique. Omit it if several members are restored, which must get the same ID. */
   readonly salt?: Uint8Array;
 }
 
 /** Files that an interrupted restore can leave behind. */
-const LEFTOVERS = new Set([CLUSTER_ID_FILE, "acceptedEpoch"].flatMap((name) => [name, `${name}.tmp`]));
+const LEFTOVERS = new Set(
+  [CLUSTER_ID_FILE, DIGEST_ALARM_FILE, "acceptedEpoch"].flatMap((name) => [name, `${name}.tmp`]),
+);
 
 /**
  * Writes the tree as the start of a new history: see `startNewHistory`, which closes the tree's sessions in place.
  * @throws BackupError, StorageError, DirectoryLockedError
  */
 export async function restoreDirectory(options: RestoreDirectoryOptions): Promise<NewHistory> {
-  const { disk, clock, dataDir, dataLogDir, tree, lastEpoch, epochIncrement, keepSessions } = options;
+  const { disk, clock, dataDir, dataLogDir, tree, lastEpoch, epochIncrement, keepSessions, alarmZxid = null } = options;
   const location = dataLogDir === undefined ? { dataDir } : { dataDir, dataLogDir };
   const directories = await DataDirectories.open({ disk, ...location, autoCreate: true, holder: "vivarium restore" });
   try {
@@ -62,7 +68,12 @@ export async function restoreDirectory(options: RestoreDirectoryOptions): Promis
       epochIncrement,
       keepSessions,
       ...(options.salt && { salt: options.salt }),
-      writeSnapshot: (source) => writePlainSnapshot(source, { disk, clock, directory: snapshots }),
+      writeSnapshot: async (source) => {
+        // The alarm comes first, so that a crash cannot leave the data without it.
+        const alarm = alarmZxid === null ? null : ({ state: "mismatch", zxid: alarmZxid, isCopied: true } as const);
+        await writeDigestAlarm(disk, snapshots, alarm);
+        return writePlainSnapshot(source, { disk, clock, directory: snapshots });
+      },
     });
   } finally {
     await directories.release();

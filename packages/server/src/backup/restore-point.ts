@@ -5,7 +5,7 @@ import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import { byHistory, isAheadOf, latestBackup } from "./histories.ts";
 import { loadBackup } from "./load-backup.ts";
-import { endOf } from "./manifest.ts";
+import { endOf, isMarked } from "./manifest.ts";
 
 /** A zxid, or a time in milliseconds since the Unix epoch by the leaders' clocks. */
 export type RestorePoint = { readonly zxid: Zxid } | { readonly timeMs: number };
@@ -38,7 +38,14 @@ export async function findRestorePoint(
       ? { backup: latest, through: endOf(latest.manifest) }
       : await onlyCandidate(backups, point, warnings);
   if (point === undefined) warnings.push(...alternativesTo(latest, backups));
+  if (isMarked(selection.backup)) warnings.push(alarmWarning(selection.backup, backups));
   return { ...selection, warnings: [...warnings, ...(await checkCommitted(backups, selection))] };
+}
+
+function alarmWarning({ path, manifest }: Backup, backups: readonly Backup[]): string {
+  const warning = `${path} was taken under a digest alarm, so its data may be wrong. See docs/operations/digests.md.`;
+  const unmarked = backups.find((backup) => backup.manifest.history === manifest.history && !isMarked(backup));
+  return unmarked === undefined ? warning : `${warning} --backup ${unmarked.name} selects the newest unmarked backup.`;
 }
 
 /** Warnings about other backups that the operator may have expected instead of the default. */
@@ -99,7 +106,7 @@ async function digestOf({ backup, through }: Candidate): Promise<bigint> {
 
 /**
  * Finds the newest backup of a history that contains the restore point. A damaged backup is skipped only if another
- * backup contains the point.
+ * backup contains the point. Backups that were taken under a digest alarm are tried last.
  */
 async function candidateIn(
   history: readonly Backup[],
@@ -107,7 +114,7 @@ async function candidateIn(
   warnings: string[],
 ): Promise<Candidate | null> {
   let damage: DamageError | null = null;
-  for (const backup of history) {
+  for (const backup of history.toSorted((a, b) => Number(isMarked(a)) - Number(isMarked(b)))) {
     try {
       const through = "zxid" in point ? point.zxid : await lastAt(backup, point.timeMs);
       if (through === null || through < backup.manifest.snapshot.wholeFrom || !(await containsZxid(backup, through)))
@@ -184,7 +191,7 @@ function textOf(point: RestorePoint): string {
 
 /** Describes in one line which zxids and times a backup can restore. */
 export function rangeOf({ path, manifest }: Backup): string {
-  const { snapshot, logs, checkedMs, clusterId, committed } = manifest;
+  const { snapshot, logs, checkedMs, clusterId, committed, alarmZxid } = manifest;
   const end = endOf(manifest);
   const firstMs = logs.find(({ through }) => through >= snapshot.wholeFrom)?.earliestMs ?? snapshot.latestMs;
   const fromMs = Math.max(firstMs, snapshot.latestMs);
@@ -193,5 +200,6 @@ export function rangeOf({ path, manifest }: Backup): string {
     fromMs <= checkedMs ? `${timeText(fromMs)} to ${timeText(checkedMs)}` : "restorable by zxid only",
     ...(committed >= end ? [] : [`known to be committed up to 0x${zxidHex(committed)}`]),
     ...(clusterId === null ? [] : [`cluster ${clusterId}`]),
+    ...(alarmZxid === null ? [] : [`taken under a digest alarm (zxid 0x${zxidHex(alarmZxid)})`]),
   ].join(", ");
 }

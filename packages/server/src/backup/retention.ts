@@ -3,6 +3,7 @@ import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupFolder } from "./backup-folder.ts";
 import { byHistory, isAheadOf } from "./histories.ts";
+import { isMarked } from "./manifest.ts";
 
 /** Keep the newest `count` backups, or enough backups for a point-in-time restore within the last `ms` milliseconds. */
 export type Retention = { readonly count: number } | { readonly ms: number };
@@ -22,11 +23,14 @@ export async function* applyRetention(
     const kept = keptCount(history, retention, nowMs);
     if (kept >= history.length) continue;
     const newest = history[0] as Backup;
-    await checkFiles(newest);
+    const damage = await findDamage(newest);
+    if (damage !== null)
+      throw new BackupError(damage.problem, "The older backups were kept. Take a new one with --full.", damage);
     // If clients have deleted every znode, the operator needs the last backup that still has data.
     const lastWithData = history.find(({ manifest }) => manifest.landmarks.length > 0);
+    const unmarked = isMarked(newest) ? await unmarkedToKeep(history) : [];
     for (const old of history.slice(kept).reverse()) {
-      if (isAheadOf(old, newest) || old === lastWithData) continue;
+      if (isAheadOf(old, newest) || old === lastWithData || unmarked.includes(old)) continue;
       await folder.remove(old);
       yield old;
     }
@@ -39,12 +43,24 @@ function keptCount(history: readonly Backup[], retention: Retention, nowMs: numb
   return oldestNeeded === -1 ? history.length : oldestNeeded + 1;
 }
 
-async function checkFiles(backup: Backup): Promise<void> {
+/** The newest backup that was not taken under a digest alarm and, if it is damaged, those back to an intact one. */
+async function unmarkedToKeep(history: readonly Backup[]): Promise<Backup[]> {
+  const kept: Backup[] = [];
+  for (const backup of history) {
+    if (isMarked(backup)) continue;
+    kept.push(backup);
+    if ((await findDamage(backup)) === null) break;
+  }
+  return kept;
+}
+
+async function findDamage(backup: Backup): Promise<DamageError | null> {
   const { snapshot, logs } = backup.manifest;
   try {
     for (const file of [snapshot, ...logs]) await backup.check(file);
+    return null;
   } catch (error) {
     if (!(error instanceof DamageError)) throw error;
-    throw new BackupError(error.problem, "The older backups were kept. Take a new one with --full.", error);
+    return error;
   }
 }

@@ -1,10 +1,9 @@
-/** Reads the status and the log of a backup's origin, and refuses an origin whose data is incomplete or suspect. */
+/** Reads the status and the log of a backup's origin, and refuses an origin whose data is incomplete. */
 import { basename, join } from "node:path";
 import { type ClusterId, makeZxid, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import {
   Damage,
   DamagedDataError,
-  digestAlarmText,
   findLogParts,
   LogContinuity,
   type LogMark,
@@ -20,7 +19,6 @@ import {
   tailText,
   withFile,
 } from "../storage/index.ts";
-import { BackupError } from "./backup-error.ts";
 import type { Origin, OriginStatus } from "./origin.ts";
 
 /** The state of an origin at the start of a run. */
@@ -29,16 +27,19 @@ export interface Source {
   /** When `status` was requested. */
   readonly requestedMs: number;
   readonly status: OriginStatus | null;
+  /** The zxid of its open digest alarm; null if it has none. */
+  readonly alarmZxid: Zxid | null;
   /** Null if the origin has no confirmed cluster ID. */
   readonly cluster: ClusterId | null;
   /** The epoch of the last leader that it synced with; null for a standalone server and for a remote one. */
   readonly currentEpoch: number | null;
 }
 
-/** @throws BackupError if the origin must not be backed up; StorageError */
+/** @throws StorageError, also if the origin is under repair; BackupError if it is unreachable */
 export async function inspectSource(origin: Origin, nowMs: number): Promise<Source> {
   const { disk, snapshots } = origin;
-  await refuseSuspectData(origin);
+  await refuseUnfinishedRepair(disk, origin);
+  const alarmZxid = await readAlarmZxid(origin);
   const status = (await origin.status?.()) ?? null;
   const cluster = await readClusterId(disk, snapshots);
   const epochText = origin.isStandalone === true ? null : await readSmallFile(disk, join(snapshots, "currentEpoch"));
@@ -46,23 +47,17 @@ export async function inspectSource(origin: Origin, nowMs: number): Promise<Sour
     origin,
     requestedMs: status?.requestedMs ?? nowMs,
     status,
+    alarmZxid,
     cluster: cluster?.isConfirmed === true ? cluster : null,
     currentEpoch: epochText === null ? null : Number(epochText) || 0,
   };
 }
 
-/**
- * Rejects an origin with an unfinished repair or an open digest alarm. A copy of its data would be incomplete or fail
- * its digest check, and could displace a good backup.
- */
-async function refuseSuspectData(origin: Origin): Promise<void> {
-  await refuseUnfinishedRepair(origin.disk, origin);
+/** The zxid of the origin's open digest alarm; null if it has none. @throws StorageError */
+export async function readAlarmZxid(origin: Origin): Promise<Zxid | null> {
   const alarm = await readDigestAlarm(origin.disk, origin.snapshots);
-  if (alarm === null) return;
-  throw new BackupError(
-    `${origin.name} has an open digest alarm: ${digestAlarmText(alarm)}`,
-    "Nothing was changed. Back up another member, or resolve the alarm as docs/operations/digests.md describes. To preserve this server's data, stop it and copy its directories.",
-  );
+  if (alarm !== null) return alarm.zxid;
+  return origin.hasAlarm?.() === true ? origin.through() : null;
 }
 
 /** The transactions that follow a zxid in the origin's log. */
@@ -128,7 +123,7 @@ async function readOnce(source: Source, { after, from, limit }: SuffixRange): Pr
     throw new DamagedDataError(Damage.missing, directory, problem);
   }
   // Check the origin again, because a repair that started during this run may have moved files away.
-  await refuseSuspectData(origin);
+  await refuseUnfinishedRepair(disk, origin);
   const latest = status?.latest ?? null;
   // Purging deletes the oldest snapshots first. If all remaining ones are later than the epoch change, a snapshot that
   // showed a gap there may be gone.

@@ -20,9 +20,9 @@ import { BackupError, ConflictError, DamageError } from "./backup-error.ts";
 import type { BackupFolder } from "./backup-folder.ts";
 import { continuesHistory, isOtherCluster, predecessorOf, type Successor } from "./histories.ts";
 import { loadBackup } from "./load-backup.ts";
-import { endOf, type Manifest, type StoredFile, type StoredLog } from "./manifest.ts";
+import { endOf, isMarked, type Manifest, type StoredFile, type StoredLog } from "./manifest.ts";
 import type { Origin } from "./origin.ts";
-import { inspectSource, type LogSuffix, readSuffix, type Source } from "./source-log.ts";
+import { inspectSource, type LogSuffix, readAlarmZxid, readSuffix, type Source } from "./source-log.ts";
 import { firstCreated, landmarkOf, type SnapshotSummary, surveySnapshot } from "./survey-snapshot.ts";
 
 export interface TakeBackupOptions {
@@ -160,6 +160,10 @@ async function continueBackup(
     // very next zxid.
     if (from === null && parts.length > 0 && parts[0]?.first !== after + 1) return "it has no log to continue from";
     if (suffix.mayHideGap) return "the leader has changed, and the log cannot be shown to be complete";
+    // The mark of a backup never changes, so that the last one from before an alarm stays trustworthy.
+    const hasAlarm = (await alarmZxidDuring(run)) !== null;
+    if (hasAlarm !== isMarked(backup))
+      return hasAlarm ? "the server has an open digest alarm" : "it was taken under a digest alarm";
     const logs = await storeLogs(backup, parts, run);
     await commitRestorable(backup, parts, run, {
       ...manifest,
@@ -183,6 +187,11 @@ async function continueBackup(
   }
 }
 
+/** The zxid of an alarm that was open at the start of the run or is open now. Call it after the log has been read. */
+async function alarmZxidDuring({ source, origin }: Run): Promise<Zxid | null> {
+  return source.alarmZxid ?? readAlarmZxid(origin);
+}
+
 /**
  * Adds the origin's evidence about its digests to a manifest, loads the result as a restore would, and commits it.
  * @param parts the transactions that the manifest adds
@@ -191,7 +200,8 @@ async function continueBackup(
 async function commitRestorable(backup: Backup, parts: readonly LogPart[], run: Run, next: Manifest): Promise<void> {
   const { origin, canLoad = () => true } = run;
   let { accepted } = next;
-  for (const tree of [await readAcceptedDigest(origin.disk, origin.snapshots), origin.accepted?.()]) {
+  const served = next.alarmZxid === null ? origin.accepted?.() : undefined;
+  for (const tree of [await readAcceptedDigest(origin.disk, origin.snapshots), served]) {
     if (tree !== undefined && tree.zxid >= (accepted?.zxid ?? next.snapshot.zxid)) accepted = tree;
   }
   const startsFile = ({ start }: LogPart) => start === logHeader().length;
@@ -253,6 +263,7 @@ async function writeFullBackup(
     last: null,
     logStarts: [],
     accepted: null,
+    alarmZxid: null,
     landmarks: [],
     keyId: folder.key?.id ?? null,
   };
@@ -291,6 +302,7 @@ async function writeFullBackup(
     snapshot: { ...stored, zxid: file.zxid, wholeFrom, latestMs, znodes: survey.znodes },
     logs,
     last,
+    alarmZxid: await alarmZxidDuring(run),
     landmarks,
   });
   return { backup, isNew: true, bytes: stored.bytes + totalBytesOf(logs), isCurrent };

@@ -13,7 +13,7 @@ import {
   originOf,
 } from "@vivarium/server/internal/backup";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { listLogs, readClusterId, writeLastBackup } from "@vivarium/server/internal/storage";
+import { DIGEST_ALARM_FILE, listLogs, readClusterId, writeLastBackup } from "@vivarium/server/internal/storage";
 import { UsageError } from "../../command-line.ts";
 import { serverPidFor } from "../service/server-process.ts";
 import { type DataLocation, readConfig } from "./locations.ts";
@@ -61,7 +61,7 @@ async function remoteSource(
 }
 
 /** The order in which members are tried. A backup is extra load, which the leader should be spared. */
-const Preference = { learner: 0, leader: 1, apache: 2 } as const;
+const Preference = { learner: 0, leader: 1, apache: 2, underAlarm: 3 } as const;
 
 /** Returns the members that are in sync with their leader, the best one first. @throws BackupError if there is none */
 async function usableMembers(servers: readonly AdminClient[], onNotice: (message: string) => void) {
@@ -84,6 +84,7 @@ async function preferenceOf(server: AdminClient): Promise<number | string> {
   if ((await server.list()) === null) return Preference.apache;
   const status = await server.status();
   if (status === null || status.latest === null) return `${server.url} could not sync with its leader.`;
+  if ((await server.smallFile(DIGEST_ALARM_FILE)) !== null) return Preference.underAlarm;
   return status.isLeader ? Preference.leader : Preference.learner;
 }
 

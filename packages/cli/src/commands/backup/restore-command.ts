@@ -54,7 +54,7 @@ export async function restoreCommand({ line, terminal }: Invocation): Promise<Ex
   const plan = readPlan(line);
   const progress = new ProgressLine(terminal);
   try {
-    const { backup, tree, lastEpoch } = await load(plan, progress);
+    const { backup, tree, lastEpoch, alarmZxid } = await load(plan, progress);
     if (!(await checkDeletes(plan, backup, tree, progress))) return ExitCode.unexpected;
     if (typeof plan.to !== "string") {
       const { restoreSubtree } = await import("./restore-subtree.ts");
@@ -62,7 +62,7 @@ export async function restoreCommand({ line, terminal }: Invocation): Promise<Ex
     }
     const location = await readDataLocation(plan.to);
     if (!plan.allowsOtherEnsemble) requireSameEnsemble(tree, location.membership?.members ?? []);
-    await writeDirectory({ ...location, ...plan.history, tree, lastEpoch }, progress);
+    await writeDirectory({ ...location, ...plan.history, tree, lastEpoch, alarmZxid }, progress);
     return ExitCode.ok;
   } catch (error) {
     return reportError("restore", error, progress);
@@ -106,11 +106,11 @@ export interface SingleMemberRestore extends DataLocation {
 export async function restoreSingleMember(options: SingleMemberRestore, terminal: Terminal): Promise<NewHistory> {
   const { from, at, backupName, keyFile, dataDir, dataLogDir } = options;
   const progress = new ProgressLine(terminal);
-  const { tree, lastEpoch } = await load(
+  const { tree, lastEpoch, alarmZxid } = await load(
     { folder: from, restorePoint: readRestorePoint(at), backupName, keyFile },
     progress,
   );
-  return writeDirectory({ tree, lastEpoch, dataDir, dataLogDir, salt: randomBytes(16) }, progress);
+  return writeDirectory({ tree, lastEpoch, alarmZxid, dataDir, dataLogDir, salt: randomBytes(16) }, progress);
 }
 
 async function writeDirectory(
@@ -122,6 +122,10 @@ async function writeDirectory(
   const znodes = `${nodes.size.toLocaleString("en-US")} znodes`;
   progress.note(`Restored ${znodes} as of transaction 0x${zxidHex(lastProcessedZxid)}: ${history.snapshotPath}`);
   progress.note(describeNewHistory(history));
+  if (typeof options.alarmZxid === "number")
+    progress.note(
+      "The server will start with an open digest alarm. To accept the data, set digest.onMismatch=log for one start.",
+    );
   return history;
 }
 
@@ -174,7 +178,8 @@ async function load(
   if (isUrl(path)) progress.note(`Downloading ${backup.path}.`);
   const { tree } = await loadBackup(backup, through, (file) => progress.bar(`reading ${file}`, 0));
   progress.clear();
-  return { backup, tree, lastEpoch: Math.max(...backups.map(({ manifest }) => zxidEpoch(endOf(manifest)))) };
+  const lastEpoch = Math.max(...backups.map(({ manifest }) => zxidEpoch(endOf(manifest))));
+  return { backup, tree, lastEpoch, alarmZxid: backup.manifest.alarmZxid };
 }
 
 function readPlan(line: CommandLine): Plan {

@@ -224,3 +224,17 @@ test("restore warns if the last changes before the point are deletes that may be
   await zk.delete("/log");
   assert.match(await restore("--to", `${folder}-data`, "--at", inside), /Warning: .*inside a recursive delete/);
 });
+
+test("a backup under a digest alarm is marked, and the server that is restored from it has an alarm", async (t) => {
+  const { config, dataDir, folder } = await start(t);
+  await writeFile(join(dataDir, "version-2", "digestAlarm"), "state=mismatch\nzxid=0x7\n");
+  assert.equal((await run(backupCommand, dataDir, "--to", folder, "--verify")).code, 0);
+  const mark = /taken under a digest alarm/;
+  for (const action of ["list", "verify"]) assert.match((await run(backupCommand, action, folder)).out, mark);
+  const location = { dataDir: `${dataDir}-restored`, dataLogDir: `${dataDir}-restored` };
+  assert.match((await run(restoreCommand, folder, "--to", location.dataDir)).err, mark);
+  const restored = await startServer({ config: { ...config, ...location }, logger: silentLogger });
+  const { digestAlarm } = restored.status();
+  await restored.stop();
+  assert.equal(digestAlarm, "mismatch");
+});
