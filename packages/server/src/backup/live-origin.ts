@@ -11,8 +11,9 @@ import { pipeline } from "node:stream/promises";
 import type { ReadableStream } from "node:stream/web";
 import { setTimeout as delay } from "node:timers/promises";
 import { zxidCounter, zxidHex } from "@vivarium/core/protocol";
-import { type DiskFile, FileMode, NodeDisk, renameWithRetry } from "@vivarium/core/runtime";
-import { Compression } from "../storage/index.ts";
+import { type Disk, type DiskFile, FileMode, NodeDisk, renameWithRetry } from "@vivarium/core/runtime";
+import { Compression, readSnapshot, type SnapshotFile } from "../storage/index.ts";
+import { SnapshotLoader } from "../tree/index.ts";
 import type { AdminClient } from "./admin-client.ts";
 import { BackupError } from "./backup-error.ts";
 import { type Origin, originOf } from "./origin.ts";
@@ -164,8 +165,11 @@ async function downloadSnapshot(server: AdminClient): Promise<LiveOrigin> {
       createWriteStream(path, { mode: FileMode.secretFile }),
     ).catch(server.throwInterrupted);
     const origin = originOf(new NodeDisk(), { dataDir: directory });
-    const { wholeFrom } = await surveySnapshot(origin.disk, { path, zxid, compression: Compression.none });
+    const file = { path, zxid, compression: Compression.none };
+    const { wholeFrom } = await surveySnapshot(origin.disk, file);
     const last = wholeFrom ?? zxid;
+    // A fuzzy snapshot matches its digest only with the log, which Apache does not serve. So it is accepted as it is.
+    const fuzzyTree = last === zxid ? undefined : { zxid: last, treeDigest: await contentDigest(origin.disk, file) };
     await renameWithRetry(path, join(directory, `snapshot.${zxidHex(last)}`));
     const notice =
       last === zxid
@@ -176,9 +180,16 @@ async function downloadSnapshot(server: AdminClient): Promise<LiveOrigin> {
     const role = await server.json<{ server_stats?: { server_state?: string } }>("server_stats");
     const isAuthoritative = ["leader", "standalone"].includes(role?.server_stats?.server_state ?? "");
     const status = async () => ({ committed: last, latest: isAuthoritative ? last : null, requestedMs });
-    return { ...origin, ...location, status, isSnapshotOnly: true, notice, close };
+    return { ...origin, ...location, status, accepted: () => fuzzyTree, isSnapshotOnly: true, notice, close };
   } catch (error) {
     await close();
     throw error;
   }
+}
+
+/** Computes the digest of the nodes in a snapshot. */
+async function contentDigest(disk: Disk, file: SnapshotFile): Promise<bigint> {
+  const loader = new SnapshotLoader({ extendedTypes: true, emulate353Ttl: false, digest: true }, file.zxid);
+  await readSnapshot(disk, file, loader);
+  return loader.finish().digest();
 }
