@@ -1,5 +1,9 @@
 /** The client's errors: one class for each protocol error code, plus a few for client-side failures. */
 import { ErrorCode, errorName, ZooKeeperError } from "@vivarium/core/protocol";
+import { keepNames } from "./keep-names.ts";
+
+/** The `code` of an {@link AbortError}. The protocol has no code for an abort, so it is outside the protocol's range. */
+export const ABORTED = -1000;
 
 /** Details for constructing a {@link RequestError}. */
 export interface ErrorContext {
@@ -46,8 +50,7 @@ export class RequestError extends ZooKeeperError {
     this.op = context.op;
     this.mayHaveHappened = context.mayHaveHappened ?? false;
     if (context.index !== undefined) this.index = context.index;
-    // A ClosedError has the code of an expired session, because the protocol has none for a closed client.
-    this.message = messageOf(this instanceof ClosedError ? "CLOSED" : errorName(code), context);
+    this.message = messageOf(labelOf(this), context);
     if (context.cause !== undefined) this.cause = context.cause;
     // Capture the stack again, because its first line holds the name and message at the time of capture.
     Error.captureStackTrace(this, new.target);
@@ -64,6 +67,13 @@ export function markMayHaveHappened(error: RequestError): RequestError {
   return error.mayHaveHappened
     ? error
     : Object.assign(error, { mayHaveHappened: true, message: error.message + UNCERTAIN_SUFFIX });
+}
+
+function labelOf(error: RequestError): string {
+  const { code } = error;
+  // A ClosedError has the code of an expired session, because the protocol has none for a closed client.
+  if (error instanceof ClosedError) return "CLOSED";
+  return code === ABORTED ? "ABORTED" : errorName(code);
 }
 
 function messageOf(label: string, context: ErrorContext): string {
@@ -142,14 +152,53 @@ export class QuotaExceededError extends RequestError {}
 /** THROTTLEDOP: the server is overloaded. Retry later. */
 export class ThrottledOpError extends RequestError {}
 
-/** The caller's AbortSignal was aborted. `cause` holds the signal's reason. */
-export class AbortError extends OperationTimeoutError {}
+/** The caller's AbortSignal was aborted. `cause` holds the signal's reason. `code` is -1000, which no server sends. */
+export class AbortError extends RequestError {}
 /** The client, or a chroot view that shares its session, was closed. */
 export class ClosedError extends SessionExpiredError {}
 /** The request queue already holds `maxQueuedRequests` calls. Await `drained()` for backpressure. */
 export class QueueFullError extends ThrottledOpError {}
 /** The response is larger than `maxReplyBytes`. */
 export class ReplyTooLargeError extends MarshallingError {}
+
+keepNames({
+  RequestError,
+  SystemError,
+  RuntimeInconsistencyError,
+  DataInconsistencyError,
+  ConnectionLossError,
+  MarshallingError,
+  UnimplementedError,
+  OperationTimeoutError,
+  BadArgumentsError,
+  UnknownSessionError,
+  NewConfigNoQuorumError,
+  ReconfigInProgressError,
+  ApiError,
+  NoNodeError,
+  NoAuthError,
+  BadVersionError,
+  NoChildrenForEphemeralsError,
+  NodeExistsError,
+  NotEmptyError,
+  SessionExpiredError,
+  InvalidCallbackError,
+  InvalidAclError,
+  AuthFailedError,
+  SessionMovedError,
+  NotReadOnlyError,
+  EphemeralOnLocalSessionError,
+  NoWatcherError,
+  RequestTimeoutError,
+  ReconfigDisabledError,
+  SessionClosedRequireSaslAuthError,
+  QuotaExceededError,
+  ThrottledOpError,
+  AbortError,
+  ClosedError,
+  QueueFullError,
+  ReplyTooLargeError,
+});
 
 type RequestErrorClass = new (code: number, context: ErrorContext & { index?: number }) => RequestError;
 
@@ -189,7 +238,7 @@ const classes = new Map<number, RequestErrorClass>([
 
 /** Creates the error for an aborted signal. `cause` is the signal's reason. */
 export function abortError(context: ErrorContext, cause: unknown): AbortError {
-  return new AbortError(ErrorCode.OPERATIONTIMEOUT, { ...context, detail: "aborted by the caller's signal", cause });
+  return new AbortError(ABORTED, { ...context, detail: "aborted by the caller's signal", cause });
 }
 
 /** Creates an error of the class that matches `code`, or a plain {@link RequestError} for an unknown code. */

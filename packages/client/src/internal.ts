@@ -10,7 +10,8 @@ export {
   WAIT_OPTIONS,
   withDeadline,
 } from "./deadline.ts";
-export { markMayHaveHappened } from "./errors.ts";
+export { ABORTED, markMayHaveHappened } from "./errors.ts";
+export { keepNames } from "./keep-names.ts";
 export { checkOptions, type OptionNames } from "./known-options.ts";
 export {
   ignoring,

@@ -5,6 +5,7 @@
 
 import { STATUS_CODES } from "node:http";
 import { ErrorCode, ZooKeeperError } from "@vivarium/client";
+import { ABORTED } from "@vivarium/client/internal";
 import { adviceFor } from "@vivarium/core/base";
 import { RecipeError } from "@vivarium/recipes";
 import type { ReplyHeaders } from "./reply.ts";
@@ -67,11 +68,14 @@ const statuses = new Map<number, number>([
   [ErrorCode.NOTREADONLY, 503],
   [ErrorCode.OPERATIONTIMEOUT, 504],
   [ErrorCode.REQUESTTIMEOUT, 504],
+  [ABORTED, 504],
 ]);
 /** The status for any other ZooKeeper error: the upstream server failed. */
 const BAD_GATEWAY = 502;
 
-const codeNames = new Map<number, string>(Object.entries(ErrorCode).map(([name, code]) => [code, name]));
+const codeNames = new Map<number, string>(
+  Object.entries({ ...ErrorCode, ABORTED }).map(([name, code]) => [code, name]),
+);
 
 function statusOf(code: number): number {
   return statuses.get(code) ?? BAD_GATEWAY;

@@ -1,5 +1,12 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { checkOptions, NO_TIMEOUT, type OptionNames, retryInSession, withDeadline } from "@vivarium/client/internal";
+import {
+  checkOptions,
+  keepNames,
+  NO_TIMEOUT,
+  type OptionNames,
+  retryInSession,
+  withDeadline,
+} from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { RecipeError } from "../core/errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, type JournalOptions } from "../core/journal.ts";
@@ -35,6 +42,8 @@ export class LatchDeletedError extends RecipeError {
     );
   }
 }
+
+keepNames({ LatchDeletedError });
 
 /**
  * A distributed countdown latch. Waiters block until the count reaches zero. The node stores the remaining count as

@@ -3,7 +3,7 @@
  * and a timed-out wait with `RequestTimeoutError`.
  */
 import { NoNodeError } from "@vivarium/client";
-import { ADVICE } from "@vivarium/client/internal";
+import { ADVICE, keepNames } from "@vivarium/client/internal";
 
 /**
  * The base class of all recipe errors.
@@ -147,3 +147,5 @@ export class RecipeClosedError extends RecipeError {
     super(path, `the ${recipe} at ${path} is closed; create a new one`);
   }
 }
+
+keepNames({ RecipeError, NotHeldError, EvictedError, ForeignNodeError, MissingChrootError, RecipeClosedError });

@@ -1,13 +1,12 @@
 import {
   AbortError,
   ClosedError,
-  ErrorCode,
   NoNodeError,
   SessionExpiredError,
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { checkWaitOptions } from "@vivarium/client/internal";
+import { ABORTED, checkWaitOptions } from "@vivarium/client/internal";
 import { linkedAbortController } from "./abort.ts";
 import { checkFunction } from "./arguments.ts";
 import { NotHeldError } from "./errors.ts";
@@ -81,5 +80,5 @@ function explainLoss(error: unknown, loss: NotHeldError): unknown {
   if (isExpired) return error;
   const detail = `stopped waiting for the response, because ${loss.message}`;
   const context = { op: error.op, path: loss.path, mayHaveHappened: true, detail, cause: loss };
-  return new AbortError(ErrorCode.OPERATIONTIMEOUT, context);
+  return new AbortError(ABORTED, context);
 }

@@ -1,5 +1,5 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { checkOptions, type OptionNames } from "@vivarium/client/internal";
+import { checkOptions, keepNames, type OptionNames } from "@vivarium/client/internal";
 import { type CacheSelection, ChildrenCache } from "../caches/index.ts";
 import { checkFunction, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
@@ -52,6 +52,8 @@ export class NoInstanceError extends RecipeError {
     super(path, `${path}: ${reason}`);
   }
 }
+
+keepNames({ NoInstanceError });
 
 interface Failures {
   count: number;

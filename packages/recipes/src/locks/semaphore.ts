@@ -1,5 +1,12 @@
 import { type CallOptions, childPath, NoNodeError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { bindToCaller, checkOptions, type Deadline, ignoring, WAIT_OPTIONS } from "@vivarium/client/internal";
+import {
+  bindToCaller,
+  checkOptions,
+  type Deadline,
+  ignoring,
+  keepNames,
+  WAIT_OPTIONS,
+} from "@vivarium/client/internal";
 import type { BlockingRule } from "../core/acquire.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { Contender } from "../core/contender.ts";
@@ -39,6 +46,8 @@ export interface LeaseOptions extends WaitOptions {
  * }
  */
 export class LimitMismatchError extends RecipeError {}
+
+keepNames({ LimitMismatchError });
 
 /**
  * A distributed counting semaphore that grants up to `limit` leases at a time.

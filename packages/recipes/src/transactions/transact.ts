@@ -1,5 +1,12 @@
 import type { ACL, WaitOptions, ZooKeeper } from "@vivarium/client";
-import { type Deadline, type OptionNames, retry, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
+import {
+  type Deadline,
+  keepNames,
+  type OptionNames,
+  retry,
+  WAIT_OPTIONS,
+  withDeadline,
+} from "@vivarium/client/internal";
 import { checkFunction, describeValue } from "../core/arguments.ts";
 import { RecipeError } from "../core/errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, JOURNAL_RETRIES } from "../core/journal.ts";
@@ -36,6 +43,8 @@ const MAX_BACKOFF_MS = 1000;
  * }
  */
 export class TooManyConflictsError extends RecipeError {}
+
+keepNames({ TooManyConflictsError });
 
 /**
  * Runs a read-modify-write function as an optimistic transaction, like the software transactional memory in etcd's

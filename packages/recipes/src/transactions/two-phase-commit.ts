@@ -18,6 +18,7 @@ import {
 import {
   checkOptions,
   Deadline,
+  keepNames,
   markMayHaveHappened,
   type OptionNames,
   pathProblem,
@@ -59,6 +60,8 @@ export type CommitDecision = "commit" | "abort";
  * }
  */
 export class NotParticipantError extends RecipeError {}
+
+keepNames({ NotParticipantError });
 
 interface Proposal {
   readonly sites: readonly string[];

@@ -1,3 +1,4 @@
+import { ABORTED } from "@vivarium/client/internal";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { isInterrupted, type Write } from "./calls.ts";
 import type { ReconnectingClient } from "./reconnecting-client.ts";
@@ -27,7 +28,7 @@ const MIN_RESOLVED_SHARE = 0.6;
 const MIN_REPLAYED_SHARE = 0.6;
 /** The number of samples below which a share is not meaningful. */
 const MIN_SAMPLES = 200;
-const CANCELLED: readonly number[] = [ErrorCode.OPERATIONTIMEOUT, ErrorCode.REQUESTTIMEOUT];
+const CANCELLED: readonly number[] = [ABORTED, ErrorCode.REQUESTTIMEOUT];
 
 export function emptyCoverage(): Coverage {
   return { recovered: 0, resent: 0, notApplied: 0, unknown: 0, resumedWatches: 0, gaps: 0, events: 0 };

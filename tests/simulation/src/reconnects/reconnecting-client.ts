@@ -12,6 +12,7 @@ import {
   type WatchListener,
   ZooKeeper,
 } from "@vivarium/client";
+import { ABORTED } from "@vivarium/client/internal";
 import { ExtendedOp, OpCode } from "@vivarium/core/protocol";
 import type { ConnectOptions } from "@vivarium/core/runtime";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
@@ -47,7 +48,7 @@ export interface ReconnectingClientOptions {
 /** The errors that are not the result of validating a write. Any other code must have a failed transaction. */
 const TRANSPORT_ERRORS: readonly number[] = [
   ErrorCode.CONNECTIONLOSS,
-  ErrorCode.OPERATIONTIMEOUT,
+  ABORTED,
   ErrorCode.REQUESTTIMEOUT,
   ErrorCode.SESSIONEXPIRED,
   ErrorCode.SESSIONMOVED,
