@@ -36,7 +36,7 @@ export async function createSteps({ hosts, gatewayPorts, tls, sasl, lockMarker }
     connect(hosts, {
       tls,
       sasl: { ...sasl, mechanism },
-      defaultAcl: writableBy("sasl", sasl.user),
+      defaultACL: writableBy("sasl", sasl.user),
       sessionTimeoutMs: DEADLINE_MS,
       requestTimeoutMs: DEADLINE_MS,
       renewSession: false,

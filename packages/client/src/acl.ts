@@ -8,9 +8,9 @@ import { argumentError, callError, signature, throwIfError } from "./signatures.
 
 const PARSE_PERMS = signature('parsePerms("cdrwa")', 1);
 const ACL_CALL = signature('acl("sasl", "alice", "crw")', 3);
-const WORLD_ACL = signature('worldAcl("r")', 1);
-const DIGEST_ACL = signature('digestAcl("alice", "secret", "crw")', 3);
-const IP_ACL = signature('ipAcl("10.0.0.0/8", "r")', 2);
+const WORLD_ACL = signature('worldACL("r")', 1);
+const DIGEST_ACL = signature('digestACL("alice", "secret", "crw")', 3);
+const IP_ACL = signature('ipACL("10.0.0.0/8", "r")', 2);
 const DIGEST_ID = signature('digestId("alice", "secret")', 2);
 
 const PERMS: ValueType = {
@@ -39,7 +39,7 @@ export function parsePerms(letters: string): number {
  * Creates an ACL entry for any scheme.
  * @param perms A `Perms` bit mask or letters from "cdrwa". Default: all permissions.
  * @example
- * await zk.create("/orders", null, { acl: [acl("sasl", "alice", "crw"), worldAcl("r")] });
+ * await zk.create("/orders", null, { acl: [acl("sasl", "alice", "crw"), worldACL("r")] });
  */
 export function acl(scheme: string, id: string, perms: number | string = Perms.ALL): ACL {
   throwIfError(callError(ACL_CALL, arguments.length));
@@ -53,7 +53,7 @@ export function acl(scheme: string, id: string, perms: number | string = Perms.A
  * Creates an ACL entry for `world:anyone`, which matches every client.
  * @param perms A `Perms` bit mask or letters from "cdrwa".
  */
-export function worldAcl(perms: number | string): ACL {
+export function worldACL(perms: number | string): ACL {
   throwIfError(callError(WORLD_ACL, arguments.length));
   throwIfError(argumentError(WORLD_ACL, "perms", perms, PERMS));
   return acl(ANYONE.scheme ?? "world", ANYONE.id ?? "anyone", perms);
@@ -64,9 +64,9 @@ export function worldAcl(perms: number | string): ACL {
  * @param perms A `Perms` bit mask or letters from "cdrwa". Default: all permissions.
  * @example
  * await zk.addAuth("digest", "alice:secret");
- * await zk.create("/private", "data", { acl: [digestAcl("alice", "secret")] });
+ * await zk.create("/private", "data", { acl: [digestACL("alice", "secret")] });
  */
-export function digestAcl(user: string, password: string, perms: number | string = Perms.ALL): ACL {
+export function digestACL(user: string, password: string, perms: number | string = Perms.ALL): ACL {
   throwIfError(callError(DIGEST_ACL, arguments.length));
   throwIfError(argumentError(DIGEST_ACL, "the user", user, USER));
   throwIfError(argumentError(DIGEST_ACL, "the password", password, STRING));
@@ -79,7 +79,7 @@ export function digestAcl(user: string, password: string, perms: number | string
  * @param address An address or CIDR range, such as "10.0.0.1", "10.0.0.0/8" or "fd00::/8".
  * @param perms A `Perms` bit mask or letters from "cdrwa". Default: all permissions.
  */
-export function ipAcl(address: string, perms: number | string = Perms.ALL): ACL {
+export function ipACL(address: string, perms: number | string = Perms.ALL): ACL {
   throwIfError(callError(IP_ACL, arguments.length));
   throwIfError(argumentError(IP_ACL, "the address", address, STRING));
   throwIfError(argumentError(IP_ACL, "perms", perms, PERMS));

@@ -90,7 +90,7 @@ testRejections(ClientOptionError, [
   [() => new api.ZooKeeper("a:1", 30_000, callback), /too many arguments.*new ZooKeeper\(/],
   [() => new api.ZooKeeper({ connect: "a:1" }), /the connect string is an object;/],
   [() => api.acl(31, { scheme: "world", id: "anyone" }), /the scheme is 31;/],
-  [() => api.digestAcl("alice:secret", "r"), /the user is a string; expected a name without ":"/],
+  [() => api.digestACL("alice:secret", "r"), /the user is a string; expected a name without ":"/],
   [() => api.fourLetterWord("a", 2181, "srvr"), /fourLetterWord\("zk1:2181", "srvr"/],
 ]);
 
@@ -145,8 +145,8 @@ testRejections(ClientOptionError, [
   [() => api.json(text), /schema\(validator\)/],
   [() => api.schema({}), /Standard Schema/],
   [() => api.gzip(json), /gzip\(json\(\)\)/],
-  [() => api.worldAcl(), /perms is undefined;/],
-  [() => api.ipAcl(5), /the address is 5;/],
+  [() => api.worldACL(), /perms is undefined;/],
+  [() => api.ipACL(5), /the address is 5;/],
   [() => api.digestId("alice"), /the password is undefined;/],
   [() => api.childPath("/a", "b", "c"), /too many arguments/],
 ]);

@@ -23,7 +23,7 @@ export interface ConsistencyOptions extends CallOptions {
 export interface MultiCreateOptions {
   /** The kind of node. Default: `CreateMode.PERSISTENT`. */
   mode?: CreateMode;
-  /** The node's ACL. Default: the client's `defaultAcl`. */
+  /** The node's ACL. Default: the client's `defaultACL`. */
   acl?: ACL[];
   /** Time to live in milliseconds. Required for the TTL modes and invalid for the others. */
   ttlMs?: number;
@@ -45,7 +45,7 @@ export interface VersionOptions extends CallOptions {
 export interface CreateOptions extends CallOptions {
   /** The kind of node. Default: `CreateMode.PERSISTENT`. */
   mode?: CreateMode;
-  /** The node's ACL. Default: the client's `defaultAcl`. */
+  /** The node's ACL. Default: the client's `defaultACL`. */
   acl?: ACL[];
   /**
    * Time to live in milliseconds. The server deletes the node once it has no children and has not been modified for
@@ -60,7 +60,7 @@ export interface CreateOptions extends CallOptions {
   /** Retries after a connection loss. If the retry finds a node with the same data, the call succeeds. */
   idempotent?: boolean;
   /**
-   * Creates missing parents first, as persistent nodes with the client's `defaultAcl` and no data. They remain if the
+   * Creates missing parents first, as persistent nodes with the client's `defaultACL` and no data. They remain if the
    * create then fails.
    */
   makeParents?: boolean;
@@ -94,7 +94,7 @@ export interface DeleteOptions extends VersionOptions {
 export interface MultiCreateIfAbsentOptions {
   /** The kind of node. Sequential and TTL modes are not allowed. Default: `CreateMode.PERSISTENT`. */
   mode?: typeof CreateMode.PERSISTENT | typeof CreateMode.EPHEMERAL | typeof CreateMode.CONTAINER;
-  /** The node's ACL. Default: the client's `defaultAcl`. */
+  /** The node's ACL. Default: the client's `defaultACL`. */
   acl?: ACL[];
 }
 

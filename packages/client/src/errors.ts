@@ -130,7 +130,7 @@ export class SessionExpiredError extends RequestError {}
 /** INVALIDCALLBACK: defined by the protocol, but never sent by a server. */
 export class InvalidCallbackError extends RequestError {}
 /** INVALIDACL: the ACL is empty, has a malformed id, or uses the `auth` scheme on an unauthenticated connection. */
-export class InvalidAclError extends RequestError {}
+export class InvalidACLError extends RequestError {}
 /** AUTHFAILED: the server rejected a credential. The client can no longer be used. */
 export class AuthFailedError extends RequestError {}
 /** SESSIONMOVED: the session has moved to another server. */
@@ -183,7 +183,7 @@ keepNames({
   NotEmptyError,
   SessionExpiredError,
   InvalidCallbackError,
-  InvalidAclError,
+  InvalidACLError,
   AuthFailedError,
   SessionMovedError,
   NotReadOnlyError,
@@ -223,7 +223,7 @@ const classes = new Map<number, RequestErrorClass>([
   [ErrorCode.NOTEMPTY, NotEmptyError],
   [ErrorCode.SESSIONEXPIRED, SessionExpiredError],
   [ErrorCode.INVALIDCALLBACK, InvalidCallbackError],
-  [ErrorCode.INVALIDACL, InvalidAclError],
+  [ErrorCode.INVALIDACL, InvalidACLError],
   [ErrorCode.AUTHFAILED, AuthFailedError],
   [ErrorCode.SESSIONMOVED, SessionMovedError],
   [ErrorCode.NOTREADONLY, NotReadOnlyError],

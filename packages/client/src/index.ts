@@ -17,7 +17,7 @@ export {
   type Zxid,
 } from "@vivarium/core/protocol";
 export type { Clock, Network, Random, Timer, TimerOptions, TlsOptions } from "@vivarium/core/runtime";
-export { acl, digestAcl, digestId, ipAcl, parsePerms, worldAcl } from "./acl.ts";
+export { acl, digestACL, digestId, ipACL, parsePerms, worldACL } from "./acl.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type * from "./call-options.ts";
 export { childPath } from "./child-path.ts";
@@ -58,7 +58,7 @@ export {
   DataInconsistencyError,
   EphemeralOnLocalSessionError,
   type ErrorContext,
-  InvalidAclError,
+  InvalidACLError,
   InvalidCallbackError,
   MarshallingError,
   NewConfigNoQuorumError,
@@ -91,7 +91,7 @@ export type { ChildListing, ChildrenPage, ListChildrenOptions } from "./extensio
 export { type FourLetterWordOptions, fourLetterWord } from "./four-letter-word.ts";
 export type { ClientLogger } from "./logger.ts";
 export type { KerberosLogin, PasswordLogin, SaslOptions } from "./login.ts";
-export type { CreateResult, GetAclResult, GetChildrenResult, GetDataResult } from "./operations.ts";
+export type { CreateResult, GetACLResult, GetChildrenResult, GetDataResult } from "./operations.ts";
 export type { ClientOptions } from "./options.ts";
 export type { Data } from "./request.ts";
 export type { SrvResolver } from "./server-list.ts";

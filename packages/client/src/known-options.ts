@@ -53,7 +53,7 @@ export const CODEC = objectWith(["encode", "decode"], "a codec, such as text or 
 export const CLOCK = objectWith(["monotonicMs", "setTimer"], "a Clock");
 export const NETWORK = objectWith(["connect"], "an object with a connect method");
 export const ACL_LIST: ValueType = {
-  expected: 'an array of { perms, id: { scheme, id } }, such as OPEN_ACL_UNSAFE or [worldAcl("r")]',
+  expected: 'an array of { perms, id: { scheme, id } }, such as OPEN_ACL_UNSAFE or [worldACL("r")]',
   accepts: (value) => Array.isArray(value) && value.every(isAclEntry),
 };
 

@@ -2,7 +2,6 @@
 import { type Reader, vector, type Writer } from "@vivarium/core/jute";
 import {
   ACL,
-  type ACL as Acl,
   type ClientInfo,
   CreateMode,
   isTtl,
@@ -39,16 +38,16 @@ export interface GetChildrenResult {
   stat: Stat;
 }
 /** The result of `getACL`. */
-export interface GetAclResult {
+export interface GetACLResult {
   /** The node's ACL entries. */
-  acl: Acl[];
+  acl: ACL[];
   /** The node's Stat. Pass `stat.aversion` to `setACL` for a conditional update. */
   stat: Stat;
 }
 
 /** The arguments of a create other than path and data. */
 export interface CreateDetail {
-  acl: Acl[];
+  acl: ACL[];
   ttlMs: number;
 }
 
@@ -170,7 +169,7 @@ export const operations = {
     name: "getACL",
     writes: false,
     encode: writePath,
-    decode: (reader): GetAclResult => {
+    decode: (reader): GetACLResult => {
       const acl = Acls.read(reader);
       return { acl, stat: readStat(reader) };
     },
@@ -181,7 +180,7 @@ export const operations = {
     writes: true,
     encode: (writer, request) => {
       writer.ustring(request.path);
-      Acls.write(writer, request.detail as Acl[]);
+      Acls.write(writer, request.detail as ACL[]);
       writer.int(request.number);
     },
     decode: readStat,

@@ -82,7 +82,7 @@ export interface ClientOptions {
   /** Authenticates every connection with SASL. A rejected login terminates the client with `authFailed`. */
   sasl?: SaslOptions;
   /** The ACL for creates that do not specify one. Default: `OPEN_ACL_UNSAFE`. */
-  defaultAcl?: ACL[];
+  defaultACL?: ACL[];
   /** Maximum requests in flight. Further calls are queued. Default: 1,000, the server's `globalOutstandingLimit`. */
   maxInFlight?: number;
   /** Maximum queued calls. Further calls fail with `QueueFullError`. Default: 100,000. */
@@ -162,7 +162,7 @@ type WithoutDefault =
   | "onSessionEvent"
   | "logger"
   | "tracer"
-  | "defaultAcl"
+  | "defaultACL"
   | "tls"
   | "sasl"
   | "resolveSrv";
@@ -193,7 +193,7 @@ export const CLIENT_OPTION_TYPES: OptionTypes<ClientOptions> = {
   session: SESSION,
   auth: { ...ARRAY, expected: 'an array such as [{ scheme: "digest", auth: "user:password" }]' },
   sasl: { ...OBJECT, expected: "an object such as { user, password }" },
-  defaultAcl: ACL_LIST,
+  defaultACL: ACL_LIST,
   maxInFlight: POSITIVE,
   maxQueuedRequests: POSITIVE,
   maxRequestBytes: POSITIVE,
@@ -240,7 +240,7 @@ export function resolveSettings(options: ClientOptions): Settings {
     session: options.session,
     auth: options.auth ?? [],
     sasl: options.sasl,
-    defaultAcl: options.defaultAcl,
+    defaultACL: options.defaultACL,
     maxInFlight: options.maxInFlight ?? 1000,
     maxQueuedRequests: options.maxQueuedRequests ?? 100_000,
     maxRequestBytes: options.maxRequestBytes ?? 0xfffff,

@@ -36,7 +36,7 @@ import { callError, dataError, pathCallError, SIGNATURES, throwIfError } from ".
 /** The parts of the client that a transaction builder needs. */
 export interface TransactionHost {
   readonly chroot: string;
-  readonly defaultAcl: ACL[];
+  readonly defaultACL: ACL[];
   /** Validates a path and prepends the chroot. @throws BadArgumentsError */
   resolve(op: string, path: string, sequential: boolean): string;
   send(writes: boolean, ops: MultiOp[], options: ConsistencyOptions | undefined): Promise<MultiResult[]>;
@@ -90,7 +90,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
   create(path: string, data: unknown = null, options: MultiCreateOptions & MaybeCodec = {}): unknown {
     throwIfError(pathCallError(SIGNATURES.multiCreate, arguments.length, path, options));
     throwIfError(dataError(SIGNATURES.multiCreate, data, options.codec));
-    const { mode = CreateMode.PERSISTENT, acl = this.#host.defaultAcl, ttlMs, codec } = options;
+    const { mode = CreateMode.PERSISTENT, acl = this.#host.defaultACL, ttlMs, codec } = options;
     const fullPath = this.#host.resolve("create", path, isSequential(mode));
     throwIfInvalid("create", path, createProblem(mode, ttlMs));
     const commonFields = {
@@ -162,7 +162,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
   createIfAbsent(path: string, data: unknown = null, options: MultiCreateIfAbsentOptions & MaybeCodec = {}): unknown {
     throwIfError(pathCallError(SIGNATURES.multiCreateIfAbsent, arguments.length, path, options));
     throwIfError(dataError(SIGNATURES.multiCreateIfAbsent, data, options.codec));
-    const { mode = CreateMode.PERSISTENT, acl = this.#host.defaultAcl, codec } = options;
+    const { mode = CreateMode.PERSISTENT, acl = this.#host.defaultACL, codec } = options;
     const fullPath = this.#host.resolve("createIfAbsent", path, false);
     throwIfInvalid("createIfAbsent", path, createIfAbsentProblem(mode));
     const bytes = bytesOf(encodeOrThrow("createIfAbsent", path, data, codec));

@@ -43,7 +43,7 @@ export function limitsOf(zk: TreeClient, { signal, timeoutMs }: CallOptions): ()
 export interface EnsurePathOptions extends CallOptions {
   /** The mode of the created nodes. Default: `CreateMode.PERSISTENT`. The server deletes empty containers. */
   mode?: typeof CreateMode.PERSISTENT | typeof CreateMode.CONTAINER;
-  /** The ACL of the created nodes. Default: the client's `defaultAcl`. */
+  /** The ACL of the created nodes. Default: the client's `defaultACL`. */
   acl?: ACL[];
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Reader, Writer } from "@vivarium/core/jute";
 import { SetWatches2 } from "@vivarium/core/protocol";
 import fc from "fast-check";
-import { digestAcl, digestId, parsePerms } from "./acl.ts";
+import { digestACL, digestId, parsePerms } from "./acl.ts";
 import { ClientOptionError } from "./errors.ts";
 import { CodecError, gzip, json, type StandardSchema, schema, text } from "./index.ts";
 import { SessionClock } from "./session-clock.ts";
@@ -55,7 +55,7 @@ test("the session is valid until the send time of the last acknowledged packet p
 test("digest ids match ZooKeeper's", () => {
   // The superuser example from the ZooKeeper documentation.
   assert.equal(digestId("super", "test"), "super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
-  assert.deepEqual(digestAcl("super", "test", "rw").perms, 3);
+  assert.deepEqual(digestACL("super", "test", "rw").perms, 3);
   assert.equal(parsePerms("cdrwa"), 31);
   assert.throws(() => parsePerms("rx"), ClientOptionError);
 });

@@ -69,7 +69,7 @@ import {
   type CreateDetail,
   type CreateResult,
   createOperationOf,
-  type GetAclResult,
+  type GetACLResult,
   type GetChildrenResult,
   type GetDataResult,
   operations,
@@ -172,7 +172,7 @@ export class ZooKeeper implements AsyncDisposable {
   /**
    * Creates a node and returns its path and Stat. The parent must exist unless `makeParents` is set.
    * @throws {@link NodeExistsError}, {@link NoNodeError} if the parent is missing,
-   *   {@link NoChildrenForEphemeralsError}, {@link NoAuthError}, {@link InvalidAclError} or {@link QuotaExceededError}.
+   *   {@link NoChildrenForEphemeralsError}, {@link NoAuthError}, {@link InvalidACLError} or {@link QuotaExceededError}.
    * @example
    * const { path } = await zk.create("/workers/worker-", "10.0.0.5:80", {
    *   mode: CreateMode.EPHEMERAL_SEQUENTIAL,
@@ -195,7 +195,7 @@ export class ZooKeeper implements AsyncDisposable {
     if (options.protected === true || options.idempotent === true) return this.#createSafely(path, data, options);
     const mode = options.mode ?? CreateMode.PERSISTENT;
     const request = this.#request(createOperationOf(mode), path, isSequential(mode));
-    const { acl = this.#defaultAcl, ttlMs } = options;
+    const { acl = this.#defaultACL, ttlMs } = options;
     const problem = createProblem(mode, ttlMs);
     if (problem !== undefined) failWithBadArguments(request, problem);
     request.number = mode;
@@ -239,7 +239,7 @@ export class ZooKeeper implements AsyncDisposable {
    * Creates a node unless it exists. An existing node keeps its data, ACL and owner, even if it is an ephemeral node of
    * another session. To learn whether the node was created, call `create` and catch {@link NodeExistsError} instead.
    * @throws {@link NoNodeError} if the parent is missing, {@link NoChildrenForEphemeralsError}, {@link NoAuthError},
-   *   {@link InvalidAclError} or {@link QuotaExceededError}.
+   *   {@link InvalidACLError} or {@link QuotaExceededError}.
    * @example
    * await zk.createIfAbsent("/config", "defaults");
    */
@@ -256,7 +256,7 @@ export class ZooKeeper implements AsyncDisposable {
   ): Promise<void> {
     throwIfError(pathCallError(SIGNATURES.createIfAbsent, arguments.length, path, options));
     throwIfError(dataError(SIGNATURES.createIfAbsent, data, options.codec));
-    const { mode = CreateMode.PERSISTENT, acl = this.#defaultAcl } = options;
+    const { mode = CreateMode.PERSISTENT, acl = this.#defaultACL } = options;
     const request = this.#request(createIfAbsentOperationOf(mode), path);
     const problem = createIfAbsentProblem(mode);
     if (problem !== undefined) failWithBadArguments(request, problem);
@@ -488,15 +488,15 @@ export class ZooKeeper implements AsyncDisposable {
    * Returns the node's ACL and Stat.
    * @throws {@link NoNodeError} or {@link NoAuthError}.
    */
-  getACL(path: string, options?: ConsistencyOptions): Promise<GetAclResult> {
+  getACL(path: string, options?: ConsistencyOptions): Promise<GetACLResult> {
     const misuse = pathCallError(SIGNATURES.getACL, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    return this.#core.submit(this.#request(operations.getACL, path), options) as Promise<GetAclResult>;
+    return this.#core.submit(this.#request(operations.getACL, path), options) as Promise<GetACLResult>;
   }
 
   /**
    * Replaces the node's ACL and returns its new Stat. `options.version` is compared with the node's `aversion`.
-   * @throws {@link NoNodeError}, {@link BadVersionError}, {@link InvalidAclError} or {@link NoAuthError}.
+   * @throws {@link NoNodeError}, {@link BadVersionError}, {@link InvalidACLError} or {@link NoAuthError}.
    */
   setACL(path: string, acl: ACL[], options?: VersionOptions): Promise<Stat> {
     const misuse =
@@ -591,7 +591,7 @@ export class ZooKeeper implements AsyncDisposable {
   #transactionHost(): TransactionHost {
     return {
       chroot: this.#chroot,
-      defaultAcl: this.#defaultAcl,
+      defaultACL: this.#defaultACL,
       resolve: (op, path, sequential) => {
         const problem = pathArgumentProblem(path, sequential);
         if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op, path, detail: problem });
@@ -880,8 +880,8 @@ export class ZooKeeper implements AsyncDisposable {
 
   // --- requests
 
-  get #defaultAcl(): ACL[] {
-    return this.#core.settings.defaultAcl ?? OPEN_ACL_UNSAFE;
+  get #defaultACL(): ACL[] {
+    return this.#core.settings.defaultACL ?? OPEN_ACL_UNSAFE;
   }
 
   #fullPath(path: string, sequential = false): string {

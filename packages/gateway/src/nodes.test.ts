@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { digestAcl, fourLetterWord, worldAcl } from "@vivarium/client";
+import { digestACL, fourLetterWord, worldACL } from "@vivarium/client";
 import { errorOf, startGateway } from "./testing/gateway-fixture.ts";
 
 const PROBLEM = "application/problem+json";
@@ -128,7 +128,7 @@ test("a multi is atomic, and a failure identifies the operation", async (t) => {
 test("ACLs are checked against the request's Basic credentials", async (t) => {
   const { send, server } = await startGateway(t);
   const zk = await server.connect();
-  await zk.create("/secret", "x", { acl: [digestAcl("ann", "pw"), worldAcl("c")] });
+  await zk.create("/secret", "x", { acl: [digestACL("ann", "pw"), worldACL("c")] });
   const as = (user: string) => ({ headers: { authorization: `Basic ${Buffer.from(user).toString("base64")}` } });
   const anonymous = await send("GET", "/v1/nodes/secret");
   assert.match(anonymous.headers.get("www-authenticate") ?? "", /^Basic/);

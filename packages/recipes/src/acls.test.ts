@@ -3,7 +3,7 @@
  * requests, and delete the nodes that it is allowed to delete.
  */
 import assert from "node:assert/strict";
-import { json, text, worldAcl, type ZooKeeper } from "@vivarium/client";
+import { json, text, worldACL, type ZooKeeper } from "@vivarium/client";
 import * as recipes from "./index.ts";
 import { recipeTest, remainingEphemerals } from "./testing/recipe-test.ts";
 
@@ -126,7 +126,7 @@ for (const [name, use] of Object.entries(recipeScenarios)) {
       `${name} without the ${missing} permission succeeds or reports NoAuthError, and sends few requests`,
       async ({ server, zk, connect, advance }) => {
         await zk.create(PATH, null, { makeParents: true });
-        await zk.setACL(PATH, [worldAcl(grantedPermissions)]);
+        await zk.setACL(PATH, [worldACL(grantedPermissions)]);
         const user = await connect();
         const before = user.counters.requests;
         const error = await server.advanceUntil(use(user)).then(

@@ -13,7 +13,7 @@ import { startApache } from "./recorded-release.mjs";
 
 const target = join(repoDir, "packages", "core", "src", "protocol", "testdata", "wire-3.9.5.json");
 const readOnlyAcl = [{ perms: 1, scheme: "world", id: "anyone" }];
-const digestAcl = [{ perms: 31, scheme: "digest", id: "alice:iUnL3cVsuiT3jpPP1j1E6U6uaaU=" }];
+const digestACL = [{ perms: 31, scheme: "digest", id: "alice:iUnL3cVsuiT3jpPP1j1E6U6uaaU=" }];
 
 const entries = [];
 let label = "";
@@ -63,8 +63,8 @@ const creates = [
   ["createContainer", "createContainer", { path: "/container", flags: 4 }],
   ["createTTL", "createTTL", { path: "/ttl", data: "t", flags: 5, ttl: 3_600_000n }],
   ["createTTL sequential", "createTTL", { path: "/ttl-", flags: 6, ttl: 1_099_511_627_775n }],
-  ["create with several ACLs", "create", { path: "/acls", acl: [...digestAcl, ...readOnlyAcl] }],
-  ["create with the digest ACL", "create", { path: "/private", data: "secret", acl: digestAcl }],
+  ["create with several ACLs", "create", { path: "/acls", acl: [...digestACL, ...readOnlyAcl] }],
+  ["create with the digest ACL", "create", { path: "/private", data: "secret", acl: digestACL }],
   ["create NODEEXISTS", "create", { path: "/a" }],
   ["create NONODE", "create", { path: "/no/where" }],
   ["create INVALIDACL", "create", { path: "/bad", acl: [] }],

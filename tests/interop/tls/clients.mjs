@@ -2,7 +2,7 @@
 // the identity in that ACL (such as "x509:CN=bob"), "anonymous" if it has none, or "refused".
 
 import { join } from "node:path";
-import { CREATOR_ALL_ACL, connect, InvalidAclError } from "../../../packages/client/dist/index.js";
+import { CREATOR_ALL_ACL, connect, InvalidACLError } from "../../../packages/client/dist/index.js";
 import { secureC } from "../c/secure.mjs";
 import { javaArgs } from "../lib/apache.mjs";
 import { must } from "../lib/command.mjs";
@@ -74,7 +74,7 @@ const vivarium = {
       const { acl } = await zk.getACL(path);
       return acl.map(({ id }) => `${id.scheme}:${id.id}`).join(" ");
     } catch (error) {
-      if (error instanceof InvalidAclError) return "anonymous";
+      if (error instanceof InvalidACLError) return "anonymous";
       throw error;
     } finally {
       await zk.close();

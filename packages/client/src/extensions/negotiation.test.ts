@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ErrorCode, Stat } from "@vivarium/core/protocol";
-import { type ACL, type ClientOptions, Perms, SessionClosedRequireSaslAuthError, worldAcl } from "../index.ts";
+import { type ACL, type ClientOptions, Perms, SessionClosedRequireSaslAuthError, worldACL } from "../index.ts";
 import { startHarness } from "../testing/harness.ts";
 import { type Body, sampleStat } from "../testing/scripted-server.ts";
 
@@ -87,10 +87,10 @@ test("the caller may reuse the buffers and ACLs of a transaction that waits for 
   server.on("multi", ({ xid }, connection) => connection.reply(xid, ErrorCode.NONODE));
   const commit = (data: Buffer, acl: ACL[]): Promise<void> =>
     assert.rejects(zk.multi().create("/a", data, { acl }).commit(), { name: "NoNodeError" });
-  const [data, entry] = [Buffer.from("old"), worldAcl("r")];
+  const [data, entry] = [Buffer.from("old"), worldACL("r")];
   const first = commit(data, [entry]);
   data.write("new");
   entry.perms = Perms.ALL;
-  await Promise.all([first, commit(Buffer.from("old"), [worldAcl("r")]), run(1)]);
+  await Promise.all([first, commit(Buffer.from("old"), [worldACL("r")]), run(1)]);
   assert.deepEqual(server.received[0]?.body, server.received[1]?.body);
 });

@@ -7,9 +7,9 @@ import {
   CodecError,
   CREATOR_ALL_ACL,
   CreateMode,
-  digestAcl,
+  digestACL,
   fourLetterWord,
-  InvalidAclError,
+  InvalidACLError,
   json,
   NoAuthError,
   NoChildrenForEphemeralsError,
@@ -23,7 +23,7 @@ import {
   type RequestError,
   text,
   UnimplementedError,
-  worldAcl,
+  worldACL,
 } from "../index.ts";
 import type { ContractCase } from "./contract.ts";
 
@@ -77,7 +77,7 @@ export const dataCases: ContractCase[] = [
     name: "ensurePath of an existing node needs no permission on its parent",
     run: async ({ zk }) => {
       await zk.ensurePath("/app/team");
-      await zk.setACL("/app", [worldAcl("rda")]);
+      await zk.setACL("/app", [worldACL("rda")]);
       await zk.ensurePath("/app/team");
       await zk.chroot("/app/team").ensurePath("/");
       await assert.rejects(zk.chroot("/app/other").ensurePath("/"), NoAuthError);
@@ -139,8 +139,8 @@ export const dataCases: ContractCase[] = [
         [zk.delete("/a/b", { version: 5 }), BadVersionError, -103, "delete", "/a/b"],
         [zk.delete("/a"), NotEmptyError, -111, "delete", "/a"],
         [zk.setACL("/a", OPEN_ACL_UNSAFE, { version: 5 }), BadVersionError, -103, "setACL", "/a"],
-        [zk.create("/i", null, { acl: [acl("bogus", "x")] }), InvalidAclError, -114, "create", "/i"],
-        [zk.create("/i", null, { acl: CREATOR_ALL_ACL }), InvalidAclError, -114, "create", "/i"],
+        [zk.create("/i", null, { acl: [acl("bogus", "x")] }), InvalidACLError, -114, "create", "/i"],
+        [zk.create("/i", null, { acl: CREATOR_ALL_ACL }), InvalidACLError, -114, "create", "/i"],
       ];
       const outcomes = await Promise.allSettled(failures.map(([call]) => call));
       for (const [index, outcome] of outcomes.entries()) {
@@ -291,17 +291,17 @@ export const dataCases: ContractCase[] = [
   {
     name: "digest authentication grants access to protected nodes",
     run: async ({ zk, connect }) => {
-      await zk.create("/s", "secret", { acl: [digestAcl("me", "pw")] });
+      await zk.create("/s", "secret", { acl: [digestACL("me", "pw")] });
       await assert.rejects(zk.getData("/s"), NoAuthError);
       await zk.addAuth("digest", "me:pw");
       assert.equal((await zk.getData("/s")).data?.toString(), "secret");
       assert.ok((await zk.whoAmI()).some(({ authScheme, user }) => authScheme === "digest" && user === "me"));
       const { acl: entries, stat } = await zk.getACL("/s");
-      assert.deepEqual(entries, [digestAcl("me", "pw")]);
+      assert.deepEqual(entries, [digestACL("me", "pw")]);
       assert.equal((await zk.setACL("/s", READ_ACL_UNSAFE, { version: stat.aversion })).aversion, 1);
       const other = await connect({ auth: [{ scheme: "digest", auth: "me:pw" }] });
       await other.create("/mine", null, { acl: CREATOR_ALL_ACL });
-      assert.deepEqual((await other.getACL("/mine")).acl, [digestAcl("me", "pw")]);
+      assert.deepEqual((await other.getACL("/mine")).acl, [digestACL("me", "pw")]);
       await other.delete("/mine");
     },
   },

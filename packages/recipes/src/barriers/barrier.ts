@@ -16,7 +16,7 @@ import { until } from "../core/until.ts";
 
 /** Options for {@link Barrier}. */
 export interface BarrierOptions {
-  /** The ACL of the barrier node. Missing ancestors get the client's `defaultAcl`, which is also the default here. */
+  /** The ACL of the barrier node. Missing ancestors get the client's `defaultACL`, which is also the default here. */
   acl?: ACL[] | undefined;
 }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CodecError, RequestTimeoutError, worldAcl, type ZooKeeper } from "@vivarium/client";
+import { CodecError, RequestTimeoutError, worldACL, type ZooKeeper } from "@vivarium/client";
 import {
   Barrier,
   type BarrierMembership,
@@ -83,7 +83,7 @@ recipeTest("the calls of one client on a barrier take effect in order", async ({
 });
 
 recipeTest("remove() needs no permission to read the barrier", async ({ server, zk }) => {
-  const barrier = new Barrier(zk, PATH, { acl: [worldAcl("w")] });
+  const barrier = new Barrier(zk, PATH, { acl: [worldACL("w")] });
   await barrier.set();
   await barrier.remove();
   assert.equal(server.node(PATH), undefined);

@@ -1,7 +1,7 @@
 // Tests that a cache that says `isCurrent` equals the tree.
 
 import assert from "node:assert/strict";
-import { type ClientOptions, digestAcl, type Network, text, type ZooKeeper } from "@vivarium/client";
+import { type ClientOptions, digestACL, type Network, text, type ZooKeeper } from "@vivarium/client";
 import { TestServer } from "@vivarium/testkit";
 import { interceptRequests } from "../testing/intercept-requests.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
@@ -157,7 +157,7 @@ for (const codec of [undefined, { ...text, decode: (data: Buffer | null) => Buff
 }
 
 recipeTest("a cache reads the nodes that addAuth makes readable", async ({ zk, connect, advance }) => {
-  const acl = [digestAcl("alice", "secret")];
+  const acl = [digestACL("alice", "secret")];
   await zk.addAuth("digest", "alice:secret");
   await zk.multi().create("/app", "").create("/app/early", "1", { acl }).create("/app/early/below", "2").commit();
   const client = await connect();

@@ -10,7 +10,7 @@ import {
   RequestTimeoutError,
   SessionExpiredError,
   text,
-  worldAcl,
+  worldACL,
   ZooKeeper,
 } from "@vivarium/client";
 import { ChildrenCache, changes, MissingChrootError, NodeCache, RecipeClosedError, TreeCache } from "../index.ts";
@@ -88,7 +88,7 @@ for (const [name, read] of Object.entries(READERS)) {
   });
 
   recipeTest(`${name} needs no permission on the chroot`, async ({ server, zk }) => {
-    await zk.create("/private", null, { acl: [worldAcl("a")] });
+    await zk.create("/private", null, { acl: [worldACL("a")] });
     assert.equal(await server.advanceUntil(read(zk.chroot("/private"))), false);
   });
 }

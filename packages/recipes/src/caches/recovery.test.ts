@@ -1,7 +1,7 @@
 // Tests how caches and changes() recover missed changes, with replay and with each fallback, by counting requests.
 
 import assert from "node:assert/strict";
-import { NoAuthError, text, worldAcl, type ZooKeeper } from "@vivarium/client";
+import { NoAuthError, text, worldACL, type ZooKeeper } from "@vivarium/client";
 import type { TestServerOptions } from "@vivarium/testkit";
 import { MissingChrootError } from "../index.ts";
 import { recipeTest, type TestContext } from "../testing/recipe-test.ts";
@@ -149,7 +149,7 @@ recipeTest("changes() falls back to a scan if the replay exceeds maxQueuedEvents
 });
 
 recipeTest("resuming by replay rejects for an unreadable path or a missing chroot", async ({ server, zk }) => {
-  const since = (await zk.create("/secret", null, { acl: [worldAcl("d")] })).stat.czxid;
+  const since = (await zk.create("/secret", null, { acl: [worldACL("d")] })).stat.czxid;
   await assert.rejects(server.advanceUntil(changes(zk, "/secret", { since }).next()), NoAuthError);
   await assert.rejects(server.advanceUntil(changes(zk.chroot("/none"), "/a", { since }).next()), MissingChrootError);
 });

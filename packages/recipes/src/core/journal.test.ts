@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { acl, NoAuthError, worldAcl, type ZooKeeper } from "@vivarium/client";
+import { acl, NoAuthError, worldACL, type ZooKeeper } from "@vivarium/client";
 import type { TestServer } from "@vivarium/testkit";
 import { AtomicLong, changes, type JournalOptions, RateLimiter, TreeCache, transact } from "../index.ts";
 import { recipeTest, unresolvedWriteTest } from "../testing/recipe-test.ts";
@@ -22,7 +22,7 @@ for (const [name, write] of Object.entries(writers)) {
     const { server, advance } = context;
     for (const user of ["a", "b"]) {
       await write(
-        await context.connect({ auth: [{ scheme: "digest", auth: `${user}:x` }], defaultAcl: PRIVATE }),
+        await context.connect({ auth: [{ scheme: "digest", auth: `${user}:x` }], defaultACL: PRIVATE }),
         `/${user}`,
       );
     }
@@ -34,7 +34,7 @@ for (const [name, write] of Object.entries(writers)) {
     await zk.create("/app");
     await server.advanceUntil(write(zk, "/app/node", { journalPath: "/var/journal" }));
     assert.deepEqual(markerParents(server), ["/var/journal"]);
-    await zk.create("/denied", null, { acl: [worldAcl("r")] });
+    await zk.create("/denied", null, { acl: [worldACL("r")] });
     await assert.rejects(server.advanceUntil(write(zk, "/app/other", { journalPath: "/denied" })), NoAuthError);
   });
 }
@@ -51,8 +51,8 @@ for (const { parent, own, markers } of placements) {
     `with rights ${parent} on the parent and ${own} on the node, ${place}`,
     async ({ server, zk }) => {
       await zk.create("/app");
-      await zk.create("/app/count", "0", { acl: [worldAcl(own)] });
-      await zk.setACL("/app", [worldAcl(parent)]);
+      await zk.create("/app/count", "0", { acl: [worldACL(own)] });
+      await zk.setACL("/app", [worldACL(parent)]);
       const counter = new AtomicLong(zk, "/app/count", KAZOO);
       await server.advanceUntil(counter.increment());
       assert.deepEqual(markerParents(server), markers);
@@ -75,9 +75,9 @@ recipeTest("counters with the same parent share a marker, which is replaced if i
 
 recipeTest("a marker has the recipe's ACL, and can be updated by the identities that may create", async (context) => {
   const { server, zk } = context;
-  await server.advanceUntil(new AtomicLong(zk, "/count", { acl: [worldAcl("cra")] }).increment());
+  await server.advanceUntil(new AtomicLong(zk, "/count", { acl: [worldACL("cra")] }).increment());
   const [marker = ""] = server.leaks().ephemerals;
-  assert.deepEqual((await zk.getACL(marker)).acl, [worldAcl("crwa")]);
+  assert.deepEqual((await zk.getACL(marker)).acl, [worldACL("crwa")]);
 });
 
 recipeTest("a marker that cannot be deleted is reported once and reused", async ({ server, connect, advance }) => {
@@ -85,7 +85,7 @@ recipeTest("a marker that cannot be deleted is reported once and reused", async 
   const ignore = (): void => undefined;
   const warn = (message: string): unknown => warnings.push(message);
   const zk = await connect({ logger: { debug: ignore, info: ignore, warn } });
-  await zk.create("/app", null, { acl: [worldAcl("crw")] });
+  await zk.create("/app", null, { acl: [worldACL("crw")] });
   for (let count = 0; count < 3; count++) {
     await server.advanceUntil(new AtomicLong(zk, "/app/count").increment());
     await advance(2000);
@@ -95,7 +95,7 @@ recipeTest("a marker that cannot be deleted is reported once and reused", async 
 
 recipeTest("caches and changes() do not show markers, even unreadable ones", async ({ zk, connect, advance }) => {
   await zk.create("/app");
-  const owner = await connect({ auth: [{ scheme: "digest", auth: "owner:secret" }], defaultAcl: PRIVATE });
+  const owner = await connect({ auth: [{ scheme: "digest", auth: "owner:secret" }], defaultACL: PRIVATE });
   await zk.create("/app/count");
   await new AtomicLong(owner, "/app/count").increment();
   const cache = await new TreeCache(zk, "/app").start();

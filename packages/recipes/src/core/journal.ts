@@ -47,7 +47,7 @@ export { isMarker } from "./markers.ts";
 
 /** Options for recipes that apply each write exactly once, by using short-lived ephemeral marker nodes. */
 export interface JournalOptions {
-  /** The ACL of the nodes that the recipe creates, including its markers. Default: the client's `defaultAcl`. */
+  /** The ACL of the nodes that the recipe creates, including its markers. Default: the client's `defaultACL`. */
   acl?: ACL[] | undefined;
   /**
    * The parent of the marker nodes. It is created as a persistent node if it is missing. Default: the parent of the

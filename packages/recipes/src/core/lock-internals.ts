@@ -17,7 +17,7 @@ export interface LockOptions extends LockHandleOptions, BackgroundOptions {
   holder?: string | undefined;
   /**
    * The ACL of the nodes that this client creates at and below the recipe's path. It must allow all contenders to read,
-   * create and delete. Missing ancestors get the client's `defaultAcl`. Default: the client's `defaultAcl`.
+   * create and delete. Missing ancestors get the client's `defaultACL`. Default: the client's `defaultACL`.
    */
   acl?: ACL[] | undefined;
 }

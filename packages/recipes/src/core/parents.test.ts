@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { digestAcl, NoAuthError, NoNodeError, OPEN_ACL_UNSAFE, worldAcl } from "@vivarium/client";
+import { digestACL, NoAuthError, NoNodeError, OPEN_ACL_UNSAFE, worldACL } from "@vivarium/client";
 import { interruptedWriteTest, recipeTest } from "../testing/recipe-test.ts";
 import { MissingChrootError } from "./errors.ts";
 import { checkChroot, createParent, MAX_PARENT_CREATIONS, withParent } from "./parents.ts";
@@ -12,7 +12,7 @@ recipeTest("withParent sends no extra request if the parent exists", async ({ zk
 });
 
 recipeTest("the ACL applies at and below the root, and the data only to the parent", async ({ server, zk }) => {
-  const acl = [worldAcl("cdrw")];
+  const acl = [worldACL("cdrw")];
   await withParent(zk, "/a/b/c", { acl, root: "/a/b", data: "data" }, () => zk.create("/a/b/c/d"));
   const nodes = ["/a", "/a/b", "/a/b/c"].map((path) => [server.node(path)?.acl, server.node(path)?.data]);
   assert.deepEqual(nodes, [
@@ -57,7 +57,7 @@ recipeTest("withParent gives up if the write keeps failing with NoNodeError", as
 
 recipeTest("parents need rights only on their nearest existing ancestor", async ({ server, zk, connect }) => {
   await server.seed({ "app/team": null });
-  for (const path of ["/app", "/"]) await zk.setACL(path, [digestAcl("admin", "secret")]);
+  for (const path of ["/app", "/"]) await zk.setACL(path, [digestACL("admin", "secret")]);
   await createParent(zk, "/app/team/a/b", {});
   await assert.rejects(createParent(zk, "/app/other/a", {}), NoAuthError);
   await checkChroot(await connect({ chroot: "/app" }));

@@ -8,7 +8,7 @@ import {
   Perms,
   RequestTimeoutError,
   text,
-  worldAcl,
+  worldACL,
   type ZooKeeper,
 } from "@vivarium/client";
 import { AtomicLong, AtomicValue, IdBlocks, SharedCount } from "../index.ts";
@@ -153,7 +153,7 @@ interruptedWriteTest(
 
 recipeTest("an ACL that denies writes fails the update immediately", async ({ server, connect }) => {
   const zk = await connect();
-  await zk.create("/read", Buffer.alloc(8), { acl: [worldAcl(Perms.READ)] });
+  await zk.create("/read", Buffer.alloc(8), { acl: [worldACL(Perms.READ)] });
   const failingUpdate = server.advanceUntil(new AtomicLong(zk, "/read").increment());
   await assert.rejects(failingUpdate, (error) => error instanceof NoAuthError && error.path === "/read");
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CodecError, RequestTimeoutError, type StandardSchema, worldAcl } from "@vivarium/client";
+import { CodecError, RequestTimeoutError, type StandardSchema, worldACL } from "@vivarium/client";
 import { ObservedClient } from "../contract/observed-client.ts";
 import {
   NoInstanceError,
@@ -261,11 +261,11 @@ recipeTest("a registration that may not delete its old node waits for the expiry
   const zk = await connect(RENEWING);
   const registration = await new ServiceDiscovery(zk, "/services").register({ name: "api", id: "one" });
   await zk.create("/services/api/keeps-the-container");
-  await zk.setACL("/services/api", [worldAcl("cra")]);
+  await zk.setACL("/services/api", [worldACL("cra")]);
   await abandonSessions(context);
   await advance(30_000);
   assert.equal(server.node("/services/api/one")?.stat.ephemeralOwner, zk.session.id);
-  await zk.setACL("/services/api", [worldAcl("cdr")]);
+  await zk.setACL("/services/api", [worldACL("cdr")]);
   await registration.close();
 });
 

@@ -27,7 +27,7 @@ export interface ServiceDiscoveryOptions<T> extends BackgroundOptions {
   payloadClass?: string | undefined;
   /**
    * The ACL of the nodes that this client creates at and below the base path. It must allow all registering clients to
-   * create, read, write and delete, and all discovering clients to read. Default: the client's `defaultAcl`.
+   * create, read, write and delete, and all discovering clients to read. Default: the client's `defaultACL`.
    */
   acl?: ACL[] | undefined;
 }

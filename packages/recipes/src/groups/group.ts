@@ -12,7 +12,7 @@ export interface GroupOptions extends BackgroundOptions {
   format?: "curator" | "kazoo" | undefined;
   /**
    * The ACL of the group's node and of this client's members. It must allow all members to create, read and delete.
-   * Default: the client's `defaultAcl`.
+   * Default: the client's `defaultACL`.
    */
   acl?: ACL[] | undefined;
 }

@@ -30,7 +30,7 @@ import { isRetried, readAfterSync, reconcile } from "./reconcile.ts";
 
 /** Options for {@link PersistentNode}. */
 export interface PersistentNodeOptions extends BackgroundOptions {
-  /** The ACL of the node. It must allow this client to read the node. Default: the client's `defaultAcl`. */
+  /** The ACL of the node. It must allow this client to read the node. Default: the client's `defaultACL`. */
   acl?: ACL[] | undefined;
 }
 

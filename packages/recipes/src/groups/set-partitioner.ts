@@ -22,7 +22,7 @@ export interface SetPartitionerOptions extends BackgroundOptions {
   name?: string | undefined;
   /**
    * The ACL of the nodes that this client creates at and below the path. It must allow all members to create, read and
-   * delete. Default: the client's `defaultAcl`.
+   * delete. Default: the client's `defaultACL`.
    */
   acl?: ACL[] | undefined;
 }

@@ -25,7 +25,7 @@ export interface TtlNodeOptions extends BackgroundOptions {
   ttlMs: number;
   /**
    * The ACL of the node and its child. It must allow this client to create, read, write and delete. Default: the client's
-   * `defaultAcl`.
+   * `defaultACL`.
    */
   acl?: ACL[] | undefined;
 }

@@ -7,7 +7,7 @@ import {
   READ_ACL_UNSAFE,
   RequestTimeoutError,
   SessionExpiredError,
-  worldAcl,
+  worldACL,
 } from "@vivarium/client";
 import { EvictedError, ForeignNodeError, type LockHandle, Mutex, NotHeldError } from "../index.ts";
 import { interceptRequests } from "../testing/intercept-requests.ts";
@@ -407,7 +407,7 @@ recipeTest("run returns promptly if the servers fail while its callback runs", a
 recipeTest("a cancelled acquire reports a node that it cannot delete", async ({ server, connect, advance }) => {
   const zk = await connect();
   const errors: unknown[] = [];
-  const mutex = new Mutex(zk, PATH, { acl: [worldAcl("cr")], onError: (error) => errors.push(error) });
+  const mutex = new Mutex(zk, PATH, { acl: [worldACL("cr")], onError: (error) => errors.push(error) });
   await mutex.acquire();
   await assert.rejects(server.advanceUntil(mutex.acquire({ timeoutMs: 100 })), RequestTimeoutError);
   await advance();

@@ -1,6 +1,6 @@
 /** Checks the queues where two faults or features meet. */
 import assert from "node:assert/strict";
-import { acl, NoAuthError, RequestTimeoutError, text, worldAcl, type ZooKeeper } from "@vivarium/client";
+import { acl, NoAuthError, RequestTimeoutError, text, worldACL, type ZooKeeper } from "@vivarium/client";
 import { ObservedClient } from "../contract/observed-client.ts";
 import { DelayQueue, Queue } from "../index.ts";
 import { recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
@@ -11,12 +11,12 @@ const CREATOR = acl("auth", "", "cdrwa");
 const auth = [{ scheme: "digest", auth: "owner:secret" }];
 
 for (const format of ["curator", "kazoo"] as const) {
-  recipeTest(`${format}: a consumer with a private defaultAcl does not lock out the others`, async (context) => {
+  recipeTest(`${format}: a consumer with a private defaultACL does not lock out the others`, async (context) => {
     const { zk, connect } = context;
     const options = { codec, format, maxAttempts: 1 };
     const queue = new Queue(zk, PATH, options);
     for (const value of ["a", "b"]) await queue.put(value);
-    const privateClient = await connect({ auth, defaultAcl: [CREATOR] });
+    const privateClient = await connect({ auth, defaultACL: [CREATOR] });
     await (await new Queue(privateClient, PATH, options).take()).fail("no");
     await (await queue.take()).fail("no");
     assert.equal((await queue.deadLetters()).length, 2);
@@ -34,15 +34,15 @@ recipeTest("the parents of locks and dead letters are as private as their queue"
 recipeTest("a consumer that may not add entries can create and use the locks' parent", async ({ zk }) => {
   const queue = new Queue(zk, PATH, { codec });
   await queue.put("a");
-  await zk.setACL(PATH, [worldAcl("rd")]);
+  await zk.setACL(PATH, [worldACL("rd")]);
   await (await queue.take()).done();
 });
 
-for (const [name, defaultAcl] of Object.entries({ read: [CREATOR], write: [CREATOR, worldAcl("r")] })) {
+for (const [name, defaultACL] of Object.entries({ read: [CREATOR], write: [CREATOR, worldACL("r")] })) {
   recipeTest(`a worker reports and skips an entry that it may not ${name}`, async ({ zk, connect, advance }) => {
     const queue = new Queue(zk, PATH, { codec });
     await queue.put("a");
-    await new Queue(await connect({ auth, defaultAcl }), PATH, { codec }).put("private");
+    await new Queue(await connect({ auth, defaultACL }), PATH, { codec }).put("private");
     await queue.put("b");
     const stop = new AbortController();
     const jobs: string[] = [];
@@ -166,8 +166,8 @@ recipeTest("DelayQueue: requeue moves an item behind the others that are due", a
 });
 
 recipeTest("peek needs only the READ permission, also if an item waits for a retry", async ({ zk, connect }) => {
-  const readable = [CREATOR, worldAcl("r")];
-  const owner = await connect({ auth, defaultAcl: readable });
+  const readable = [CREATOR, worldACL("r")];
+  const owner = await connect({ auth, defaultACL: readable });
   await owner.create("/app");
   const queue = new Queue(owner, "/app/mail", { codec });
   for (const value of ["a", "b"]) await queue.put(value);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { CodecError, json, NoAuthError, RequestTimeoutError, text, worldAcl, type ZooKeeper } from "@vivarium/client";
+import { CodecError, json, NoAuthError, RequestTimeoutError, text, worldACL, type ZooKeeper } from "@vivarium/client";
 import { untilAborted } from "../core/abort.ts";
 import {
   DelayQueue,
@@ -224,7 +224,7 @@ recipeTest("timeoutMs ends a worker without a drain", async ({ server, zk }) => 
 recipeTest("a worker that may not record a failure releases the item and rejects", async ({ server, zk }) => {
   const queue = new Queue(zk, PATH, { codec, maxAttempts: 1 });
   await queue.put("a");
-  await zk.create(`${PATH}-dead`, null, { acl: [worldAcl("r")] });
+  await zk.create(`${PATH}-dead`, null, { acl: [worldACL("r")] });
   const worker = startWorker(queue, () => Promise.reject(new Error("no")));
   await assert.rejects(server.advanceUntil(worker.ended), NoAuthError);
   assert.deepEqual([worker.jobs, await queue.size(), remainingEphemerals(server)], [["a 1"], 1, []]);

@@ -6,7 +6,7 @@ import {
   NodeExistsError,
   NotEmptyError,
   RequestTimeoutError,
-  worldAcl,
+  worldACL,
   type ZooKeeper,
 } from "@vivarium/client";
 import { AtomicLong, type OptimisticTransaction, TooManyConflictsError, transact } from "../index.ts";
@@ -236,11 +236,11 @@ recipeTest("reads see the transaction's own writes, through codecs", async ({ se
 recipeTest("acl is the default ACL of created nodes", async ({ server, zk }) => {
   const work = (tx: OptimisticTransaction): void => {
     tx.create("/default");
-    tx.create("/own", null, { acl: [worldAcl("ra")] });
+    tx.create("/own", null, { acl: [worldACL("ra")] });
   };
-  await server.advanceUntil(transact(zk, work, { acl: [worldAcl("cr")] }));
-  assert.deepEqual((await zk.getACL("/default")).acl, [worldAcl("cr")]);
-  assert.deepEqual((await zk.getACL("/own")).acl, [worldAcl("ra")]);
+  await server.advanceUntil(transact(zk, work, { acl: [worldACL("cr")] }));
+  assert.deepEqual((await zk.getACL("/default")).acl, [worldACL("cr")]);
+  assert.deepEqual((await zk.getACL("/own")).acl, [worldACL("ra")]);
 });
 
 recipeTest("a missing child of an ephemeral node can be read", async ({ server, zk }) => {

@@ -17,7 +17,7 @@ export type { OptimisticTransaction };
 
 /** Options for {@link transact}. */
 export interface TransactOptions extends WaitOptions {
-  /** The ACL of the marker node, and the default ACL of `tx.create`. Default: the client's `defaultAcl`. */
+  /** The ACL of the marker node, and the default ACL of `tx.create`. Default: the client's `defaultACL`. */
   acl?: ACL[] | undefined;
   /**
    * The parent of the ephemeral marker node that makes the commit exactly-once. It is created as a persistent node if

@@ -35,7 +35,7 @@ import { ReadSet } from "./read-set.ts";
 export interface TwoPhaseCommitOptions {
   /**
    * The ACL of the proposal, the votes and the decision. All participants need READ and CREATE. Default: the client's
-   * `defaultAcl`.
+   * `defaultACL`.
    */
   acl?: ACL[] | undefined;
 }

@@ -57,7 +57,7 @@ test("a certificate is an ACL identity, and the superuser's certificate bypasses
   assert.deepEqual((await bob.getACL("/bob")).acl, [acl("x509", "CN=bob,O=Example,DC=org", "cdrwa")]);
   await assert.rejects(other.getData("/bob"), { name: "NoAuthError" });
   assert.equal(Buffer.from((await superUser.getData("/bob")).data ?? []).toString(), "his");
-  await assert.rejects(bob.create("/x", "", { acl: [acl("x509", "not-a-dn", "r")] }), { name: "InvalidAclError" });
+  await assert.rejects(bob.create("/x", "", { acl: [acl("x509", "not-a-dn", "r")] }), { name: "InvalidACLError" });
 });
 
 test("a client certificate authenticates a four-letter word only if x509 is the required scheme", async (t) => {

@@ -8,10 +8,10 @@ import {
   CreateMode,
   connect,
   fourLetterWord,
-  ipAcl,
+  ipACL,
   QuotaExceededError,
   type SessionEvent,
-  worldAcl,
+  worldACL,
   type ZooKeeper,
 } from "@vivarium/client";
 import type { MemberStatus, Znode } from "../checks.ts";
@@ -137,7 +137,7 @@ export const clientOperations = {
     const zk = await connect(service, { giveUpAfterMs: Infinity, onSessionEvent: (event) => events.push(event) });
     longLived = { zk, events };
     await zk.create("/ephemeral", "", { mode: CreateMode.EPHEMERAL });
-    await zk.create(`${parent}/protected`, "old", { acl: [worldAcl("rwa"), ipAcl("192.0.2.0/24")], makeParents: true });
+    await zk.create(`${parent}/protected`, "old", { acl: [worldACL("rwa"), ipACL("192.0.2.0/24")], makeParents: true });
     await zk.setData(`${parent}/protected`, "new");
   },
 

@@ -2,7 +2,7 @@ import {
   type CallOptions,
   CreateMode,
   type CreateResult,
-  digestAcl,
+  digestACL,
   ErrorCode,
   OPEN_ACL_UNSAFE,
   RequestError,
@@ -100,7 +100,7 @@ export class ReconnectingClient {
       ...(!plan.isFullyCovered && rng.chance(0.2) && { maxInFlight: 3, readRetries: 1, maxQueuedEvents: 3 }),
       ...(plan.hasAcl && {
         auth: [{ scheme: "digest", auth: `${USER.name}:${USER.password}` }],
-        defaultAcl: [digestAcl(USER.name, USER.password)],
+        defaultACL: [digestACL(USER.name, USER.password)],
       }),
       clock: this.machine.clock,
       network: { connect: (target) => this.#connect(target) },

@@ -6,7 +6,7 @@ import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { connect, digestAcl, digestId, NoAuthError, worldAcl } from "@vivarium/client";
+import { connect, digestACL, digestId, NoAuthError, worldACL } from "@vivarium/client";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { startLiveServer } from "../../testing/live-server.ts";
@@ -40,7 +40,7 @@ test("acl load applies roles, acl check explains them, and an invalid file chang
   const zk = await connect(hosts);
   t.after(() => zk.close());
   await zk.create("/app", "");
-  await zk.create("/app/own", "", { acl: [digestAcl("bob", "secret"), worldAcl("r")] });
+  await zk.create("/app/own", "", { acl: [digestACL("bob", "secret"), worldACL("r")] });
   assert.match((await acl("check", "alice", "/app")).out, /^write +yes +world:anyone:cdrwa +no roles loaded$/m);
 
   const text = (bob: string) =>

@@ -5,7 +5,7 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { connect, fourLetterWord, worldAcl } from "@vivarium/client";
+import { connect, fourLetterWord, worldACL } from "@vivarium/client";
 import { silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
@@ -59,7 +59,7 @@ test("a high sequence counter is reported by path, also after a restart, until t
   await first.raise("/fine", 1_000_000_000);
   await first.raise("/queue", 1_500_000_000);
   await first.raise("/unreadable/locks", 2_000_000_000);
-  await first.zk.setACL("/unreadable", [worldAcl("d")]);
+  await first.zk.setACL("/unreadable", [worldACL("d")]);
   const expected = ["error counter-overflow /unreadable/locks", "warning counter-overflow /queue"];
   assert.deepEqual(await examine(first.host), expected);
   // The next start then replays none of these writes.
@@ -80,7 +80,7 @@ test("without dump, the scan names a readable node, and the metric reveals one t
   await raise("/queue", 2_000_000_000);
   await zk.create("/queue/a");
   assert.deepEqual(await examine(host), ["error counter-overflow /queue"]);
-  await zk.setACL("/queue", [worldAcl("d")]);
+  await zk.setACL("/queue", [worldACL("d")]);
   assert.deepEqual(await examine(host), [`error counter-overflow ${host}`]);
 });
 
@@ -89,7 +89,7 @@ test("real nodes at virtual paths are reported, even unreadable ones", async (t)
   const { host, zk, stop } = await start(t, dataDir);
   await zk.create("/keeper");
   assert.deepEqual(await examine(host), []);
-  await zk.create("/keeper/feature_flags", null, { acl: [worldAcl("d")] });
+  await zk.create("/keeper/feature_flags", null, { acl: [worldACL("d")] });
   await zk.create("/zookeeper/extensions");
   const expected = ["warning virtual-path /keeper/feature_flags", "warning virtual-path /zookeeper/extensions"];
   assert.deepEqual(await examine(host, "--nodes", "1"), expected);

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { acl, connect, ipAcl } from "@vivarium/client";
+import { acl, connect, ipACL } from "@vivarium/client";
 import { collectLogs } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startFullServer } from "../server/start-full-server.ts";
@@ -73,7 +73,7 @@ for (const [proxies, status] of [
 ] as const) {
   test(`with trusted proxies "${proxies}" a forwarded address gets ${status} from an ACL that names it`, async (t) => {
     const { zk, port, log } = await serve(t, { "gateway.passAddresses": true, "gateway.trustedProxies": proxies });
-    await zk.create("/a", "", { acl: [ipAcl("192.0.2.7", "w")] });
+    await zk.create("/a", "", { acl: [ipACL("192.0.2.7", "w")] });
     const headers = { "x-forwarded-for": "192.0.2.7" };
     assert.equal((await fetch(`http://127.0.0.1:${port}/v1/nodes/a`, { method: "PUT", headers })).status, status);
     assert.equal(log().includes("192.0.2.7"), status === 204);
@@ -150,7 +150,7 @@ const addresses: [title: string, settings: object, headers: Record<string, strin
 for (const [title, settings, headers, isLocal] of addresses) {
   test(`ACLs for ip:127.0.0.1 ${isLocal ? "apply" : "do not apply"} to ${title}`, async (t) => {
     const { zk, port } = await serve(t, { ...WITH_ADMIN, ...settings });
-    const local = [ipAcl("127.0.0.1", "rwcda")];
+    const local = [ipACL("127.0.0.1", "rwcda")];
     for (const path of ["/a", "/deleted"]) await zk.create(path, "", { acl: local });
     await zk.delete("/deleted");
     await zk.setACL("/", local);

@@ -1,4 +1,4 @@
-import { type ACL, acl, digestAcl } from "@vivarium/client";
+import { type ACL, acl, digestACL } from "@vivarium/client";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 
 /** Resolves relative node paths while arguments are parsed. */
@@ -147,5 +147,5 @@ function readEntry(entry: string): ACL {
   const [, scheme = "", id = "", perms = ""] = match;
   if (scheme !== "username_password") return acl(scheme, id, perms);
   const [user = "", ...password] = id.split(":");
-  return digestAcl(user, password.join(":"), perms);
+  return digestACL(user, password.join(":"), perms);
 }

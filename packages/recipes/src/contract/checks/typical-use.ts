@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type ClientOptions, digestAcl, NoAuthError, OPEN_ACL_UNSAFE, worldAcl } from "@vivarium/client";
+import { type ClientOptions, digestACL, NoAuthError, OPEN_ACL_UNSAFE, worldACL } from "@vivarium/client";
 import { type Check, Outcome, PARENT, PATH, RECOVERY_MS, type Scenario, SESSION_TIMEOUT_MS } from "../scenario.ts";
 import { MAX_REQUESTS_BEFORE_ERROR } from "./methods.ts";
 
@@ -112,14 +112,14 @@ async function checkLostReplies(scenario: Scenario, resolveWrites: boolean): Pro
 
 /** Returns the options of a client whose nodes only the same user can access. */
 function privateUser(name: string): ClientOptions {
-  return { auth: [{ scheme: "digest", auth: `${name}:secret` }], defaultAcl: [digestAcl(name, "secret")] };
+  return { auth: [{ scheme: "digest", auth: `${name}:secret` }], defaultACL: [digestACL(name, "secret")] };
 }
 
 async function checkNoRightsOnRoot(scenario: Scenario): Promise<void> {
   const team = `${PARENT}/team-a`;
   const admin = await scenario.server.connect(privateUser("admin"));
-  await admin.create(team, null, { acl: [digestAcl("alice", "secret")] });
-  for (const path of [PARENT, "/"]) await admin.setACL(path, [digestAcl("admin", "secret")]);
+  await admin.create(team, null, { acl: [digestACL("alice", "secret")] });
+  for (const path of [PARENT, "/"]) await admin.setACL(path, [digestACL("admin", "secret")]);
   const clients = await scenario.connect(privateUser("alice"));
   await scenario.completeUse(clients, `${team}/recipe`);
   await scenario.assertEffect(clients, 1, `${team}/recipe`);
@@ -137,10 +137,10 @@ async function checkPrivateUsers(scenario: Scenario): Promise<void> {
 
 async function checkAclOption(scenario: Scenario): Promise<void> {
   const { server } = scenario;
-  const acl = [worldAcl("cdrwa"), digestAcl("alice", "secret")];
+  const acl = [worldACL("cdrwa"), digestACL("alice", "secret")];
   const ancestor = `${PARENT}/shared`;
   const path = `${ancestor}/recipe`;
-  const clients = await scenario.connect({}, { defaultAcl: acl });
+  const clients = await scenario.connect({}, { defaultACL: acl });
   // Most nodes are short-lived, so look at the tree whenever a reply arrives.
   const aclsByNode = new Map<string, unknown>();
   clients.observed.onReply = () => {
@@ -162,7 +162,7 @@ async function checkNoAuth(scenario: Scenario): Promise<void> {
   const owners = await scenario.connect(privateUser("alice"));
   await scenario.completeUse(owners);
   await owners.other.ensurePath(PATH);
-  await owners.other.setACL(PARENT, [digestAcl("alice", "secret")]);
+  await owners.other.setACL(PARENT, [digestACL("alice", "secret")]);
 
   const clients = await scenario.connect(privateUser("bob"));
   const instance = scenario.instance(clients);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { json, type WaitOptions, worldAcl, type ZooKeeper } from "@vivarium/client";
+import { json, type WaitOptions, worldACL, type ZooKeeper } from "@vivarium/client";
 import { parentOf } from "../../core/parents.ts";
 import { type OptimisticTransaction, type TransactOptions, TwoPhaseCommit, transact } from "../../index.ts";
 import { type AnyEntry, type Context, defineEntry } from "../entry.ts";
@@ -16,7 +16,7 @@ const codec = json<number>();
 async function increment(tx: OptimisticTransaction, path: string): Promise<void> {
   const node = await tx.get(path, { codec });
   if (node !== null) return tx.set(path, node.data + 1, { codec });
-  if ((await tx.get(parentOf(path))) === null) tx.create(parentOf(path), null, { acl: [worldAcl("cdrwa")] });
+  if ((await tx.get(parentOf(path))) === null) tx.create(parentOf(path), null, { acl: [worldACL("cdrwa")] });
   tx.create(path, 1, { codec });
 }
 
