@@ -4,7 +4,7 @@
 //   node examples/write-resolution.mjs
 import { once } from "node:events";
 import net from "node:net";
-import { ConnectionLossError, CreateMode, connect, parseConnectString } from "@vivarium/client";
+import { ConnectionLossError, CreateMode, connect } from "@vivarium/client";
 import { runIfMain } from "./lib/run-if-main.mjs";
 
 /**
@@ -38,12 +38,13 @@ async function startFaultyProxy(server, text) {
  * @param {(line: string) => void} print
  */
 export async function writeResolution(servers, print = console.log) {
-  const target = parseConnectString(servers);
-  if (target.hosts[0] === undefined) throw new Error("pass the server as host:port");
-  const proxy = await startFaultyProxy(target.hosts[0], "/example-orders/order-");
+  // The proxy forwards to the first server of "host:port,host:port/chroot".
+  const url = new URL(`zk://${servers.replace(/,[^/]*/, "")}`);
+  const target = { host: url.hostname.replace(/[[\]]/g, ""), port: Number(url.port || 2181) };
+  const proxy = await startFaultyProxy(target, "/example-orders/order-");
   const { port } = /** @type {net.AddressInfo} */ (proxy.address());
   try {
-    const zk = await connect(`127.0.0.1:${port}${target.chroot}`);
+    const zk = await connect(`127.0.0.1:${port}${decodeURI(url.pathname)}`);
     try {
       await zk.ensurePath("/example-orders");
       await createOrder(zk, print);

@@ -57,7 +57,7 @@ export interface EnsembleView {
   readonly problems: readonly string[];
 }
 
-/** Options for {@link viewEnsemble} and {@link viewMembers}. */
+/** Options for {@link viewEnsemble}. */
 export interface EnsembleViewOptions {
   /** A connect string with known servers. Also used to locate members that have no configured client port. */
   hosts: string;

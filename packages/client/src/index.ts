@@ -2,7 +2,6 @@
 export type { DetectorChoice, DetectorKind } from "@vivarium/core/failure-detector";
 export {
   type ACL,
-  ANYONE,
   type ClientInfo,
   CREATOR_ALL_ACL,
   CreateMode,
@@ -13,11 +12,10 @@ export {
   Perms,
   READ_ACL_UNSAFE,
   type Stat,
-  ZooKeeperError,
   type Zxid,
 } from "@vivarium/core/protocol";
 export type { Clock, Network, Random, Timer, TimerOptions, TlsOptions } from "@vivarium/core/runtime";
-export { acl, digestACL, digestId, ipACL, parsePerms, worldACL } from "./acl.ts";
+export { acl, digestACL, ipACL, worldACL } from "./acl.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type * from "./call-options.ts";
 export { childPath } from "./child-path.ts";
@@ -32,19 +30,17 @@ export {
   schema,
   text,
 } from "./codec.ts";
-export { type ConnectTarget, formatHost, type Host, parseConnectString } from "./connect-string.ts";
+export type { Host } from "./connect-string.ts";
 export type { Counters } from "./counters.ts";
 export type { AuthCredential } from "./credentials.ts";
 export type { WaitOptions } from "./deadline.ts";
 export { REQUEST_CHANNEL, type RequestTrace } from "./diagnostics.ts";
-export { memberClientAddress } from "./ensemble-config.ts";
 export type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 export {
   type EnsembleView,
   type EnsembleViewOptions,
   type ServerView,
   viewEnsemble,
-  viewMembers,
 } from "./ensemble-view.ts";
 export {
   AbortError,
@@ -57,7 +53,6 @@ export {
   ConnectionLossError,
   DataInconsistencyError,
   EphemeralOnLocalSessionError,
-  type ErrorContext,
   InvalidACLError,
   InvalidCallbackError,
   MarshallingError,

@@ -1,7 +1,9 @@
 /** Helpers shared with the other Vivarium packages. They are not public API and may change in any release. */
 export { ADVICE, errorMessage } from "@vivarium/core/base";
 export { pathProblem } from "@vivarium/core/protocol";
+export { digestId } from "./acl.ts";
 export { bindToCaller, CallerContext, runDetached } from "./caller-context.ts";
+export { parseConnectString } from "./connect-string.ts";
 export {
   checkWaitOptions,
   Deadline,
@@ -10,6 +12,8 @@ export {
   WAIT_OPTIONS,
   withDeadline,
 } from "./deadline.ts";
+export { memberClientAddress } from "./ensemble-config.ts";
+export { viewMembers } from "./ensemble-view.ts";
 export { ABORTED, markMayHaveHappened } from "./errors.ts";
 export { keepNames } from "./keep-names.ts";
 export { checkOptions, type OptionNames } from "./known-options.ts";

@@ -4,9 +4,10 @@
  */
 
 import { STATUS_CODES } from "node:http";
-import { ErrorCode, ZooKeeperError } from "@vivarium/client";
+import { ErrorCode } from "@vivarium/client";
 import { ABORTED } from "@vivarium/client/internal";
 import { adviceFor } from "@vivarium/core/base";
+import { ZooKeeperError } from "@vivarium/core/protocol";
 import { RecipeError } from "@vivarium/recipes";
 import type { ReplyHeaders } from "./reply.ts";
 

@@ -2,12 +2,12 @@ import {
   type EnsembleView,
   fourLetterWord,
   NoAuthError,
-  parseConnectString,
   type ServerView,
   type TlsOptions,
   viewEnsemble,
   type ZooKeeper,
 } from "@vivarium/client";
+import { parseConnectString } from "@vivarium/client/internal";
 import {
   type ConnectedClient,
   type Dump,

@@ -8,7 +8,24 @@ export { Barrier, type BarrierOptions } from "./barriers/barrier.ts";
 export type { BarrierMembership } from "./barriers/barrier-membership.ts";
 export { CountdownLatch, type CountdownLatchOptions, LatchDeletedError } from "./barriers/countdown-latch.ts";
 export { DoubleBarrier, type DoubleBarrierOptions } from "./barriers/double-barrier.ts";
-export * from "./caches/index.ts";
+export {
+  type Cache,
+  type CachedNode,
+  type CacheListener,
+  type CacheOptions,
+  type CacheSelection,
+  type CaughtUp,
+  type ChangeEvent,
+  type ChangeGap,
+  type ChangesOptions,
+  ChildrenCache,
+  changes,
+  NodeCache,
+  type NodeChange,
+  TreeCache,
+  type TreeCacheOptions,
+  type ValueCache,
+} from "./caches/index.ts";
 export { Configuration, type ConfigurationOptions, type Rollout } from "./configuration/configuration.ts";
 export { type FeatureFlag, FeatureFlags, type FeatureFlagsOptions } from "./configuration/feature-flags.ts";
 export type { BackgroundOptions } from "./core/background-errors.ts";

@@ -1,4 +1,4 @@
-import { parseConnectString } from "@vivarium/client";
+import { parseConnectString } from "@vivarium/client/internal";
 import { errorMessage } from "@vivarium/core/base";
 import { NodeNetwork } from "@vivarium/core/runtime";
 import { type CommandLine, type Invocation, UsageError } from "../command-line.ts";

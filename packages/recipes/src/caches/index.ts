@@ -1,5 +1,5 @@
 /** In-memory caches of nodes and subtrees, and a stream of the changes below a path. */
-export { Cache, type CacheListener } from "./cache.ts";
+export type { Cache, CacheListener } from "./cache.ts";
 export type { CacheOptions } from "./cache-options.ts";
 export type { ChangeGap } from "./changes/change-tracker.ts";
 export { type ChangeEvent, type ChangesOptions, changes } from "./changes/changes.ts";

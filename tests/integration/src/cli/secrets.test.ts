@@ -10,7 +10,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { type ClientOptions, CREATOR_ALL_ACL, connect, digestId, fourLetterWord } from "@vivarium/client";
+import { type ClientOptions, CREATOR_ALL_ACL, connect, fourLetterWord } from "@vivarium/client";
+import { digestId } from "@vivarium/client/internal";
 import { fourLetterWords } from "@vivarium/server/internal/config";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 

@@ -12,10 +12,10 @@ import {
   AuthFailedError,
   CREATOR_ALL_ACL,
   connect,
-  digestId,
   NoAuthError,
   SessionClosedRequireSaslAuthError,
 } from "@vivarium/client";
+import { digestId } from "@vivarium/client/internal";
 import { sessionPassword } from "@vivarium/core/protocol";
 import { silentLogger } from "@vivarium/core/runtime";
 import { ConfigError } from "@vivarium/server/internal/config";

@@ -1,5 +1,6 @@
 import { readdir, stat } from "node:fs/promises";
-import { type ClientOptions, fourLetterWord, parseConnectString } from "@vivarium/client";
+import { type ClientOptions, fourLetterWord } from "@vivarium/client";
+import { parseConnectString } from "@vivarium/client/internal";
 import { formatHostAndPort, type HostAndPort } from "@vivarium/core/protocol";
 import { isWildcardAddress, NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";

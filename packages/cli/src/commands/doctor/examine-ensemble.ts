@@ -2,14 +2,13 @@ import {
   AuthFailedError,
   type ClientOptions,
   NoAuthError,
-  parseConnectString,
   RequestError,
   type ServerView,
   SessionClosedRequireSaslAuthError,
   viewEnsemble,
-  viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
+import { parseConnectString, viewMembers } from "@vivarium/client/internal";
 import { adviceFor } from "@vivarium/core/base";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { inspectLocks } from "@vivarium/recipes";

@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join, sep } from "node:path";
-import { digestId, type EnsembleMember } from "@vivarium/client";
+import type { EnsembleMember } from "@vivarium/client";
+import { digestId } from "@vivarium/client/internal";
 import { formatServerLine, Role } from "@vivarium/core/protocol";
 import { FileMode, renameWithRetry } from "@vivarium/core/runtime";
 import { loadConfig } from "@vivarium/server/internal/startup";

@@ -10,9 +10,9 @@ import {
   type EnsembleViewOptions,
   RequestError,
   type ServerView,
-  viewMembers,
   type ZooKeeper,
 } from "@vivarium/client";
+import { viewMembers } from "@vivarium/client/internal";
 import { formatServerLine, Role } from "@vivarium/core/protocol";
 
 export type ChangeRequest =

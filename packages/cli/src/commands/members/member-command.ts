@@ -4,12 +4,11 @@ import {
   type EnsembleConfig,
   type EnsembleMember,
   type EnsembleView,
-  parseConnectString,
   type ServerView,
   viewEnsemble,
-  viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
+import { parseConnectString, viewMembers } from "@vivarium/client/internal";
 import { parseNonNegativeInteger, parseServerLine, Role, zxidHex } from "@vivarium/core/protocol";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";

@@ -7,9 +7,9 @@ import {
   NewConfigNoQuorumError,
   ReconfigInProgressError,
   RequestError,
-  viewMembers,
   type ZooKeeper,
 } from "@vivarium/client";
+import { viewMembers } from "@vivarium/client/internal";
 import { Role } from "@vivarium/core/protocol";
 import {
   ChangeRefusedError,

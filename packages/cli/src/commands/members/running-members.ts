@@ -1,5 +1,5 @@
 import { connect } from "node:net";
-import { viewMembers } from "@vivarium/client";
+import { viewMembers } from "@vivarium/client/internal";
 import { formatHostAndPort, type HostAndPort, type Member } from "@vivarium/core/protocol";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 

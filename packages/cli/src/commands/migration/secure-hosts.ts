@@ -1,4 +1,5 @@
-import { type EnsembleViewOptions, type TlsOptions, viewMembers } from "@vivarium/client";
+import type { EnsembleViewOptions, TlsOptions } from "@vivarium/client";
+import { viewMembers } from "@vivarium/client/internal";
 import { formatHostAndPort, Role } from "@vivarium/core/protocol";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { UsageError } from "../../command-line.ts";

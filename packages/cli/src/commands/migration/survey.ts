@@ -2,11 +2,10 @@ import {
   type ClientOptions,
   type EnsembleMember,
   type EnsembleViewOptions,
-  memberClientAddress,
   type ServerView,
-  viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
+import { memberClientAddress, viewMembers } from "@vivarium/client/internal";
 import { adviceFor } from "@vivarium/core/base";
 import { formatHostAndPort, parseMembership, Role, type VersionedMembership } from "@vivarium/core/protocol";
 import { isWildcardAddress } from "@vivarium/core/runtime";

@@ -1,7 +1,8 @@
 import { rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
-import { fourLetterWord, viewMembers } from "@vivarium/client";
+import { fourLetterWord } from "@vivarium/client";
+import { viewMembers } from "@vivarium/client/internal";
 import { zxidHex } from "@vivarium/core/protocol";
 import { NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";

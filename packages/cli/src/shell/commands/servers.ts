@@ -1,5 +1,6 @@
 /** Commands that query servers with four-letter words, which do not need a session. */
-import { fourLetterWord, parseConnectString } from "@vivarium/client";
+import { fourLetterWord } from "@vivarium/client";
+import { parseConnectString } from "@vivarium/client/internal";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { type Cell, notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";

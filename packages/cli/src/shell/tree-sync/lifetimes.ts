@@ -1,4 +1,4 @@
-import { parseConnectString } from "@vivarium/client";
+import { parseConnectString } from "@vivarium/client/internal";
 import { NodeDisk } from "@vivarium/core/runtime";
 import { file, valueFlag } from "../commands/parameters.ts";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
