@@ -11,7 +11,12 @@ export async function mailQueue(servers, print = console.log) {
   try {
     const { path } = await zk.create("/mail-example-", null, { mode: CreateMode.PERSISTENT_SEQUENTIAL });
     /** @type {Queue<{ to: string }>} */
-    const mail = new Queue(zk, `${path}/queue`, { codec: json(), maxAttempts: 2, retryDelayMs: 100 });
+    const mail = new Queue(zk, `${path}/queue`, {
+      codec: json(),
+      maxAttempts: 2,
+      retryDelayMs: 100,
+      onError: (error) => print(`failed: ${error instanceof Error ? error.message : error}`),
+    });
     await zk.create(`${path}/keys`);
 
     for (const to of ["ada@example.org", "ada@example.org", "grace"]) {
@@ -32,10 +37,7 @@ export async function mailQueue(servers, print = console.log) {
         if (!to.includes("@")) throw new Error("invalid address");
         print(`sent to ${to}`);
       },
-      {
-        signal: shutdown.signal,
-        onError: (error) => print(`failed: ${error instanceof Error ? error.message : error}`),
-      },
+      { signal: shutdown.signal },
     );
 
     for (const { value, attempts } of await mail.deadLetters()) print(`dead letter: ${value.to}, ${attempts} attempts`);

@@ -46,8 +46,8 @@ export function createApp({ servers, instance, send, startSignal, clientOptions,
   let isLeader = false;
 
   /** If `send` throws, the queue retries with backoff, and moves the job to the dead letters after three attempts. */
-  async function sendNotification({ id, to, text }, item) {
-    await send({ id, to, text: `${text}\n\n${settings.value.signature}` }, item.signal);
+  async function sendNotification({ id, to, text }, item, stop) {
+    await send({ id, to, text: `${text}\n\n${settings.value.signature}` }, stop);
     // One transaction acknowledges the job and writes the receipt, so there is exactly one receipt.
     await item.done((tx) => receipts.add(tx, id, instance.id));
   }

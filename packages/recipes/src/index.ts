@@ -67,7 +67,7 @@ export { TtlDisabledError, TtlNode, type TtlNodeOptions } from "./groups/ttl-nod
 export {
   ClusterJob,
   type ClusterJobOptions,
-  type JobLatenessOptions,
+  type ClusterJobRunOptions,
   type JobSchedule,
 } from "./leadership/cluster-job.ts";
 export type { Election } from "./leadership/election.ts";
@@ -95,7 +95,7 @@ export type { PreparedPut } from "./queues/prepared-put.ts";
 export { type PriorityPutOptions, PriorityQueue } from "./queues/priority-queue.ts";
 export { type PutOptions, Queue } from "./queues/queue.ts";
 export type { QueueItem } from "./queues/queue-item.ts";
-export type { QueueOptions } from "./queues/queue-options.ts";
+export type { FailedItem, QueueOptions } from "./queues/queue-options.ts";
 export { ShardedQueue, type ShardedQueueOptions } from "./queues/sharded-queue.ts";
 export type { QueueRunOptions } from "./queues/worker.ts";
 export {

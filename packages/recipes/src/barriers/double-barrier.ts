@@ -91,16 +91,20 @@ export class DoubleBarrier {
   /**
    * Enters the barrier, runs `work`, leaves the barrier, and returns the result of `work`. If `work` throws, this member
    * leaves without waiting for the others.
+   * @param work Its `stop` is aborted when the other members may consider this one gone.
    * @param options `timeoutMs` limits only the wait to enter. `signal` also ends the wait to leave.
    * @throws The error of `work`, or the same errors as `enter`.
    * @throws NotHeldError if the session may have expired while waiting for the others to leave
    */
-  async run<T>(work: (membership: BarrierMembership) => T | Promise<T>, options: WaitOptions = {}): Promise<T> {
+  async run<T>(
+    work: (membership: BarrierMembership, stop: AbortSignal) => T | Promise<T>,
+    options: WaitOptions = {},
+  ): Promise<T> {
     checkFunction("run(work): work", work);
     const membership = await this.#enter("run", options);
     let result: T;
     try {
-      result = await work(membership);
+      result = await work(membership, membership.signal);
     } catch (error) {
       await membership.abandon();
       throw error;

@@ -20,11 +20,12 @@ const LOCK_RUNS: Record<string, (zk: ZooKeeper, task: LockTask, options: RunOpti
 
 const RUNS: Record<string, (zk: ZooKeeper, task: () => Promise<void>, options: RunOptions) => Promise<void>> = {
   ...LOCK_RUNS,
-  ClusterJob: (zk, task, options) => new ClusterJob(zk, "/run", { everyMs: 1000 }).run(task, options),
-  Queue: async (zk, task, options) => {
-    const queue = new Queue(zk, "/run", { codec: text, maxAttempts: 100 });
+  ClusterJob: (zk, task, { signal, onError }) =>
+    new ClusterJob(zk, "/run", { everyMs: 1000, onError }).run(task, { signal }),
+  Queue: async (zk, task, { signal, onError }) => {
+    const queue = new Queue(zk, "/run", { codec: text, maxAttempts: 100, onError });
     await queue.put("item");
-    await queue.run(task, options);
+    await queue.run(task, { signal });
   },
 };
 

@@ -150,8 +150,8 @@ export class ServiceDiscovery<T = unknown> {
    * @throws TypeError if an argument is invalid
    */
   service(name: string, options: ServiceProviderOptions<T> = {}): ServiceProvider<T> {
-    const defaults = { codec: this.#codec, onError: this.#options.onError };
-    return new ServiceProvider(this.#zk, this.#servicePath("service", name), defaults, options);
+    const cacheOptions = { codec: this.#codec, onError: this.#options.onError };
+    return new ServiceProvider(this.#zk, this.#servicePath("service", name), cacheOptions, options);
   }
 
   #servicePath(op: string, name: unknown): string {

@@ -1,14 +1,15 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { checkOptions, keepNames, type OptionNames } from "@vivarium/client/internal";
 import { type CacheSelection, ChildrenCache } from "../caches/index.ts";
+import { isCancellation } from "../core/abort.ts";
 import { checkFunction, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
 import { RecipeError } from "../core/errors.ts";
 import type { InstanceCodec, ServiceInstance } from "./service-instance.ts";
 import { type ProviderStrategy, roundRobin } from "./strategies.ts";
 
-/** Options for {@link ServiceDiscovery.service}. `onError` defaults to that of the `ServiceDiscovery`. */
-export interface ServiceProviderOptions<T> extends BackgroundOptions {
+/** Options for {@link ServiceDiscovery.service}. Background errors go to the `onError` of the `ServiceDiscovery`. */
+export interface ServiceProviderOptions<T> {
   /**
    * Selects an instance: `roundRobin()` (the default), `randomInstance()`, `sticky()`, `zoneFirst(zone)`, or a custom
    * function.
@@ -24,7 +25,6 @@ const PROVIDER_OPTIONS: OptionNames<ServiceProviderOptions<unknown>> = {
   strategy: true,
   maxErrors: true,
   exclusionMs: true,
-  onError: true,
 };
 
 function checkMinimum(name: string, value: unknown, minimum: number): void {
@@ -90,15 +90,15 @@ export class ServiceProvider<T> extends ChildrenCache<ServiceInstance<T>> {
   constructor(
     zk: ZooKeeper,
     path: string,
-    defaults: BackgroundOptions & { codec: InstanceCodec<T> },
+    cacheOptions: BackgroundOptions & { codec: InstanceCodec<T> },
     options: ServiceProviderOptions<T>,
   ) {
     checkOptions("service", options, PROVIDER_OPTIONS);
-    const { strategy = roundRobin(), maxErrors = 2, exclusionMs = 30_000, onError = defaults.onError } = options;
+    const { strategy = roundRobin(), maxErrors = 2, exclusionMs = 30_000 } = options;
     checkFunction("service: strategy", strategy);
     checkMinimum("maxErrors", maxErrors, 1);
     checkMinimum("exclusionMs", exclusionMs, 0);
-    super(zk, path, { codec: defaults.codec, onError });
+    super(zk, path, cacheOptions);
     this.#zk = zk;
     this.#strategy = strategy;
     this.#maxErrors = maxErrors;
@@ -126,19 +126,21 @@ export class ServiceProvider<T> extends ChildrenCache<ServiceInstance<T>> {
   /**
    * Calls `work` with a selected instance and returns its result. If it throws, an error is recorded for that instance.
    * It starts the provider if necessary. `signal` and `timeoutMs` limit the wait for that, not `work`.
+   * @param work Its `stop` is aborted when `signal` is. An error that this causes is not recorded for the instance.
    * @throws NoInstanceError, the errors of `start`, or the error of `work`
    */
   async run<Result>(
-    work: (instance: ServiceInstance<T>) => Result | Promise<Result>,
+    work: (instance: ServiceInstance<T>, stop: AbortSignal) => Result | Promise<Result>,
     options: WaitOptions = {},
   ): Promise<Result> {
     checkFunction("run: work", work);
     await this.start(options);
     const instance = this.pick();
+    const stop = options.signal ?? new AbortController().signal;
     try {
-      return await work(instance);
+      return await work(instance, stop);
     } catch (error) {
-      this.noteError(instance);
+      if (!isCancellation(error, stop, undefined)) this.noteError(instance);
       throw error;
     }
   }

@@ -38,9 +38,8 @@ recipeTest(
       throw new Error("no");
     };
     const next = (after: Date): Date => new Date((Math.floor(after.getTime() / 1000) + 1) * 1000);
-    const run = new ClusterJob(zk, PATH, { next }).run(job, {
+    const run = new ClusterJob(zk, PATH, { next, onError: (error) => errors.push(error) }).run(job, {
       signal: controller.signal,
-      onError: (error) => errors.push(error),
     });
     await advance(9500);
     controller.abort();
@@ -70,8 +69,10 @@ recipeTest("another operation's AbortError is a failure of the job, even while i
     controller.abort();
     return zk.exists("/", { signal: AbortSignal.abort() });
   };
-  const options = { signal: controller.signal, onError: (error: unknown) => errors.push(error) };
-  await server.advanceUntil(new ClusterJob(zk, PATH, { everyMs: 100 }).run(job, options));
+  const options = { signal: controller.signal };
+  await server.advanceUntil(
+    new ClusterJob(zk, PATH, { everyMs: 100, onError: (error) => errors.push(error) }).run(job, options),
+  );
   assert.ok(errors.length === 1 && errors[0] instanceof AbortError);
 });
 
@@ -127,10 +128,9 @@ for (const cause of ["signal", "timeout", "close"]) {
       events.push("stopped");
       stop.throwIfAborted();
     };
-    const run = new ClusterJob(zk, PATH, { everyMs: 100 }).run(job, {
+    const run = new ClusterJob(zk, PATH, { everyMs: 100, onError: (error) => events.push(error) }).run(job, {
       signal: controller.signal,
       timeoutMs: cause === "timeout" ? 500 : undefined,
-      onError: (error) => events.push(error),
     });
     await server.advanceUntil(Promise.allSettled([run]), { limitMs: 1000 });
     assert.deepEqual(events, ["stopped"]);
@@ -147,11 +147,13 @@ interruptedWriteTest("the writes of a claim are applied once per tick", async ({
       tx.set("/ticks", `${(await tx.get("/ticks"))?.data}.`);
       tx.create(`/ticks/${tick.getTime()}`);
     },
-    onError: (error: unknown) => errors.push(error),
   };
   const ticks: string[] = [];
   const runs = [await connect(), await connect()].map((zk) =>
-    new ClusterJob(zk, PATH, { everyMs: 5000 }).run((tick) => ticks.push(`/ticks/${tick.getTime()}`), options),
+    new ClusterJob(zk, PATH, { everyMs: 5000, onError: (error) => errors.push(error) }).run(
+      (tick) => ticks.push(`/ticks/${tick.getTime()}`),
+      options,
+    ),
   );
   for (const fault of ["dropNextReply", "dropNextRequest", "dropNextReply"] as const) {
     server[fault]("multi");
@@ -179,8 +181,11 @@ for (const [problem, [claim, isExpected]] of Object.entries(FAILING_CLAIMS)) {
   recipeTest(`a claim that ${problem} is reported, and claims nothing`, async ({ server, zk, advance }) => {
     const controller = new AbortController();
     const errors: unknown[] = [];
-    const options = { signal: controller.signal, claim, onError: (error: unknown) => errors.push(error) };
-    const run = new ClusterJob(zk, PATH, { everyMs: 1000 }).run(() => errors.push("the job ran"), options);
+    const options = { signal: controller.signal, claim };
+    const run = new ClusterJob(zk, PATH, { everyMs: 1000, onError: (error) => errors.push(error) }).run(
+      () => errors.push("the job ran"),
+      options,
+    );
     await advance(2000);
     controller.abort();
     await server.advanceUntil(run);
@@ -199,11 +204,13 @@ recipeTest(
     await zk.create("/zookeeper/quota/team/zookeeper_stats", "count=1,bytes=0");
     const controller = new AbortController();
     const errors: unknown[] = [];
-    const run = new ClusterJob(zk, PATH, { everyMs: 1000 }).run(() => errors.push("the job ran"), {
-      signal: controller.signal,
-      claim: (tx) => tx.create("/team/item"),
-      onError: (error) => errors.push(error),
-    });
+    const run = new ClusterJob(zk, PATH, { everyMs: 1000, onError: (error) => errors.push(error) }).run(
+      () => errors.push("the job ran"),
+      {
+        signal: controller.signal,
+        claim: (tx) => tx.create("/team/item"),
+      },
+    );
     await advance(10_000);
     controller.abort();
     await server.advanceUntil(run);

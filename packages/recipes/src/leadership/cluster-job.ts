@@ -1,5 +1,6 @@
 import { QuotaExceededError, RequestError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import {
+  bindToCaller,
   checkOptions,
   checkWaitOptions,
   Deadline,
@@ -32,17 +33,22 @@ export type JobSchedule =
       readonly next: (after: Date) => Date;
     };
 
-/** Limits how late a {@link ClusterJob} starts. */
-export interface JobLatenessOptions {
+/** Options for a {@link ClusterJob}, in addition to its {@link JobSchedule}. */
+export interface ClusterJobOptions extends JournalOptions {
   /**
    * How long after its tick a job may start, in milliseconds: more than 0, or Infinity. A tick that is later, for example
    * after an outage, is skipped. Default: the time until the next tick, but at least 1,000 and at most 60,000.
    */
   maxLatenessMs?: number | undefined;
+  /**
+   * Receives each error of the job or of `claim` with its tick, and other background errors without one. The schedule
+   * continues. Default: a warning on the client's `logger`, or a Node.js process warning if the client has none.
+   */
+  onError?: ((error: unknown, tick?: Date) => void) | undefined;
 }
 
 /** Options for {@link ClusterJob.run}. `signal` and `timeoutMs` stop the schedule, and `run` waits for a job in progress. */
-export interface ClusterJobOptions extends WaitOptions {
+export interface ClusterJobRunOptions extends WaitOptions {
   /**
    * Adds writes to the transaction that claims a tick, so that they are applied exactly once for each claimed tick. Like
    * the callback of `transact`, it may be asynchronous and may read through `tx`. It may be called repeatedly and in
@@ -50,11 +56,6 @@ export interface ClusterJobOptions extends WaitOptions {
    * not claim the tick, and the error is passed to `onError`.
    */
   claim?: ((tx: OptimisticTransaction, tick: Date) => unknown) | undefined;
-  /**
-   * Receives each error of the job or of `claim`, after which the schedule continues. Default: a warning on the client's
-   * `logger`, or a Node.js process warning if the client has none.
-   */
-  onError?: ((error: unknown, tick: Date) => void) | undefined;
 }
 
 /** A tick that has become due. */
@@ -68,7 +69,7 @@ interface DueTick {
 
 const RECIPE = "ClusterJob";
 const EXAMPLE = 'new ClusterJob(zk, "/jobs/report", { everyMs: 60_000 })';
-const RUN_OPTIONS: OptionNames<ClusterJobOptions> = { ...WAIT_OPTIONS, claim: true, onError: true };
+const RUN_OPTIONS: OptionNames<ClusterJobRunOptions> = { ...WAIT_OPTIONS, claim: true };
 /** The longest wait before the leader's clock is read again, because the local clock drifts. */
 const MAX_SLEEP_MS = 3_600_000;
 /** The bounds of the default `maxLatenessMs`. The lower one leaves time for the claim if the interval is very short. */
@@ -84,8 +85,8 @@ const MAX_BACKOFF_MS = 50;
  * come from the leader's clock.
  *
  * @example
- * const job = new ClusterJob(zk, "/jobs/report", { everyMs: 60_000 });
- * await job.run((tick) => console.log("running for", tick), { onError: console.error });
+ * const job = new ClusterJob(zk, "/jobs/report", { everyMs: 60_000, onError: console.error });
+ * await job.run((tick) => console.log("running for", tick));
  */
 export class ClusterJob {
   /** The path of the node that stores the last claimed tick. */
@@ -93,18 +94,26 @@ export class ClusterJob {
   readonly #zk: ZooKeeper;
   readonly #clock: ServerClock;
   readonly #journal: Journal;
-  readonly #options: JournalOptions & JobLatenessOptions;
+  readonly #options: ClusterJobOptions;
   readonly #next: (afterMs: number) => number;
 
   /**
    * Sends no request. All processes must use the same schedule.
    * @throws TypeError if an argument is invalid, or unless exactly one of `everyMs` and `next` is given
    */
-  constructor(zk: ZooKeeper, path: string, options: JobSchedule & JobLatenessOptions & JournalOptions) {
+  constructor(zk: ZooKeeper, path: string, options: JobSchedule & ClusterJobOptions) {
     checkRecipeArguments(RECIPE, zk, path);
-    checkOptions(RECIPE, options, { everyMs: true, next: true, maxLatenessMs: true, ...JOURNAL_OPTIONS });
+    checkOptions(RECIPE, options, {
+      everyMs: true,
+      next: true,
+      maxLatenessMs: true,
+      onError: true,
+      ...JOURNAL_OPTIONS,
+    });
     checkJournalOptions(RECIPE, options);
     const { acl, journalPath, maxLatenessMs } = options;
+    const onError = bindToCaller(options.onError);
+    if (onError !== undefined) checkFunction(`${RECIPE}: onError`, onError);
     if (maxLatenessMs !== undefined && !(typeof maxLatenessMs === "number" && maxLatenessMs > 0)) {
       const expected = "more than 0 milliseconds, as in { maxLatenessMs: 60_000 }";
       throw new TypeError(`${RECIPE}: maxLatenessMs is ${describeValue(maxLatenessMs)}; expected ${expected}`);
@@ -112,8 +121,8 @@ export class ClusterJob {
     this.path = path;
     this.#zk = zk;
     this.#next = nextTickOf(options);
-    this.#options = { acl, journalPath, maxLatenessMs };
-    this.#journal = Journal.forRecipe({ zk, recipe: RECIPE, path }, options);
+    this.#options = { acl, journalPath, maxLatenessMs, onError };
+    this.#journal = Journal.forRecipe({ zk, recipe: RECIPE, path, onError }, options);
     this.#clock = new ServerClock(this.#journal);
   }
 
@@ -125,14 +134,13 @@ export class ClusterJob {
    * @throws RequestTimeoutError after `timeoutMs`
    * @throws NoAuthError, MissingChrootError, or TypeError if the schedule does not return a later time
    */
-  async run(job: (tick: Date, stop: AbortSignal) => unknown, options: ClusterJobOptions = {}): Promise<void> {
+  async run(job: (tick: Date, stop: AbortSignal) => unknown, options: ClusterJobRunOptions = {}): Promise<void> {
     const zk = this.#zk;
     const context = { op: "run", path: this.path, optionNames: RUN_OPTIONS };
     checkFunction("run: job", job);
     checkWaitOptions(options, context);
-    const { claim, onError } = options;
+    const { claim } = options;
     if (claim !== undefined) checkFunction("run: claim", claim);
-    if (onError !== undefined) checkFunction("run: onError", onError);
     await runUntilStopped(zk, options, context, async (stop) => {
       const deadline = new Deadline(zk, { signal: stop }, context);
       const jobStop = linkedAbortController([stop]);
@@ -142,7 +150,7 @@ export class ClusterJob {
       const isStop = (error: unknown): boolean => isCancellation(error, jobStop.signal, undefined);
       try {
         for (let lastMs = 0; ; ) {
-          const tick = await this.#nextTick(lastMs, onError, deadline);
+          const tick = await this.#nextTick(lastMs, deadline);
           lastMs = tick.atMs;
           // The response to the claim can arrive long after the claim was applied.
           if (!(await this.#claim(tick, claim, deadline)) || tick.isMissed()) continue;
@@ -159,7 +167,7 @@ export class ClusterJob {
   }
 
   /** Waits for the next tick. Returns early if the client terminates, so that the claim fails. */
-  async #nextTick(lastMs: number, onError: ClusterJobOptions["onError"], deadline: Deadline): Promise<DueTick> {
+  async #nextTick(lastMs: number, deadline: Deadline): Promise<DueTick> {
     const zk = this.#zk;
     const readOffset = (): Promise<number> => retry(zk, () => this.#clock.offsetMs(deadline), { deadline });
     let offsetMs = await readOffset();
@@ -169,6 +177,7 @@ export class ClusterJob {
       await pauseUnlessTerminated(zk, Math.min(atMs - nowMs(), MAX_SLEEP_MS), deadline.signal);
       offsetMs = await readOffset();
     }
+    const { onError } = this.#options;
     const source = {
       ...this.#journal.source,
       onError: onError && ((error: unknown) => onError(error, new Date(atMs))),
@@ -187,7 +196,7 @@ export class ClusterJob {
    * Tries to claim a tick until it is claimed or missed. After an attempt with an unknown outcome, the tick may look as
    * if another process had claimed it, so it may be skipped but never runs twice.
    */
-  async #claim(tick: DueTick, addWrites: ClusterJobOptions["claim"], deadline: Deadline): Promise<boolean> {
+  async #claim(tick: DueTick, addWrites: ClusterJobRunOptions["claim"], deadline: Deadline): Promise<boolean> {
     const zk = this.#zk;
     let quotaError: QuotaExceededError | undefined;
     const attempt = () =>
@@ -211,7 +220,7 @@ export class ClusterJob {
   /** Returns whether this process has claimed the tick, or undefined if nothing was written and it must try again. */
   async #tryClaim(
     tick: DueTick,
-    addWrites: ClusterJobOptions["claim"],
+    addWrites: ClusterJobRunOptions["claim"],
     deadline: Deadline,
   ): Promise<boolean | undefined> {
     const { path } = this;

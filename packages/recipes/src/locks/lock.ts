@@ -13,7 +13,7 @@ import type { LockHandle } from "../core/lock-handle.ts";
  * await lock.run((held) => console.log("fencing token", held.token));
  */
 export abstract class Lock<
-  Held extends { release(): Promise<void> } = LockHandle,
+  Held extends { readonly signal: AbortSignal; release(): Promise<void> } = LockHandle,
   Options extends WaitOptions = WaitOptions,
 > {
   readonly #source: ErrorSource;
@@ -48,18 +48,18 @@ export abstract class Lock<
   }
 
   /**
-   * Runs `work` while holding the lock and returns its result. `work` should stop when `lock.signal` is aborted. During
-   * an outage, the release finishes in the background.
+   * Runs `work` while holding the lock and returns its result. During an outage, the release finishes in the background.
+   * @param work Its `stop` is aborted with a `NotHeldError` when the lock is lost.
    * @param options Limits the acquisition, not `work`.
    * @throws The error of `work`, or the same errors as {@link Lock.acquire}.
    */
-  async run<T>(work: (lock: Held) => T | Promise<T>, options?: Options): Promise<T> {
+  async run<T>(work: (lock: Held, stop: AbortSignal) => T | Promise<T>, options?: Options): Promise<T> {
     checkFunction("run: work", work);
     const lock = (await this.#take("run", true, options)) as Held;
     const release = (): Promise<void> => awaitCleanUpBriefly(this.#source, lock.release());
     let result: T;
     try {
-      result = await work(lock);
+      result = await work(lock, lock.signal);
     } catch (error) {
       await release().catch((releaseError) => reportError(this.#source, "the release failed", releaseError));
       throw error;

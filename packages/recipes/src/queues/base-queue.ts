@@ -206,11 +206,15 @@ export abstract class BaseQueue<T> {
    *
    * An item is removed when `work` succeeds. If `work` throws, or the worker's process crashes, the item is retried with
    * exponential backoff, and becomes a dead letter after `maxAttempts` failures. An entry that cannot be decoded becomes
-   * a dead letter immediately. The worker reports these errors to `onError` and continues with the next item.
+   * a dead letter immediately. The worker reports these errors to the queue's `onError` and continues.
+   * @param work Its `stop` is aborted when the item's lock is lost, or when `run` ends before the job.
    * @throws RequestTimeoutError after `timeoutMs`
    * @throws SessionExpiredError, NoAuthError, ForeignNodeError or MissingChrootError if the queue cannot be used
    */
-  async run(work: (value: T, item: QueueItem<T>) => unknown, options: QueueRunOptions<T> = {}): Promise<void> {
+  async run(
+    work: (value: T, item: QueueItem<T>, stop: AbortSignal) => unknown,
+    options: QueueRunOptions = {},
+  ): Promise<void> {
     await new Worker(this.settings, (deadline, onDenied) => this.#claimNext(deadline, onDenied), work, options).run();
   }
 

@@ -40,15 +40,14 @@ recipeTest("a consumer that may not add entries can create and use the locks' pa
 
 for (const [name, defaultACL] of Object.entries({ read: [CREATOR], write: [CREATOR, worldACL("r")] })) {
   recipeTest(`a worker reports and skips an entry that it may not ${name}`, async ({ zk, connect, advance }) => {
-    const queue = new Queue(zk, PATH, { codec });
+    const errors: unknown[] = [];
+    const queue = new Queue(zk, PATH, { codec, onError: (error) => errors.push(error) });
     await queue.put("a");
     await new Queue(await connect({ auth, defaultACL }), PATH, { codec }).put("private");
     await queue.put("b");
     const stop = new AbortController();
     const jobs: string[] = [];
-    const errors: unknown[] = [];
-    const onError = (error: unknown): unknown => errors.push(error);
-    const running = queue.run((value) => jobs.push(value), { signal: stop.signal, concurrency: 2, onError });
+    const running = queue.run((value) => jobs.push(value), { signal: stop.signal, concurrency: 2 });
     await advance(5000);
     stop.abort();
     await running;
@@ -74,7 +73,7 @@ recipeTest("a release that is refused is sent again", async ({ server, connect }
 });
 
 recipeTest("a worker survives a refusal of each of its requests in turn", async ({ server, zk, advance }) => {
-  const options = { codec, retryDelayMs: 0 };
+  const options = { codec, retryDelayMs: 0, onError: () => undefined };
   for (let floodAt = 1; floodAt <= 25; floodAt++) {
     await new Queue(zk, PATH, options).put("a");
     const client = new ObservedClient(Number.POSITIVE_INFINITY);
@@ -87,7 +86,6 @@ recipeTest("a worker survives a refusal of each of its requests in turn", async 
     const attempts: number[] = [];
     const running = new Queue(client.zk, PATH, options).run((_, { attempt }) => assert.ok(attempts.push(attempt) > 1), {
       signal: stop.signal,
-      onError: () => undefined,
     });
     await advance(3000);
     stop.abort();
@@ -176,7 +174,7 @@ recipeTest("peek needs only the READ permission, also if an item waits for a ret
 });
 
 recipeTest("the NotHeldError of an earlier delivery counts as a failure of the job", async ({ zk, advance }) => {
-  const queue = new Queue(zk, PATH, { codec, maxAttempts: 1 });
+  const queue = new Queue(zk, PATH, { codec, maxAttempts: 1, onError: () => undefined });
   await queue.put("a");
   const earlier = await queue.take();
   await earlier.release();
@@ -185,7 +183,7 @@ recipeTest("the NotHeldError of an earlier delivery counts as a failure of the j
     stop.abort();
     return earlier.done();
   };
-  await queue.run(work, { signal: stop.signal, onError: () => undefined });
+  await queue.run(work, { signal: stop.signal });
   await advance();
   assert.equal((await queue.deadLetters()).length, 1);
 });

@@ -1,7 +1,7 @@
 import { type ACL, CodecError, type Data, type DataCodec, type ZooKeeper } from "@vivarium/client";
 import { bindToCaller, checkOptions, errorMessage, type OptionNames, pathProblem } from "@vivarium/client/internal";
 import { checkAcl, checkCodec, checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
-import type { BackgroundOptions, ErrorSource } from "../core/background-errors.ts";
+import type { ErrorSource } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import { DEFAULT_HOLDER } from "../core/contender.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
@@ -11,8 +11,20 @@ import { unwrap, wrap } from "./entry-body.ts";
 import type { EntryNames, QueueFormat } from "./entry-names.ts";
 import { SkippedEntries } from "./skipped-entries.ts";
 
+/** The item whose job caused an error. */
+export interface FailedItem<T> {
+  /** The decoded value. */
+  readonly value: T;
+  /** The id that was passed to `put`, if any. */
+  readonly id: string | undefined;
+  /** The path of the item's entry. */
+  readonly path: string;
+  /** The number of the attempt, starting at 1. */
+  readonly attempt: number;
+}
+
 /** Options common to all queues. */
-export interface QueueOptions<T> extends LockHandleOptions, JournalOptions, BackgroundOptions {
+export interface QueueOptions<T> extends LockHandleOptions, JournalOptions {
   /** Encodes the values: the client's `text`, `json()` or `schema(…)`, or a custom codec. */
   codec: DataCodec<T>;
   /** The node layout, which determines the library that the queue interoperates with. Default "curator". */
@@ -49,6 +61,12 @@ export interface QueueOptions<T> extends LockHandleOptions, JournalOptions, Back
    * and the parents of the locks and dead letters get that of the queue.
    */
   acl?: ACL[] | undefined;
+  /**
+   * Receives each error that has no caller to reject: a failed job, a lost lock, an entry that a worker cannot decode or
+   * access, or a failed clean-up. `item` describes the job, if one was started. Default: a warning on the client's
+   * `logger`, or a Node.js process warning if the client has none.
+   */
+  onError?: ((error: unknown, item?: FailedItem<T>) => void) | undefined;
 }
 
 export const QUEUE_OPTIONS: OptionNames<QueueOptions<unknown>> = {
@@ -93,7 +111,7 @@ export class QueueSettings<T> implements ErrorSource {
   readonly zk: ZooKeeper;
   readonly recipe: string;
   readonly path: string;
-  readonly onError: BackgroundOptions["onError"];
+  readonly onError: QueueOptions<T>["onError"];
   readonly format: QueueFormat;
   readonly names: EntryNames;
   readonly acl: ACL[] | undefined;

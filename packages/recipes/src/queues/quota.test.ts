@@ -8,6 +8,7 @@ const PATH = "/team/jobs";
 const QUOTA = "/zookeeper/quota/team";
 const FIRST = "a".repeat(100);
 const ITEMS = [FIRST, ...["b", "c", "d", "e", "f"].map((letter) => letter.repeat(100))];
+const onError = (): void => undefined;
 const ENFORCED = { settings: { enforceQuota: true } };
 
 type Options = Omit<QueueOptions<string>, "codec" | "format">;
@@ -15,19 +16,19 @@ type Open = (zk: ZooKeeper, options?: Options) => { queue: BaseQueue<string>; pu
 
 const KINDS: Readonly<Record<"Queue" | "PriorityQueue" | "DelayQueue" | "ShardedQueue", Open>> = {
   Queue: (zk, options) => {
-    const queue = new Queue(zk, PATH, { codec: text, ...options });
+    const queue = new Queue(zk, PATH, { codec: text, onError, ...options });
     return { queue, put: (value) => queue.put(value) };
   },
   PriorityQueue: (zk, options) => {
-    const queue = new PriorityQueue(zk, PATH, { codec: text, format: "kazoo", ...options });
+    const queue = new PriorityQueue(zk, PATH, { codec: text, format: "kazoo", onError, ...options });
     return { queue, put: (value) => queue.put(value, { priority: 1 }) };
   },
   DelayQueue: (zk, options) => {
-    const queue = new DelayQueue(zk, PATH, { codec: text, ...options });
+    const queue = new DelayQueue(zk, PATH, { codec: text, onError, ...options });
     return { queue, put: (value) => queue.put(value, { delayMs: 1 }) };
   },
   ShardedQueue: (zk, options) => {
-    const queue = new ShardedQueue(zk, PATH, { codec: text, ...options });
+    const queue = new ShardedQueue(zk, PATH, { codec: text, onError, ...options });
     return { queue, put: (value) => queue.put(value) };
   },
 };
@@ -58,7 +59,7 @@ function startWorker({ server }: TestContext, queue: BaseQueue<string>, failing:
     jobs.push(value);
     if (failing.includes(value)) throw new Error("invalid job");
   };
-  const running = queue.run(work, { signal: stop.signal, onError: () => undefined });
+  const running = queue.run(work, { signal: stop.signal });
   running.catch(() => undefined);
   return {
     jobs,

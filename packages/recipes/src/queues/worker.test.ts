@@ -18,44 +18,45 @@ const codec = text;
 
 type Consumer = Omit<ShardedQueue<string>, "put">;
 
-/** Starts a worker, and records its jobs and errors. */
+/** Starts a worker, and records its jobs. */
 function startWorker(
   queue: Pick<Consumer, "run">,
   work: (value: string, item: QueueItem<string>) => unknown,
-  options: QueueRunOptions<string> = {},
+  options: QueueRunOptions = {},
 ) {
   const controller = new AbortController();
   const jobs: string[] = [];
-  const errors: unknown[] = [];
   const ended = queue.run(
     (value, item) => {
       jobs.push(`${value} ${item.attempt}`);
       return work(value, item);
     },
-    { signal: controller.signal, onError: (error) => errors.push(error), ...options },
+    { signal: controller.signal, ...options },
   );
   const stop = (): Promise<void> => {
     controller.abort();
     return ended;
   };
-  return { jobs, errors, ended, stop };
+  return { jobs, ended, stop };
 }
 
-const QUEUES: Readonly<Record<string, (zk: ZooKeeper) => [Consumer, (value: string) => Promise<void>]>> = {
-  Queue: (zk) => {
-    const queue = new Queue(zk, PATH, { codec });
+const QUEUES: Readonly<
+  Record<string, (zk: ZooKeeper, onError: (error: unknown) => void) => [Consumer, (value: string) => Promise<void>]>
+> = {
+  Queue: (zk, onError) => {
+    const queue = new Queue(zk, PATH, { codec, onError });
     return [queue, (value) => queue.put(value, { id: value })];
   },
-  "PriorityQueue (kazoo)": (zk) => {
-    const queue = new PriorityQueue(zk, PATH, { codec, format: "kazoo" });
+  "PriorityQueue (kazoo)": (zk, onError) => {
+    const queue = new PriorityQueue(zk, PATH, { codec, onError, format: "kazoo" });
     return [queue, (value) => queue.put(value, { priority: value === "poison" ? 1 : 2 })];
   },
-  DelayQueue: (zk) => {
-    const queue = new DelayQueue(zk, PATH, { codec });
+  DelayQueue: (zk, onError) => {
+    const queue = new DelayQueue(zk, PATH, { codec, onError });
     return [queue, (value) => queue.put(value, { delayMs: 0 })];
   },
-  ShardedQueue: (zk) => {
-    const queue = new ShardedQueue(zk, PATH, { codec, shardItems: 1 });
+  ShardedQueue: (zk, onError) => {
+    const queue = new ShardedQueue(zk, PATH, { codec, onError, shardItems: 1 });
     return [queue, (value) => queue.put(value)];
   },
 };
@@ -63,7 +64,8 @@ const QUEUES: Readonly<Record<string, (zk: ZooKeeper) => [Consumer, (value: stri
 for (const [name, open] of Object.entries(QUEUES)) {
   recipeTest(`${name}: a failing job backs off, blocks nothing, and becomes a dead letter`, async (context) => {
     const { server, zk, advance } = context;
-    const [queue, put] = open(zk);
+    const errors: unknown[] = [];
+    const [queue, put] = open(zk, (error) => errors.push(error));
     for (const value of ["poison", "a", "b"]) await put(value);
     const failedAtMs: number[] = [];
     const worker = startWorker(queue, (value, { attempt }) => {
@@ -85,7 +87,7 @@ for (const [name, open] of Object.entries(QUEUES)) {
       letters.map(({ value, attempts, error }) => [value, attempts, error]),
       [["poison", 5, "RangeError: attempt 5"]],
     );
-    assert.deepEqual([worker.errors.length, await queue.size()], [5, 0]);
+    assert.deepEqual([errors.length, await queue.size()], [5, 0]);
 
     const letterName = letters[0]?.name ?? "";
     assert.deepEqual([await queue.redrive(letterName), await queue.redrive(letterName)], [true, false]);
@@ -96,7 +98,7 @@ for (const [name, open] of Object.entries(QUEUES)) {
 }
 
 recipeTest("a job that crashes its workers becomes a dead letter", async ({ server, zk, connect, advance }) => {
-  const options = { codec, maxAttempts: 3 };
+  const options = { codec, maxAttempts: 3, onError: () => undefined };
   const queue = new Queue(zk, PATH, options);
   await queue.put("poison");
   const jobs: string[] = [];
@@ -140,7 +142,8 @@ recipeTest("dead letters can be listed in pages and deleted", async ({ zk }) => 
 });
 
 recipeTest("an undecodable entry becomes a dead letter at once", async ({ zk, advance }) => {
-  const queue = new Queue(zk, PATH, { codec: json<string>(), format: "kazoo" });
+  const errors: unknown[] = [];
+  const queue = new Queue(zk, PATH, { codec: json<string>(), format: "kazoo", onError: (error) => errors.push(error) });
   await new Queue(zk, PATH, { codec, format: "kazoo" }).put("{");
   await queue.put("a");
   const worker = startWorker(queue, () => undefined);
@@ -148,17 +151,18 @@ recipeTest("an undecodable entry becomes a dead letter at once", async ({ zk, ad
   await worker.stop();
   const [letter] = await queue.deadLetters();
   assert.deepEqual([worker.jobs, letter?.value, String(letter?.data), letter?.attempts], [["a 1"], undefined, "{", 1]);
-  assert.ok(worker.errors[0] instanceof CodecError);
+  assert.ok(errors[0] instanceof CodecError);
 });
 
 recipeTest("another lock's NotHeldError is an ordinary failure of the job", async ({ zk, advance }) => {
-  const queue = new Queue(zk, PATH, { codec });
+  const errors: unknown[] = [];
+  const queue = new Queue(zk, PATH, { codec, onError: (error) => errors.push(error) });
   await queue.put("a");
   const error = new NotHeldError("/locks/other", "deleted");
   const worker = startWorker(queue, (_, { attempt }) => (attempt === 1 ? Promise.reject(error) : undefined));
   await advance(2000);
   await worker.stop();
-  assert.deepEqual([worker.jobs, worker.errors, await queue.size()], [["a 1", "a 2"], [error], 0]);
+  assert.deepEqual([worker.jobs, errors, await queue.size()], [["a 1", "a 2"], [error], 0]);
 });
 
 for (const [stopAt, outageMs] of [
@@ -168,7 +172,8 @@ for (const [stopAt, outageMs] of [
   for (const outcome of ["returns", "throws"]) {
     recipeTest(`stopAt ${stopAt}: an item is released if its job ${outcome} after a false alarm`, async (context) => {
       const { server, zk, advance } = context;
-      const queue = new Queue(zk, PATH, { codec, stopAt });
+      const errors: unknown[] = [];
+      const queue = new Queue(zk, PATH, { codec, stopAt, onError: (error) => errors.push(error) });
       await queue.put("a");
       const sessionId = zk.session.id;
       const worker = startWorker(queue, async (_, { signal }) => {
@@ -184,14 +189,15 @@ for (const [stopAt, outageMs] of [
       await advance(5000);
       await worker.stop();
       assert.deepEqual([worker.jobs, await queue.size(), zk.session.id], [["a 1", "a 1"], 0, sessionId]);
-      assert.ok(worker.errors.length === 1 && worker.errors[0] instanceof NotHeldError);
+      assert.ok(errors.length === 1 && errors[0] instanceof NotHeldError);
     });
   }
 }
 
 recipeTest("a drain lets running jobs finish, and releases those that take too long", async (context) => {
   const { server, zk, advance, assertPending } = context;
-  const queue = new Queue(zk, PATH, { codec });
+  const errors: unknown[] = [];
+  const queue = new Queue(zk, PATH, { codec, onError: (error) => errors.push(error) });
   for (const value of ["quick", "stuck", "waiting"]) await queue.put(value);
   const signals: AbortSignal[] = [];
   const work = (value: string, { signal }: QueueItem<string>): Promise<void> => {
@@ -208,13 +214,13 @@ recipeTest("a drain lets running jobs finish, and releases those that take too l
   assert.deepEqual([await queue.size(), ...signals.map(({ aborted }) => aborted)], [2, false, false]);
   await server.advanceUntil(stopped);
   assert.ok(signals[1]?.reason instanceof RecipeError);
-  assert.deepEqual([worker.errors, remainingEphemerals(server)], [[signals[1].reason], []]);
+  assert.deepEqual([errors, remainingEphemerals(server)], [[signals[1].reason], []]);
   const next = await queue.peek();
   assert.deepEqual([worker.jobs, next?.value, next?.attempt], [["quick 1", "stuck 1"], "stuck", 1]);
 });
 
 recipeTest("timeoutMs ends a worker without a drain", async ({ server, zk }) => {
-  const queue = new Queue(zk, PATH, { codec });
+  const queue = new Queue(zk, PATH, { codec, onError: () => undefined });
   await queue.put("a");
   const { ended } = startWorker(queue, () => new Promise(() => undefined), { timeoutMs: 1000 });
   await assert.rejects(server.advanceUntil(ended, { limitMs: 2000 }), RequestTimeoutError);
@@ -222,7 +228,7 @@ recipeTest("timeoutMs ends a worker without a drain", async ({ server, zk }) => 
 });
 
 recipeTest("a worker that may not record a failure releases the item and rejects", async ({ server, zk }) => {
-  const queue = new Queue(zk, PATH, { codec, maxAttempts: 1 });
+  const queue = new Queue(zk, PATH, { codec, maxAttempts: 1, onError: () => undefined });
   await queue.put("a");
   await zk.create(`${PATH}-dead`, null, { acl: [worldACL("r")] });
   const worker = startWorker(queue, () => Promise.reject(new Error("no")));
@@ -233,7 +239,8 @@ recipeTest("a worker that may not record a failure releases the item and rejects
 for (const fault of ["dropNextReply", "dropNextRequest", "a deleted lock"] as const) {
   interruptedWriteTest(`${fault}: a worker acknowledges each job that it still holds`, async (context) => {
     const { zk, server, advance } = context;
-    const queue = new Queue(zk, PATH, { codec });
+    const errors: unknown[] = [];
+    const queue = new Queue(zk, PATH, { codec, onError: (error) => errors.push(error) });
     for (const value of ["a", "b", "c"]) await queue.put(value);
     const finish = new AbortController();
     const worker = startWorker(queue, () => untilAborted(finish.signal), { concurrency: 3 });
@@ -245,7 +252,7 @@ for (const fault of ["dropNextReply", "dropNextRequest", "a deleted lock"] as co
     finish.abort();
     await server.advanceUntil(stopped);
     const lostItems = fault === "a deleted lock" ? 1 : 0;
-    assert.deepEqual([worker.jobs.length, worker.errors.length, await queue.size()], [3, lostItems, lostItems]);
+    assert.deepEqual([worker.jobs.length, errors.length, await queue.size()], [3, lostItems, lostItems]);
   });
 }
 
@@ -260,4 +267,14 @@ recipeTest("take does not deliver an item whose last attempt crashed", async ({ 
   const [letter] = await queue.deadLetters();
   assert.deepEqual([item.value, letter?.value, letter?.attempts], ["a", "poison", 1]);
   await item.done();
+});
+
+recipeTest("onError receives the item of a failed job", async ({ zk, advance }) => {
+  const failures: unknown[] = [];
+  const queue = new Queue(zk, PATH, { codec, onError: (_, item) => failures.push([item?.value, item?.attempt]) });
+  await queue.put("a");
+  const worker = startWorker(queue, () => assert.fail("no"));
+  await advance(10);
+  await worker.stop();
+  assert.deepEqual(failures, [["a", 1]]);
 });

@@ -25,7 +25,7 @@ import { QueueItem } from "./queue-item.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
 
 /** Options for the `run` method of a queue. */
-export interface QueueRunOptions<T> extends WaitOptions {
+export interface QueueRunOptions extends WaitOptions {
   /** Starts a graceful shutdown: the worker takes no more items, and `run` resolves when its jobs have finished. */
   signal?: AbortSignal | undefined;
   /**
@@ -37,28 +37,22 @@ export interface QueueRunOptions<T> extends WaitOptions {
   concurrency?: number | undefined;
   /**
    * How long running jobs may take to finish after `signal` is aborted, in milliseconds (0 or more). After that, their
-   * `item.signal` is aborted, their items are released, and `run` resolves. Default 30,000.
+   * `stop` signal is aborted, their items are released, and `run` resolves. Default 30,000.
    */
   drainTimeoutMs?: number | undefined;
-  /**
-   * Receives each error that the worker survives: a failed job, a lost lock, an entry that it cannot decode or access, or
-   * a quota that delays the record of a failure. `item` is null if no job was started. Default: the queue's `onError`.
-   */
-  onError?: ((error: unknown, item: QueueItem<T> | null) => void) | undefined;
 }
 
-export type Work<T> = (value: T, item: QueueItem<T>) => unknown;
+export type Work<T> = (value: T, item: QueueItem<T>, stop: AbortSignal) => unknown;
 
 /** Receives the error for an entry whose ACL excludes the worker. */
 export type DenialListener = (error: NoAuthError) => void;
 
 type Take<T> = (deadline: Deadline, onDenied: DenialListener) => Promise<Claim<T>>;
 
-const RUN_OPTIONS: OptionNames<QueueRunOptions<unknown>> = {
+const RUN_OPTIONS: OptionNames<QueueRunOptions> = {
   ...WAIT_OPTIONS,
   concurrency: true,
   drainTimeoutMs: true,
-  onError: true,
 };
 
 /** One call of a queue's `run`: `concurrency` loops that each take an item, run the job and record its outcome. */
@@ -66,7 +60,7 @@ export class Worker<T> {
   readonly #settings: QueueSettings<T>;
   readonly #take: Take<T>;
   readonly #work: Work<T>;
-  readonly #options: QueueRunOptions<T>;
+  readonly #options: QueueRunOptions;
   /** The claims in progress, each with its item once the job has started. */
   readonly #running = new Map<Claim<T>, QueueItem<T> | null>();
   /** The error that ended a loop, and thereby the worker. */
@@ -74,15 +68,14 @@ export class Worker<T> {
   #hasEnded = false;
 
   /** @throws TypeError for an invalid argument */
-  constructor(settings: QueueSettings<T>, take: Take<T>, work: Work<T>, options: QueueRunOptions<T>) {
+  constructor(settings: QueueSettings<T>, take: Take<T>, work: Work<T>, options: QueueRunOptions) {
     checkFunction("run: work", work);
     checkWaitOptions(options, { op: "run", path: settings.path, optionNames: RUN_OPTIONS });
-    const { concurrency = 1, drainTimeoutMs = 0, onError } = options;
+    const { concurrency = 1, drainTimeoutMs = 0 } = options;
     const isCount = Number.isSafeInteger(concurrency) && concurrency > 0;
     checkValue("run: concurrency", concurrency, isCount, "an integer of 1 or more, as in { concurrency: 4 }");
     const isDuration = typeof drainTimeoutMs === "number" && drainTimeoutMs >= 0;
     checkValue("run: drainTimeoutMs", drainTimeoutMs, isDuration, "0 or more milliseconds");
-    if (onError !== undefined) checkFunction("run: onError", onError);
     this.#settings = settings;
     this.#take = take;
     this.#work = work;
@@ -193,7 +186,7 @@ export class Worker<T> {
     const outcome = await runTask(
       this.#sourceFor(item),
       describeFailure(item),
-      () => this.#work(item.value, item),
+      () => this.#work(item.value, item, item.signal),
       // A cancelled job was already reported.
       (error) => this.#hasEnded && isCancellation(error, claim.signal, claim.nodes.lockPath),
     );
@@ -221,9 +214,9 @@ export class Worker<T> {
   }
 
   #sourceFor(item: QueueItem<T> | null): ErrorSource {
-    const { zk, recipe, path } = this.#settings;
-    const { onError } = this.#options;
-    return onError === undefined ? this.#settings : { zk, recipe, path, onError: (error) => onError(error, item) };
+    const { zk, recipe, path, onError } = this.#settings;
+    if (onError === undefined || item === null) return this.#settings;
+    return { zk, recipe, path, onError: (error) => onError(error, item) };
   }
 }
 

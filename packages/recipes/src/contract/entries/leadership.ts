@@ -127,7 +127,7 @@ const clusterJob = defineEntry<ClusterJob>({
   callbacks: {
     job: (job, callback, { wait }) => job.run(callback, wait),
     claim: (job, claim, { wait }) => job.run(() => undefined, { ...wait, claim }),
-    onError: (job, onError, { wait }) => job.run(() => assert.fail("the job fails"), { ...wait, onError }),
+    onError: (_, onError, { create, wait }) => create({ onError }).run(() => assert.fail("the job fails"), wait),
   },
   synchronousCallbacks: {
     next: (_, next, { create, wait }) => create({ everyMs: undefined, next }).run(() => undefined, wait),

@@ -115,9 +115,10 @@ function queueEntry<Recipe extends BaseQueue<string>>(
         await put(queue);
         await queue.run(work, wait);
       },
-      async onError(queue, onError, { wait }) {
+      async onError(_, onError, { create, wait }) {
+        const queue = create({ onError });
         await put(queue);
-        await queue.run(() => assert.fail("the job fails"), { ...wait, onError });
+        await queue.run(() => assert.fail("the job fails"), wait);
       },
     },
   });

@@ -1,0 +1,72 @@
+/** Checks that every `run` passes its signal in the same way. */
+import assert from "node:assert/strict";
+import { text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import { untilAborted } from "./core/abort.ts";
+import * as recipes from "./index.ts";
+import { recipeTest } from "./testing/recipe-test.ts";
+
+interface Runnable {
+  run(task: (...args: unknown[]) => Promise<void>, options: WaitOptions): Promise<unknown>;
+}
+
+const PATH = "/run";
+const onError = (): void => undefined;
+
+const RECIPES: Record<string, (zk: ZooKeeper) => Runnable | Promise<Runnable>> = {
+  Mutex: (zk) => new recipes.Mutex(zk, PATH),
+  ReadWriteLock: (zk) => new recipes.ReadWriteLock(zk, PATH).read,
+  Semaphore: (zk) => new recipes.Semaphore(zk, PATH, { limit: 1 }),
+  MultiLock: (zk) => new recipes.MultiLock(zk, [PATH]),
+  DoubleBarrier: (zk) => new recipes.DoubleBarrier(zk, PATH, { members: 1 }),
+  LeaderSelector: (zk) => new recipes.LeaderSelector(zk, PATH),
+  SetPartitioner: (zk) => new recipes.SetPartitioner(zk, PATH, ["a"]),
+  ClusterJob: (zk) => new recipes.ClusterJob(zk, PATH, { everyMs: 100 }),
+  async Queue(zk) {
+    const queue = new recipes.Queue(zk, PATH, { codec: text, onError });
+    await queue.put("a");
+    return queue;
+  },
+  async ServiceProvider(zk) {
+    const discovery = new recipes.ServiceDiscovery(zk, PATH);
+    await discovery.register({ name: "api" });
+    return discovery.service("api");
+  },
+};
+
+for (const [name, create] of Object.entries(RECIPES)) {
+  recipeTest(
+    `${name}.run passes a signal as the last argument, and takes no onError`,
+    async ({ server, zk, advance }) => {
+      const recipe = await create(zk);
+      let stop: unknown;
+      const task = async (...args: unknown[]): Promise<void> => {
+        stop = args.at(-1);
+        if (stop instanceof AbortSignal) await untilAborted(stop);
+      };
+      await assert.rejects(server.advanceUntil(recipe.run(task, { onError } as WaitOptions)), TypeError);
+
+      const controller = new AbortController();
+      const ended = Promise.allSettled([recipe.run(task, { signal: controller.signal })]);
+      await advance(1000);
+      assert.ok(stop instanceof AbortSignal && !stop.aborted);
+      controller.abort();
+      await zk.close();
+      await server.advanceUntil(ended);
+      assert.ok(stop.aborted);
+    },
+  );
+}
+
+recipeTest("a call that stops on its signal does not exclude the service instance", async ({ zk }) => {
+  const discovery = new recipes.ServiceDiscovery(zk, PATH);
+  for (const id of ["a", "b"]) await discovery.register({ name: "api", id });
+  const provider = discovery.service("api", { maxErrors: 1 });
+  const controller = new AbortController();
+  const call = (_: unknown, stop: AbortSignal): void => {
+    controller.abort();
+    stop.throwIfAborted();
+  };
+  await assert.rejects(provider.run(call, { signal: controller.signal }), { name: "AbortError" });
+  assert.notEqual(provider.pick().id, provider.pick().id);
+  await zk.close();
+});
