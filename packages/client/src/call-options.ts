@@ -106,6 +106,9 @@ export interface DeleteSubtreeOptions extends CallOptions {
   /**
    * Deletes the whole subtree in one transaction, or fails and deletes nothing. Vivarium only. Default: false, which
    * uses several transactions if one is not possible.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    */
   atomic?: boolean;
 }

@@ -21,9 +21,19 @@ export interface FourLetterWordOptions {
   signal?: AbortSignal | undefined;
   /** Connects with TLS. */
   tls?: TlsOptions | undefined;
-  /** A custom transport, for tests. Default: TCP. */
+  /**
+   * A custom transport, for tests. Default: TCP.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   network?: Pick<Network, "connect">;
-  /** The clock and timers, replaceable for tests. Default: the system clock. */
+  /**
+   * The clock and timers, replaceable for tests. Default: the system clock.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   clock?: Clock;
 }
 

@@ -61,6 +61,9 @@ export interface ClientOptions {
    * Fails over to another server as soon as this detector suspects the current one, for example `{ kind: "phi",
    * marginMs: 500 }`. Without it, the client leaves a hung server after 5 s if another server responds to probes.
    * It always fails over after 2/3 of the session timeout without a response.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    * @see docs/operations/failure-detection.md
    */
   failureDetector?: DetectorChoice;
@@ -141,14 +144,27 @@ export interface ClientOptions {
    * Default: false. The event is then emitted before the client handles a response or call, and when `state` is read.
    */
   stallGuard?: boolean;
-  /** The clock and timers, replaceable for tests. Default: the system clock. */
+  /**
+   * The clock and timers, replaceable for tests. Default: the system clock.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   clock?: Clock;
   /**
    * The transport, replaceable for tests. Default: TCP, or TLS if `tls` is set. If it has no `lookup`, each host name
    * counts as one server.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    */
   network?: Pick<Network, "connect" | "lookup">;
-  /** The source of randomness, replaceable for deterministic tests. */
+  /**
+   * The source of randomness, replaceable for deterministic tests.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   random?: Random;
   /** Resolves the SRV record of a `dns-srv://` connect string. Default: `node:dns`. */
   resolveSrv?: SrvResolver;

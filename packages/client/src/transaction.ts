@@ -151,9 +151,19 @@ export class Transaction<Results extends readonly unknown[] = []> {
     return this as unknown as Transaction<[...Results, undefined]>;
   }
 
-  /** Adds a create that leaves an existing node unchanged instead of failing. Vivarium only. */
+  /**
+   * Adds a create that leaves an existing node unchanged instead of failing. Vivarium only.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   createIfAbsent(path: string, data?: Data, options?: MultiCreateIfAbsentOptions): Transaction<[...Results, undefined]>;
-  /** Adds a `createIfAbsent` with a value that is encoded by `options.codec`. Vivarium only. */
+  /**
+   * Adds a `createIfAbsent` with a value that is encoded by `options.codec`. Vivarium only.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   createIfAbsent<T>(
     path: string,
     data: T,
@@ -170,7 +180,12 @@ export class Transaction<Results extends readonly unknown[] = []> {
     return this;
   }
 
-  /** Adds a check that fails the transaction with a {@link NodeExistsError} if the node exists. Vivarium only. */
+  /**
+   * Adds a check that fails the transaction with a {@link NodeExistsError} if the node exists. Vivarium only.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   checkAbsent(path: string): Transaction<[...Results, undefined]> {
     throwIfError(pathCallError(SIGNATURES.multiCheckAbsent, arguments.length, path));
     const fullPath = this.#host.resolve("checkAbsent", path, false);
@@ -181,6 +196,9 @@ export class Transaction<Results extends readonly unknown[] = []> {
   /**
    * Adds a delete of a node and all its descendants. A missing node is not an error. The transaction fails with a
    * {@link NotEmptyError} if its subtrees together exceed the server's `recursiveDeleteMaxNodes`. Vivarium only.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    */
   deleteSubtree(path: string): Transaction<[...Results, undefined]> {
     throwIfError(pathCallError(SIGNATURES.multiDeleteSubtree, arguments.length, path));
@@ -269,9 +287,17 @@ export class ReadTransaction<Results extends readonly unknown[] = []> {
   /**
    * Adds a read of a node's children with the data and Stat of each. It needs a Vivarium server: on any other, `commit`
    * fails with {@link UnimplementedError} and sends nothing.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    */
   getChildrenWithData(path: string): ReadTransaction<[...Results, ReadResult<ChildrenWithData>]>;
-  /** Adds a read of a node's children with the Stat of each and its data, decoded by `options.codec`. */
+  /**
+   * Adds a read of a node's children with the Stat of each and its data, decoded by `options.codec`.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   getChildrenWithData<T>(
     path: string,
     options: { codec: DataCodec<T> },

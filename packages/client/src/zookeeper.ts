@@ -238,6 +238,9 @@ export class ZooKeeper implements AsyncDisposable {
   /**
    * Creates a node unless it exists. An existing node keeps its data, ACL and owner, even if it is an ephemeral node of
    * another session. To learn whether the node was created, call `create` and catch {@link NodeExistsError} instead.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    * @throws {@link NoNodeError} if the parent is missing, {@link NoChildrenForEphemeralsError}, {@link NoAuthError},
    *   {@link InvalidACLError} or {@link QuotaExceededError}.
    * @example
@@ -246,6 +249,9 @@ export class ZooKeeper implements AsyncDisposable {
   createIfAbsent(path: string, data?: Data, options?: CreateIfAbsentOptions): Promise<void>;
   /**
    * Creates a node unless it exists, with a value that is encoded by `options.codec`.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    * @throws {@link BadArgumentsError} if the codec cannot encode the value, or any error of a plain `createIfAbsent`.
    */
   createIfAbsent<T>(path: string, data: T, options: CreateIfAbsentOptions & { codec: DataCodec<T> }): Promise<void>;
@@ -328,6 +334,9 @@ export class ZooKeeper implements AsyncDisposable {
   /**
    * Resolves if the node does not exist. This is a read, so another client can create the node afterwards. To make a
    * write depend on the check, use {@link Transaction.checkAbsent}.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    * @throws {@link NodeExistsError} or {@link NoAuthError}.
    */
   async checkAbsent(path: string, options?: ConsistencyOptions): Promise<void> {
@@ -441,6 +450,9 @@ export class ZooKeeper implements AsyncDisposable {
    * If the server cannot, because it is Apache ZooKeeper or the list exceeds its limits, the client lists the children
    * and reads each one. The result then has `atomic: false`, and omits children that were deleted meanwhile. The timeout
    * covers all steps.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    * @throws {@link NoNodeError}, or {@link NoAuthError} if the node or any child is unreadable. With `options.atomic`,
    * also {@link UnimplementedError}, or {@link MarshallingError} for a list that is too large.
    * @example
@@ -450,6 +462,9 @@ export class ZooKeeper implements AsyncDisposable {
   getChildrenWithData(path: string, options?: ChildrenWithDataOptions): Promise<ChildrenWithData>;
   /**
    * Returns the node's children with the Stat of each and its data, decoded by `options.codec`.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    * @throws the codec's error, usually a {@link CodecError}, or any error of a plain `getChildrenWithData`.
    */
   getChildrenWithData<T>(
@@ -805,6 +820,9 @@ export class ZooKeeper implements AsyncDisposable {
   /**
    * The client's clock, source of randomness and logger. Recipes use these, so that tests can control them. The logger
    * wraps the `logger` option: it takes the message first, whatever the library, and never throws.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    */
   get environment(): { readonly clock: Clock; readonly random: Random; readonly logger: ClientLogger | undefined } {
     return this.#core.settings;

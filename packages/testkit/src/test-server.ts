@@ -139,7 +139,12 @@ export class TestServer implements AsyncDisposable {
     return `${HOST}:${this.#port}`;
   }
 
-  /** The options that a client needs in virtual time: `connect(server.connectString, server.clientOptions)`. */
+  /**
+   * The options that a client needs in virtual time: `connect(server.connectString, server.clientOptions)`.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   get clientOptions(): { clock: Clock; network: Network; random: Random } {
     return { clock: this.#clock, network: this.#network, random: this.#random };
   }

@@ -37,7 +37,9 @@ export function defineServerCommands(root: LazyCommand, startServer: StartServer
 
 Options override the configuration file. The server also reads -D properties from JVMFLAGS and SERVER_JVMFLAGS, which may be set in zookeeper-env.sh or java.env next to the file.
 
-SIGTERM or SIGINT stops the server gracefully. A second signal stops it immediately. SIGQUIT logs a diagnostic report.`,
+SIGTERM or SIGINT stops the server gracefully. A second signal stops it immediately. SIGQUIT logs a diagnostic report.
+
+I/O threads, ClickHouse Keeper's operations, OTLP export and the parameters of the adaptive failure detectors are experimental: a minor release can change them.`,
     )
     .argument("[zoo.cfg]", "Configuration file")
     // The handler rejects extra arguments itself, with a hint for Apache's `PORT DATADIR` form.

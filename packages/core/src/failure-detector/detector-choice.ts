@@ -11,7 +11,12 @@ export const DETECTOR_KINDS = ["fixed", "chen", "bertier", "phi", "histogram"] a
 /** The name of a failure detection algorithm. */
 export type DetectorKind = (typeof DETECTOR_KINDS)[number];
 
-/** Selects a failure detector and its parameters. See docs/operations/failure-detection.md. */
+/**
+ * Selects a failure detector and its parameters. See docs/operations/failure-detection.md.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export interface DetectorChoice extends Partial<Omit<DetectorTuning, "intervalMs">> {
   /** The failure detection algorithm. */
   readonly kind: DetectorKind;

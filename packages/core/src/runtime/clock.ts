@@ -13,6 +13,9 @@ export interface TimerOptions {
 /**
  * A source of time and timers. State machines take the time as an input and only their drivers hold a Clock, so tests
  * and the simulator can replace it.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  */
 export interface Clock {
   /**

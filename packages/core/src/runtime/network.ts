@@ -161,7 +161,12 @@ export interface ConnectOptions {
   zeroCopyReads?: boolean;
 }
 
-/** Opens TCP connections and listeners. Tests and custom transports can replace it. */
+/**
+ * Opens TCP connections and listeners. Tests and custom transports can replace it.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export interface Network {
   /** Starts a listener. Rejects with a Node.js error `code` such as EADDRINUSE, EACCES or ENOTFOUND. */
   listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener>;

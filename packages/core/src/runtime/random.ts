@@ -1,6 +1,9 @@
 /**
  * A source of randomness for IDs, tie-breaking and jitter. An implementation is either cryptographically secure or
  * seeded.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  */
 export interface Random {
   /** Returns `size` random bytes in a new array. */

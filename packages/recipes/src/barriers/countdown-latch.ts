@@ -14,7 +14,12 @@ import { until, type WatchingReader } from "../core/until.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
 import { decimal } from "../counters/numbers.ts";
 
-/** Options for {@link CountdownLatch}. */
+/**
+ * Options for {@link CountdownLatch}.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export interface CountdownLatchOptions extends JournalOptions {
   /** The initial count, an integer of 1 or more. The value of the first process that counts down applies to all. */
   count: number;
@@ -25,6 +30,8 @@ const OPTIONS: OptionNames<CountdownLatchOptions> = { count: true, ...JOURNAL_OP
 /**
  * Thrown by {@link CountdownLatch.wait} if the latch node is deleted before the waiter has seen the count reach zero.
  *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  * @example
  * try {
  *   await new CountdownLatch(zk, "/latches/import", { count: 2 }).wait();
@@ -49,6 +56,8 @@ keepNames({ LatchDeletedError });
  * A distributed countdown latch. Waiters block until the count reaches zero. The node stores the remaining count as
  * decimal digits.
  *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  * @example
  * const latch = new CountdownLatch(zk, "/latches/import", { count: 2 });
  * await latch.countDown();

@@ -18,7 +18,12 @@ export interface ConfigurationOptions<T> extends BackgroundOptions, JournalOptio
   codec: DataCodec<T>;
   /** The value to use while the node is missing or empty. */
   initial: T;
-  /** The key that determines whether a rollout applies to `value` in this process. Default: the host name. */
+  /**
+   * The key that determines whether a rollout applies to `value` in this process. Default: the host name.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   unit?: string | undefined;
 }
 
@@ -30,7 +35,12 @@ const OPTIONS: OptionNames<ConfigurationOptions<unknown>> = {
   ...JOURNAL_OPTIONS,
 };
 
-/** A gradual rollout in progress. */
+/**
+ * A gradual rollout in progress.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export interface Rollout<T> {
   /** The new value. */
   readonly value: T;
@@ -83,6 +93,9 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
 
   /**
    * Returns the value for a rollout unit, such as a user id. The result is the same in every process.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    * @throws TypeError if `unit` is not a string
    */
   valueFor(unit: string): T {
@@ -93,7 +106,12 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
     return main === undefined ? this.#options.initial : main.value;
   }
 
-  /** The rollout in progress, or null. */
+  /**
+   * The rollout in progress, or null.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
+   */
   get rollout(): Rollout<T> | null {
     return this.#part(rolloutOf(this.path)) ?? null;
   }
@@ -129,6 +147,9 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
   /**
    * Rolls out a value to `percent` (0 to 100) of the units, while the others keep the old value. Call it again to raise
    * the percentage, or with 0 to roll back. Call `set` to complete the rollout. Raising the percentage only adds units.
+   *
+   * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+   * @experimental
    * @throws TypeError if `percent` is not a number, RangeError if it is out of range, or the same errors as `set`
    */
   async rollOut(value: T, options: { percent: number } & WaitOptions): Promise<void> {

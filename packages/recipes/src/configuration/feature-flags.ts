@@ -8,12 +8,22 @@ import { isInPercentage } from "../core/hash.ts";
 import { JOURNAL_OPTIONS, type JournalOptions } from "../core/journal.ts";
 import { NodeWriter, put } from "./node-writer.ts";
 
-/** Options for {@link FeatureFlags}. */
+/**
+ * Options for {@link FeatureFlags}.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export interface FeatureFlagsOptions extends BackgroundOptions, JournalOptions {}
 
 const OPTIONS: OptionNames<FeatureFlagsOptions> = { onError: true, ...JOURNAL_OPTIONS };
 
-/** The state of a feature flag: on or off for all units, or on for a percentage with exceptions. */
+/**
+ * The state of a feature flag: on or off for all units, or on for a percentage with exceptions.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export type FeatureFlag =
   | boolean
   | {
@@ -68,6 +78,8 @@ function checkDefaults(defaults: unknown): void {
  * Each flag is a child of `path` that holds `true`, `false`, or JSON such as
  * `{"percent":25,"on":["user-1"],"off":["user-2"]}`.
  *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  * @example
  * const flags = await new FeatureFlags(zk, "/flags", { newCheckout: false }).start();
  * await flags.set("newCheckout", { percent: 25 });

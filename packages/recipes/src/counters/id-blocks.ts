@@ -5,7 +5,12 @@ import { SingleFlight } from "../core/single-flight.ts";
 import { AtomicLong } from "./atomic-long.ts";
 import { COUNTER_OPTIONS, type CounterOptions, checkCounterArguments } from "./counter-options.ts";
 
-/** Options for {@link IdBlocks}. */
+/**
+ * Options for {@link IdBlocks}.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export interface IdBlocksOptions extends CounterOptions {
   /** The number of ids to reserve at a time, at least 1. Default 1000. */
   size?: number | undefined;
@@ -19,6 +24,8 @@ const OPTIONS: OptionNames<IdBlocksOptions> = { size: true, ...COUNTER_OPTIONS }
  *
  * Compatible with Curator's `CachedAtomicLong` on the same path.
  *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  * @example
  * const ids = new IdBlocks(zk, "/ids/orders", { size: 100 });
  * console.log(await ids.next());

@@ -6,7 +6,12 @@ import { ServerClock } from "../core/server-clock.ts";
 import { AtomicValue } from "./atomic-value.ts";
 import { decimal } from "./numbers.ts";
 
-/** Options for {@link RateLimiter}. All processes must use the same `limit`, `perMs` and `burst`. */
+/**
+ * Options for {@link RateLimiter}. All processes must use the same `limit`, `perMs` and `burst`.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export interface RateLimiterOptions extends JournalOptions {
   /** The number of permits per `perMs` milliseconds. */
   limit: number;
@@ -30,6 +35,8 @@ const MICROS = 1000;
  * Each permit advances it by one interval, and the caller waits until it is within the burst allowance. Times come from
  * the leader's clock, so clock skew between clients has no effect.
  *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  * @see https://en.wikipedia.org/wiki/Generic_cell_rate_algorithm
  * @example
  * const limiter = new RateLimiter(zk, "/limits/api", { limit: 100, perMs: 1000 });

@@ -6,7 +6,12 @@ import { ShardedLayout } from "./layouts.ts";
 import type { PreparedPut } from "./prepared-put.ts";
 import { checkValue, QUEUE_OPTIONS, type QueueOptions, QueueSettings } from "./queue-options.ts";
 
-/** Options for {@link ShardedQueue}. */
+/**
+ * Options for {@link ShardedQueue}.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export interface ShardedQueueOptions<T> extends Omit<QueueOptions<T>, "format" | "lockPath" | "maxItems"> {
   /** The approximate number of entries per shard, from 1 to 10,000. Default 5000. */
   shardItems?: number | undefined;
@@ -26,6 +31,8 @@ const OPTIONS: OptionNames<ShardedQueueOptions<unknown>> = { ...SHARED_OPTIONS, 
  *
  * Any producer can create the next shard. A shard is deleted in one transaction, which fails while it has entries.
  *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  * @example
  * const events = new ShardedQueue(zk, "/queues/events", { codec: text });
  * await events.put("signed up");

@@ -31,7 +31,12 @@ import { aclOption, checkChroot, parentOf, withParent } from "../core/parents.ts
 import { until, type WatchingReader } from "../core/until.ts";
 import { ReadSet } from "./read-set.ts";
 
-/** Options for {@link TwoPhaseCommit}. */
+/**
+ * Options for {@link TwoPhaseCommit}.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export interface TwoPhaseCommitOptions {
   /**
    * The ACL of the proposal, the votes and the decision. All participants need READ and CREATE. Default: the client's
@@ -45,12 +50,19 @@ const OPTIONS: OptionNames<TwoPhaseCommitOptions> = { acl: true };
 /** How often `forget` lists and deletes the nodes if other clients keep changing them. */
 const MAX_FORGET_ATTEMPTS = 10;
 
-/** The outcome of a {@link TwoPhaseCommit}. */
+/**
+ * The outcome of a {@link TwoPhaseCommit}.
+ *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
+ */
 export type CommitDecision = "commit" | "abort";
 
 /**
  * The site is not a participant of the proposal, or the proposal does not exist.
  *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  * @example
  * try {
  *   await new TwoPhaseCommit(zk, "/commits/order-17").vote("billing");
@@ -83,6 +95,8 @@ interface Proposal {
  * any client may decide: a site commits when it sees all votes, and aborts when it times out. Unlike in classic
  * two-phase commit, a failed coordinator does not block the sites.
  *
+ * Experimental: it can change in a minor release; see docs/reference/versioning.md.
+ * @experimental
  * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_twoPhasedCommit
  * @example
  * const commit = new TwoPhaseCommit<{ amount: number }>(zk, "/commits/order-17");
