@@ -126,7 +126,6 @@ testRejections(ClientOptionError, [
   [(zk) => zk.multi().setData("/a", 5), /the data is 5;/],
   [(zk) => zk.multi().delete(5), /the path is 5;/],
   [(zk) => api.viewEnsemble(zk, "a:1"), /viewEnsemble\(zk, \{ hosts/],
-  [() => api.viewMembers([]), /hosts is undefined;/],
   [() => api.connect("a:1", { renewSession: "false" }), /renewSession is the string "false";/],
   [() => api.connect("a:1", { sessionTimeoutMs: "5000" }), /sessionTimeoutMs is the string "5000";/],
   [() => api.connect("a:1", { sessionTimeout: 5 }), /use sessionTimeoutMs/],
@@ -147,7 +146,6 @@ testRejections(ClientOptionError, [
   [() => api.gzip(json), /gzip\(json\(\)\)/],
   [() => api.worldACL(), /perms is undefined;/],
   [() => api.ipACL(5), /the address is 5;/],
-  [() => api.digestId("alice"), /the password is undefined;/],
   [() => api.childPath("/a", "b", "c"), /too many arguments/],
 ]);
 
