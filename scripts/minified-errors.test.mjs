@@ -6,7 +6,10 @@ import { compileFunction } from "node:vm";
 import { buildSync } from "esbuild";
 import { root } from "./setup.mjs";
 
-/** Returns the exports of a minified bundle of `contents`. */
+/**
+ * Returns the exports of a minified bundle of `contents`.
+ * @returns {Record<string, any>}
+ */
 function loadMinified(contents) {
   const { outputFiles } = buildSync({
     stdin: { contents, resolveDir: root },

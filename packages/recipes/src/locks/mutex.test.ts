@@ -199,13 +199,18 @@ recipeTest("the holder is notified when its node is deleted", async ({ zk, conne
   assert.equal(deletedLock.isHeld, false);
 });
 
-recipeTest("an uncontended acquire and release take three requests", async ({ zk }) => {
-  const mutex = new Mutex(zk, PATH);
-  await mutex.run(() => undefined);
-  const before = zk.counters.requests;
-  await mutex.run(() => undefined);
-  assert.equal(zk.counters.requests - before, 3);
-});
+recipeTest(
+  "an uncontended acquire and release take three requests, and run adds a watch for its signal",
+  async ({ zk }) => {
+    const mutex = new Mutex(zk, PATH);
+    await mutex.run(() => undefined);
+    const before = zk.counters.requests;
+    await (await mutex.acquire()).release();
+    assert.equal(zk.counters.requests - before, 3);
+    await mutex.run(() => undefined);
+    assert.equal(zk.counters.requests - before, 3 + 4);
+  },
+);
 
 recipeTest("handles share a node until the last one is released", async ({ server, zk, advance, assertPending }) => {
   const mutex = new Mutex(zk, PATH);
