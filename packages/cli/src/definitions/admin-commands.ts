@@ -289,7 +289,7 @@ function defineRecoveryCommands(root: LazyCommand): void {
     .command("repair")
     .summary("Replace a member's data with a copy from the leader")
     .description(
-      "Replace the data of a stopped member with a copy from the leader, and keep its old files. Use this after a digest mismatch, when the ensemble rejects the member, or when automatic repair is disabled or has reached its limit.",
+      "Replace the data of a stopped member with a copy from the leader, and keep its old files. Use this when vivarium doctor has compared the members and this one's data is wrong, when the ensemble rejects the member, or when automatic repair is disabled or has reached its limit.",
     )
     .argument("<zoo.cfg>", "Configuration file of the stopped member")
     .option("--yes", yes)

@@ -11,24 +11,32 @@ import { walkTree } from "./walk-tree.ts";
 /** How many differing paths are listed. */
 const MAX_LISTED_PATHS = 10;
 
-/** Two members whose trees differ. */
-export interface Difference {
+/** A member whose tree differs from that of the largest group of members that agree. */
+interface Difference {
+  /** The members of the group that it differs from. */
+  readonly group: readonly ServerInfo[];
+  /** The member of the group that `evidence` is about. */
   readonly one: ServerInfo;
+  /** The member that differs. */
   readonly other: ServerInfo;
   readonly evidence: readonly string[];
 }
 
-/**
- * Compares the trees of live members by their digests and node counts at a common zxid. If two members differ, it reads
- * their nodes to find the differing paths.
- */
-export async function compareMembers(
-  members: readonly MemberState[],
+/** The result of comparing the trees of the serving members. */
+export interface Comparison {
+  readonly differences: readonly Difference[];
+  readonly uncompared: readonly ServerInfo[];
+  /** The newest zxid at which every serving member has a digest. Undefined if there is none, or only one member. */
+  readonly commonZxid: number | undefined;
+}
+
+/** Reports the members that differ, and reads their nodes to find the differing paths. */
+export async function diagnoseComparison(
+  { differences, uncompared }: Comparison,
   options: { readonly identity: ClientOptions; readonly limit: number },
 ): Promise<Diagnosis> {
-  const { differences, uncompared } = compareStates(members);
   const findings: Finding[] = [];
-  for (const { one, other, evidence } of differences) {
+  for (const { group, one, other, evidence } of differences) {
     const paths = await differingNodes(one, other, options).catch((error: Error) => [
       `(${adviceFor("cli", error.message)})`,
     ]);
@@ -36,13 +44,13 @@ export async function compareMembers(
       kind: "data-mismatch",
       severity: "error",
       where: `${one.name}, ${other.name}`,
-      cause: "These servers hold different data, so clients get different results depending on the server.",
+      cause: `The data of ${other.name} differs from that of ${group.map(({ name }) => name).join(" and ")}, so clients get different results depending on the server.`,
       evidence: [
         ...evidence,
         ...paths.slice(0, MAX_LISTED_PATHS).map((path) => `They differ in ${path}`),
         ...(paths.length > MAX_LISTED_PATHS ? [`and ${paths.length - MAX_LISTED_PATHS} more.`] : []),
       ],
-      remedy: `Back up both, then decide which is right: usually the one that a quorum agrees with. ${REPAIR_ADVICE}`,
+      remedy: `Back up both, then decide which is right: usually the one that a quorum agrees with, unless that quorum copied its tree from one leader. A digest alarm does not show which is wrong. If the leader is wrong, stop it first. ${REPAIR_ADVICE}`,
     });
   }
   const unchecked = uncompared.map(
@@ -53,13 +61,10 @@ export async function compareMembers(
 }
 
 /**
- * Compares every member with the largest group of members that agree. A member without a comparable digest is reported
- * as not compared, unless its node count differs.
+ * Compares every member with the largest group of members that agree, by their digests and node counts at a common zxid.
+ * A member without a comparable digest is reported as not compared, unless its node count differs.
  */
-export function compareStates(members: readonly MemberState[]): {
-  differences: Difference[];
-  uncompared: ServerInfo[];
-} {
+export function compareMembers(members: readonly MemberState[]): Comparison {
   const differences: Difference[] = [];
   const uncompared: ServerInfo[] = [];
   const groups = members
@@ -72,11 +77,17 @@ export function compareStates(members: readonly MemberState[]): {
       const evidence = one === member ? undefined : compare(one, member);
       return evidence === undefined ? [] : [{ one: one.server, other: member.server, evidence }];
     });
-    const difference = results.find(({ evidence }) => evidence.length > 0);
-    if (difference !== undefined) differences.push(difference);
+    const differing = results.filter(({ evidence }) => evidence.length > 0);
+    if (differing[0] !== undefined) differences.push({ ...differing[0], group: differing.map(({ one }) => one) });
     else if (results.length === 0) uncompared.push(member.server);
   }
-  return { differences, uncompared };
+  return { differences, uncompared, commonZxid: newestCommonZxid(members) };
+}
+
+function newestCommonZxid([first, ...others]: readonly MemberState[]): number | undefined {
+  if (first === undefined || others.length === 0) return undefined;
+  const zxids = [...first.digests.keys()].filter((zxid) => others.every(({ digests }) => digests.has(zxid)));
+  return zxids.length === 0 ? undefined : Math.max(...zxids);
 }
 
 /** The evidence that two members differ: empty if they are equal, and undefined if that is unknown. */

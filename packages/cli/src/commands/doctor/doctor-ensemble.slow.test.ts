@@ -185,7 +185,7 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
 });
 
 test(
-  "busy members are healthy, a member without digests is unchecked, and a quarantined member is reported",
+  "busy members are healthy, a member without digests is unchecked, and a diverged member is named",
   onLinux,
   async (t) => {
     const start = await createServerStarter(t);
@@ -221,8 +221,11 @@ test(
       body: { type: OpCode.setData, path: "/app", data: Buffer.from("ill"), version: 9 },
       digest: null,
     });
-    while (diverged.status().digestAlarm !== "quarantined") await zk.setData("/", "next");
-    assert.deepEqual(kindsOf(await examine(hosts.join())), ["quarantined"]);
+    while (diverged.status().digestAlarm !== "mismatch") await zk.setData("/", "next");
+    const diagnosis = await examine(hosts.join());
+    assert.deepEqual(kindsOf(diagnosis).sort(), ["data-mismatch", "digest-mismatch"]);
+    const difference = diagnosis.findings.find(({ kind }) => kind === "data-mismatch");
+    assert.match(String(difference?.cause), /^The data of server 3 .* from that of server [12] .* and server [12] /);
   },
 );
 

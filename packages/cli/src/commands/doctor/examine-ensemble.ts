@@ -13,7 +13,7 @@ import { adviceFor } from "@vivarium/core/base";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
-import { compareMembers } from "./compare-members.ts";
+import { compareMembers, diagnoseComparison } from "./compare-members.ts";
 import { countersOf, reportedCounterFindings } from "./counter-findings.ts";
 import { examineLiveFailover } from "./failover.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding, plural } from "./finding.ts";
@@ -73,16 +73,17 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const serving = servers.filter(({ view }) => view.isServing);
     const states = await sampleMembers(serving);
     findings.push(...severalLeaders(states), ...differentClusters(serving));
+    const comparison = compareMembers(states);
     const parts = [
       { findings, notes },
-      digestAlarms(servers),
+      digestAlarms(servers, comparison),
       diagnoseMissingAddresses(members),
       diagnoseMissingResponses(servers, unidentified),
       examineLivePasswords(members),
       examineLiveFailover(members),
       examineVersions(members),
     ];
-    parts.push(await compareMembers(states, { identity, limit: maxNodes }));
+    parts.push(await diagnoseComparison(comparison, { identity, limit: maxNodes }));
     if (isRefused) parts.push(couldNotCheck(REFUSED_SESSION));
     if (config === undefined) return diagnosisOf(parts);
     const tree = await examineTree(zk, maxNodes).catch((error: unknown) => {

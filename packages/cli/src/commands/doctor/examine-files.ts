@@ -75,12 +75,9 @@ async function examineOnce(files: ExaminedFiles): Promise<Diagnosis> {
   if (preconditions.findings.length > 0 || preconditions.unchecked !== undefined) return preconditions;
   const alarm = await runCheck(() => digestAlarm(files));
   const recovered = await runCheck(() => checkRecovery(files));
-  const canStart =
-    recovered.unchecked === undefined &&
-    !recovered.findings.some(({ kind }) => kind.startsWith("damaged-") || kind === "digest-mismatch");
   const diagnosis = diagnosisOf([
     alarm,
-    await runCheck(() => damagedLogs(files, canStart ? UNNEEDED_LOG_ADVICE : REPAIR_ADVICE)),
+    await runCheck(() => damagedLogs(files, damagedLogAdvice(recovered))),
     await runCheck(() => damagedSnapshots(files)),
     recovered,
     await runCheck(() => diskSpace(files)),
@@ -90,6 +87,12 @@ async function examineOnce(files: ExaminedFiles): Promise<Diagnosis> {
   const isRepeated = ({ kind, where }: Finding, index: number) =>
     kind === "damaged-log" && findings.slice(0, index).some((other) => other.kind === kind && other.where === where);
   return { ...diagnosis, findings: findings.filter((finding, index) => !isRepeated(finding, index)) };
+}
+
+/** Chooses the remedy for a damaged log by whether the data loads without that log. */
+function damagedLogAdvice({ findings, unchecked }: Diagnosis): string {
+  if (unchecked !== undefined || findings.some(({ kind }) => kind.startsWith("damaged-"))) return REPAIR_ADVICE;
+  return findings.some(({ kind }) => kind === "digest-mismatch") ? DIGEST_ADVICE : UNNEEDED_LOG_ADVICE;
 }
 
 /** Runs one check. Damaged data becomes a finding. Any other I/O error is reported as "could not check". */
@@ -143,6 +146,10 @@ export async function storedIntegrityFindings(snapshots: string, lastZxid: Zxid)
   return diagnosisOf([await digestAlarm({ snapshots }), await checkStoredRefusal({ snapshots }, lastZxid)]).findings;
 }
 
+const COPIED_TREE = "A tree was copied to or from this server since then, so the alarm does not close by itself.";
+const QUARANTINE_ADVICE =
+  "Do not delete any files. Compare the other members by running vivarium doctor with their addresses. Then decide whether to keep their data or this server's, as docs/operations/digests.md describes.";
+
 async function digestAlarm({ snapshots }: Pick<ExaminedFiles, "snapshots">): Promise<Diagnosis> {
   const alarm = await readDigestAlarm(disk, snapshots);
   if (alarm === null) return toDiagnosis();
@@ -152,10 +159,10 @@ async function digestAlarm({ snapshots }: Pick<ExaminedFiles, "snapshots">): Pro
     severity: "error",
     where: snapshots,
     cause: isQuarantined
-      ? "This server is quarantined and not serving, because its data is wrong."
+      ? "This server is quarantined, so it refuses to start."
       : "This server's digest alarm is open.",
-    evidence: [`${digestAlarmText(alarm)}.`],
-    remedy: isQuarantined ? `See docs/operations/digests.md. ${REPAIR_ADVICE}` : DIGEST_ADVICE,
+    evidence: [`${digestAlarmText(alarm)}.`, ...(alarm.isCopied ? [COPIED_TREE] : [])],
+    remedy: isQuarantined ? QUARANTINE_ADVICE : DIGEST_ADVICE,
   });
 }
 

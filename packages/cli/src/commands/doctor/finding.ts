@@ -82,6 +82,8 @@ export function findingText({ kind, severity, where, cause, evidence, remedy }: 
 export const OUT_OF_SERVICE_ADVICE =
   "Keep its files, and check that its data volumes are mounted. A member that is joining or under repair finishes by itself once it runs and a quorum of the others serves; otherwise its log says what to do. See docs/operations/repair.md.";
 
-/** The remedy for a digest mismatch that does not show yet which tree is wrong. */
-export const DIGEST_ADVICE =
-  "Do not delete any files. Start all members, so that they can compare their trees. On a standalone server, restore a backup, or accept the data by starting it once with digest.onMismatch=log. See docs/operations/digests.md.";
+/** How the operator closes a digest alarm, as the end of a sentence. */
+export const ACCEPT_DATA = "accept the data by starting the server once with digest.onMismatch=log";
+
+/** The remedy for a digest mismatch before the members have been compared. It must not advise a repair. */
+export const DIGEST_ADVICE = `Do not delete any files: this server's tree may be the right one. Start all members, and compare them by running vivarium doctor with their addresses. If there is no other member, restore a backup into a new directory, or ${ACCEPT_DATA}. See docs/operations/digests.md.`;

@@ -36,6 +36,9 @@ async function doctor(...args: string[]): Promise<string[]> {
   const { findings, unchecked } = JSON.parse(terminal.printed) as Diagnosis;
   assert.equal(code, findings.length > 0 ? DAMAGED : unchecked === undefined ? HEALTHY : UNCHECKED);
   for (const { remedy } of findings) assert.doesNotMatch(remedy, /\bempty (its|the)|\bDelete th/);
+  if (findings.some(({ kind }) => kind === "digest-mismatch" || kind === "quarantined")) {
+    for (const { remedy } of findings) assert.doesNotMatch(remedy, /vivarium repair/);
+  }
   // Ignore disk-full, which depends on the test machine.
   const kinds = findings.map(({ kind }) => kind).filter((kind) => kind !== "disk-full");
   return [...kinds, ...(unchecked === undefined ? [] : ["unchecked"])].sort();
@@ -83,6 +86,21 @@ const cases: readonly Case[] = [
     doctor: ["digest-mismatch"],
     snapshots: HEALTHY,
     logs: DAMAGED,
+  },
+  {
+    about: "a digest mismatch, and damage in a log that is not replayed",
+    inject: async (path) => {
+      await tamperWithLogDigest(path("log.21"), "last");
+      await truncate(path("log.1"), 200);
+    },
+    doctor: ["damaged-log", "digest-mismatch"],
+    snapshots: HEALTHY,
+  },
+  {
+    about: "a quarantine by an earlier build",
+    inject: (path) => writeFile(path("digestAlarm"), "state=quarantined\nzxid=0x3\ncause=quorum\n"),
+    doctor: ["quarantined"],
+    snapshots: HEALTHY,
   },
   {
     about: "a truncated older snapshot",

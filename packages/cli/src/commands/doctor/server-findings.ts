@@ -1,4 +1,4 @@
-import { bytesText, DIGEST_ADVICE, type Finding, OUT_OF_SERVICE_ADVICE, plural, REPAIR_ADVICE } from "./finding.ts";
+import { bytesText, type Finding, OUT_OF_SERVICE_ADVICE, plural } from "./finding.ts";
 import type { ServerInfo } from "./query-servers.ts";
 
 /** Looks for one kind of problem in the servers' metrics and settings. */
@@ -50,25 +50,14 @@ const notServing: Check = forEachServer(({ name, view }) => {
       remedy: "Wait while the numbers grow. If the sync keeps starting again, see docs/operations/sync.md.",
     };
   }
-  if (reason?.startsWith("its replay may have crossed a gap")) {
-    return {
-      kind: "digest-mismatch",
-      severity: "error",
-      where: name,
-      cause: "This server is not serving until a quorum has confirmed its tree.",
-      evidence: [`${reason}.`],
-      remedy: DIGEST_ADVICE,
-    };
-  }
   if (reason !== undefined) {
-    const isQuarantined = reason.startsWith("it is quarantined");
     return {
-      kind: isQuarantined ? "quarantined" : "out-of-service",
+      kind: "out-of-service",
       severity: "error",
       where: name,
       cause: "This server has taken itself out of service, because its data is incomplete or cannot be trusted.",
       evidence: [`${reason}.`],
-      remedy: isQuarantined ? REPAIR_ADVICE : OUT_OF_SERVICE_ADVICE,
+      remedy: OUT_OF_SERVICE_ADVICE,
     };
   }
   if (diskStallOf(view) !== undefined) return undefined;

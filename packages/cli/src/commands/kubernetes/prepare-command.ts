@@ -124,7 +124,7 @@ class Preparation {
   /** Keeps the server stopped and leaves the volume to the operator. */
   async #hold(config: ReleaseConfig): Promise<Outcome> {
     const { namespace } = this.#release;
-    const command = `kubectl -n ${namespace} exec ${podName(this.#release, this.#id)} -c prepare -- vivarium repair ${this.#paths.configFile}`;
+    const command = `kubectl -n ${namespace} exec ${podName(this.#release, this.#id)} -c prepare -- vivarium doctor ${this.#paths.configFile}`;
     this.#notice(
       `this pod is held for maintenance, and its server is stopped. Run tools in this container, for example: ${command}. To start the server, remove the pod from maintenance.pods.`,
     );

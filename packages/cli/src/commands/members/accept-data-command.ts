@@ -74,7 +74,7 @@ function describe(result: Exclude<Acceptance, { outcome: "not needed" }>, config
       "The newest snapshot was written during writes that the log does not have, so the tree may hold parts of them. To use an older snapshot instead, move that file away first.",
     );
     if (config.isDistributed)
-      lines.push("Otherwise this member's tree can differ from the others', and it can be quarantined.");
+      lines.push("Otherwise this member's tree can differ from the others', which opens a digest alarm.");
   }
   if (!config.isDistributed)
     lines.push("New writes use those zxids again. Restart the clients, and take a full backup.");
