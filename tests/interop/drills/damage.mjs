@@ -123,6 +123,23 @@ export const damageDrills = [
     },
   },
   {
+    name: "restart and purge with a digest alarm and preserved files in the data directory",
+    config: { snapCount: 10, "autopurge.purgeInterval": 1 },
+    async run(site) {
+      const [host] = site.hosts;
+      await site.start();
+      await site.write(5);
+      await site.stop();
+      await host.sh("printf 'state=mismatch\\nzxid=0x3\\n' > $SNAPSHOTS/digestAlarm");
+      await host.sh("mkdir -p data/preserved/version-2; ln $SNAPSHOTS/snapshot.* $LOGS/log.* data/preserved/version-2");
+      await site.start();
+      await writeUntilSnapshots(site, host, 7);
+      await site.restart();
+      await until("the purge", () => snapshotsOf(host).length <= 4, DEADLINE);
+      await host.sh("vivarium snapshot verify data/preserved && vivarium log verify data/preserved");
+    },
+  },
+  {
     name: "purge and back up after a wrong digest was logged for a correct transaction",
     async run(site) {
       const [host] = site.hosts;

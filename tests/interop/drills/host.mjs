@@ -10,7 +10,7 @@ import { repoDir } from "../lib/paths.mjs";
 import { servers, temporaryDir } from "../lib/suite.mjs";
 
 /** The files that a server may write although it refuses to serve: its lock, and the record of the refusal. */
-const NOT_DATA = ["vivarium.lock", "historyRefused", "digestAlarm"];
+const NOT_DATA = ["vivarium.lock", "historyRefused"];
 
 /** @type {Promise<string[]> | undefined} */
 let jvmOptions;

@@ -36,7 +36,7 @@ export function defineDataCommands(root: LazyCommand): void {
     .command("purge")
     .summary("Delete old snapshots and transaction logs")
     .description(
-      `Delete old snapshots and transaction logs, like zkCleanup.sh. On a stopped server, the command first loads the data, which takes as much memory as the server needs, and deletes nothing if that fails.
+      `Delete old snapshots and transaction logs, like zkCleanup.sh. On a stopped server, the command first loads the data, which takes as much memory as the server needs, and deletes nothing if that fails. After a digest mismatch, the existing files are first kept in the directory "preserved".
 
 For a running server, pass --online or set autopurge.purgeInterval. To delete old backups, use vivarium backup purge.`,
     )
@@ -53,8 +53,7 @@ For a running server, pass --online or set autopurge.purgeInterval. To delete ol
     .option("--dry-run", "List the files without deleting them")
     .epilog({
       examples: ["vivarium purge zoo.cfg --keep 5"],
-      exitCodes:
-        "0 success, 1 digest mismatch, 2 invalid arguments, 3 data directory missing or in use, 10 damaged or unreadable files",
+      exitCodes: "0 success, 2 invalid arguments, 3 data directory missing or in use, 10 damaged or unreadable files",
     })
     .handler(async () => (await import("../commands/files/purge-command.ts")).purgeCommand);
   defineLogCommand(root);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { chown, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -9,6 +9,7 @@ import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/startup";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { tamperWithLogDigest } from "../../testing/tampered-files.ts";
 
 const purgeCommand = cliCommand("purge");
 
@@ -80,3 +81,50 @@ test("purge deletes nothing from a directory whose data cannot be loaded", async
   }
   assert.equal((await snapshots()).length, 6);
 });
+
+const ALARM = "state=mismatch\nzxid=0x7\n";
+const namesBelow = async (directory: string) => (await readdir(directory, { recursive: true })).sort();
+
+const mismatches: readonly [about: string, inject: (path: (name: string) => string) => Promise<void>][] = [
+  ["an open digest alarm", (path) => writeFile(path("digestAlarm"), ALARM)],
+  ["a digest mismatch that no server has seen", (path) => tamperWithLogDigest(path("log.7"), "last")],
+];
+
+for (const [description, inject] of mismatches) {
+  test(`with ${description}, purge preserves the files once, where the file tools can read them`, async (t) => {
+    const { server, dataDir, path, snapshots } = await startWithSnapshots(t);
+    await server.stop();
+    await inject(path);
+    const before = await namesBelow(dataDir);
+    const dataFiles = (await namesBelow(path(""))).filter((name) => /^(log|snapshot)\./.test(name));
+    assert.equal((await purge(dataDir, "--dry-run")).code, 0);
+    assert.deepEqual(await namesBelow(dataDir), before);
+
+    const preserved = join(dataDir, "preserved");
+    for (const keep of [4, 3]) {
+      const { code, err } = await purge(dataDir, "--keep", `${keep}`);
+      assert.match(`${code} ${err}`, /^0 .*"preserved".*vivarium doctor/);
+      assert.equal((await snapshots()).length, keep);
+      assert.deepEqual(await namesBelow(join(preserved, "version-2")), dataFiles);
+      assert.equal(await readFile(path("digestAlarm"), "utf8"), ALARM);
+    }
+    const terminal = new FakeTerminal();
+    assert.equal(await cliCommand("snapshot")({ args: ["verify", preserved], terminal }), 0);
+    assert.equal(await cliCommand("log")({ args: ["dump", preserved], terminal }), 0);
+    assert.match(terminal.printed, /\/n0/);
+  });
+
+  const asRoot = { skip: process.getuid?.() !== 0 };
+  test(`with ${description}, a purge by root leaves every file to the server's user`, asRoot, async (t) => {
+    const { server, dataDir, path, snapshots } = await startWithSnapshots(t);
+    await server.stop();
+    await inject(path);
+    for (const name of ["", ...(await namesBelow(dataDir))]) await chown(join(dataDir, name), 1234, 2345);
+    const { code, err } = await purge(dataDir);
+    assert.deepEqual([code, (await snapshots()).length], [0, 3], err);
+    for (const name of await namesBelow(dataDir)) {
+      const { uid, gid } = await stat(join(dataDir, name));
+      assert.deepEqual([name, uid, gid], [name, 1234, 2345]);
+    }
+  });
+}

@@ -8,6 +8,7 @@ import {
   isSnapshotIntact,
   MIN_SNAP_RETAIN_COUNT,
   PRESERVED_DIRECTORY,
+  preserveIfAlarmIsOpen,
   purgeFiles,
   readDigestAlarm,
   refuseUnfinishedRepair,
@@ -19,6 +20,7 @@ import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import { reportError } from "../backup/backup-command.ts";
 import { type DataLocation, readDataLocation } from "../backup/locations.ts";
+import { ownerToRunAs } from "../migration/data-owner.ts";
 import { serverPidFor } from "../service/server-process.ts";
 
 const PRESERVED_NOTE = `This data has a digest mismatch, so a purge keeps the files from before it in the directory "${PRESERVED_DIRECTORY}". Run \`vivarium doctor\`.`;
@@ -46,11 +48,17 @@ export async function purgeCommand({ line, terminal }: Invocation): Promise<Exit
       const keep = plan.keep ?? Math.max(snapRetainCount, MIN_SNAP_RETAIN_COUNT);
       const files = await findPurgeable(disk, directories, keep, isSnapshotIntact);
       const hasAlarm = (await readDigestAlarm(disk, directories.snapshots)) !== null;
+      const hasMismatch = hasAlarm || mismatchZxid !== undefined;
       if (!plan.isDryRun && files.length > 0) {
-        if (!hasAlarm && mismatchZxid !== undefined) await openAlarm(disk, directories, mismatchZxid);
+        if (hasMismatch) {
+          await asServerUser(directories, async () => {
+            if (!hasAlarm && mismatchZxid !== undefined) await openAlarm(disk, directories, mismatchZxid);
+            await preserveIfAlarmIsOpen(disk, directories);
+          });
+        }
         await purgeFiles(disk, directories, files);
       }
-      if (hasAlarm || mismatchZxid !== undefined) note(PRESERVED_NOTE);
+      if (hasMismatch) note(PRESERVED_NOTE);
       for (const file of files) terminal.print(`${file}\n`);
       progress.note(`${plan.isDryRun ? "Files to delete" : "Files deleted"}: ${files.length}.`);
       return ExitCode.ok;
@@ -90,6 +98,21 @@ async function requireRecoverable(disk: Disk, directories: DataDirectories, onWa
   const replay = await DigestReplay.of({ disk, snapshots: directories.snapshots, logs: directories.logs });
   const { state } = await checkDataDirectory({ disk, directories, onWarning, state: replay });
   return replay.verdict(state).unresolved?.zxid;
+}
+
+/** If root runs the command, runs `work` as the server's user, which must be able to read and delete the new files. */
+async function asServerUser(directories: DataDirectories, work: () => Promise<void>): Promise<void> {
+  const owner = await ownerToRunAs(directories);
+  if (owner === undefined) return work();
+  const rootGid = process.getegid?.() ?? 0;
+  try {
+    process.setegid?.(owner.gid);
+    process.seteuid?.(owner.uid);
+    await work();
+  } finally {
+    process.seteuid?.(0);
+    process.setegid?.(rootGid);
+  }
 }
 
 /** Opens the digest alarm as the server's next start would, so that the purge preserves the files. */

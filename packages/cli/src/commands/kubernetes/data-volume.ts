@@ -4,6 +4,7 @@ import type { Clock, Disk } from "@vivarium/core/runtime";
 import { isOnlyVoter } from "@vivarium/server/internal/config";
 import {
   DataDirectories,
+  PRESERVED_DIRECTORY,
   QUARANTINE_DIRECTORY,
   readClusterId,
   readEpochs,
@@ -18,6 +19,7 @@ import type { Volume, VolumeRecord } from "./start-decision.ts";
 
 const VERSION_DIRECTORY = "version-2";
 const STAGING_DIRECTORY = "bootstrap";
+const OWN_DIRECTORIES = new Set([STAGING_DIRECTORY, QUARANTINE_DIRECTORY, PRESERVED_DIRECTORY]);
 const SET_ASIDE_PREFIX = "set-aside-";
 const DATA_FILE = /^(?:snapshot|log)\.[0-9a-f]+(?:\.gz|\.snappy)?$/;
 
@@ -188,7 +190,7 @@ export class DataVolume {
     const { dataDir } = this.#options;
     for (const name of await this.#namesIn(dataDir)) {
       if (DATA_FILE.test(name)) return join(dataDir, name);
-      const isOwn = name === STAGING_DIRECTORY || name === QUARANTINE_DIRECTORY || name.startsWith(SET_ASIDE_PREFIX);
+      const isOwn = OWN_DIRECTORIES.has(name) || name.startsWith(SET_ASIDE_PREFIX);
       // Only root can read lost+found.
       if (isOwn || name === "lost+found") continue;
       if ((await this.#disk.stat(join(dataDir, name)))?.kind !== "directory") continue;
