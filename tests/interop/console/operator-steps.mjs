@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { put } from "../lib/gateway.mjs";
@@ -174,6 +174,27 @@ export const operatorSteps = {
     await assertAccessible(page, axe, "three servers");
     await page.getByRole("combobox", { name: "Ensemble" }).selectOption("alone");
     await page.getByText("standalone").waitFor();
+  },
+
+  async "a digest alarm is shown on the member that has it"({ page, axe, startGateway, after }) {
+    const ensemble = await startEnsemble({ kind: () => "vivarium", config: { tickTime: 2000 } });
+    after(() =>
+      ensemble.stop().then(() => ensemble.members.map(({ dataDir }) => rmSync(dataDir, { recursive: true }))),
+    );
+    const [first, second] = await ensemble.followers();
+    const alarms = [
+      { member: first, cause: "copied", text: /Digest alarm.*did not match.*vivarium doctor/ },
+      { member: second, cause: "gap_copied", text: /Digest alarm.*may have a gap.*vivarium doctor/ },
+    ];
+    for (const { member, cause } of alarms) {
+      await member.stop();
+      writeFileSync(join(member.dataDir, "version-2/digestAlarm"), `state=mismatch\nzxid=0x1\ncause=${cause}\n`);
+      await member.start();
+    }
+    await open(page, await startGateway({ hostPort: ensemble.connectString }, "--console", "write"), "/ensemble/");
+    for (const { member, text } of alarms) await region(page, `Server ${member.sid}`).getByText(text).waitFor();
+    assert.equal(await page.getByText("Digest alarm.").count(), alarms.length);
+    await assertAccessible(page, axe, "digest alarms");
   },
 
   async "every view and dialog is accessible in dark mode and fits a phone screen"({ page, gateway, axe }) {

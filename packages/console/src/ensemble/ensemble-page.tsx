@@ -102,7 +102,12 @@ export function EnsemblePage() {
       <div class="cards servers">
         {view.isLoading && <Loading>Loading servers…</Loading>}
         {view.value?.servers.map((server) => (
-          <ServerCard key={server.client ?? server.id} server={server} version={isWritable ? version : undefined} />
+          <ServerCard
+            key={server.client ?? server.id}
+            server={server}
+            metrics={metrics.value?.servers.find(({ client }) => client === server.client)?.metrics}
+            version={isWritable ? version : undefined}
+          />
         ))}
       </div>
       {membershipLog.changes.length > 0 && (
@@ -135,11 +140,16 @@ export function EnsemblePage() {
   );
 }
 
-/**
- * Shows the state of one server. `version` is the config version, or undefined if the user cannot reconfigure the
- * ensemble.
- */
-function ServerCard({ server, version }: { readonly server: Server; readonly version: number | undefined }) {
+interface ServerCardProps {
+  readonly server: Server;
+  /** Undefined if the server has not responded to `mntr`. */
+  readonly metrics: MetricsSample["servers"][number]["metrics"] | undefined;
+  /** The config version, or undefined if the user cannot reconfigure the ensemble. */
+  readonly version: number | undefined;
+}
+
+/** Shows the state of one server. */
+function ServerCard({ server, metrics, version }: ServerCardProps) {
   const { id, role, state, isServing, client, zxid, epoch, lag, responseTimeMs, lastContactMs, problem } = server;
   const name = id === null ? (client ?? "Server") : `Server ${id}`;
   const rows: [string, string | null][] = [
@@ -163,6 +173,15 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
         </span>
       </header>
       {problem !== null && <p class="problem">{problem}</p>}
+      {metrics?.["zk_digest_alarm"] === 1 && (
+        <p class="problem" role="alert">
+          <strong>Digest alarm.</strong>{" "}
+          {metrics["zk_digest_alarm_gap"] === 1
+            ? "This server's log may have a gap."
+            : "This server's tree did not match a digest."}{" "}
+          Its data may still be right, so first compare the members with <code>vivarium doctor</code>.
+        </p>
+      )}
       <dl class="details">
         {rows.map(
           ([term, text]) =>
