@@ -14,7 +14,11 @@ const rows = {
     ["Leader", "none", { "{{instance}}": `leader_uptime${all} > 0` }, "stat"],
     ["Synced voting members", "none", { "{{instance}}": `synced_followers${all} + 1` }, "stat"],
     ["Elections", "none", { "{{instance}}": `increase(looking_count${all}[1h])` }],
-    ["Digest mismatches", "none", { "{{instance}}": `increase(digest_mismatches_count${all}[1h])` }],
+    [
+      "Digest mismatches",
+      "none",
+      { "{{instance}}": `increase(digest_mismatches_count${all}[1h])`, "alarm {{instance}}": `digest_alarm${all}` },
+    ],
   ],
   Requests: [
     [

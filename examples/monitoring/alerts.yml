@@ -137,13 +137,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has an unresolved digest mismatch and has suspended purging; run vivarium doctor"
-
-      - alert: ZooKeeperQuarantined
-        expr: digest_quarantined{job=~".*zookeeper.*"} > 0
-        labels: { severity: critical }
-        annotations:
-          summary: "{{ $labels.instance }} has stopped serving because its data has diverged; run vivarium repair on it"
+          summary: "{{ $labels.instance }} has an unresolved digest mismatch, but its tree may be the right one; compare the members with vivarium doctor"
 
       - alert: ZooKeeperMemberRepaired
         expr: repair_attempts{job=~".*zookeeper.*"} > 0

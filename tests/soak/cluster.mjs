@@ -49,7 +49,6 @@ const SETTINGS = {
 const ALARMS = [
   "digest_mismatches_count",
   "digest_alarm",
-  "digest_quarantined",
   "snapshot_error_count",
   "archive_error_count",
   "handshake_exceptions",

@@ -56,7 +56,6 @@ const serverCases = [
   [[], { znode_counter_usage: "0.49+0" }],
   [["DigestMismatch"], { digest_mismatches_count: "0+1" }],
   [["DigestAlarm"], { digest_alarm: "1+0" }],
-  [["Quarantined"], { digest_quarantined: "1+0" }],
   [["MemberRepaired"], { repair_attempts: "1+0" }],
   [["RepairStalled"], { repair_in_progress: "1+0", join_in_progress: "0+0" }],
   [["BackupStale"], { last_backup_time: `${-26 * HOUR_MS}+0` }],
