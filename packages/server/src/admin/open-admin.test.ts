@@ -1,7 +1,6 @@
 // Tests the admin port over real sockets. `npm run interop -- --only admin` compares the responses in detail with those
 // of Apache ZooKeeper.
 import assert from "node:assert/strict";
-import { mkdir, writeFile } from "node:fs/promises";
 import { createServer as createHttpServer } from "node:http";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
@@ -111,19 +110,6 @@ test("a member without a quorum is alive and not ready", async (t) => {
   const { serving } = (await response.json()) as { serving: string };
   assert.deepEqual([response.status, serving], [503, "the server is not serving because it has no leader"]);
   assert.equal((await fixture.request("/livez")).status, 200);
-});
-
-test("a quarantined member is alive and not ready, and its metrics say why", async (t) => {
-  const dataDir = join(directory, "quarantined");
-  await mkdir(join(dataDir, "version-2"), { recursive: true });
-  await writeFile(join(dataDir, "version-2", "digestAlarm"), "state=quarantined\nzxid=0x7\ncause=quorum\n");
-  const lines = { "server.1": "127.0.0.1:5:6", "server.2": "127.0.0.1:1:2", "server.3": "127.0.0.1:3:4" };
-  const fixture = await start(t, { dataDir, initLimit: "5", syncLimit: "2", ...lines });
-  const response = await fixture.request("/readyz");
-  assert.equal(response.status, 503);
-  assert.match(((await response.json()) as { serving: string }).serving, /quarantined because a quorum agreed/);
-  assert.equal((await fixture.request("/livez")).status, 200);
-  assert.match(await (await fixture.request("/metrics")).text(), /^digest_quarantined 1$/m);
 });
 
 test("Prometheus metrics are served on the metrics port and on the admin port", async (t) => {

@@ -68,10 +68,15 @@ test("the server's own digests do not close an alarm, but the operator can", asy
 test("digests that the server logged after a live mismatch prove nothing, even if the alarm never reached the disk", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
-  const { digests, lastProcessedZxid } = bed.server.tree;
-  // The digest of a snapshot that the tree will not match.
-  digests.expect({ zxid: lastProcessedZxid + 1, treeDigest: 1n }, lastProcessedZxid);
-  await logWrongDigest(bed, client);
+  const { treeDigest } = bed.server.tree.nodes;
+  // The transaction is prepared with a wrong digest, and the tree has the right one when it is applied.
+  treeDigest.add(1);
+  bed.disk.fault = () => {
+    bed.disk.fault = () => null;
+    treeDigest.subtract(1);
+    return null;
+  };
+  await client.call(create("/mismatches"));
   await client.call(create("/own-digest"));
   assert.equal(bed.running.status().digestAlarm, "mismatch");
   await bed.stop();

@@ -11,6 +11,9 @@ import { walkTree } from "./walk-tree.ts";
 /** How many differing paths are listed. */
 const MAX_LISTED_PATHS = 10;
 
+const LOCALE_HINT =
+  "No differing znode was found. Without a UTF-8 locale, Apache ZooKeeper computes another digest for the same data if a znode has a non-ASCII name. That needs no repair; see docs/operations/migrate.md.";
+
 /** A member whose tree differs from that of the largest group of members that agree. */
 interface Difference {
   /** The members of the group that it differs from. */
@@ -40,6 +43,7 @@ export async function diagnoseComparison(
     const paths = await differingNodes(one, other, options).catch((error: Error) => [
       `(${adviceFor("cli", error.message)})`,
     ]);
+    const hasApache = [one, other].some(({ view }) => view.version?.includes("vivarium") === false);
     findings.push({
       kind: "data-mismatch",
       severity: "error",
@@ -47,6 +51,7 @@ export async function diagnoseComparison(
       cause: `The data of ${other.name} differs from that of ${group.map(({ name }) => name).join(" and ")}, so clients get different results depending on the server.`,
       evidence: [
         ...evidence,
+        ...(hasApache && paths.length === 0 ? [LOCALE_HINT] : []),
         ...paths.slice(0, MAX_LISTED_PATHS).map((path) => `They differ in ${path}`),
         ...(paths.length > MAX_LISTED_PATHS ? [`and ${paths.length - MAX_LISTED_PATHS} more.`] : []),
       ],

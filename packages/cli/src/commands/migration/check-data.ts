@@ -5,7 +5,7 @@ import type { ServerConfig } from "@vivarium/server/internal/config";
 import { zxidText } from "@vivarium/server/internal/data-files";
 import { DataDirectories } from "@vivarium/server/internal/storage";
 import { cannotStart, storedIntegrityFindings } from "../doctor/examine-files.ts";
-import { type Finding, REPAIR_ADVICE } from "../doctor/finding.ts";
+import { DIGEST_ADVICE, type Finding } from "../doctor/finding.ts";
 import { type VerifiedData, type VerifyConfig, verifyData } from "./verify-data.ts";
 
 /** A setting without which some nodes would not behave as they do now. */
@@ -45,9 +45,9 @@ function digestMismatch(where: string, zxid: Zxid): Finding {
     kind: "data-mismatch",
     severity: "error",
     where,
-    cause: "The data in these files differs from the leader's.",
+    cause: "The data in these files does not match the leader's digests.",
     evidence: [`The digest differs after transaction ${zxidText(zxid)}.`],
-    remedy: REPAIR_ADVICE,
+    remedy: DIGEST_ADVICE,
   };
 }
 

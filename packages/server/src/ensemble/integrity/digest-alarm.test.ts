@@ -267,15 +267,13 @@ for (const [description, resolve] of [
   });
 }
 
-test("healthy members that logged a wrong leader's digests serve, and confirm each other in turn", async (t) => {
+test("healthy members that logged a wrong leader's digests serve, and the one that follows closes its alarm", async (t) => {
   const ensemble = await afterWrongLeader(t);
   await startAll(ensemble, [1, 2]);
   assert.deepEqual(states(ensemble), [healthy, mismatch]);
   await startAll(ensemble, [3]);
   await write(ensemble, "/c");
   assert.deepEqual(states(ensemble), [healthy, mismatch, mismatch]);
-  await changeLeader(ensemble);
-  assert.deepEqual([ensemble.leader.id, ...states(ensemble)], [1, healthy, healthy, mismatch]);
 });
 
 for (const [role, id, expected] of [

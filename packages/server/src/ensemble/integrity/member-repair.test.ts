@@ -303,13 +303,13 @@ describe("a damaged member refuses to start and changes no file", () => {
     });
   }
 
-  test("when a digest mismatch has already taken it out of service", async () => {
+  test("when an earlier build has quarantined it", async () => {
     const ensemble = await ensembleWithData();
     const member = ensemble.member(1);
     await member.stop();
     const alarm = { state: "quarantined", cause: "quorum", zxid: 1 } as const;
     await ensemble.clock.runUntil(writeDigestAlarm(member.disk, VERSION_2, alarm));
-    await assert.rejects(restartDamaged(member), /not repaired automatically/);
+    await assert.rejects(restartDamaged(member), /it is quarantined/);
     assert.equal(quarantinedFiles(member).size, 0);
     await requestByOperator(ensemble, member);
     await member.start();
