@@ -267,6 +267,22 @@ for (const [description, resolve] of [
   });
 }
 
+for (const [description, lost] of [
+  ["snapshots", /^snapshot\./],
+  ["snapshots and logs", /^(snapshot|log)\./],
+  ["currentEpoch", /^currentEpoch$/],
+] as const) {
+  test(`a quarantined member that has lost its ${description} is not repaired automatically`, async (t) => {
+    const member = (await start(t)).member(1);
+    await member.stop();
+    remove(member, lost);
+    await member.write(ALARM_FILE, "state=quarantined\nzxid=0x100000001\ncause=quorum\n");
+    const before = dataFiles(member);
+    await assert.rejects(member.start(), /vivarium repair/);
+    assert.deepEqual(dataFiles(member), before);
+  });
+}
+
 test("healthy members that logged a wrong leader's digests serve, and the one that follows closes its alarm", async (t) => {
   const ensemble = await afterWrongLeader(t);
   await startAll(ensemble, [1, 2]);

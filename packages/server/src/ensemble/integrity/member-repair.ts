@@ -21,6 +21,7 @@ import {
   type RepairState,
   ROLLBACK_ADVICE,
   readClusterId,
+  readDigestAlarm,
   readEpochs,
   readRefusal,
   readRepairState,
@@ -412,7 +413,8 @@ export class MemberRepair {
       return `This member cannot be repaired from peers, because no quorum exists without it. ${filesUnchangedNote} Run \`vivarium recover\` on a member with intact files if there is one, or restore a backup into a new directory. See docs/operations/repair.md.`;
     }
     const { snapshots } = database.storage.directories;
-    if ((await readRefusal(environment.disk, snapshots)) !== null) {
+    const isRefused = (await readRefusal(environment.disk, snapshots)) !== null;
+    if (isRefused || (await readDigestAlarm(environment.disk, snapshots))?.state === "quarantined") {
       return `This member's data also differs from the ensemble's, so it is not repaired automatically. ${filesUnchangedNote} ${manualRepairHint}`;
     }
     if (!autoRepair)
