@@ -27,7 +27,11 @@ export async function restartWithFullDisks({ sim, time, servers }: PhaseOptions)
 
 function hasEnoughToPurge({ machine }: ServerNode): boolean {
   const files = machine.disk.contents();
-  const sizes = snapshotsOf(files).map((path) => files.get(path)?.length ?? 0);
-  const purgeableBytes = sizes.slice(RETAINED_SNAPSHOTS).reduce((sum, size) => sum + size, 0);
-  return purgeableBytes >= 2 * (sizes[0] ?? 0) + SMALL_FILES_BYTES;
+  const snapshots = snapshotsOf(files);
+  const sizeOf = (path = ""): number => files.get(path)?.length ?? 0;
+  // Deleting a file that a digest alarm has preserved frees no space.
+  const isPreserved = (path: string): boolean => files.has(path.replace("/version-2/", "/preserved/version-2/"));
+  const purgeable = snapshots.slice(RETAINED_SNAPSHOTS).filter((path) => !isPreserved(path));
+  const purgeableBytes = purgeable.reduce((sum, path) => sum + sizeOf(path), 0);
+  return purgeableBytes >= 2 * sizeOf(snapshots[0]) + SMALL_FILES_BYTES;
 }
