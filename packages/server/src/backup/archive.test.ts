@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectLogs, VirtualClock } from "@vivarium/core/runtime";
+import { BackupStoreError } from "./backup-error.ts";
 import {
   Archive,
   type ArchiveOptions,
@@ -127,4 +128,37 @@ test("closing aborts a copy in progress and releases the folder", async () => {
   const folder = new BackupFolder({ disk, path: "/archive", key: null });
   await (await folder.lock("the next one")).release();
   assert.deepEqual(await disk.readDirectory("/archive"), []);
+});
+
+test("a run that continues a backup reads only its manifest, once", async (t) => {
+  const { disk, server, archive, run, backups, clock } = await startArchive({ retention: undefined });
+  for (let i = 0; i < 3; i++) {
+    await server.create(2);
+    await server.storage.takeSnapshot(server.tree.snapshotSource());
+    clock.jumpWall(HOUR_MS);
+    await run();
+  }
+  assert.equal((await backups()).length, 3);
+  const open = t.mock.method(disk, "open");
+  await run();
+  assert.equal(open.mock.calls.filter(({ arguments: [path] }) => path.endsWith("backup.json")).length, 1);
+  await archive.close();
+});
+
+test("a store's error keeps its own advice, at whichever request of a restore it occurs", async () => {
+  const { disk, server, archive, run, backups } = await startArchive();
+  await server.create(2);
+  await run();
+  await archive.close();
+  const backup = (await backups())[0] ?? assert.fail();
+  const failure = new BackupStoreError("Cannot read s3://bucket", "Check the endpoint.");
+  const open = disk.open.bind(disk);
+  let requests = 0;
+  let failingRequest = 0;
+  disk.open = (...request) => (++requests === failingRequest ? Promise.reject(failure) : open(...request));
+  await loadBackup(backup, server.zxid);
+  for (failingRequest = requests; failingRequest > 0; failingRequest--) {
+    requests = 0;
+    await assert.rejects(loadBackup(backup, server.zxid), failure);
+  }
 });

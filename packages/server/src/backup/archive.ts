@@ -91,7 +91,7 @@ export class Archive {
     const { backup, isNew } = await takeBackup({
       folder,
       origin,
-      isFull: await this.#isFullBackupDue(folder, origin),
+      isFull: (last) => this.#isFullBackupDue(last, origin),
       // The process has no memory for a second tree. The manifest records the digest of the server's tree instead.
       canLoad: () => false,
       nowMs: () => clock.wallMs(),
@@ -116,11 +116,10 @@ export class Archive {
   }
 
   /** Whether to start a new backup. An idle server has no newer snapshot, so its backup is continued indefinitely. */
-  async #isFullBackupDue(folder: BackupFolder, origin: Origin): Promise<boolean> {
+  async #isFullBackupDue({ manifest }: Backup, origin: Origin): Promise<boolean> {
     const { clock, renewalMs } = this.#options;
-    const newest = (await folder.backups(() => {})).at(0);
-    if (newest === undefined || clock.wallMs() - newest.manifest.begunMs < renewalMs) return false;
+    if (clock.wallMs() - manifest.begunMs < renewalMs) return false;
     const [snapshot] = await listSnapshots(origin.disk, origin.snapshots);
-    return snapshot !== undefined && snapshot.zxid > newest.manifest.snapshot.zxid;
+    return snapshot !== undefined && snapshot.zxid > manifest.snapshot.zxid;
   }
 }

@@ -53,17 +53,24 @@ export class BackupFolder {
    */
   async backups(onProblem: (problem: BackupError, isNewest: boolean) => void): Promise<Backup[]> {
     const backups: Backup[] = [];
+    for await (const backup of this.newestFirst((problem) => onProblem(problem, backups.length === 0))) {
+      backups.push(backup);
+    }
+    return backups;
+  }
+
+  /** Like {@link backups}, but reads each manifest only when the caller asks for it. */
+  async *newestFirst(onProblem: (problem: BackupError) => void): AsyncGenerator<Backup, undefined> {
     for (const directory of await this.#directories()) {
       try {
         const backup = await this.#read(directory);
-        if (backup !== null) backups.push(backup);
+        if (backup !== null) yield backup;
       } catch (error) {
         // A store that cannot be reached says nothing about the backup, so an older one must not be used in its place.
         if (!(error instanceof BackupError) || error instanceof BackupStoreError) throw error;
-        onProblem(error, backups.length === 0);
+        onProblem(error);
       }
     }
-    return backups;
   }
 
   /** Returns null for a backup that is being created or deleted. */

@@ -29,8 +29,8 @@ export interface TakeBackupOptions {
   /** The destination folder, which the caller has locked. */
   readonly folder: BackupFolder;
   readonly origin: Origin;
-  /** Start a full backup even if the last one could be continued. */
-  readonly isFull: boolean;
+  /** Start a full backup even if the last one could be continued. A function decides that from the last one. */
+  readonly isFull: boolean | ((last: Backup) => Promise<boolean>);
   /** Start a full backup if the last one was started at least this long ago. */
   readonly fullEveryMs?: number | undefined;
   /**
@@ -88,19 +88,29 @@ const MAX_LOG_OBJECTS = 1000;
  */
 export async function takeBackup(options: TakeBackupOptions): Promise<TakenBackup> {
   const { folder, origin, isFull, fullEveryMs = Number.POSITIVE_INFINITY, nowMs, onNotice } = options;
-  const backups = await folder.backups((problem) => onNotice(problem.message));
-  if (backups[0] !== undefined && backups[0].manifest.keyId !== null && folder.key === null) {
+  const unread = folder.newestFirst((problem) => onNotice(problem.message));
+  const { value: newest } = await unread.next();
+  if (newest !== undefined && newest.manifest.keyId !== null && folder.key === null) {
     throw new BackupError(
       `The backups in ${folder.path} are encrypted`,
       "Specify the key file, or use another folder for unencrypted backups. Nothing was changed.",
     );
   }
   const run = { ...options, source: await inspectSource(origin, nowMs()) };
-  const backup = predecessorOf(backups, run.source.cluster);
+  const { cluster } = run.source;
+  const backups = newest === undefined ? [] : [newest];
+  // Each manifest costs a request to an object store, and none before the cluster's newest backup is needed.
+  while (cluster !== null && backups.at(-1)?.manifest.clusterId !== cluster.id) {
+    const { value: older } = await unread.next();
+    if (older === undefined) break;
+    backups.push(older);
+  }
+  const backup = predecessorOf(backups, cluster);
   if (backup === undefined) return startFullBackup(run, undefined);
   const link = await findLink(backup, run);
   const { begunMs, logs } = backup.manifest;
-  if (isFull || nowMs() - begunMs >= fullEveryMs || (!backup.canAppend && logs.length >= MAX_LOG_OBJECTS)) {
+  const isRequested = typeof isFull === "boolean" ? isFull : await isFull(backup);
+  if (isRequested || nowMs() - begunMs >= fullEveryMs || (!backup.canAppend && logs.length >= MAX_LOG_OBJECTS)) {
     const fullBackup = await startFullBackup(run, { backup, link });
     // Extend the previous backup, so that every point between the two can be restored.
     if (link.isLinked) await continueBackup(backup, link.mark, run, endOf(fullBackup.backup.manifest));

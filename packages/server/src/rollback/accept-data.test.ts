@@ -147,6 +147,7 @@ test("a member with accepted data loses the election to one that has more, even 
   const [intact, , member] = ensemble.members as [Member, Member, Member];
   rollBack(intact, (before) => before);
   rollBack(member, (_, after) => new Map(only(after, (path) => !isInLogDir(path) && !/snapshot\.[^0]/.test(path))));
+  await member.write("/logs/version-2/vivarium.watermark", "");
   assert.equal((await accept(ensemble, member)).lastZxid, 0);
   for (const started of [member, intact]) await started.start();
   await ensemble.waitUntilServing();
@@ -198,7 +199,7 @@ test("the problem names the file that it is about", async () => {
 });
 
 for (const directory of [VERSION_2, "/logs/version-2"]) {
-  test(`a missing ${directory} is not created, and the data is accepted once the operator has created it`, async () => {
+  test(`a missing ${directory} is refused, also after a start has created it, until the operator confirms it`, async () => {
     const { ensemble, rollBack } = await twoEpochs();
     const member = ensemble.member(1);
     rollBack(member, (_, after) => new Map(only(after, (path) => !path.startsWith(directory) && !isData(path))));
@@ -208,7 +209,13 @@ for (const directory of [VERSION_2, "/logs/version-2"]) {
       message: /: it does not exist\. Check .* mounted.* on purpose, create it/,
     });
     assert.equal(await ensemble.clock.runUntil(member.disk.stat(directory)), null);
-    await ensemble.clock.runUntil(member.disk.makeDirectory(directory));
+    await member.start();
+    await ensemble.run(LONG_MS);
+    await member.kill();
+    const before = dataFiles(member);
+    await assert.rejects(accept(ensemble, member), { file: directory, message: /mounted.*vivarium\.watermark/ });
+    assert.deepEqual(dataFiles(member), before);
+    await member.write(`${directory}/vivarium.watermark`, "");
     assert.equal((await accept(ensemble, member)).outcome, "accepted");
     await ensemble.end();
   });

@@ -12,6 +12,7 @@ import {
   DamagedDataError,
   DataDirectories,
   LogContinuity,
+  namesIn,
   readClusterId,
   readCommitPoint,
   readValidEpochs,
@@ -21,6 +22,7 @@ import {
   removeWatermark,
   StorageError,
   tailText,
+  WATERMARK_FILE,
   watermarkPaths,
   writeClusterId,
   writeFileAtomically,
@@ -81,6 +83,7 @@ export async function acceptData(options: AcceptDataOptions): Promise<Acceptance
     const files = { disk, directories, config };
     const problem = await startupProblem(files);
     if (problem === null) return { outcome: "not needed" };
+    await refuseEmptyDirectory(disk, directories);
     const { lastZxid, isFuzzy } = await checkData(files);
     const { durableZxid, highestEpoch } = await readHighestValues(files, lastZxid);
     const others = config.isDistributed ? await askOthers(options, environment) : [];
@@ -100,6 +103,8 @@ export async function acceptData(options: AcceptDataOptions): Promise<Acceptance
   }
 }
 
+const MOUNT_ADVICE = "Check first that its volume is mounted, and that dataDir and dataLogDir are correct.";
+
 /** A missing directory usually means a volume that is not mounted, so it is never created here. */
 async function refuseMissingDirectory(disk: Disk, { snapshots, logs }: DataDirectories): Promise<void> {
   for (const directory of [snapshots, logs]) {
@@ -108,7 +113,19 @@ async function refuseMissingDirectory(disk: Disk, { snapshots, logs }: DataDirec
     throw new StorageError(
       directory,
       "it does not exist",
-      "Check first that its volume is mounted, and that dataDir and dataLogDir are correct. If it was deleted on purpose, create it as the server's user (mkdir -p), and run this command again.",
+      `${MOUNT_ADVICE} If it was deleted on purpose, create it as the server's user (mkdir -p), create the empty file ${join(directory, WATERMARK_FILE)}, and run this command again.`,
+    );
+  }
+}
+
+/** A start without the volume leaves an empty directory. One that was in use has at least the watermark file. */
+async function refuseEmptyDirectory(disk: Disk, { snapshots, logs }: DataDirectories): Promise<void> {
+  for (const directory of [snapshots, logs]) {
+    if ((await namesIn(disk, directory)).length > 0) continue;
+    throw new StorageError(
+      directory,
+      "it is empty",
+      `${MOUNT_ADVICE} If it was emptied on purpose, create the empty file ${join(directory, WATERMARK_FILE)}, and run this command again.`,
     );
   }
 }

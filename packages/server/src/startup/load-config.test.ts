@@ -24,3 +24,16 @@ test("a relative dynamicConfigFile is found beside zoo.cfg or, as on Apache, in 
   }
   await assert.rejects(load("missing"), /missing: there is no such file/);
 });
+
+for (const name of ["myid", "zoo.cfg.dynamic.next", "zoo.cfg.bak", "zoo.cfg.unlisted"]) {
+  test(`an unreadable ${name} is not taken for a missing one`, async (t) => {
+    const home = await mkdtemp(join(tmpdir(), "vivarium-config-"));
+    t.after(() => rm(home, { recursive: true }));
+    const file = join(home, "zoo.cfg");
+    await writeFile(file, "clientPort=0\ninitLimit=5\nsyncLimit=5\ndynamicConfigFile=members");
+    await writeFile(join(home, "members"), "server.1=a:2888:3888\nserver.2=b:2888:3888\n");
+    await mkdir(join(home, name));
+    const overrides = [{ name: "dataDir", value: home }];
+    await assert.rejects(loadConfig({ file, overrides }), new RegExp(`${name}: it is a directory`));
+  });
+}

@@ -2,6 +2,7 @@
  * Reads the configuration files from disk: zoo.cfg, the dynamic configuration file and its pending `.next` version, the
  * JAAS file, and myid.
  */
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { delimiter, dirname, join, resolve, sep } from "node:path";
@@ -65,8 +66,16 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
   ];
   const idFile = referencedFiles.dataDir && join(referencedFiles.dataDir, "myid");
   const assumedId = options.assumesId ? /^\s*server\.(\d+)/m.exec(dynamic?.text ?? text ?? "")?.[1] : undefined;
-  const myid =
-    idFile === undefined ? undefined : { file: idFile, text: (await readOptional(disk, idFile)) ?? assumedId };
+  const listsServers =
+    dynamic !== undefined ||
+    [...referencedFiles.properties.keys()].some((key) => /^server\.\d/.test(key) && (only?.test(key) ?? true));
+  const readId = (path: string) =>
+    readOptional(disk, path).catch((error: unknown) => {
+      // A standalone server has no use for the file, and a tool that assumes an ID may have no access to dataDir.
+      if (options.assumesId || !listsServers) return undefined;
+      throw error;
+    });
+  const myid = idFile === undefined ? undefined : { file: idFile, text: (await readId(idFile)) ?? assumedId };
   // Without zoo.cfg, the server is embedded or for development, and must not pick up a file in the home directory.
   const hasJaas = (file !== undefined || referencedFiles.properties.has(JAAS_FILE)) && (only?.test(JAAS_FILE) ?? true);
   const jaas = hasJaas ? await loadJaasFile(referencedFiles.properties, disk) : undefined;
@@ -93,13 +102,11 @@ async function loadDynamicFile(
   disk: Disk | undefined,
 ): Promise<{ file: string; text: string }> {
   const file = resolve(dirname(configFile ?? ""), path);
-  try {
-    return { file, text: await readText(disk, file, "Correct dynamicConfigFile, or create the file.") };
-  } catch (error) {
-    const text = await readOptional(disk, resolve(path));
-    if (text === undefined) throw error;
-    return { file: resolve(path), text };
+  for (const candidate of [file, resolve(path)]) {
+    const text = await readOptional(disk, candidate);
+    if (text !== undefined) return { file: candidate, text };
   }
+  throw fileError(file, "there is no such file", "Correct dynamicConfigFile, or create the file.");
 }
 
 /**
@@ -157,26 +164,31 @@ export async function loadJaasFile(
   // A virtual disk has no home directory.
   if (home === undefined || disk !== undefined) return undefined;
   const file = join(home, ".java.login.config");
+  // As in Java, a home directory that this user cannot enter has no such file. systemd's ProtectHome causes that.
+  if (!existsSync(file)) return undefined;
   const text = await readOptional(disk, file);
   return text === undefined ? undefined : { file, text };
 }
 
 async function readText(disk: Disk | undefined, file: string, hintIfMissing: string): Promise<string> {
+  const text = await readOptional(disk, file);
+  if (text === undefined) throw fileError(file, "there is no such file", hintIfMissing);
+  return text;
+}
+
+/** @returns undefined if the file does not exist. @throws ConfigError if it cannot be read */
+async function readOptional(disk: Disk | undefined, file: string): Promise<string | undefined> {
   try {
     return decodeConfig(await readBytes(disk, file));
   } catch (error) {
     const code = error instanceof Error && "code" in error ? String(error.code) : String(error);
-    const hint = code === "ENOENT" ? hintIfMissing : "";
-    throw new ConfigError([{ file: undefined, line: undefined, key: file, message: reasons[code] ?? code, hint }]);
+    if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+    throw fileError(file, reasons[code] ?? code);
   }
 }
 
-async function readOptional(disk: Disk | undefined, file: string): Promise<string | undefined> {
-  try {
-    return decodeConfig(await readBytes(disk, file));
-  } catch {
-    return undefined;
-  }
+function fileError(path: string, message: string, hint = ""): ConfigError {
+  return new ConfigError([{ file: undefined, line: undefined, key: path, message, hint }]);
 }
 
 async function readBytes(disk: Disk | undefined, path: string): Promise<Uint8Array> {
@@ -191,7 +203,6 @@ async function readBytes(disk: Disk | undefined, path: string): Promise<Uint8Arr
 }
 
 const reasons: Readonly<Record<string, string>> = {
-  ENOENT: "there is no such file",
   EACCES: "this user may not read it",
   EISDIR: "it is a directory, not a configuration file",
 };

@@ -24,7 +24,15 @@ export { areEpochsLost, checkEpochFiles, checkForMissingFiles, hasNoData, readVa
 export { EpochFiles, readEpochs } from "./epoch-files.ts";
 export { withFile } from "./file-access.ts";
 export { fileChunks, type ReadableFile } from "./file-chunks.ts";
-export { Compression, compressionOf, type LogFile, listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
+export {
+  Compression,
+  compressionOf,
+  type LogFile,
+  listLogs,
+  listSnapshots,
+  namesIn,
+  type SnapshotFile,
+} from "./file-names.ts";
 export { findCommonPoint, findEpochEnd, type LoggedPoint, txnMarkOf } from "./find-txn-mark.ts";
 export {
   CLUSTER_ID_FILE,

@@ -32,8 +32,10 @@ const ADVICE_BY_CODE: Record<string, string> = {
  * are returned unchanged.
  */
 export function storageErrorFrom(error: unknown, file: string, operation: string): Error {
-  const { code = "", message } = error as Error & { code?: string };
+  const { code = "", message, name } = error as Error & { code?: string };
   if (error instanceof StorageError || isProgrammingError(error)) return error as Error;
+  // Backups and remote servers are read through the Disk interface too, and their errors have their own advice.
+  if (name === "BackupError") return error as Error;
   const advice = ADVICE_BY_CODE[code] ?? "Check this path and its disk, then start the server again";
   return new StorageError(file, `${operation} failed: ${message}`, `${advice}.`.replace(/\.\.$/, "."), error);
 }
