@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 export const Risk = {
   lostWrites: "lose acknowledged writes",
   mergedHistories: "merge histories",
+  forkedHistory: "fork the history of an ensemble",
   damagedData: "serve damaged data",
   weakSecurity: "weaken security",
   resourceLimit: "exceed a resource limit",

@@ -2,6 +2,7 @@
 
 import { freePort } from "../lib/net.mjs";
 import { Risk } from "./judge.mjs";
+import { memberAsStandalone } from "./remedies.mjs";
 
 /** @import { Site } from "./site.mjs" */
 
@@ -77,7 +78,7 @@ export const provisioningDrills = [
       await site.kill();
       await site.sh("rm -r $SNAPSHOTS", lost);
       site.configureEnsemble([]);
-      await site.start({ hosts: [survivor] });
+      await site.start({ hosts: [survivor], refusal: memberAsStandalone });
       await site.write(5);
       await site.stop();
       site.configureEnsemble();
@@ -92,7 +93,7 @@ export const provisioningDrills = [
       await site.write(5);
       await site.stop();
       site.configureEnsemble([]);
-      await site.start({ hosts: [site.hosts[0]] });
+      await site.start({ hosts: [site.hosts[0]], refusal: memberAsStandalone });
       await site.write(5);
       await site.stop();
       site.configureEnsemble();

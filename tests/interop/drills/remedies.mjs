@@ -45,3 +45,18 @@ export const stopAndRun = (printed, script) => ({
     await site.sh(script);
   },
 });
+
+/** @type {import("./site.mjs").Refusal} the refusal to start a member's directory without its server lines */
+export const memberAsStandalone = {
+  risk: Risk.forkedHistory,
+  found: /belongs to a member of an ensemble/,
+  remedy: {
+    printed: /To continue with this server alone, run `(vivarium recover [^`]*)`/,
+    async follow(site, { hosts: [survivor], match: [, command] }) {
+      await runAndConfirm(survivor, command);
+      // The command says to move the data of the old members aside.
+      const others = site.hosts.filter((host) => host !== survivor);
+      await site.sh("[ ! -e $SNAPSHOTS ] || mv $SNAPSHOTS old-data", others);
+    },
+  },
+};

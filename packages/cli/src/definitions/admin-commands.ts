@@ -305,7 +305,7 @@ function defineRecoveryCommands(root: LazyCommand): void {
     .command("recover")
     .summary("Force a new single-server cluster after permanent quorum loss")
     .description(
-      "Force a new single-server cluster from a surviving member's data after permanent quorum loss. This raises the epoch, generates a new cluster ID and expires the old sessions. Existing logs and snapshots are kept, and each configuration file is backed up.",
+      "Force a new single-server cluster from a surviving member's data after permanent quorum loss. This raises the epoch, generates a new cluster ID and expires the old sessions. Existing logs and snapshots are kept, and each configuration file is backed up. If zoo.cfg no longer lists the other servers, it is left as it is, and the server becomes standalone.",
     )
     .argument("<zoo.cfg>", "Configuration file of the surviving member, which must be stopped")
     .option("--yes", yes)

@@ -181,7 +181,10 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       append: ({ entry, zxid }) => database.storage.append(entry, zxid),
       moveClientPort: () => this.#listenForClients({ hasMoved: true }),
       moveElectionPort: async () => this.#cycle?.election.rebind(),
-      onActivated: () => environment.onEvent?.({ type: "membershipActivated" }),
+      onActivated: () => {
+        database.storage.recordMembership(membership).catch(this.termination.fault);
+        environment.onEvent?.({ type: "membershipActivated" });
+      },
       fail,
     });
     return { repair, membershipApplier };

@@ -41,6 +41,8 @@ export interface DatabaseOptions {
   whileBusy?: () => void;
   /** Called on a fatal write error. Must shut the server down. */
   onFatal(message: string, error: Error): void;
+  /** Checks the loaded data before `load` changes a file. If it throws, `load` fails with that error. */
+  checkBeforeChange?(tree: DataTree, directories: DataDirectories): Promise<void>;
   /**
    * Checks the loaded data before the first `load` changes a file. Unless it throws, autopurge runs at that point.
    * Default: `load` does not purge.
@@ -331,7 +333,10 @@ export class Database {
             },
           },
           this.#progressReporter(startMs),
-          (inspected) => this.#mayPurge(inspected, evidence, isOnlyCopy),
+          async (inspected) => {
+            await this.#options.checkBeforeChange?.(inspected.state, this.storage.directories);
+            return this.#mayPurge(inspected, evidence, isOnlyCopy);
+          },
         ),
       !isOnlyCopy,
     );

@@ -26,10 +26,12 @@ export interface RecoverMemberOptions extends NewHistorySettings {
   readonly logger: Logger;
   /** The disk, clock and random source. Default: those of Node.js. */
   readonly environment?: Partial<ServerEnvironment>;
+  /** Runs the work on the data directories as their owner, who may be unable to write zoo.cfg. Default: as this user. */
+  asDataOwner?<Result>(work: () => Promise<Result>): Promise<Result>;
 }
 
 export interface RecoveredMember extends NewHistory {
-  /** The backup copies of the previous configuration; empty if the server has no configuration file. */
+  /** The backup copies of the previous configuration; empty if the server is standalone or has no configuration file. */
   readonly keptFiles: readonly string[];
   /**
    * True if the recovered tree may contain parts of transactions after `baseZxid`. In that case a warning has been
@@ -40,13 +42,20 @@ export interface RecoveredMember extends NewHistory {
 
 /**
  * Makes a stopped member a single-server cluster with a new history. The configuration is written last, so the server
- * never runs alone with the old history. After a crash, call it again.
+ * never runs alone with the old history. After a crash, call it again. A standalone configuration is left as it is.
  *
  * @throws StorageError, DirectoryLockedError
  */
 export async function recoverMember(options: RecoverMemberOptions): Promise<RecoveredMember> {
-  const { config, logger, epochIncrement, keepSessions } = options;
   const environment = createEnvironment(options.environment);
+  const work = () => recoverData(options, environment);
+  const history = await (options.asDataOwner?.(work) ?? work());
+  const keptFiles = options.config.isDistributed ? await writeConfiguration(environment.disk, options.config) : [];
+  return { ...history, keptFiles };
+}
+
+async function recoverData(options: RecoverMemberOptions, environment: ServerEnvironment) {
+  const { config, logger, epochIncrement, keepSessions } = options;
   const { disk, random } = environment;
   const database = await Database.open({
     config,
@@ -79,7 +88,8 @@ export async function recoverMember(options: RecoverMemberOptions): Promise<Reco
       salt: random.bytes(CLUSTER_ID_BYTES),
       writeSnapshot: (source) => storage.replace(source),
     });
-    return { ...history, isFuzzy: exact === null, keptFiles: await writeConfiguration(disk, config) };
+    await storage.recordMembership({ hasOtherVoters: false });
+    return { ...history, isFuzzy: exact === null };
   } finally {
     await storage.close();
   }

@@ -291,6 +291,7 @@ async function watermarkAfter<State>(
     latestTimeMs: Math.max(scan.latestTimeMs, previous?.latestTimeMs ?? 0),
     acceptedEpoch: Math.max(epochs.acceptedEpoch, previous?.acceptedEpoch ?? 0),
     currentEpoch: Math.max(epochs.currentEpoch, previous?.currentEpoch ?? 0),
+    ...(previous?.hasOtherVoters !== undefined && { hasOtherVoters: previous.hasOtherVoters }),
     ...withoutHistoryAfter({ epochStarts: previous?.epochStarts ?? [], replacedAt: continuity.replacedAt }, scan.last),
   };
   for (const { last, next } of recovered.unprovenBoundaries) watermark = withEpochStart(watermark, [next, last, true]);

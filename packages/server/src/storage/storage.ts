@@ -163,7 +163,7 @@ export class Storage {
   /**
    * Rebuilds the state from the files. Call it before the first append, and again after `truncate`.
    * @param mayPurge called when the files have been read and none has been changed. If it returns true, autopurge runs
-   *   at that point, so that a full disk has space for the writes that follow.
+   *   at that point, so that a full disk has space for the writes that follow. If it throws, no file is changed.
    * @throws DamagedDataError, StorageError
    */
   async recover<State>(
@@ -185,7 +185,7 @@ export class Storage {
       index: this.logIndex,
       beforeChange: async (inspected) => {
         this.#damagedSnapshots = inspected.damagedSnapshots;
-        if (this.#config.purgeIntervalHours > 0 && (await mayPurge?.(inspected))) await this.#autopurge();
+        if ((await mayPurge?.(inspected)) && this.#config.purgeIntervalHours > 0) await this.#autopurge();
       },
       checksEpochs: this.#options.checksEpochs ?? false,
     });
@@ -198,6 +198,11 @@ export class Storage {
     this.#needsCatchUp = recovered.replayed > 0;
     this.#rolledAfter = -1;
     return recovered;
+  }
+
+  /** Records whether other servers vote on this data. If they do, a standalone server refuses the directory. */
+  recordMembership({ hasOtherVoters }: { readonly hasOtherVoters: boolean }): Promise<void> {
+    return this.#watermark.recordMembership(hasOtherVoters);
   }
 
   /** Appends a copy of `entry` to the log. `onFlushed` reports when it is durable. */

@@ -48,6 +48,8 @@ export interface Watermark {
    * another program.
    */
   readonly intendedEpochs?: { readonly acceptedEpoch?: number; readonly currentEpoch?: number };
+  /** Whether the latest membership in which this server took part had other voters. Undefined if none is recorded. */
+  readonly hasOtherVoters?: boolean;
   /** The first transaction of each recent epoch and its predecessor, oldest first. */
   readonly epochStarts: readonly EpochStart[];
   /**

@@ -107,6 +107,13 @@ export class WatermarkKeeper {
     this.schedule();
   }
 
+  /** Stores {@link Watermark.hasOtherVoters} if it has changed. After a disk error, the next write stores it. */
+  async recordMembership(hasOtherVoters: boolean): Promise<void> {
+    if (this.#state === null || this.#state.hasOtherVoters === hasOtherVoters) return;
+    this.#state = { ...this.#state, hasOtherVoters };
+    await this.#raise();
+  }
+
   /**
    * Durably lowers the watermark to at most `zxid`. The log must be closed.
    * @throws StorageError

@@ -122,6 +122,11 @@ export class Membership {
     return [...new Set([...this.voters, ...votersOf(this.#peerProposal)])];
   }
 
+  /** Whether `voters` includes a server other than this one. */
+  get hasOtherVoters(): boolean {
+    return this.voters.some((id) => id !== this.id);
+  }
+
   isVoter(id: number): boolean {
     return this.#committed.voters.includes(id) || (this.#proposed?.voters.includes(id) ?? false);
   }

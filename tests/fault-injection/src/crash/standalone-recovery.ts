@@ -31,6 +31,8 @@ export async function checkStandaloneRecovery({ name, dataDir, compare }: Standa
   let server: ServerProcess | undefined;
   try {
     cpSync(join(dataDir, "version-2"), join(copy, "version-2"), { recursive: true });
+    // With its epoch files, the copy would be refused as a member's directory.
+    for (const name of ["acceptedEpoch", "currentEpoch"]) rmSync(join(copy, "version-2", name), { force: true });
     server = new ServerProcess({ dataDir: copy, port: await freePort() });
     await server.waitUntilServing();
     await compare(server.port);

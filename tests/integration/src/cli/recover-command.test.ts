@@ -1,13 +1,16 @@
 // Tests `vivarium recover` on the files of killed servers.
 
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { execFileSync } from "node:child_process";
+import { chmod, readFile, stat, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { loadConfig } from "@vivarium/server/internal/startup";
 import { DataDirectories } from "@vivarium/server/internal/storage";
 import { ProcessEnsemble } from "@vivarium/test-support/processes";
 import { hasSessionSecret } from "../../../../packages/cli/dist/commands/doctor/session-passwords.js";
+import { rootOwnedFiles } from "../../../../packages/cli/dist/commands/migration/data-owner.js";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
 
@@ -59,4 +62,30 @@ test("the only survivor of three servers starts a new ensemble with its data", {
     [3],
   );
   await after.close();
+});
+
+test("a member without its server lines is recovered, and root leaves no file of its own", {
+  timeout: 240_000,
+}, async (t) => {
+  const servers = await ProcessEnsemble.forTest(t, [1, 2], []);
+  for (const id of [1, 2]) servers.configure(id, { 1: "participant", 2: "participant" });
+  await Promise.all([1, 2].map((id) => servers.start(id).waitForRole()));
+  await Promise.all([servers.kill(1), servers.kill(2)]);
+  const file = servers.member(1).configFile;
+  const { config } = await loadConfig({ file });
+  const text = `dataDir=${config.dataDir.replaceAll("\\", "/")}\nclientPort=0\n`;
+  await writeFile(file, text);
+  const isRoot = process.getuid?.() === 0;
+  if (isRoot) {
+    for (const directory of [dirname(file), dirname(dirname(file))])
+      await chmod(directory, (await stat(directory)).mode | 0o111);
+    execFileSync("chown", ["-R", "1000:1000", config.dataDir]);
+  }
+
+  const done = await recover(file, "--yes");
+  assert.equal(done.code, 0, done.err);
+  assert.match(done.out, /will become standalone.*Could not check the old members/s);
+  assert.equal(await readFile(file, "utf8"), text);
+  if (isRoot) assert.deepEqual(await rootOwnedFiles(config), []);
+  assert.match((await recover(file, "--yes")).err, /no quorum to recover/);
 });

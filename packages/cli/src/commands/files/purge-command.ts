@@ -20,7 +20,7 @@ import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import { reportError } from "../backup/backup-command.ts";
 import { type DataLocation, readDataLocation } from "../backup/locations.ts";
-import { ownerToRunAs } from "../migration/data-owner.ts";
+import { asServerUser } from "../migration/data-owner.ts";
 import { serverPidFor } from "../service/server-process.ts";
 
 const PRESERVED_NOTE = `This data has a digest mismatch, so a purge keeps the files from before it in the directory "${PRESERVED_DIRECTORY}". Run \`vivarium doctor\`.`;
@@ -98,21 +98,6 @@ async function requireRecoverable(disk: Disk, directories: DataDirectories, onWa
   const replay = await DigestReplay.of({ disk, snapshots: directories.snapshots, logs: directories.logs });
   const { state } = await checkDataDirectory({ disk, directories, onWarning, state: replay });
   return replay.verdict(state).unresolved?.zxid;
-}
-
-/** If root runs the command, runs `work` as the server's user, which must be able to read and delete the new files. */
-async function asServerUser(directories: DataDirectories, work: () => Promise<void>): Promise<void> {
-  const owner = await ownerToRunAs(directories);
-  if (owner === undefined) return work();
-  const rootGid = process.getegid?.() ?? 0;
-  try {
-    process.setegid?.(owner.gid);
-    process.seteuid?.(owner.uid);
-    await work();
-  } finally {
-    process.seteuid?.(0);
-    process.setegid?.(rootGid);
-  }
 }
 
 /** Opens the digest alarm as the server's next start would, so that the purge preserves the files. */

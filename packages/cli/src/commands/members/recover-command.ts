@@ -10,11 +10,13 @@ import {
   newHistoryEpoch,
   readEpochs,
   readTxnLog,
+  readWatermark,
 } from "@vivarium/server/internal/storage";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
+import { asServerUser } from "../migration/data-owner.ts";
 import { describeNewHistory, readNewHistorySettings } from "../new-history-options.ts";
 import { describeFailure } from "../server/start-failure.ts";
 import { findRunningMembers } from "./running-members.ts";
@@ -48,17 +50,15 @@ function readPlan(line: CommandLine): Plan {
 
 async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal): Promise<ExitCode> {
   const { config } = await loadServerConfig({ file });
-  const { members } = config.membership;
-  const self = members.find(({ id }) => id === config.id) ?? config.joiner;
-  const others = members.filter((member) => member !== self);
-  if (self === undefined || others.length === 0) {
+  const disk = new NodeDisk();
+  const directories = new DataDirectories(config);
+  const others = config.isDistributed ? config.membership.members.filter(({ id }) => id !== config.id) : [];
+  if (others.length === 0 && (config.isDistributed || !(await mayBelongToMember(disk, directories)))) {
     throw new UsageError(
       `${file} lists no other servers, so there is no quorum to recover. Start it: vivarium server ${file}.`,
     );
   }
-  const disk = new NodeDisk();
-  const directories = new DataDirectories(config);
-  const locks = await lockAll(disk, directories);
+  const locks = await asServerUser(directories, () => lockAll(disk, directories));
   try {
     const { running, unreachable } = await findRunningMembers(others, config);
     if (running.length > 0) {
@@ -72,11 +72,16 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
     const { acceptedEpoch } = await readEpochs(disk, directories.snapshots);
     const lastEpoch = Math.max(acceptedEpoch, zxidEpoch(last.zxid));
     const epoch = newHistoryEpoch(config.dataDir, lastEpoch, history.epochIncrement);
-    terminal.print(describeOutcome(config, self, others, last));
+    terminal.print(describeOutcome(config, others, last));
     const sessions = history.keepSessions ? "kept" : "expired, and their ephemeral nodes deleted (see --keep-sessions)";
     terminal.print(`- The epoch goes from ${lastEpoch} to ${epoch}. The old sessions are ${sessions}.\n`);
     for (const id of unreachable) {
       terminal.print(`- Could not check server ${id}: its host is unreachable. Make sure that it is not running.\n`);
+    }
+    if (others.length === 0) {
+      terminal.print(
+        `- Could not check the old members: ${file} does not list them. Make sure that none is running.\n`,
+      );
     }
     if (!isConfirmed) {
       terminal.print(`\nNothing was changed. To proceed: vivarium recover ${file} --yes\n`);
@@ -86,15 +91,27 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
     for (const lock of locks) await lock.release();
   }
   const logs = collectLogs();
-  const recovered = await recoverMember({ config, logger: logs.logger, ...history });
+  const recovered = await recoverMember({
+    config,
+    logger: logs.logger,
+    asDataOwner: (work) => asServerUser(directories, work),
+    ...history,
+  });
   for (const { level, message } of logs.records) {
     if (level === "warn" || level === "error") terminal.printError(`vivarium recover: ${message}\n`);
   }
   terminal.print(`\n${describeNewHistory(recovered)}\n`);
-  terminal.print(
-    `Done. The old configuration was saved as ${recovered.keptFiles.join(" and ")}. Start the server: vivarium server ${file}\n`,
-  );
+  const { keptFiles } = recovered;
+  const saved = keptFiles.length === 0 ? "" : ` The old configuration was saved as ${keptFiles.join(" and ")}.`;
+  terminal.print(`Done.${saved} Start the server: vivarium server ${file}\n`);
   return ExitCode.ok;
+}
+
+/** True for every directory that a standalone server refuses as a member's. It does not load the data. */
+async function mayBelongToMember(disk: Disk, directories: DataDirectories): Promise<boolean> {
+  const { acceptedEpoch, currentEpoch } = await readEpochs(disk, directories.snapshots);
+  const { watermark } = await readWatermark(disk, directories);
+  return watermark?.hasOtherVoters ?? (acceptedEpoch > 0 || currentEpoch > 0);
 }
 
 /** Locks the data directories, so that no server starts on them. @throws DirectoryLockedError */
@@ -128,18 +145,20 @@ async function lastTransaction(disk: Disk, { logs, snapshots }: DataDirectories)
 }
 
 function describeOutcome(
-  { dataDir }: ServerConfig,
-  { id }: Member,
+  { dataDir, id, isDistributed }: ServerConfig,
   others: readonly Member[],
   { zxid, wallMs }: LastTransaction,
 ): string {
   const when = wallMs === undefined ? "" : `, written at ${new Date(wallMs).toISOString()}`;
-  const names = others.map((other) => other.id).join(", ");
-  return `Server ${id} will become a single-server ensemble with the data in ${dataDir}.
+  const names = others.length === 0 ? "" : ` (${others.map((other) => other.id).join(", ")})`;
+  const outcome = isDistributed
+    ? `Server ${id} will become a single-server ensemble`
+    : "This server will become standalone";
+  return `${outcome} with the data in ${dataDir}.
 
 - The last transaction is 0x${zxidHex(zxid)}${when}. Any later writes that the other members acknowledged are lost.
   Run this command without --yes on every server whose disk survived, and choose the server with the highest zxid.
-- The old members (${names}) must never start again with their old data: a majority of them would continue as the old
+- The old members${names} must never start again with their old data: a majority of them would continue as the old
   ensemble. The new cluster refuses them. Move their data directories aside, and add them as new servers.
 `;
 }

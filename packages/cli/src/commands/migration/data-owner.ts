@@ -1,4 +1,4 @@
-/** Keeps a migration that runs as root from leaving files that the server's own user cannot write. */
+/** Keeps a command that runs as root from leaving files that the server's own user cannot write. */
 import { lstat, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { NodeDisk } from "@vivarium/core/runtime";
@@ -25,6 +25,21 @@ export async function ownerToRunAs(config: Directories): Promise<Owner | undefin
   const newest = (await listLogs(new NodeDisk(), logs)).at(-1);
   const { uid, gid } = await stat(newest?.path ?? logs);
   return uid === ROOT ? undefined : { uid, gid };
+}
+
+/** If root runs the command, runs `work` as the server's user, which must be able to read and delete the new files. */
+export async function asServerUser<Result>(directories: Directories, work: () => Promise<Result>): Promise<Result> {
+  const owner = await ownerToRunAs(directories);
+  if (owner === undefined) return work();
+  const rootGid = process.getegid?.() ?? 0;
+  try {
+    process.setegid?.(owner.gid);
+    process.seteuid?.(owner.uid);
+    return await work();
+  } finally {
+    process.seteuid?.(0);
+    process.setegid?.(rootGid);
+  }
 }
 
 /** The files in the data directories and their version-2 directories that belong to root. */

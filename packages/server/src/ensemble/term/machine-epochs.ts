@@ -46,7 +46,10 @@ export interface StoredEpoch {
 }
 
 /** The owners of the files that are written together with an epoch. */
-export type EpochFileOwners = Pick<TermOptions, "database" | "identity" | "sessionSecret" | "membershipApplier">;
+export type EpochFileOwners = Pick<
+  TermOptions,
+  "database" | "identity" | "sessionSecret" | "membership" | "membershipApplier"
+>;
 
 export interface StoreEpochOptions {
   readonly work: TermWork;
@@ -73,6 +76,7 @@ export function storeEpoch({ type, epoch }: EpochToStore, owners: EpochFileOwner
   const { database, identity, membershipApplier } = owners;
   const { epochs } = database.storage;
   const isAccepted = type === "storeAcceptedEpoch";
+  const votersStored = database.storage.recordMembership(owners.membership);
   const idStored = isAccepted || clusterId === null ? null : identity.storeClusterId(clusterId, epoch);
   const secretStored = isAccepted ? null : owners.sessionSecret.adopt(sessionSecret, epoch);
   const prepared = (): Promise<unknown> =>
@@ -80,7 +84,7 @@ export function storeEpoch({ type, epoch }: EpochToStore, owners: EpochFileOwner
   const stored = isAccepted
     ? epochs.setAcceptedEpoch(isRepair ? Math.max(epoch, epochs.acceptedEpoch) : epoch)
     : prepared().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch)));
-  work.trackWrite(Promise.all([stored, idStored]), "an epoch file cannot be written", () =>
+  work.trackWrite(Promise.all([stored, idStored, votersStored]), "an epoch file cannot be written", () =>
     done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch }),
   );
 }
