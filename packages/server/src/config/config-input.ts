@@ -31,6 +31,8 @@ export interface ConfigInput {
   readonly id: number | undefined;
   /** The path of the myid file, for messages. */
   readonly idFile: string | undefined;
+  /** Why `idFile` could not be read; undefined if it was read or does not exist. */
+  readonly idReadProblem: ConfigProblem | undefined;
   /** The file with the most recently proposed membership. */
   readonly next: { readonly file: string; readonly text: string } | undefined;
   /** The copy of zoo.cfg from before the server first rewrote it. */

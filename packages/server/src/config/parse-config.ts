@@ -55,8 +55,10 @@ export interface ParseConfigOptions {
   readonly unlisted?: { readonly file: string; readonly text: string } | undefined;
   /** The JAAS file that java.security.auth.login.config names. */
   readonly jaas?: { readonly file: string; readonly text: string } | undefined;
-  /** The file dataDir/myid. Its text is undefined if the file does not exist. */
-  readonly myid?: { readonly file: string; readonly text: string | undefined } | undefined;
+  /** The file dataDir/myid. Its text is undefined if the file does not exist or has a `readProblem`. */
+  readonly myid?:
+    | { readonly file: string; readonly text: string | undefined; readonly readProblem?: ConfigProblem | undefined }
+    | undefined;
 }
 
 export interface ParsedConfig {
@@ -135,6 +137,7 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
     patterned: [...patterned.values()],
     id,
     idFile: myid?.file,
+    idReadProblem: myid?.readProblem,
     next,
     backup,
     unlisted,

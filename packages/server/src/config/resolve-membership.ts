@@ -186,7 +186,13 @@ export function checkOwnId(members: readonly Member[], input: ConfigInput): numb
   const problem = { file: idFile ?? file, line: undefined, key: "myid" };
   if (id === undefined) {
     const message = "missing, or not an integer: the file must contain this server's ID";
-    errors.push({ ...problem, message, hint: `Write only the ID on its first line. The servers are ${listed}.` });
+    errors.push(
+      input.idReadProblem ?? {
+        ...problem,
+        message,
+        hint: `Write only the ID on its first line. The servers are ${listed}.`,
+      },
+    );
   } else if (!members.some((member) => member.id === id)) {
     const hint = `Correct it, or add a server.${id} line on every server. The servers are ${listed}.`;
     errors.push({ ...problem, message: `${id}, but no server.${id} is configured`, hint });

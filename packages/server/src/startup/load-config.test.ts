@@ -37,3 +37,12 @@ for (const name of ["myid", "zoo.cfg.dynamic.next", "zoo.cfg.bak", "zoo.cfg.unli
     await assert.rejects(loadConfig({ file, overrides }), new RegExp(`${name}: it is a directory`));
   });
 }
+
+test("a standalone server with one server line does not need a readable myid", async (t) => {
+  const home = await mkdtemp(join(tmpdir(), "vivarium-config-"));
+  t.after(() => rm(home, { recursive: true }));
+  await mkdir(join(home, "myid"));
+  const settings = { dataDir: home, clientPort: "0", "server.1": "a:2888:3888" };
+  const overrides = Object.entries(settings).map(([name, value]) => ({ name, value }));
+  assert.equal((await loadConfig({ overrides })).config.isDistributed, false);
+});

@@ -66,16 +66,7 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
   ];
   const idFile = referencedFiles.dataDir && join(referencedFiles.dataDir, "myid");
   const assumedId = options.assumesId ? /^\s*server\.(\d+)/m.exec(dynamic?.text ?? text ?? "")?.[1] : undefined;
-  const listsServers =
-    dynamic !== undefined ||
-    [...referencedFiles.properties.keys()].some((key) => /^server\.\d/.test(key) && (only?.test(key) ?? true));
-  const readId = (path: string) =>
-    readOptional(disk, path).catch((error: unknown) => {
-      // A standalone server has no use for the file, and a tool that assumes an ID may have no access to dataDir.
-      if (options.assumesId || !listsServers) return undefined;
-      throw error;
-    });
-  const myid = idFile === undefined ? undefined : { file: idFile, text: (await readId(idFile)) ?? assumedId };
+  const myid = idFile === undefined ? undefined : await loadIdFile(disk, idFile, assumedId);
   // Without zoo.cfg, the server is embedded or for development, and must not pick up a file in the home directory.
   const hasJaas = (file !== undefined || referencedFiles.properties.has(JAAS_FILE)) && (only?.test(JAAS_FILE) ?? true);
   const jaas = hasJaas ? await loadJaasFile(referencedFiles.properties, disk) : undefined;
@@ -93,6 +84,16 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
     only,
     myid,
   });
+}
+
+/** Reads myid. A read error is left to `parseConfig`, because only a member needs the file. */
+async function loadIdFile(disk: Disk | undefined, file: string, assumedId: string | undefined) {
+  try {
+    return { file, text: (await readOptional(disk, file)) ?? assumedId };
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    return { file, text: assumedId, readProblem: error.problems[0] };
+  }
 }
 
 /** Reads the dynamic configuration file. A relative path starts beside zoo.cfg, or else, as on Apache, in the working directory. */
