@@ -60,7 +60,8 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
   }
   const locks = await asServerUser(directories, () => lockAll(disk, directories));
   try {
-    const { running, unreachable } = await findRunningMembers(others, config);
+    const { running, unreachable } =
+      others.length === 0 ? { running: [], unreachable: [] } : await findRunningMembers(others, config);
     if (running.length > 0) {
       const names = running.join(", ");
       terminal.printError(
