@@ -46,9 +46,14 @@ test("one --set may be followed by several settings", () => {
   assert.deepEqual(line.operands, ["zoo.cfg", "c=3"]);
 });
 
-test("the last value of an option wins, and values may be negative or empty", () => {
-  assert.equal(commandLineOf("server", "--port", "1", "--port", "-2").value("port"), "-2");
-  assert.equal(commandLineOf("server", "--port=").value("port"), "");
+test("the value of an option may be negative, and that of a setting may be empty", () => {
+  assert.equal(commandLineOf("server", "--port", "-2").value("port"), "-2");
+  assert.deepEqual(commandLineOf("server", "--set", "a=").values("set"), ["a="]);
+});
+
+test("a subcommand refuses the options that only its parent uses", () => {
+  assert.equal(parse("backup", "purge", "a", "--keep", "1", "--to", "b").result, 2);
+  assert.equal(parse("ensemble", "add", "--servers", "2").result, 2);
 });
 
 test("shared options may come before or after a subcommand", () => {

@@ -13,7 +13,7 @@ export interface CommandLine {
   readonly operands: readonly string[];
   /** Whether the user passed the option. A default value does not count. */
   has(name: string): boolean;
-  /** The option's last value, or else its default. */
+  /** The option's value, or else its default. */
   value(name: string): string | undefined;
   /** All values of a repeatable option, in order. */
   values(name: string): readonly string[];
@@ -82,7 +82,7 @@ const HELP_WIDTH = 100;
 export function integerOption(flags: string, description: string, min: number, max: number): Option {
   return new Option(flags, description).argParser((text) => {
     const value = Number(text);
-    if (Number.isInteger(value) && value >= min && value <= max) return value;
+    if (text.trim() !== "" && Number.isInteger(value) && value >= min && value <= max) return value;
     throw new InvalidArgumentError(`Expected an integer from ${min} to ${max}.`);
   });
 }
@@ -102,6 +102,45 @@ export function repeatableOption(flags: string, description: string): Option {
 function rejectOptionAsValue(text: string): string {
   if (text.startsWith("--")) throw new InvalidArgumentError("Expected a value, not another option.");
   return text;
+}
+
+/**
+ * Rejects an empty value, which is usually an unset shell variable, and two different values of an option that takes
+ * only one.
+ */
+function rejectAmbiguousValues(command: Command, option: Option): void {
+  let previous: string | undefined;
+  command.on(`option:${option.name()}`, (text: string) => {
+    if (text === "") command.error(`option '${option.flags}' must not be empty`);
+    const isRepeatable = Array.isArray(command.getOptionValue(option.attributeName()));
+    if (!isRepeatable && previous !== undefined && previous !== text) {
+      command.error(`option '${option.flags}' was given different values; pass it only once`);
+    }
+    previous = text;
+  });
+}
+
+/** Rejects an empty argument. As a file path, it would mean the current directory. */
+function rejectEmptyArguments(command: Command): void {
+  const index = command.args.indexOf("");
+  if (index === -1) return;
+  const argument = command.registeredArguments[index] ?? command.registeredArguments.at(-1);
+  command.error(`argument '${argument?.name()}' must not be empty`);
+}
+
+/**
+ * Rejects the options that a parent command has for its own use, as in `backup purge DIR --to OTHER`. Commander accepts
+ * them, and the subcommand would ignore them. A parent without a handler has its options for its subcommands.
+ */
+function rejectOptionsOfParent(command: Command): void {
+  const { parent } = command;
+  if (!(parent instanceof LazyCommand) || parent.loadHandler === undefined) return;
+  for (const option of parent.options) {
+    const isPassed = parent.getOptionValueSource(option.attributeName()) === "cli";
+    if (isPassed && !command.options.some(({ long }) => long === option.long)) {
+      command.error(`unknown option '${option.long}'`);
+    }
+  }
 }
 
 /** Returns the command's name and those of its parents, starting with "vivarium". */
@@ -144,10 +183,13 @@ export function parseCommandLine(
     });
     for (const option of command.options) {
       if (option.required && option.parseArg === undefined) option.argParser(rejectOptionAsValue);
+      if (option.required) rejectAmbiguousValues(command, option);
     }
     const { loadHandler } = command;
     if (loadHandler !== undefined) {
       command.action(() => {
+        rejectEmptyArguments(command);
+        rejectOptionsOfParent(command);
         parsed = { line: commandLineOf(command), loadHandler };
       });
     }

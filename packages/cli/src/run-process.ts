@@ -1,7 +1,8 @@
 import { errorStack } from "@vivarium/core/base";
 import type { StartServer } from "./commands/server/server-command.ts";
 import { ExitCode } from "./exit-code.ts";
-import { type RunOptions, run } from "./run.ts";
+import { completeShortWrites, OutputMonitor } from "./output-monitor.ts";
+import { LOGGING_COMMANDS, type RunOptions, run } from "./run.ts";
 import { acceptStopRequests } from "./stop-requests.ts";
 import { processTerminal } from "./terminal.ts";
 
@@ -12,7 +13,10 @@ const startServer: StartServer = async (options) => {
   return server;
 };
 
-/** Runs `vivarium` with the arguments and streams of this process, and sets its exit code. */
+/**
+ * Runs `vivarium` with the arguments and streams of this process, and sets its exit code. It waits until the output has
+ * been written, and turns a success into a failure if output was lost.
+ */
 export async function runProcess({ version, program }: Pick<RunOptions, "version" | "program">): Promise<void> {
   // After an uncaught error, the in-memory state cannot be trusted. Exit before any more writes are acknowledged.
   for (const event of ["uncaughtException", "unhandledRejection"] as const) {
@@ -24,8 +28,23 @@ export async function runProcess({ version, program }: Pick<RunOptions, "version
   }
 
   acceptStopRequests();
-  const terminal = processTerminal();
-  process.exitCode = await run({ args: process.argv.slice(2), terminal, version, startServer, program });
+  completeShortWrites(process.stdout);
+  completeShortWrites(process.stderr);
+  const output = new OutputMonitor(process.stdout);
+  const errors = new OutputMonitor(process.stderr);
+  const args = process.argv.slice(2);
+  const exitCode = await run({ args, terminal: processTerminal(output), version, startServer, program });
+
+  await output.flush();
+  if (output.failure !== undefined) {
+    process.stderr.write(`vivarium: cannot write to standard output, which is incomplete: ${output.failure.message}\n`);
+  }
+  // A server's standard error is its log. A stuck or full log must neither block a shutdown nor make it a failure.
+  const [name = "", subcommand] = args;
+  const isServer = LOGGING_COMMANDS.has(name) || (name === "kubernetes" && subcommand === "start");
+  if (!isServer) await errors.flush();
+  const hasLostOutput = output.failure !== undefined || (!isServer && errors.failure !== undefined);
+  process.exitCode = exitCode === ExitCode.ok && hasLostOutput ? ExitCode.unexpected : exitCode;
   // The event loop should be empty now. If a handle has leaked, do not let it keep the process alive.
   setTimeout(() => process.exit(), 500).unref();
 }

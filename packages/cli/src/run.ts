@@ -14,10 +14,13 @@ export interface RunOptions extends Pick<Invocation, "terminal" | "version" | "p
  * Commands whose output is not passed through `guardedTerminal`. They write coloured log lines, which the log formatter
  * has already escaped and redacted.
  */
-const LOGGING_COMMANDS = new Set(["server", "ensemble", "gateway"]);
+export const LOGGING_COMMANDS = new Set(["server", "ensemble", "gateway"]);
+
+/** Errors that mean invalid arguments. The client throws the second for a malformed connect string or chroot. */
+const USAGE_ERRORS = new Set(["UsageError", "ClientOptionError"]);
 
 /** Errors that are reported without a stack trace. They are matched by name, so that their modules need not be loaded. */
-const EXPECTED_ERRORS = new Set(["UsageError", "StorageError", "DirectoryLockedError"]);
+const EXPECTED_ERRORS = new Set([...USAGE_ERRORS, "StorageError", "DirectoryLockedError"]);
 
 /** The variables through which zkCli.sh gets system properties. Without them, the shell does not load the code that reads them. */
 const JAVA_VARIABLES = [
@@ -48,7 +51,7 @@ export async function run(options: RunOptions): Promise<number> {
   } catch (error) {
     if (!(error instanceof Error && (EXPECTED_ERRORS.has(error.name) || "syscall" in error))) throw error;
     guarded.printError(`vivarium ${line.command.join(" ")}: ${error.message}\n`);
-    return error.name === "UsageError" ? ExitCode.invalidInvocation : ExitCode.unexpected;
+    return USAGE_ERRORS.has(error.name) ? ExitCode.invalidInvocation : ExitCode.unexpected;
   }
 }
 
@@ -56,7 +59,7 @@ export async function run(options: RunOptions): Promise<number> {
 function resolveAliases(args: readonly string[]): readonly string[] {
   const [name, ...rest] = args;
   if (name === "help") return [...resolveAliases(rest), "--help"];
-  if (name === "--version" || name === "-V") return ["version"];
+  if (name === "--version" || name === "-V") return ["version", ...rest];
   return name === "server" && ["start", "stop", "restart", "status"].includes(rest[0] ?? "") ? rest : args;
 }
 

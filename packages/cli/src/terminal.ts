@@ -1,12 +1,13 @@
 import { closeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { adviceFor, escapeControlsInLines, redactUrlsIn } from "@vivarium/core/base";
+import type { OutputMonitor } from "./output-monitor.ts";
 
 /** The process's streams, signals and clock, as seen by a command. Tests inject a fake. */
 export interface Terminal {
   /** Writes to standard output. */
   print(text: string): void;
-  /** Writes bulk output with backpressure. Resolves to false once the reader has closed the pipe, as `| head` does. */
+  /** Writes bulk output with backpressure. Resolves to false once a write has failed or the reader has closed the pipe. */
   writeBulk(text: string | Uint8Array): Promise<boolean>;
   /** Writes log lines and error messages to standard error. */
   printError(text: string): void;
@@ -55,27 +56,15 @@ export function guardedTerminal(terminal: Terminal): Terminal {
   };
 }
 
-/** Returns the terminal of the current process. */
-export function processTerminal(): Terminal {
-  // A closed pipe (EPIPE) must not crash the server. The output is simply dropped.
-  process.stdout.on("error", () => {});
-  process.stderr.on("error", () => {});
+/** Returns the terminal of the current process. `output` monitors its standard output. */
+export function processTerminal(output: OutputMonitor): Terminal {
   const { NO_COLOR } = process.env;
   let onServerSignal: ((signal: NodeJS.Signals) => void) | undefined;
   return {
-    print: (text) => void process.stdout.write(text),
+    print: (text) => void output.write(text),
     async writeBulk(text) {
-      const { stdout } = process;
-      if (stdout.writable && !stdout.write(text)) {
-        await new Promise<void>((resolve) => {
-          const settle = (): void => {
-            stdout.off("drain", settle).off("close", settle);
-            resolve();
-          };
-          stdout.on("drain", settle).on("close", settle);
-        });
-      }
-      return stdout.writable;
+      await output.write(text);
+      return output.isOpen;
     },
     printError: (text) => void process.stderr.write(text),
     isInteractive: process.stderr.isTTY === true,

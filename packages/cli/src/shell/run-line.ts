@@ -37,11 +37,13 @@ export async function runCommand(
   shell.exitCode = 0;
   screen.progress.clear();
   try {
-    for await (const result of shell.execute(args.filter((arg, at) => !isGlobalFlag(arg, at)))) {
+    const words = args.filter((arg, at) => !isGlobalFlag(arg, at));
+    for await (const result of shell.execute(words)) {
       await screen.show(result);
-      if (!screen.isOutputOpen) break;
+      if (!screen.isOutputOpen && shell.find(words[0] ?? "").stopsWithoutReader === true) break;
     }
-    return shell.exitCode;
+    // With --stop-at-failure, a script must not go on to delete what it could not export.
+    return shell.exitCode === 0 && screen.hasLostOutput ? 1 : shell.exitCode;
   } catch (error) {
     // ClientOptionError is a TypeError, but it means invalid input, such as a mistyped host, and not a bug in the
     // shell.

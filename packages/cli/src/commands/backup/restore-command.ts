@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { basename } from "node:path";
-import { CONFIG_PATH, type Member, parseMembership, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
+import { CONFIG_PATH, type Member, parseMembership, pathProblem, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import { isWildcardAddress, NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import {
   type Backup,
@@ -201,6 +201,7 @@ function readTarget(line: CommandLine): string | SubtreeTarget {
   if (subtree === undefined && hosts === undefined) {
     if (to === undefined) throw new UsageError("no destination. Pass --to DIR, or --subtree PATH --server HOSTS.");
     if (isUrl(to)) throw new UsageError("--to must be a data directory or a zoo.cfg, not a URL.");
+    if (line.has("prune")) throw new UsageError("--prune applies only to --subtree, not to --to.");
     return to;
   }
   if (subtree === undefined || hosts === undefined || to !== undefined) {
@@ -208,7 +209,8 @@ function readTarget(line: CommandLine): string | SubtreeTarget {
   }
   const misplaced = ["keep-sessions", "epoch-increment"].find((name) => line.has(name));
   if (misplaced !== undefined) throw new UsageError(`--${misplaced} applies only to --to, not to --subtree.`);
-  if (!/^\/(?!.*\/$)/.test(subtree)) throw new UsageError(`--subtree ${subtree}: expected a path such as /app.`);
+  const problem = pathProblem(subtree);
+  if (problem !== undefined) throw new UsageError(`--subtree ${subtree}: expected a path such as /app; ${problem}.`);
   return {
     subtree,
     hosts,

@@ -63,7 +63,7 @@ export function reportFailure(verb: string, error: unknown, terminal: Terminal):
 
 const pidFileOf = (dataDir: string) => process.env["ZOOPIDFILE"] || join(dataDir, "zookeeper_server.pid");
 
-async function start(dataDir: string, { args, terminal, program }: Invocation): Promise<number> {
+async function start(dataDir: string, { args, line, terminal, program }: Invocation): Promise<number> {
   const running = await serverPidFor(dataDir);
   if (running !== undefined) {
     terminal.print(`Starting zookeeper ... already running as process ${running}.\n`);
@@ -72,8 +72,7 @@ async function start(dataDir: string, { args, terminal, program }: Invocation): 
   const { ZOO_LOG_DIR, ZOO_LOG_FILE } = process.env;
   const logDir = ZOO_LOG_DIR || dataDir;
   await mkdir(dirname(pidFileOf(dataDir)), { recursive: true, mode: FileMode.directory });
-  // A --log-file from the user comes later in the arguments, and overrides this one.
-  const logFile = ["--log-file", resolve(logDir, ZOO_LOG_FILE || "vivarium.log")];
+  const logFile = line.has("log-file") ? [] : ["--log-file", resolve(logDir, ZOO_LOG_FILE || "vivarium.log")];
   const outcome = await startInBackground([program, "server", ...logFile, ...args], logDir);
   if ("exitCode" in outcome) {
     terminal.print("Starting zookeeper ... FAILED TO START\n");

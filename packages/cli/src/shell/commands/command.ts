@@ -99,6 +99,11 @@ export interface CommandDefinition<A extends Arguments, F extends Flags> {
   readonly example: string;
   /** Whether the command modifies nodes. --read-only rejects such commands. */
   readonly writes?: boolean;
+  /**
+   * Whether the command stops when standard output closes, as in `watch /app | head`. Set it for long or endless
+   * listings. Other commands run to their end, so that their changes are complete and their exit code is true.
+   */
+  readonly stopsWithoutReader?: boolean;
   /** Whether the arguments contain a secret. Such lines are not saved in the history. */
   readonly secret?: boolean;
   /** Returns the confirmation prompt for a destructive operation, or undefined if no confirmation is needed. */

@@ -62,6 +62,7 @@ const elect = command({
   args: { path: required(path), command: verbatim },
   flags: { listen: booleanFlag("l", "Do not join; print the current leader and each change of leader") },
   example: "elect /leader/report -- ./report.sh",
+  stopsWithoutReader: true,
   async *run({ path, command, listen }, shell) {
     const { LeaderSelector } = await import("@vivarium/recipes");
     const election = new LeaderSelector(shell.zk, path);
@@ -87,6 +88,7 @@ const watch = command({
   args: { path: required(text), command: verbatim },
   flags: { node: booleanFlag("n", "Watch only the node and its list of children") },
   example: "watch /app/config -- systemctl reload web",
+  stopsWithoutReader: true,
   async *run({ path, command, node }, shell) {
     const { zk, signal, watches } = shell;
     // zk-shell's `watch start|stop|stats PATH` runs in the background and counts events per path.

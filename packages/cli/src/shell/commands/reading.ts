@@ -29,6 +29,7 @@ const get = command({
 const ls = command({
   name: "ls",
   topic: "nodes",
+  stopsWithoutReader: true,
   description: "Lists the children of a node.",
   args: { path: optional(path) },
   flags: {

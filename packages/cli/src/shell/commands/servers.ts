@@ -137,6 +137,7 @@ const top = command({
     interval: valueFlag("i", seconds, "Time between updates (default 2)"),
   },
   example: "top host-1:2181,host-2:2181",
+  stopsWithoutReader: true,
   async *run({ hosts, times = Number.POSITIVE_INFINITY, interval = 2 }, shell) {
     const { setTimeout: wait } = await import("node:timers/promises");
     const servers = serversOf(shell, hosts);

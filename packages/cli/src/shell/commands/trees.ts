@@ -10,6 +10,7 @@ import { mapPipelined, readNodes, walk } from "./walk.ts";
 const tree = command({
   name: "tree",
   topic: "trees",
+  stopsWithoutReader: true,
   description: "Prints a subtree as a diagram. A depth of 0 means no limit.",
   args: { path: optional(path), depth: optional(integer("levels", 0)) },
   flags: {},

@@ -1,4 +1,5 @@
 import type { Writable } from "node:stream";
+import { OutputMonitor } from "../../output-monitor.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import { escapeForTerminal, escapeJsonForTerminal } from "../language/tokens.ts";
 import { json } from "./json.ts";
@@ -19,9 +20,13 @@ export class Screen {
   asJson = false;
   readonly progress: ProgressLine;
   readonly #options: ScreenOptions;
+  readonly #output: OutputMonitor;
+  readonly #errors: OutputMonitor;
 
   constructor(options: ScreenOptions) {
     this.#options = options;
+    this.#output = new OutputMonitor(options.output);
+    this.#errors = new OutputMonitor(options.errors);
     this.progress = new ProgressLine({
       printError: (text) => void options.errors.write(text),
       isInteractive: (options.errors as { isTTY?: boolean }).isTTY === true,
@@ -39,20 +44,18 @@ export class Screen {
     // The plain and JSON printers do not escape control characters. Their output can still reach a terminal, for
     // example a notice on standard error while standard output is piped, so escape it here.
     const needsEscaping = isTerminal && (this.asJson || output.isTTY !== true);
-    if (!stream.writable || stream.write(needsEscaping ? escapeJsonForTerminal(content.toString()) : content)) return;
-    await new Promise<void>((resolve) => {
-      const events = ["drain", "close", "error"];
-      const settle = (): void => {
-        for (const event of events) stream.off(event, settle);
-        resolve();
-      };
-      for (const event of events) stream.on(event, settle);
-    });
+    const monitor = to === "out" ? this.#output : this.#errors;
+    await monitor.write(needsEscaping ? escapeJsonForTerminal(content.toString()) : content);
   }
 
   /** False once standard output is closed, as in `ls -R / | head`. */
   get isOutputOpen(): boolean {
-    return this.#options.output.writable;
+    return this.#output.isOpen;
+  }
+
+  /** Whether a write to standard output has failed, for example on a full disk. */
+  get hasLostOutput(): boolean {
+    return this.#output.failure !== undefined;
   }
 
   printError(text: string): void {
