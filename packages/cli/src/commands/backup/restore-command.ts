@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { basename } from "node:path";
+import { parseConnectString } from "@vivarium/client/internal";
 import { CONFIG_PATH, type Member, parseMembership, pathProblem, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import { isWildcardAddress, NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import {
@@ -209,6 +210,8 @@ function readTarget(line: CommandLine): string | SubtreeTarget {
   }
   const misplaced = ["keep-sessions", "epoch-increment"].find((name) => line.has(name));
   if (misplaced !== undefined) throw new UsageError(`--${misplaced} applies only to --to, not to --subtree.`);
+  // Reject malformed servers or a malformed chroot before the backup is loaded.
+  parseConnectString(hosts);
   const problem = pathProblem(subtree);
   if (problem !== undefined) throw new UsageError(`--subtree ${subtree}: expected a path such as /app; ${problem}.`);
   return {

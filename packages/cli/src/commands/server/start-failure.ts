@@ -27,6 +27,7 @@ export function describeFailure(error: unknown, platform = process.platform): Fa
   }
   if (!(error instanceof Error)) return { exitCode: ExitCode.unexpected, lines: [String(error)], expected: false };
   // Match by name, so that errors are recognised even if two copies of a package are installed.
+  if (error.name === "ClientOptionError") return expected(ExitCode.invalidInvocation, error.message);
   if (error.name === "DirectoryLockedError") return expected(ExitCode.dataDirectory, error.message);
   if (error.name === "StorageError") {
     const code = codeOf(error.cause);
