@@ -33,4 +33,5 @@ export const isSlow = (path) => /^(tests|benchmarks)\/|\.slow\.test\./.test(path
  * Whether a file tests the command as it is published. Any other test that starts the command gets the compiler's output
  * if the bundle is out of date.
  */
-export const needsBundle = (path) => /^tests\/(integration\/dist\/cli|fault-injection)\/|\/smoke\.test\./.test(path);
+export const needsBundle = (path) =>
+  /^tests\/(integration\/dist\/cli|fault-injection)\/|\/(smoke|all-commands\.slow)\.test\./.test(path);
