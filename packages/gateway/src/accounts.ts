@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import { type ClientOptions, NoAuthError, ZooKeeper } from "@vivarium/client";
 import { type CallerOrigin, type EvictionPolicy, FairPool, type InProcessNetwork } from "@vivarium/core/runtime";
@@ -206,9 +207,9 @@ export function identityOf(authorization: string | undefined): Identity | undefi
   const token = /^bearer +([\w.~+/=-]+)$/i.exec(authorization)?.[1];
   if (token !== undefined) return { scheme: "token", auth: token };
   const credentials = /^basic +([a-z0-9+/=]+)$/i.exec(authorization)?.[1];
-  const auth = Buffer.from(credentials ?? "", "base64").toString("utf8");
-  if (auth.includes(":")) return { scheme: "digest", auth };
+  const auth = Buffer.from(credentials ?? "", "base64");
+  if (isUtf8(auth) && auth.includes(":")) return { scheme: "digest", auth: auth.toString("utf8") };
   const detail =
-    "Unsupported Authorization header. Send Basic credentials for ZooKeeper's digest scheme, or a Bearer token for its token scheme.";
+    "Unsupported Authorization header. Send Basic credentials in UTF-8 for ZooKeeper's digest scheme, or a Bearer token for its token scheme.";
   throw new Problem(401, detail);
 }

@@ -2,6 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import type { Stat } from "@vivarium/client";
 import { z } from "zod";
+import { Problem } from "./problem.ts";
 
 /** Returns an ETag that changes with every data change, and when the znode is deleted and recreated. */
 export function etagOf({ mzxid, version }: Stat): string {
@@ -57,6 +58,9 @@ export function dataJson(data: Buffer | null): { text?: string; base64?: string 
 }
 
 export function dataOf({ text, base64 }: { text?: string | undefined; base64?: string | undefined }): Buffer | null {
+  if (text !== undefined && base64 !== undefined) {
+    throw new Problem(422, "An operation has both text and base64. Send only one of them.");
+  }
   if (text !== undefined) return Buffer.from(text);
   return base64 === undefined ? null : Buffer.from(base64, "base64");
 }

@@ -1,4 +1,5 @@
 /** Converts between znode paths and URL paths. */
+import { pathProblem } from "@vivarium/core/protocol";
 import type { HttpExchange } from "./http/http-exchange.ts";
 import { Problem } from "./problem.ts";
 
@@ -14,18 +15,24 @@ export function childOf(path: string, name: string): string {
 /**
  * Decodes the part of a URL path after the route's prefix. %2F is accepted as a slash, because no znode name contains
  * one.
+ * @throws Problem 400 if the path is invalid. Only a read may omit the root's slash, because an empty path is often an
+ * unset variable.
  */
-export function pathOf(rest: string): string {
-  if (rest === "") return "/";
-  if (!rest.includes("%")) return rest;
-  try {
-    return decodeURIComponent(rest);
-  } catch {
-    throw new Problem(
-      400,
-      "The URL has invalid percent-encoding: write % as %25, and encode other characters as UTF-8.",
-    );
-  }
+export function pathOf(rest: string, { isRead }: { isRead: boolean }): string {
+  if (rest === "" && isRead) return "/";
+  const path = decodeURIComponent(rest);
+  checkPath(path);
+  return path;
+}
+
+/**
+ * Validates a znode path.
+ * @throws Problem 400
+ */
+export function checkPath(path: string, subject = "The path"): void {
+  const problem = pathProblem(path);
+  if (problem === undefined) return;
+  throw new Problem(400, `${subject} is invalid: ${problem}.`, { members: { code: "BADARGUMENTS" } });
 }
 
 /** The maximum depth of a path whose missing parents the gateway creates. */
@@ -48,7 +55,7 @@ export function reserveForParents(path: string, exchange: Pick<HttpExchange, "re
 const nameCharacter = "\\u0020-\\u002d\\u0030-\\u007e\\u00a0-\\ud7ff\\uf900-\\uffef";
 /** A znode name, which must not be empty, "." or "..". */
 const name = `(\\.{0,2}[${nameCharacter}][${nameCharacter}.]*|\\.{3,}[${nameCharacter}.]*)`;
-/** Path patterns for the OpenAPI document only. The ZooKeeper client validates paths, with better error messages. */
+/** Path patterns for the OpenAPI document only. `pathProblem` validates paths, with better error messages. */
 export const NODE_PATH = {
   belowRoot: `^(/${name})+$`,
   withoutSlash: `^${name}(/${name})*$`,

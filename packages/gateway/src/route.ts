@@ -121,7 +121,9 @@ export function bytesRoute<Query extends z.ZodType = typeof NoQuery>(
 
 /** A boolean query parameter. */
 export const flag = z.enum(["true", "false"]).transform((text) => text === "true");
-export const integerParameter = (from: number, to: number) => z.coerce.number().int().min(from).max(to);
+/** A decimal query parameter. Set its default with `prefault`, because the OpenAPI document would omit a `default`. */
+export const integerParameter = (from: number, to: number) =>
+  z.preprocess((text) => (/^-?\d+$/.test(String(text)) ? Number(text) : text), z.int().min(from).max(to));
 
 /** The query parameters of every route that reads the tree. */
 export const consistencyParameters = {

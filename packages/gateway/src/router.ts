@@ -9,6 +9,7 @@ import { pathOf } from "./node-url.ts";
 import { openApiDocument } from "./openapi.ts";
 import { Problem } from "./problem.ts";
 import { jsonReply, type Reply } from "./reply.ts";
+import { checkUrl, checkWriteHeaders, queryOf } from "./request-checks.ts";
 import type { AnyRoute, TransferLeadership } from "./route.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { childRoutes } from "./routes/children.ts";
@@ -83,6 +84,7 @@ export function createRouter(options: RouterOptions): Hono<Env> {
   const checkHealth = handlerOf(health, options);
   router.notFound(
     serve((c, exchange, caller) => {
+      checkUrl(c.env.incoming.url ?? "");
       if (c.req.method !== "OPTIONS") return noRouteProblem(c).toReply();
       if ("access-control-request-method" in c.env.incoming.headers) return PREFLIGHT;
       // HAProxy's checks use OPTIONS and the path / unless they are configured otherwise.
@@ -102,14 +104,24 @@ function handlerOf(
   route: AnyRoute,
   { accounts, sessions, servers, admin, transferLeadership, signIns, walks, logReads, console }: RouterOptions,
 ): RequestHandler {
-  const isAllowedForConsole = route.method === "GET" || route.isSafe === true || console?.isWritable !== false;
+  const isRead = route.method === "GET";
+  const isAllowedForConsole = isRead || route.isSafe === true || console?.isWritable !== false;
   const defaults = validate(route.query, {}, "The query");
   return async (c, exchange, caller) => {
     const { url = "", headers } = c.env.incoming;
     if (!isAllowedForConsole) rejectConsoleWrite(headers);
-    const path = route.takesNodePath === true ? pathOf(c.req.path.slice(route.address.length)) : "/";
-    const query = url.includes("?") ? validate(route.query, c.req.query(), "The query") : defaults;
-    const bytes = route.body === undefined ? undefined : await exchange.body();
+    checkUrl(url);
+    if (!isRead) checkWriteHeaders(route, headers);
+    const path = route.takesNodePath === true ? pathOf(c.req.path.slice(route.address.length), { isRead }) : "/";
+    const query = url.includes("?") ? validate(route.query, queryOf(url), "The query") : defaults;
+    const hasBody = (headers["content-length"] ?? "0") !== "0" || "transfer-encoding" in headers;
+    const bytes = route.body !== undefined || hasBody ? await exchange.body() : undefined;
+    if (route.body === undefined && bytes !== undefined && bytes.length > 0) {
+      throw new Problem(
+        400,
+        `${route.method} ${route.address} takes no body. See /v1/openapi.json for its parameters.`,
+      );
+    }
     const { cookie: cookies } = headers;
     const { header } = exchange;
     const authorization = headers.authorization ?? signIns.find(cookies)?.authorization;

@@ -28,7 +28,7 @@ test("a request that would be expensive is refused with a short response", async
       200,
     ],
     ["PUT", `/v1/nodes${"/b".repeat(129)}?parents=true`, "", 400],
-    ["POST", `/v1/nodes/b?parents=true&prefix=${"b/".repeat(127)}`, "", 400],
+    ["POST", `/v1/nodes${"/b".repeat(128)}?parents=true`, "", 400],
     ["PUT", `/v1/nodes${"/b".repeat(128)}?parents=true`, "", 201],
   ];
   for (const [method, address, body, status] of cases) {

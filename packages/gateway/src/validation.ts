@@ -1,4 +1,5 @@
 /** Validates queries and JSON bodies with work and memory that are bounded whatever the caller sends. */
+import { isUtf8 } from "node:buffer";
 import { z } from "zod";
 import { Problem } from "./problem.ts";
 
@@ -36,7 +37,8 @@ const shortened = (text: string): string =>
  * @throws Problem 400, 413 if it has too many values, or the error of `reserveMemory`
  */
 export function parseBody(schema: z.ZodType, bytes: Buffer, reserveMemory: (bytes: number) => void): unknown {
-  const valueCount = countValues(bytes);
+  if (!isUtf8(bytes)) throw new Problem(400, "The body is not valid UTF-8. Send binary data as base64.");
+  const { valueCount, keyCount } = countValues(bytes);
   if (valueCount > MAX_JSON_VALUES) {
     throw new Problem(413, `The body has more than ${MAX_JSON_VALUES} JSON values. Split it into several requests.`);
   }
@@ -47,23 +49,46 @@ export function parseBody(schema: z.ZodType, bytes: Buffer, reserveMemory: (byte
     throw new Problem(400, `The body is not JSON: ${(error as Error).message}`);
   }
   const body = validate(schema, value, "The body");
+  checkLossless(value, keyCount);
   reserveMemory(bytes.length + valueCount * VALUE_BYTES);
   return body;
 }
 
-const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE] = Buffer.from('"\\,[{');
+/**
+ * Refuses a repeated key, of which `JSON.parse` keeps the last, and a string that UTF-8 cannot represent.
+ * @param keyCount the number of keys in the JSON text
+ */
+function checkLossless(parsed: unknown, keyCount: number): void {
+  let parsedKeyCount = 0;
+  const pending = [parsed];
+  while (pending.length > 0) {
+    const value = pending.pop();
+    if (typeof value === "string" && /\p{Surrogate}/u.test(value)) {
+      throw new Problem(400, "A string in the body has an unpaired surrogate. Send binary data as base64.");
+    }
+    if (typeof value !== "object" || value === null) continue;
+    const members = Object.values(value);
+    if (!Array.isArray(value)) parsedKeyCount += members.length;
+    for (const member of members) pending.push(member);
+  }
+  if (parsedKeyCount < keyCount) throw new Problem(400, "An object in the body has a key twice. Send each key once.");
+}
 
-/** Returns an upper bound on the number of values in a JSON text, without allocating any. */
-function countValues(json: Buffer): number {
-  let count = 1;
+const [QUOTE, BACKSLASH, COMMA, BRACKET, BRACE, COLON] = Buffer.from('"\\,[{:');
+
+/** Returns an upper bound on the number of values in a JSON text, and the number of keys, without allocating any. */
+function countValues(json: Buffer): { valueCount: number; keyCount: number } {
+  let valueCount = 1;
+  let keyCount = 0;
   let isInString = false;
   for (let at = 0; at < json.length; at++) {
     const byte = json[at];
     if (byte === QUOTE) isInString = !isInString;
     else if (byte === BACKSLASH) at++;
-    else if (!isInString && (byte === COMMA || byte === BRACKET || byte === BRACE)) count++;
+    else if (!isInString && (byte === COMMA || byte === BRACKET || byte === BRACE)) valueCount++;
+    else if (!isInString && byte === COLON) keyCount++;
   }
-  return count;
+  return { valueCount, keyCount };
 }
 
 /**

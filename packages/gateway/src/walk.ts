@@ -17,11 +17,15 @@ export interface WalkOptions {
   readonly limit: number;
   /** Charges memory to the request. Throws to abort the walk. */
   readonly reserveMemory: (bytes: number) => void;
+  /** Called for each listed name whose children the caller may not list. */
+  readonly onUnreadable?: (name: string) => void;
 }
 
 /** The number of znodes whose children are requested concurrently. */
 export const BATCH_SIZE = 64;
 const NO_CHILDREN: NameWindow = { names: [], isLast: true, numChildren: 0 };
+/** The result of {@link visibleChildren} for a znode that the caller may not list. Compare it by identity. */
+export const UNREADABLE: NameWindow = { ...NO_CHILDREN };
 
 export function bytesOfNames(names: readonly string[]): number {
   return names.reduce((sum, name) => sum + NAME_OVERHEAD_BYTES + name.length, 0);
@@ -59,6 +63,7 @@ export async function namesBelow(
           // lists.
           if (recursive) reserveMemory(NAME_OVERHEAD_BYTES + prefix.length + name.length);
           if (names.push(prefix + name) > limit) return;
+          if (windows[nth] === UNREADABLE) walk.onUnreadable?.(prefix + name);
         }
         const below = windows[nth];
         if (below?.names.length) await visitWindow(`${prefix}${name}/`, below, name === from ? remainingCursor : []);
@@ -79,7 +84,8 @@ export async function namesBelow(
  */
 export function visibleChildren(zk: ZooKeeper, path: string, request: WindowRequest): Promise<NameWindow> {
   return readWindow(zk, path, request).catch((error) => {
-    if (error instanceof NoNodeError || error instanceof NoAuthError) return NO_CHILDREN;
+    if (error instanceof NoNodeError) return NO_CHILDREN;
+    if (error instanceof NoAuthError) return UNREADABLE;
     throw error;
   });
 }

@@ -1,4 +1,4 @@
-import { type ACL, acl } from "@vivarium/client";
+import { type ACL, acl, type Stat, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
@@ -19,8 +19,21 @@ export const Entry = z.strictObject({
 export const Entries = stoppingEarly(z.array(Entry).min(1));
 const List = z.strictObject({ acl: Entries });
 
-export const aclOf = (entries: readonly z.output<typeof Entry>[]) =>
-  entries.map(({ scheme, id, perms }) => acl(scheme, id, perms));
+/**
+ * Converts the entries of a request to an ACL.
+ * @throws Problem 422 for a masked password hash, which would lock its user out
+ */
+export function aclOf(entries: readonly z.output<typeof Entry>[]): ACL[] {
+  if (entries.some(({ scheme, id }) => scheme === "digest" && id.endsWith(":x"))) {
+    const detail =
+      "The ACL has a masked password hash (USER:x), which no password matches. Read the ACL with the admin permission to get the real hash.";
+    throw new Problem(422, detail, { members: { code: "INVALIDACL" } });
+  }
+  return entries.map(({ scheme, id, perms }) => acl(scheme, id, perms));
+}
+
+/** Returns an ETag that changes with the ACL, and when the znode is recreated. It never equals an ETag of the data. */
+const aclEtagOf = ({ czxid, aversion }: Stat): string => `"${czxid}-${aversion}"`;
 
 export const aclJson = (entries: readonly ACL[]): z.output<typeof Entry>[] =>
   entries.map(({ perms, id }) => ({ scheme: id.scheme ?? "", id: id.id ?? "", perms: lettersOf(perms) }));
@@ -31,10 +44,15 @@ const read = route({
   takesNodePath: true,
   summary: "Get the ACL of a node",
   query: z.strictObject(consistencyParameters),
-  responses: { 200: { doc: "The ACL. Use its ETag for a conditional PUT.", schema: List } },
+  responses: {
+    200: {
+      doc: "The ACL. Without the admin permission, password hashes are masked as x and cannot be written back. Use its ETag for a conditional PUT.",
+      schema: List,
+    },
+  },
   async run({ zk, path, query }) {
     const { acl: entries, stat } = await zk.getACL(path, consistencyOf(query));
-    return jsonReply({ acl: aclJson(entries) }, 200, { etag: `"${stat.aversion}"` });
+    return jsonReply({ acl: aclJson(entries) }, 200, { etag: aclEtagOf(stat) });
   },
 });
 
@@ -45,21 +63,25 @@ const write = route({
   summary: "Replace the ACL of a node",
   body: List,
   headers: {
-    "If-Match": { doc: "The expected ETag of the ACL. A mismatch fails with 412.", pattern: '^("\\d+"|\\*)$' },
+    "If-Match": { doc: "The expected ETag of the ACL. A mismatch fails with 412.", pattern: '^("\\d+-\\d+"|\\*)$' },
   },
   responses: { 204: { doc: "Replaced." } },
   async run({ zk, path, body, header }) {
-    const stat = await zk.setACL(path, aclOf(body.acl), { version: versionOf(header("if-match")) });
-    return { status: 204, headers: { etag: `"${stat.aversion}"` } };
+    const stat = await zk.setACL(path, aclOf(body.acl), { version: await versionOf(zk, path, header("if-match")) });
+    return { status: 204, headers: { etag: aclEtagOf(stat) } };
   },
 });
 
-function versionOf(ifMatch: string | undefined): number {
-  if (ifMatch === undefined || ifMatch.trim() === "*") return -1;
-  const version = /^(?:W\/)?"(\d+)"$/.exec(ifMatch.trim())?.[1];
-  if (version === undefined || Number(version) >= 2 ** 31)
-    throw new Problem(412, `If-Match ${ifMatch} is not a valid ACL ETag.`);
-  return Number(version);
+/** Returns the ACL version to expect. The server compares only that, so the gateway compares the czxid first. */
+async function versionOf(zk: ZooKeeper, path: string, ifMatch: string | undefined): Promise<number> {
+  if (ifMatch === undefined || ifMatch === "*") return -1;
+  const { stat } = await zk.getACL(path, { linearizable: true });
+  const etag = aclEtagOf(stat);
+  if (ifMatch.replace(/^W\//, "") === etag) return stat.aversion;
+  throw new Problem(412, `The ACL of ${path} has the ETag ${etag}, not ${ifMatch}. Read it again.`, {
+    members: { code: "BADVERSION", path },
+    headers: { etag },
+  });
 }
 
 function lettersOf(perms: number): string {

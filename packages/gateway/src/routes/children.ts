@@ -2,7 +2,7 @@ import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { Feature } from "@vivarium/core/protocol";
 import { z } from "zod";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
-import { childOf } from "../node-url.ts";
+import { checkPath, childOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply, type Reply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
@@ -40,7 +40,7 @@ const list = route({
         "With name, a page can require reading all names. With created, the oldest child comes first, a page costs only its own size, and children created after the first page are not listed. created needs Vivarium servers, and excludes recursive.",
       ),
     limit: integerParameter(1, 1_000_000)
-      .default(1000)
+      .prefault(1000)
       .describe(
         `The maximum page size. A page is shorter if its data is large, and has at most ${MAX_READS} entries unless include=names and order=name.`,
       ),
@@ -56,6 +56,12 @@ const list = route({
       schema: z.object({
         path: z.string(),
         children: z.array(Child),
+        unreadable: z
+          .array(z.string())
+          .optional()
+          .describe(
+            "In a recursive listing, the names on this page whose children the caller may not list. Omitted if there are none.",
+          ),
         next: z.string().optional().describe("The cursor for the next page. Omitted on the last page."),
       }),
     },
@@ -72,7 +78,10 @@ const list = route({
       const options = { after, limit: Math.min(limit, MAX_READS), include, reserveMemory };
       return pageOf(path, zxid, await pageByCreation(zk, path, options));
     }
+    checkPath(`/${after}`, "The cursor in `after`");
+    const unreadable = new Set<string>();
     const walk = {
+      onUnreadable: (name: string) => unreadable.add(name),
       reserveMemory,
       after: after === "" ? [] : after.split("/"),
       recursive,
@@ -84,6 +93,7 @@ const list = route({
       return pageOf(path, zxid, {
         children: names.map((name) => ({ name })),
         next: isLastPage ? undefined : names.at(-1),
+        unreadable: [...unreadable],
       });
     }
     reserveMemory(bytesOfNames(names));
@@ -94,7 +104,11 @@ const list = route({
       return batch;
     };
     const children = await readChildren(zk, path, take, { include, reserveMemory });
-    return pageOf(path, zxid, { children, next: isLastPage && read === names.length ? undefined : names[read - 1] });
+    return pageOf(path, zxid, {
+      children,
+      next: isLastPage && read === names.length ? undefined : names[read - 1],
+      unreadable: names.slice(0, read).filter((name) => unreadable.has(name)),
+    });
   },
 });
 
@@ -103,7 +117,7 @@ async function pageByCreation(
   zk: ZooKeeper,
   path: string,
   { after, limit, include, reserveMemory }: Omit<ReadOptions, "include"> & CreationPage,
-): Promise<{ children: readonly object[]; next: string | undefined }> {
+): Promise<Page> {
   const unsupported = () =>
     new Problem(501, "order=created needs Vivarium servers with extensionsEnabled=true; use order=name", {
       members: { code: "UNIMPLEMENTED" },
@@ -133,6 +147,12 @@ async function pageByCreation(
   return { children, next: (await names.next()).done === true ? undefined : cursor };
 }
 
+interface Page {
+  readonly children: readonly object[];
+  readonly next: string | undefined;
+  readonly unreadable?: readonly string[];
+}
+
 interface CreationPage {
   readonly after: string;
   readonly limit: number;
@@ -143,12 +163,13 @@ interface CreationPage {
  * Builds the response for one page.
  * @param zxid the page reflects all transactions up to this one
  */
-function pageOf(
-  path: string,
-  zxid: number,
-  { children, next }: { children: readonly object[]; next: string | undefined },
-): Reply {
-  const page = { path, children, ...(next === undefined ? {} : { next }) };
+function pageOf(path: string, zxid: number, { children, next, unreadable = [] }: Page): Reply {
+  const page = {
+    path,
+    children,
+    ...(unreadable.length > 0 && { unreadable }),
+    ...(next === undefined ? {} : { next }),
+  };
   return jsonReply(page, 200, { "zookeeper-zxid": String(zxid) });
 }
 

@@ -93,7 +93,7 @@ const clients = route({
       .string()
       .default("")
       .describe("Return only sessions whose ID, address or ephemeral node paths contain this text."),
-    limit: integerParameter(1, 100_000).default(1000),
+    limit: integerParameter(1, 100_000).prefault(1000),
   }),
   responses: {
     200: {

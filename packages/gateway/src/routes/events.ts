@@ -11,6 +11,7 @@ import {
 import { EventReader } from "../events/event-reader.ts";
 import { EventReplay } from "../events/event-replay.ts";
 import { eventStream } from "../events/event-stream.ts";
+import { checkPath } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { flag, integerParameter, type RouteContext, route } from "../route.ts";
@@ -154,8 +155,13 @@ const eventsOfMany = route({
   },
   async run(context) {
     const { zk, body } = context;
+    for (const [index, path] of body.paths.entries()) checkPath(path, `The path at index ${index}`);
+    const paths = new Set(body.paths);
+    if (Object.keys(body.since).some((path) => !paths.has(path))) {
+      throw new Problem(422, "`since` has a path that is not in `paths`. Add it there, or remove it.");
+    }
     const readers = await Promise.all(
-      [...new Set(body.paths)].map((path) => {
+      [...paths].map((path) => {
         const zxid = body.since[path];
         return readerOf(context, {
           path,

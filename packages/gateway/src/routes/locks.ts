@@ -1,5 +1,4 @@
 import { RequestError, RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
-import { pathProblem } from "@vivarium/core/protocol";
 import {
   ForeignNodeError,
   type InspectLocksOptions,
@@ -16,7 +15,7 @@ import { childOf, reserveForParents } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
-import { areLeaves, BATCH_SIZE, bytesOfNames, visibleChildren } from "../walk.ts";
+import { areLeaves, BATCH_SIZE, bytesOfNames, UNREADABLE, visibleChildren } from "../walk.ts";
 
 const address = "/v1/locks";
 const MAX_WAIT_S = 300;
@@ -31,7 +30,9 @@ const Contender = z.object({
   since: z.int().describe("Unix time in milliseconds."),
 });
 const Report = z.object({
-  isComplete: z.boolean().describe("False if the subtree is too large to scan completely. Query a deeper path."),
+  isComplete: z
+    .boolean()
+    .describe("False if the subtree is too large to scan completely, or the caller may not list a part of it."),
   locks: z.array(z.object({ path: z.string(), holders: z.array(Contender), waiting: z.array(Contender) })),
   deadlocks: z
     .array(z.array(z.object({ session: z.string(), holder: z.string(), waitsFor: z.string() })))
@@ -58,7 +59,6 @@ const read = route({
   responses: { 200: { doc: "Covers every lock format that the recipes support.", schema: Report } },
   run: ({ zk, path, query, walks, exchange, accounts }) =>
     walks.run(exchange, async () => {
-      checkPath(path);
       await syncIfRequested(zk, path, query);
       const options = chargedTo(exchange, accounts.requestTimeoutMs);
       if (!query.recursive)
@@ -75,7 +75,7 @@ const acquire = route({
   summary: "Acquire a lock for a session",
   query: z.strictObject({
     wait: integerParameter(0, MAX_WAIT_S)
-      .default(0)
+      .prefault(0)
       .describe("How many seconds to wait. Waiters acquire the lock in FIFO order."),
     holder: z
       .string()
@@ -89,9 +89,15 @@ const acquire = route({
   },
   async run({ zk, path, query, session, exchange, caller, accounts }) {
     const { locks } = requireSession(session);
-    checkPath(path);
     const held = locks.get(path);
-    if (held?.isHeld === true) return jsonReply({ path: held.path, token: held.token });
+    if (held?.isHeld === true) {
+      if (query.holder !== undefined && query.holder !== (await zk.getData(held.path)).data?.toString()) {
+        throw new Problem(409, "This session holds the lock under another holder name. Release it first.", {
+          members: { code: "LOCKED", path },
+        });
+      }
+      return jsonReply({ path: held.path, token: held.token });
+    }
     const limit = { timeoutMs: accounts.requestTimeoutMs };
     // A lock that was lost during a disconnection may still have its node, which would block this acquisition.
     await held?.release(limit);
@@ -160,12 +166,6 @@ function requireSession(session: GatewaySession | undefined): GatewaySession {
   );
 }
 
-/** Rejects an invalid path as the caller's error. The recipes would throw a TypeError, which indicates a bug. */
-function checkPath(path: string): void {
-  const problem = pathProblem(path);
-  if (problem !== undefined) throw new Problem(400, `The lock's path is invalid: ${problem}.`);
-}
-
 /** The estimated memory of a contender in the report, and in the search for deadlocks. */
 const CONTENDER_BYTES = 512;
 /** The estimated memory for each character of its path and holder name, which the response contains as JSON again. */
@@ -209,11 +209,13 @@ async function locksBelow(
   const searchResult = { paths: [] as string[], isComplete: true };
   const queue = [top];
   const scan = async (path: string) => {
-    const { names, numChildren } = await visibleChildren(zk, path, {
+    const children = await visibleChildren(zk, path, {
       from: "",
       count: MAX_SCANNED_NODES,
       reserveMemory,
     });
+    if (children === UNREADABLE) searchResult.isComplete = false;
+    const { names, numChildren } = children;
     const sequential = names.filter((name) => /\d{10}$/.test(name));
     const namesBytes = bytesOfNames(names);
     reserveMemory(namesBytes);

@@ -10,7 +10,7 @@ const change = route({
   address: "/v1/ensemble/members",
   summary: "Add or remove servers, or transfer leadership",
   body: z.strictObject({
-    joining: stoppingEarly(z.array(z.string()))
+    joining: stoppingEarly(z.array(z.string().min(1)))
       .default([])
       .describe("Server specifications, such as server.4=host:2888:3888;2181."),
     leaving: stoppingEarly(z.array(z.int().min(0)))

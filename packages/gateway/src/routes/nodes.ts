@@ -1,4 +1,4 @@
-import { type CreateResult, NoNodeError } from "@vivarium/client";
+import { type CreateResult, NodeExistsError, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { ifAbsent, ifMatches, isCreateOnly, matchesEtag } from "../conditions.ts";
 import { dataJson, etagOf, statHeaders, statJson, statText } from "../node-json.ts";
@@ -60,29 +60,49 @@ const write = bytesRoute({
   address,
   takesNodePath: true,
   summary: "Set the data of a node, creating the node if necessary",
-  query: z.strictObject(createParameters),
+  query: z.strictObject({
+    ...createParameters,
+    kind: kind.unwrap().optional().describe(`${kind.description} A new node is persistent by default.`),
+  }),
   headers: {
     "If-Match": ifMatch,
     "If-None-Match": { doc: "With *, only create the node. If it exists, the status is 412.", pattern: "^\\*$" },
   },
-  responses: { 201: { doc: "Created." }, 204: { doc: "Updated." } },
+  responses: {
+    201: { doc: "Created." },
+    204: {
+      doc: "Updated. With kind or ttlMs, an existing node is refused with 409 instead, unless kind is ephemeral and the session owns the node.",
+    },
+  },
   async run({ zk, path, query, body, header, session, exchange }) {
     const ifMatch = header("if-match");
-    if (ifMatch !== undefined) {
-      const stat = await ifMatches({ zk, path, ifMatch }, (version) => zk.setData(path, body, { version }));
-      return { status: 204, headers: statHeaders(stat) };
-    }
-    if (query.parents) reserveForParents(path, exchange);
+    const mustBeAbsent = isCreateOnly(header("if-none-match"));
     const options = {
-      ...modeOf(query.kind, { ...query, inSession: session !== undefined }),
+      ...modeOf(query.kind ?? "persistent", { ...query, inSession: session !== undefined }),
       makeParents: query.parents,
     };
-    if (isCreateOnly(header("if-none-match"))) {
-      return createdReply(await ifAbsent(zk, path, () => zk.create(path, body, options)));
+    const hasMode = query.kind !== undefined || query.ttlMs !== undefined;
+    const update = async (version = -1): Promise<Reply> => {
+      const setData = () => zk.setData(path, body, { version });
+      const stat = await (hasMode ? ifKindMatches({ zk, path, kind: query.kind }, setData) : setData());
+      return { status: 204, headers: statHeaders(stat) };
+    };
+    if (ifMatch !== undefined) {
+      if (mustBeAbsent) throw new Problem(412, "If-Match and If-None-Match cannot both hold. Send only one of them.");
+      return ifMatches({ zk, path, ifMatch }, update);
+    }
+    if (query.parents) reserveForParents(path, exchange);
+    const create = async () => createdReply(await zk.create(path, body, options));
+    if (mustBeAbsent) return ifAbsent(zk, path, create);
+    if (hasMode) {
+      return create().catch((error) => {
+        if (!(error instanceof NodeExistsError)) throw error;
+        return update();
+      });
     }
     try {
       // Try the update first, because it does not need the create permission on the parent.
-      return { status: 204, headers: statHeaders(await zk.setData(path, body)) };
+      return await update();
     } catch (error) {
       if (!(error instanceof NoNodeError)) throw error;
     }
@@ -92,6 +112,32 @@ const write = bytesRoute({
   },
 });
 
+/**
+ * Updates an existing znode only if it is known to be of the requested kind. A Stat shows the owner of an ephemeral
+ * node, but does not tell persistent, container and TTL nodes apart.
+ * @throws Problem 409
+ */
+async function ifKindMatches(
+  { zk, path, kind }: { zk: ZooKeeper; path: string; kind: string | undefined },
+  setData: () => Promise<Stat>,
+): Promise<Stat> {
+  const conflict = (detail: string) =>
+    new Problem(409, `Node ${path} ${detail}`, { members: { code: "NODEEXISTS", path } });
+  if (kind !== "ephemeral") {
+    throw conflict(
+      "can get a kind or TTL only when it is created. Omit kind and ttlMs to set its data, or delete it first.",
+    );
+  }
+  const isOwned = (stat: Stat | null) => stat !== null && stat.ephemeralOwner === zk.session.id;
+  if (!isOwned(await zk.exists(path))) {
+    throw conflict("is not an ephemeral node of this session. Delete it first, or retry after its session has ended.");
+  }
+  const stat = await setData();
+  if (!isOwned(stat))
+    throw conflict("was recreated by another client meanwhile. Its data was set, but this session does not own it.");
+  return stat;
+}
+
 const append = bytesRoute({
   method: "POST",
   address,
@@ -100,6 +146,7 @@ const append = bytesRoute({
   query: z.strictObject({
     prefix: z
       .string()
+      .refine((prefix) => !prefix.includes("/"), "must not contain a slash; put the parent in the path")
       .meta({ pattern: NODE_PATH.prefix })
       .default("")
       .describe("The part of the name before the sequence number."),

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { checkAdmitted } from "../accounts.ts";
 import { sessionExpired } from "../gateway-sessions.ts";
 import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
@@ -49,6 +50,9 @@ const close = route({
   summary: "Close a session and delete its ephemeral nodes",
   responses: { 204: { doc: "Closed." } },
   async run({ parameter, sessions }) {
+    const session = sessions.find(parameter("id"));
+    // A client without a connection closes without an error, and leaves its ephemeral nodes behind.
+    if (session !== undefined) await checkAdmitted(session.account.zk);
     if (!(await sessions.close(parameter("id")))) throw sessionExpired();
     return { status: 204 };
   },
