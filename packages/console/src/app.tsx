@@ -5,7 +5,7 @@ import { attempt, Notices } from "./components/notices.tsx";
 import { isDark, switchTheme } from "./components/theme.ts";
 import { EnsemblePage } from "./ensemble/ensemble-page.tsx";
 import { isReachable } from "./gateway/request.ts";
-import { signInStatus, signOut } from "./gateway/sign-in.ts";
+import { signInStatus, signOut, userGeneration } from "./gateway/sign-in.ts";
 import { LocksPage } from "./locks/locks-page.tsx";
 import { NodePage } from "./node/node-page.tsx";
 import { currentRoute, linkTo, linkToNode, VIEWS, type View } from "./router.ts";
@@ -30,7 +30,7 @@ const VIEWS_WITH_TREE: ReadonlySet<View> = new Set(["nodes", "search", "watch", 
 
 /** The application shell: navigation, the signed-in user, a connection warning and the current view. */
 export function App() {
-  const { view, path } = currentRoute.value;
+  const { view } = currentRoute.value;
   const outageText = isReachable.value ? "The gateway cannot reach any server" : "The gateway is unreachable";
   return (
     <>
@@ -47,15 +47,35 @@ export function App() {
             <SelectionBar />
           </aside>
         )}
-        {view === "nodes" && <NodePage key={path} path={path} />}
-        {view === "search" && <SearchPage />}
-        {view === "watch" && <WatchPage />}
-        {view === "locks" && <LocksPage />}
-        {view === "clients" && <ClientsPage />}
-        {view === "ensemble" && <EnsemblePage />}
+        <CurrentView key={userGeneration.value} />
       </div>
-      <DialogHost />
+      <DialogHost key={userGeneration.value} />
       <Notices />
+    </>
+  );
+}
+
+function CurrentView() {
+  const { view, path, problem } = currentRoute.value;
+  if (problem !== undefined) {
+    return (
+      <main class="node">
+        <section class="panel">
+          <h1>Invalid path</h1>
+          <p class="muted">The path in the URL is invalid: {problem}.</p>
+          <a href={linkToNode("/")}>Go to the root</a>
+        </section>
+      </main>
+    );
+  }
+  return (
+    <>
+      {view === "nodes" && <NodePage key={path} path={path} />}
+      {view === "search" && <SearchPage />}
+      {view === "watch" && <WatchPage />}
+      {view === "locks" && <LocksPage />}
+      {view === "clients" && <ClientsPage />}
+      {view === "ensemble" && <EnsemblePage />}
     </>
   );
 }

@@ -1,5 +1,6 @@
 /** Client-side routing. The current view and znode are kept in the URL fragment, so links and the Back button work. */
 import { signal } from "@preact/signals";
+import { pathProblem } from "@vivarium/core/protocol";
 
 export const VIEWS = ["nodes", "search", "watch", "locks", "clients", "ensemble"] as const;
 export type View = (typeof VIEWS)[number];
@@ -8,17 +9,20 @@ export interface Route {
   readonly view: View;
   /** The path of the selected znode. */
   readonly path: string;
+  /** Why the path in a hand-typed URL is invalid. No view is shown then, and `path` is the root. */
+  readonly problem?: string;
 }
 
 function parseRoute(hash: string): Route {
-  const [, view = "", rest = ""] = /^#\/(\w+)(\/.*)?$/.exec(hash) ?? [];
-  let path = "/";
+  const [, name = "", rest = ""] = /^#\/(\w+)(\/.*)?$/.exec(hash) ?? [];
+  const view = VIEWS.find((each) => each === name) ?? "nodes";
   try {
-    path = decodeURIComponent(rest) || "/";
+    const path = decodeURIComponent(rest) || "/";
+    const problem = pathProblem(path);
+    return problem === undefined ? { view, path } : { view, path: "/", problem };
   } catch {
-    // A hand-typed URL may have invalid percent-encoding. Fall back to the root.
+    return { view, path: "/", problem: "its percent-encoding is malformed; write % as %25" };
   }
-  return { view: VIEWS.find((each) => each === view) ?? "nodes", path };
 }
 
 export const currentRoute = signal(parseRoute(location.hash));

@@ -332,6 +332,48 @@ export const steps = {
     await button(region(page, "Permissions"), "Edit").waitFor();
   },
 
+  async "a sign-out or a change of user discards all drafts"({ page, gateway }) {
+    await put(gateway, "/left-open", "old");
+    await open(page, gateway, "/nodes/left-open");
+    const endings = [
+      () => page.getByTitle("Sign out").click(),
+      async () => {
+        const [tab] = await Promise.all([page.waitForEvent("popup"), page.evaluate("void open(location.href)")]);
+        await tab.getByTitle("Sign out").click();
+        await button(tab, "Sign in").waitFor();
+        await tab.close();
+      },
+      () => page.request.post(`${gateway.base}/v1/sign-in`, { data: { user: "bob", password: "pass" } }),
+    ];
+    for (const end of endings) {
+      await signIn(page, { User: "anna", Password: "pass" });
+      await edit(page, "Permissions");
+      await edit(page);
+      await type(page, "private");
+      await end();
+      for (const name of ["Data", "Permissions"]) await button(region(page, name), "Edit").waitFor();
+      assert.equal(await page.getByText("private", { exact: true }).count(), 0);
+    }
+  },
+
+  async "a malformed path is reported instead of opening another node"({ page, gateway }) {
+    await put(gateway, "/typed/a");
+    await open(page, gateway, "/nodes/typed/a");
+    await button(page, "Type a path").click();
+    const problems = { "": "must not be empty", "/typed/": "must not end with /", "//typed": "an empty name" };
+    for (const [path, problem] of Object.entries(problems)) {
+      await page.getByRole("textbox", { name: "Path" }).fill(path);
+      await page.keyboard.press("Enter");
+      await page.getByText(problem).waitFor();
+      assert.ok(page.url().endsWith("/typed/a"));
+    }
+    for (const route of ["/nodes/typed/a/..", "/watch/typed/.", "/nodes/%zz"]) {
+      await open(page, gateway, route);
+      await page.getByRole("link", { name: "Go to the root" }).click();
+      await region(page, "Data").waitFor();
+    }
+  },
+
   async "an edit of the permissions does not pass to a new node with the same path"({ page, gateway }) {
     await put(gateway, "/replaced");
     await holdRequests(page, /\/v1\/events/);

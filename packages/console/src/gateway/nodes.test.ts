@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stubFetch } from "../testing/fixtures.ts";
-import { bytesOf, createNode, encodeData, listNames, listPages } from "./nodes.ts";
+import { bytesOf, createNode, deleteNode, encodeData, listNames, listPages } from "./nodes.ts";
 
 const newNode = { bytes: new Uint8Array(), kind: "persistent", ttlMs: undefined } as const;
 
@@ -25,6 +25,17 @@ test("creating a sequential node returns the path that the server chose", async 
   const requests = stubFetch(t, () => new Response(null, { headers: { location: "/v1/nodes/q/%C3%A9-0000000007" } }));
   assert.equal(await createNode("/q/é-", { ...newNode, isSequential: true }), "/q/é-0000000007");
   assert.match(requests[0]?.url ?? "", /^\/v1\/nodes\/q\?.*prefix=%C3%A9-$/);
+});
+
+test("a malformed path is refused before the browser can normalize it", async (t) => {
+  const requests = stubFetch(t, () => new Response());
+  for (const path of ["", "a", "//a", "/a//b", "/a/../b", "/a/./b"]) {
+    await assert.rejects(deleteNode(path, true), /is invalid/);
+    for (const isSequential of [false, true]) {
+      await assert.rejects(createNode(path, { ...newNode, isSequential }), /is invalid/);
+    }
+  }
+  assert.deepEqual(requests, []);
 });
 
 test("a listing follows the cursor to the last page", async (t) => {

@@ -1,4 +1,5 @@
 /** Typed wrappers for the gateway's znode, children, ACL and multi endpoints. */
+import { pathProblem } from "@vivarium/core/protocol";
 import { hasErrorCode, request } from "./request.ts";
 
 export interface Stat {
@@ -56,8 +57,17 @@ const PAGE_NAMES = 10_000;
 /** The largest page size that the gateway accepts. */
 const MAX_PAGE_NAMES = 1_000_000;
 
-export const endpointUrl = (kind: string, path: string): string =>
-  `/v1/${kind}${path === "/" ? "/" : path.split("/").map(encodeURIComponent).join("/")}`;
+/** Throws if a znode path is invalid. */
+export function checkPath(path: string): void {
+  const problem = pathProblem(path);
+  if (problem !== undefined) throw new Error(`The path "${path}" is invalid: ${problem}.`);
+}
+
+/** Returns the URL for a znode. Throws if the path is invalid, because the browser would resolve "." and ".." in it. */
+export function endpointUrl(kind: string, path: string): string {
+  checkPath(path);
+  return `/v1/${kind}${path.split("/").map(encodeURIComponent).join("/")}`;
+}
 
 export const childOf = (parent: string, name: string): string => `${parent === "/" ? "" : parent}/${name}`;
 export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/")) || "/";
@@ -92,6 +102,8 @@ export async function createNode(path: string, { bytes, kind, ttlMs, isSequentia
     await request("PUT", endpointUrl("nodes", path), { bytes, query, headers: { "if-none-match": "*" } });
     return path;
   }
+  // The name may be empty, because the server appends the sequence number.
+  checkPath(`${path}0000000000`);
   const response = await request("POST", endpointUrl("nodes", parentOf(path)), {
     bytes,
     query: { ...query, prefix: nameOf(path) },

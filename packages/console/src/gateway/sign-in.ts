@@ -23,6 +23,20 @@ export const signInStatus = signal<SignInStatus>({
   ensembles: [],
 });
 
+/**
+ * Increases when the user signs out or another user takes over. Views and dialogs are keyed by it, which discards their
+ * drafts. A restart of the gateway also ends a sign-in, but keeps the drafts for the same user.
+ */
+export const userGeneration = signal(0);
+let lastUser: string | null = null;
+/** Announces a sign-out to the other tabs, which could not tell it from a restart of the gateway. */
+let signOuts: BroadcastChannel | undefined;
+
+function forgetUser(): void {
+  lastUser = null;
+  userGeneration.value++;
+}
+
 const POLL_INTERVAL_MS = 3000;
 /** The timeout of a status request. A network partition produces no error, so only a timeout can detect it. */
 const TIMEOUT_MS = 8000;
@@ -30,6 +44,10 @@ const TIMEOUT_MS = 8000;
 async function loadSignInStatus(): Promise<void> {
   const text = await (await request("GET", "/v1/sign-in", { signal: AbortSignal.timeout(TIMEOUT_MS) })).text();
   if (text !== JSON.stringify(signInStatus.peek())) signInStatus.value = JSON.parse(text) as SignInStatus;
+  const { user } = signInStatus.peek();
+  if (user === null) return;
+  if (lastUser !== null && user !== lastUser) forgetUser();
+  lastUser = user;
 }
 
 /**
@@ -37,6 +55,8 @@ async function loadSignInStatus(): Promise<void> {
  * @param onReset called when the user changes or an outage ends
  */
 export function pollSignInStatus(onReset: () => void): void {
+  signOuts = new BroadcastChannel("vivarium.sign-out");
+  signOuts.onmessage = forgetUser;
   const poll = async () => {
     await loadSignInStatus().catch(() => undefined);
     // Animation frames do not fire in a background tab, which pauses the polling.
@@ -60,5 +80,7 @@ export async function signIn(credentials: { user: string; password: string } | {
 
 export async function signOut(): Promise<void> {
   await request("DELETE", "/v1/sign-in");
+  forgetUser();
+  signOuts?.postMessage(null);
   await loadSignInStatus();
 }

@@ -65,7 +65,8 @@ export function LocksPage() {
       {isLoading ? <Loading>Scanning for locks…</Loading> : problem !== undefined && <p class="problem">{problem}</p>}
       {value?.isComplete === false && (
         <p class="hint">
-          The tree is too large to scan completely. Select a deeper node, and show only the locks below it.
+          The tree is too large to scan completely, or you may not read all of it. Select a deeper node, and show only
+          the locks below it.
         </p>
       )}
       {value?.deadlocks.map((cycle) => (

@@ -38,13 +38,6 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
     }
   };
   const { user } = signInStatus.value;
-  const lastUser = useRef(user);
-  useEffect(() => {
-    // A restart of the gateway signs the user out, so a draft ends only when someone else signs in.
-    if (user === null) return;
-    if (lastUser.current !== null && user !== lastUser.current) discardDraft();
-    lastUser.current = user;
-  }, [user]);
   useEffect(() => void load(), [path, stat.aversion, user]);
   useRetry(saved, load);
   if (saved === undefined) return <Loading>Loading permissions…</Loading>;

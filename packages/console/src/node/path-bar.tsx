@@ -1,4 +1,6 @@
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { attempt } from "../components/notices.tsx";
+import { checkPath } from "../gateway/nodes.ts";
 import { goToNode, linkToNode } from "../router.ts";
 
 /** Breadcrumbs for a znode's path. Clicking beside them opens a field for typing a path. */
@@ -10,8 +12,11 @@ export function PathBar({ path }: { readonly path: string }) {
   if (typed !== undefined) {
     const submit = (event: Event) => {
       event.preventDefault();
-      setTyped(undefined);
-      goToNode(`/${typed.split("/").filter(Boolean).join("/")}`);
+      void attempt(async () => {
+        checkPath(typed);
+        setTyped(undefined);
+        goToNode(typed);
+      });
     };
     return (
       <form class="path" onSubmit={submit}>

@@ -111,11 +111,7 @@ class NodeTree {
 
   #watch(): void {
     const open = this.outline.openPaths.filter((path) => this.#onScreen.includes(path) || this.#hasRowsOnScreen(path));
-    // The URL may be hand-typed, and one invalid path would make the gateway reject the entire stream.
-    const selected = /^(\/(?!\.\.?(\/|$))[ -.0-~\u00a0-\ud7ff\uf900-\uffef]+)+$/.test(this.#selected)
-      ? this.#selected
-      : "/";
-    this.#live.watch([...new Set([...open, ...this.#onScreen, selected])].sort());
+    this.#live.watch([...new Set([...open, ...this.#onScreen, this.#selected])].sort());
   }
 
   #hasRowsOnScreen(path: string): boolean {
