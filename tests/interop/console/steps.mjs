@@ -28,7 +28,10 @@ async function editAclRecursively(page) {
 
 /** Returns how often the ACL of each znode has been set. */
 function aclVersions(gateway, ...paths) {
-  const read = async (path) => Number(JSON.parse((await fetch(`${gateway.base}/v1/acl${path}`)).headers.get("etag")));
+  const read = async (path) => {
+    const { headers } = await fetch(`${gateway.base}/v1/acl${path}`);
+    return Number(JSON.parse(headers.get("etag")).split("-")[1]);
+  };
   return Promise.all(paths.map(read));
 }
 
