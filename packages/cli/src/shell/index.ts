@@ -1,4 +1,5 @@
 /** The shell behind `vivarium shell`. */
+export { restoreCommands } from "./commands/import-export.ts";
 export { commands } from "./commands/index.ts";
 export { commandsPage } from "./commands/reference-page.ts";
 export { clientIdentity, type IdentityOptions, identityFlags } from "./identity.ts";
@@ -6,4 +7,4 @@ export type { JavaClient } from "./java-client.ts";
 export { quoted } from "./language/tokens.ts";
 export { flagName } from "./language/usage.ts";
 export { runShell } from "./run-shell.ts";
-export { type StoredTreeOptions, storedTreeText } from "./tree-sync/stored-tree.ts";
+export { type StoredTreeOptions, storedSource, storedTreeText } from "./tree-sync/stored-tree.ts";

@@ -1,5 +1,6 @@
 import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
 import { ADVICE, adviceFor, isProgrammingError } from "@vivarium/core/base";
+import { TreeSyncError } from "@vivarium/tree-sync";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { quoted } from "./language/tokens.ts";
 import { failureText } from "./results/failure-text.ts";
@@ -49,8 +50,9 @@ export async function runCommand(
     // shell.
     const isUserError = error instanceof ClientOptionError;
     if (!(error instanceof Error) || (isProgrammingError(error) && !isUserError)) throw error;
-    // An interrupted command can throw a ShellUsageError to report its progress.
-    if (!shell.signal.aborted || error instanceof ShellUsageError) screen.printError(failureText(error));
+    // An interrupted command can throw one of these errors to report its progress.
+    const isReport = error instanceof ShellUsageError || error instanceof TreeSyncError;
+    if (!shell.signal.aborted || isReport) screen.printError(failureText(error));
     if (shell.signal.aborted) return INTERRUPTED;
     // A script on standard input gets exactly zkCli's message.
     const { isVisible } = screen.progress;

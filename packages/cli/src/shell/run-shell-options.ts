@@ -1,6 +1,7 @@
 import type { Readable, Writable } from "node:stream";
 import type { ClientOptions } from "@vivarium/client";
 import type { SystemProperty } from "@vivarium/server/internal/config";
+import type { Command } from "./commands/command.ts";
 
 export interface RunShellOptions {
   /** The arguments after `vivarium shell`. */
@@ -17,6 +18,8 @@ export interface RunShellOptions {
   readonly environment?: NodeJS.ProcessEnv;
   /** Returns the system properties that zkCli.sh would get. Default: none. */
   readonly systemProperties?: (onWarning: (message: string) => void) => Promise<readonly SystemProperty[]>;
+  /** Commands that replace the built-in ones of the same name, in a script or a single command. */
+  readonly overrides?: readonly Command[];
   /** Replaces the clock, network and randomness of the shell's sessions in tests. */
   readonly client?: Pick<ClientOptions, "clock" | "network" | "random"> | undefined;
 }

@@ -81,7 +81,8 @@ async function runNonInteractive(invocation: Invocation, options: RunShellOption
     },
   });
   const show = (result: Result) => void screen.show(result);
-  const shell = new CommandShell({ connection, commands, readOnly, progress: screen.progress, show });
+  const available = commands.map((builtIn) => options.overrides?.find(({ name }) => name === builtIn.name) ?? builtIn);
+  const shell = new CommandShell({ connection, commands: available, readOnly, progress: screen.progress, show });
   shell.assumeYes = invocation.yes;
   // On a signal, shut down cleanly so that locks and ephemeral nodes are released.
   const removeSignalHandler = options.onStopSignal?.((signal) => {

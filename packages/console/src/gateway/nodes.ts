@@ -1,5 +1,6 @@
 /** Typed wrappers for the gateway's znode, children, ACL and multi endpoints. */
 import { pathProblem } from "@vivarium/core/protocol";
+import { toBase64 } from "@vivarium/tree-sync";
 import { hasErrorCode, request } from "./request.ts";
 
 export interface Stat {
@@ -187,12 +188,4 @@ export function encodeData(bytes: Uint8Array | null): EncodedData {
   } catch {
     return { base64: toBase64(bytes) };
   }
-}
-
-export function toBase64(bytes: Uint8Array): string {
-  // Convert in chunks, because a function call takes a limited number of arguments.
-  const chunks = Array.from({ length: Math.ceil(bytes.length / 8192) }, (_, part) =>
-    String.fromCharCode(...bytes.subarray(part * 8192, (part + 1) * 8192)),
-  );
-  return btoa(chunks.join(""));
 }

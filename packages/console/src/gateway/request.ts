@@ -68,6 +68,9 @@ async function errorFromResponse(response: Response): Promise<GatewayError> {
   );
 }
 
+/** Whether the gateway rejected a request, which therefore had no effect. */
+export const wasRefused = (error: unknown): boolean =>
+  error instanceof GatewayError && error.status >= 400 && error.status < 500;
 export const wasAborted = (error: unknown): boolean => (error as Error).name === "AbortError";
 /** Whether `error` is a {@link GatewayError} with one of these codes. */
 export const hasErrorCode = (error: unknown, ...codes: string[]): boolean =>

@@ -81,7 +81,6 @@ export function CopyDialog({ path }: { readonly path: string }) {
   const [moves, setMoves] = useState(false);
   const summary = useSubtreeSummary([path]);
   const submit = async () => {
-    if (to.startsWith(`${path}/`)) throw new Error("A node cannot be copied or moved into its own subtree.");
     const count = await copySubtree({ from: path, to, moves });
     notify(`${moves ? "Moved" : "Copied"} ${formatCount(count, "node")}.`);
     goToNode(to);
@@ -95,6 +94,9 @@ export function CopyDialog({ path }: { readonly path: string }) {
       <label>
         <input type="checkbox" checked={moves} onChange={() => setMoves(!moves)} /> Delete the original afterwards
       </label>
+      <p class="muted">
+        Missing parent nodes are created with the open ACL. Before a move, stop the clients that write to the subtree.
+      </p>
       <SubtreePreview summary={summary} />
     </Dialog>
   );

@@ -1,6 +1,6 @@
 /** Converts znode data to and from editable text. In every format, unedited data round-trips unchanged. */
 import { hexDumpRows } from "@vivarium/core/base";
-import { toBase64 } from "../gateway/nodes.ts";
+import { toBase64 } from "@vivarium/tree-sync";
 
 export const FORMATS = ["text", "json", "yaml", "xml", "properties", "hex", "base64"] as const;
 export type Format = (typeof FORMATS)[number];

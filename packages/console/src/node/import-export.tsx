@@ -1,32 +1,52 @@
 /** Downloads a subtree as a file, and imports such a file. */
 
+import { aclEntryText, type Change, isOpenAcl, parseTreeFile } from "@vivarium/tree-sync";
 import { useState } from "preact/hooks";
 import { Dialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { attempt, notify } from "../components/notices.tsx";
 import { nameOf } from "../gateway/nodes.ts";
-import { type ExportFile, entryOf, type ImportPlan, planImport } from "./export-format.ts";
+import { exportOf, type ImportPlan, planImport } from "./export-format.ts";
 import { tryGunzip } from "./gzip.ts";
-import { isPersistent, readSubtree, writeAll } from "./subtree.ts";
+import { MAX_PREVIEW_NAMES, readSubtree, writeAll } from "./subtree.ts";
 
 export async function exportSubtree(path: string): Promise<void> {
-  const nodes = await attempt(() => readSubtree(path));
-  if (nodes === undefined) return;
-  // /zookeeper is specific to this ensemble and is not exported.
-  const exportedNodes = nodes.filter(
-    (node) => isPersistent(node) && !(path === "/" && /^zookeeper(\/|$)/.test(node.name)),
+  await attempt(async () => {
+    const subtree = await readSubtree(path);
+    const { chunks, warnings } = await exportOf(subtree);
+    const link = document.createElement("a");
+    link.href = URL.createObjectURL(new Blob(chunks, { type: "application/json" }));
+    link.download = `${nameOf(path) || "zookeeper"}.json`;
+    link.click();
+    URL.revokeObjectURL(link.href);
+    notify(`Exported ${formatCount(subtree.entries.size, "node")}.`);
+    for (const warning of warnings) notify(warning, true);
+  });
+}
+
+const countOf = (changes: readonly Change[], kind: Change["what"]): number =>
+  changes.filter(({ what }) => what === kind).length;
+
+/** Lists the first ACL changes or new nodes of a plan. */
+function ChangeList({ title, changes }: { readonly title: string; readonly changes: readonly Change[] }) {
+  const listed = changes.filter((change) => change.what === "acl" || change.what === "create");
+  if (listed.length === 0) return null;
+  return (
+    <div class="subtree-preview">
+      <p>{title}</p>
+      <ul>
+        {listed.slice(0, MAX_PREVIEW_NAMES).map(({ path, after: { acl } }) => (
+          <li key={path}>
+            {path} ({isOpenAcl(acl) ? "open to everyone" : acl?.map(aclEntryText).join(", ")})
+          </li>
+        ))}
+        {listed.length > MAX_PREVIEW_NAMES && (
+          <li class="muted">and {(listed.length - MAX_PREVIEW_NAMES).toLocaleString("en")} more</li>
+        )}
+      </ul>
+    </div>
   );
-  const file: ExportFile = Object.fromEntries(exportedNodes.map((node) => [`/${node.name}`, entryOf(node)]));
-  const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([JSON.stringify(file, null, 2)], { type: "application/json" }));
-  link.download = `${nameOf(path) || "zookeeper"}.json`;
-  link.click();
-  URL.revokeObjectURL(link.href);
-  notify(`Exported ${formatCount(exportedNodes.length, "node")}.`);
-  const unreadableCount = nodes.filter(({ stat }) => stat === undefined).length;
-  if (unreadableCount > 0)
-    notify(`Skipped ${formatCount(unreadableCount, "node")} that you cannot read, and their descendants.`, true);
 }
 
 export function ImportDialog({ path }: { readonly path: string }) {
@@ -39,8 +59,9 @@ export function ImportDialog({ path }: { readonly path: string }) {
     setPlan(undefined);
     try {
       const bytes = new Uint8Array(await file.arrayBuffer());
-      const text = new TextDecoder().decode((await tryGunzip(bytes)) ?? bytes);
-      const parsed = /^\s*\{/.test(text) ? JSON.parse(text) : (await import("yaml")).parse(text);
+      const content = (await tryGunzip(bytes)) ?? bytes;
+      const isJson = /^\s*\{/.test(new TextDecoder().decode(content));
+      const parsed = await parseTreeFile(content, file.name, !isJson);
       setPlan(planImport(path, parsed, await readSubtree(path)));
     } catch (error) {
       setPlan((error as Error).message);
@@ -48,9 +69,9 @@ export function ImportDialog({ path }: { readonly path: string }) {
   };
   const validPlan = typeof plan === "object" ? plan : undefined;
   const submit = async () => {
-    const operations = [...(validPlan?.creates ?? []), ...(overwrites ? (validPlan?.updates ?? []) : [])];
-    await writeAll(operations);
-    notify(`Imported ${formatCount(operations.length, "node")}.`);
+    const changes = [...(validPlan?.creates ?? []), ...(overwrites ? (validPlan?.updates ?? []) : [])];
+    await writeAll(changes);
+    notify(`Imported ${formatCount(new Set(changes.map((change) => change.path)).size, "node")}.`);
   };
   return (
     <Dialog title={`Import below ${path}`} action="Import" isReady={validPlan !== undefined} onSubmit={submit}>
@@ -69,13 +90,16 @@ export function ImportDialog({ path }: { readonly path: string }) {
       {validPlan !== undefined && (
         <>
           <p>
-            {formatCount(validPlan.creates.length, "new node")}, {validPlan.updates.length.toLocaleString("en")} with
-            different data, {validPlan.unchanged.toLocaleString("en")} unchanged.
+            {formatCount(countOf(validPlan.creates, "create"), "new node")},{" "}
+            {countOf(validPlan.updates, "set").toLocaleString("en")} with different data,{" "}
+            {validPlan.unchanged.toLocaleString("en")} unchanged.
           </p>
+          <ChangeList title="To create:" changes={validPlan.creates} />
+          <ChangeList title="ACLs to replace:" changes={validPlan.updates} />
           {validPlan.updates.length > 0 && (
             <label>
               <input type="checkbox" checked={overwrites} onChange={() => setOverwrites(!overwrites)} /> Overwrite nodes
-              with different data
+              with different data or ACLs
             </label>
           )}
         </>

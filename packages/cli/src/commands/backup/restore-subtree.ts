@@ -1,15 +1,15 @@
-import { createWriteStream } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
-import { FileMode, NodeClock, NodeDisk } from "@vivarium/core/runtime";
+import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { BackupError, surveySnapshot, writePlainSnapshot } from "@vivarium/server/internal/backup";
-import { isBelow } from "@vivarium/server/internal/data-files";
+import { isBelow, readEntries } from "@vivarium/server/internal/data-files";
 import { Compression } from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
+import type { Source } from "@vivarium/tree-sync";
 import { ExitCode } from "../../exit-code.ts";
-import { quoted, runShell } from "../../shell/index.ts";
+import { quoted, restoreCommands, runShell, storedSource } from "../../shell/index.ts";
 import type { Terminal } from "../../terminal.ts";
 
 export interface RestoreSubtreeOptions {
@@ -40,8 +40,8 @@ class Collector extends Writable {
 }
 
 /**
- * Restores one subtree of a backup into a running ensemble. It reuses the shell: `snapshot` exports the nodes to a
- * file, `plan` compares that file with the live tree, and `apply` makes the changes.
+ * Restores one subtree of a backup into a running ensemble. It reuses the shell: `plan` compares the backup with the
+ * live tree, and `apply` makes the changes.
  */
 export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<ExitCode> {
   const { tree, subtree, hosts, isPruned, isConfirmed, allowsOtherEnsemble, terminal } = options;
@@ -50,37 +50,20 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
     const [disk, clock] = [new NodeDisk(), new NodeClock()];
     const { path: snapshot } = await writePlainSnapshot(tree.snapshotSource(), { disk, clock, directory });
     if (!allowsOtherEnsemble) await requireSameEnsemble(options, snapshot);
-    const file = join(directory, "backup.json");
-    await writeSubtree(snapshot, subtree, file);
+    const source = await storedSource((top) => readEntries(disk, snapshot, top), subtree);
+    if (source.entries.size === 0)
+      throw new BackupError(`The backup has no node ${subtree} at that restore point`, "Nothing was changed.");
     const change = isConfirmed ? ["apply", ...options.applyArguments].join(" ") : "plan";
-    const outcome = await runInShell(options, [
-      `${change} ${quoted(file)} --under ${quoted(subtree)}${isPruned ? " --prune" : ""}`,
-    ]);
-    const readable = (text: string) => text.replaceAll(file, "the backup");
-    terminal.print(readable(outcome.printed));
-    if (outcome.errorText !== "") terminal.printError(readable(outcome.errorText));
+    const line = `${change} "the backup" --under ${quoted(subtree)}${isPruned ? " --prune" : ""}`;
+    const outcome = await runInShell(options, [line], source);
+    terminal.print(outcome.printed);
+    if (outcome.errorText !== "") terminal.printError(outcome.errorText);
     if (outcome.exitCode !== 0) return ExitCode.unexpected;
     if (!isConfirmed) terminal.print(`Nothing was changed. To apply these changes to ${hosts}, add --yes.\n`);
     return ExitCode.ok;
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
-}
-
-/** Exports the subtree in the format that `plan` and `apply` read. */
-async function writeSubtree(snapshot: string, subtree: string, file: string): Promise<void> {
-  const output = createWriteStream(file, { mode: FileMode.secretFile });
-  const errors = new Collector();
-  const pathArgs = subtree === "/" ? [] : ["-p", subtree];
-  const exitCode = await runShell({
-    args: ["snapshot", snapshot, ...pathArgs],
-    input: Readable.from([]),
-    output,
-    errors,
-  });
-  await new Promise<void>((resolve) => output.end(resolve));
-  if (exitCode !== 0)
-    throw new BackupError(`The backup has no node ${subtree} at that restore point`, "Nothing was changed.");
 }
 
 /**
@@ -114,7 +97,7 @@ const creationOf = ({ path, stat }: { path: string; stat: { czxid: number; ctime
   `${path} ${stat.czxid} ${stat.ctime}`;
 
 /** Runs shell commands with the operator's credentials. */
-async function runInShell({ hosts, auth, identity }: RestoreSubtreeOptions, lines: readonly string[]) {
+async function runInShell({ hosts, auth, identity }: RestoreSubtreeOptions, lines: readonly string[], source?: Source) {
   const [output, errors] = [new Collector(), new Collector()];
   const needsJson = lines[0]?.startsWith("stat ") === true;
   const login = auth === undefined ? [] : [`addauth digest ${quoted(auth)}`];
@@ -123,6 +106,7 @@ async function runInShell({ hosts, auth, identity }: RestoreSubtreeOptions, line
     input: Readable.from([...login, ...lines].map((line) => `${line}\n`)),
     output,
     errors,
+    overrides: source === undefined ? [] : restoreCommands(source),
   });
   return { exitCode, printed: output.text, errorText: errors.text };
 }

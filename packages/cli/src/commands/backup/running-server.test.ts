@@ -64,7 +64,7 @@ test("a restored subtree continues its sequence numbers, and log undo exports th
   assert.equal(await append(), "/log/e-0000000010");
   const to = `0x${trimmedAt.toString(16)}`;
   const undone = await run(logCommand, "undo", "/log", dataDir, "--to", to, "--allow-partial");
-  assert.deepEqual(JSON.parse(undone.out)["/"], { data: null, sequence: 10 });
+  assert.deepEqual(JSON.parse(undone.out)["/"], { data: null, acl: ["world:anyone:cdrwa"], sequence: 10 });
 });
 
 test("a backup counts as up to date only if its server is running", async (t) => {

@@ -1,8 +1,6 @@
 /** `vivarium log history`, `diff` and `undo`: show past states of a node or subtree, and revert to them. */
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { FileMode, NodeDisk } from "@vivarium/core/runtime";
+
+import { NodeDisk } from "@vivarium/core/runtime";
 import {
   changeFields,
   changeText,
@@ -14,6 +12,7 @@ import {
   zxidAt,
   zxidText,
 } from "@vivarium/server/internal/data-files";
+import { type Source, writeEntries } from "@vivarium/tree-sync";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { identityArguments, sequenceArguments } from "../client-options.ts";
@@ -55,20 +54,21 @@ export async function diffHistory({ line, terminal }: Invocation): Promise<ExitC
 export async function undoChanges(invocation: Invocation): Promise<ExitCode> {
   const { line, terminal } = invocation;
   const { path, files } = await readPathAndFiles(line);
-  const { storedTreeText } = await import("../../shell/index.ts");
+  const { storedSource } = await import("../../shell/index.ts");
   const zxid = await pointOf(files, line, "to");
-  const nodes = (await PastTree.load(files, zxid)).subtree(path);
-  if (nodes.size === 0) {
+  const tree = await PastTree.load(files, zxid);
+  const source = await storedSource((top) => [[...tree.subtree(top).values()]], path);
+  if (source.entries.size === 0) {
     terminal.printError(`vivarium log undo: ${path} did not exist at ${zxidText(zxid)}. Nothing was changed.\n`);
     return ExitCode.unexpected;
   }
   const print = (message: string) => terminal.printError(`vivarium log undo: ${message}\n`);
   if (!reportDeletes(await findDeleteSeries(files, path, zxid), { isAllowed: line.has("allow-partial"), print }))
     return ExitCode.unexpected;
-  let text = "";
-  for await (const chunk of storedTreeText(() => [[...nodes.values()]], { root: path })) text += chunk;
   const server = line.value("server");
-  if (server !== undefined) return applyToEnsemble(server, path, text, invocation);
+  if (server !== undefined) return applyToEnsemble(server, path, source, invocation);
+  let text = "";
+  for await (const chunk of writeEntries(source.entries, false)) text += chunk;
   terminal.print(text);
   return ExitCode.ok;
 }
@@ -77,22 +77,16 @@ export async function undoChanges(invocation: Invocation): Promise<ExitCode> {
 async function applyToEnsemble(
   server: string,
   path: string,
-  text: string,
+  source: Source,
   { line, terminal, output = process.stdout }: Invocation,
 ): Promise<ExitCode> {
-  const { runShell } = await import("../../shell/index.ts");
-  const folder = await mkdtemp(join(tmpdir(), "vivarium-undo-"));
-  try {
-    const file = join(folder, "tree.json");
-    await writeFile(file, text, { mode: FileMode.secretFile });
-    const apply = ["apply", file, "--under", path, "--prune", ...sequenceArguments(line)];
-    const args = ["--server", server, ...identityArguments(line), ...(line.has("yes") ? ["--yes"] : []), ...apply];
-    const { stdin, stderr } = process;
-    const onStopSignal = terminal.onStopSignal.bind(terminal);
-    return (await runShell({ args, input: stdin, output, errors: stderr, onStopSignal })) as ExitCode;
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  const { restoreCommands, runShell } = await import("../../shell/index.ts");
+  const apply = ["apply", "the log", "--under", path, "--prune", ...sequenceArguments(line)];
+  const args = ["--server", server, ...identityArguments(line), ...(line.has("yes") ? ["--yes"] : []), ...apply];
+  const { stdin, stderr } = process;
+  const onStopSignal = terminal.onStopSignal.bind(terminal);
+  const overrides = restoreCommands(source);
+  return (await runShell({ args, input: stdin, output, errors: stderr, onStopSignal, overrides })) as ExitCode;
 }
 
 async function readPathAndFiles(line: CommandLine): Promise<{ path: string; files: DataFiles }> {

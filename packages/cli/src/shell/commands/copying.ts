@@ -1,12 +1,11 @@
+import { type Entry, hasMaskedHash, isInside, moveTree, sameAcl, sameData, withParents } from "@vivarium/tree-sync";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
-import { value } from "../results/result.ts";
-import { applyChanges, type Change, changesBetween } from "../tree-sync/changes.ts";
-import { type ServerFiles, serverFileFlags } from "../tree-sync/lifetimes.ts";
+import { notice, value } from "../results/result.ts";
+import { clientStore, maxSequenceSteps } from "../tree-sync/client-store.ts";
+import { readLifetimes, type ServerFiles, serverFileFlags } from "../tree-sync/lifetimes.ts";
 import { type Location, openLocation } from "../tree-sync/location.ts";
-import { maxSequenceSteps } from "../tree-sync/sequences.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { type ArgumentType, booleanFlag, ignoredFlag, integer, path, required, valueFlag } from "./parameters.ts";
-import { isInside } from "./walk.ts";
 
 /** A node path, a URL of another ensemble, or a file. `Location` describes the syntax. */
 const location: ArgumentType<string> = { label: "location", completes: "node", read: (arg) => arg };
@@ -29,9 +28,9 @@ async function withLocations<T>(
   }
 }
 
-function rejectNested(shell: Shell, src: string, dst: string): void {
-  if (/:\/\//.test(src + dst) || !isInside(shell.resolve(dst), shell.resolve(src))) return;
-  throw new ShellUsageError(`${dst} is inside ${src}; a subtree cannot be copied into itself.`);
+function rejectNested({ node: outer }: Location, { node: inner }: Location): void {
+  if (outer === undefined || inner?.hosts !== outer.hosts || !isInside(inner.root, outer.root)) return;
+  throw new ShellUsageError(`${inner.root} is inside ${outer.root}; a subtree cannot be copied into itself.`);
 }
 
 async function readSource(from: Location, recursive: boolean, files: ServerFiles) {
@@ -58,23 +57,21 @@ const cp = command({
   example: "cp -R /app zk://other:2181/app",
   writes: true,
   async *run({ src, dst, recursive, overwrite, maxItems = 0, maxSequenceSteps, ...files }, shell) {
-    if (recursive) rejectNested(shell, src, dst);
     const startedMs = performance.now();
     const changes = await withLocations(shell, [src, dst], async (from, to) => {
+      if (recursive) rejectNested(from, to);
       const all = await readSource(from, recursive, files);
       const entries = maxItems === 0 ? all : new Map([...all].slice(0, maxItems + 1));
-      if (!overwrite && (await to.read(false)).size > 0 && !dst.startsWith("json:")) {
-        throw new ShellUsageError(`Node already exists: ${to.name}. Use -o to overwrite it.`);
-      }
-      return to.write(entries, { prune: false, maxSequenceSteps });
+      const existing = overwrite || dst.startsWith("json:") ? "overwrite" : "refuse";
+      return to.write(entries, { existing, maxSequenceSteps });
     });
     yield copySummary(changes, startedMs, "Copying");
   },
 });
 
-const copySummary = (changes: readonly Change[], startedMs: number, operation: string) => {
+const copySummary = (changes: number, startedMs: number, operation: string) => {
   const seconds = (performance.now() - startedMs) / 1000;
-  return value({ changes: changes.length, seconds }, `${operation} took ${seconds.toFixed(2)} secs`);
+  return value({ changes, seconds }, `${operation} took ${seconds.toFixed(2)} secs`);
 };
 
 const mirror = command({
@@ -96,12 +93,15 @@ const mirror = command({
   confirmationPrompt: async ({ src, dst, skipPrompt }) =>
     skipPrompt ? undefined : `Are you sure you want to replace ${dst} with ${src}?`,
   async *run({ src, dst, maxSequenceSteps, ...files }, shell) {
-    rejectNested(shell, src, dst);
-    rejectNested(shell, dst, src);
+    if (/^(zks?|json):\/\/[^/]*$/.test(dst)) {
+      throw new ShellUsageError("mirror deletes nodes, so the destination URL must end in a path, such as /app.");
+    }
     const startedMs = performance.now();
-    const changes = await withLocations(shell, [src, dst], async (from, to) =>
-      to.write(await readSource(from, true, files), { prune: true, maxSequenceSteps }),
-    );
+    const changes = await withLocations(shell, [src, dst], async (from, to) => {
+      rejectNested(from, to);
+      rejectNested(to, from);
+      return to.write(await readSource(from, true, files), { existing: "prune", maxSequenceSteps });
+    });
     yield copySummary(changes, startedMs, "Mirroring");
   },
 });
@@ -110,25 +110,25 @@ const mv = command({
   name: "mv",
   topic: "trees",
   description:
-    "Moves a subtree. The source is deleted after the copy completes; nodes modified in the meantime are not deleted.",
+    "Moves a subtree that has no ephemeral nodes. The source is deleted only if it did not change during the copy. Stop its writers first: a write just after the last check can stop the move half-way, and a node that is recreated or gets a new ACL at that moment is still deleted.",
   args: { src: required(path), dst: required(path) },
   flags: { ...serverFileFlags, maxSequenceSteps },
   example: "mv /app/old /app/new",
   writes: true,
   async run({ src, dst, maxSequenceSteps, ...files }, shell) {
-    rejectNested(shell, src, dst);
-    await withLocations(shell, [src, dst], async (from, to) => {
-      const entries = await readSource(from, true, files);
-      if ((await to.read(false)).size > 0) throw new ShellUsageError(`Node already exists: ${dst}`);
-      await to.write(entries, { prune: false, maxSequenceSteps });
-      const paths = [...entries].sort(([a], [b]) => (a < b ? 1 : -1));
-      const deletes = paths.map(([path, before]): Change => ({ what: "delete", path, before }));
-      await applyChanges(shell.zk, src, deletes, shell);
-    });
+    const lifetimes = await readLifetimes(files, { hosts: shell.connection.hosts, root: src });
+    await moveTree(clientStore(shell.connection, shell), { from: src, to: dst, lifetimes, maxSequenceSteps });
   },
 });
 
-const MARKS = { create: "++", set: "-+", acl: "-+", delete: "--" } as const;
+/** Ignores sequence counters. They cannot be lowered, so even an exact mirror can have a higher one. */
+function markOf(first: Entry | undefined, second: Entry | undefined): string | undefined {
+  if (first === undefined) return "++";
+  if (second === undefined) return "--";
+  // A parent that a file only implies has the entry of the other side.
+  if (first === second) return undefined;
+  return sameData(first.data, second.data) && sameAcl(first.acl, second.acl) ? undefined : "-+";
+}
 
 const diff = command({
   name: "diff",
@@ -138,12 +138,17 @@ const diff = command({
   flags: { exitCode: booleanFlag("", "Exit with code 1 if the subtrees differ") },
   example: "diff /app zk://other:2181/app",
   async *run({ first, second, exitCode }, shell) {
-    const changes = await withLocations(shell, [first, second], async (from, to) => {
+    const [a, b] = await withLocations(shell, [first, second], async (from, to) => {
       const [a, b] = [await from.read(true), await to.read(true)];
-      // Ignore sequence counters. They cannot be lowered, so even an exact mirror can have a higher one.
-      return changesBetween(b, a, { prune: true }).filter((change) => change.what !== "sequence");
+      return [withParents(a, b), withParents(b, a)] as const;
     });
-    const marks = new Map(changes.map(({ path, what }) => [path.replace(/^\//, "") || ".", MARKS[what]]));
+    const marks = new Map<string, string>();
+    for (const path of new Set([...[...b.keys()].sort(), ...[...a.keys()].sort().reverse()])) {
+      const mark = markOf(a.get(path), b.get(path));
+      if (mark !== undefined) marks.set(path.slice(1) || ".", mark);
+    }
+    if ([...a.values(), ...b.values()].some(({ acl }) => hasMaskedHash(acl)))
+      yield notice("ACLs with a masked password hash count as different. Comparing them needs the ADMIN permission.");
     for (const [path, mark] of marks) yield value({ path, mark }, `${mark} ${path}`);
     if (marks.size === 0) yield value({ equal: true }, "Branches are equal.");
     else if (exitCode) shell.exitCode = 1;

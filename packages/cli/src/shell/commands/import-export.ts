@@ -1,13 +1,26 @@
 import { writeFile } from "node:fs/promises";
 import { FileMode } from "@vivarium/core/runtime";
+import {
+  absolutePath,
+  applyChanges,
+  type Change,
+  checkChanges,
+  collectTree,
+  exportedEntry,
+  hasMaskedHash,
+  isYaml,
+  overwrites,
+  planChanges,
+  readTree,
+  type Source,
+  writeEntries,
+} from "@vivarium/tree-sync";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
-import { readText } from "../read-text.ts";
 import { notice, value } from "../results/result.ts";
-import { applyChanges, type Change, changesBetween, showChange } from "../tree-sync/changes.ts";
+import { clientStore, maxSequenceSteps } from "../tree-sync/client-store.ts";
 import { readLifetimes, serverFileFlags } from "../tree-sync/lifetimes.ts";
-import { collectTree, readTree } from "../tree-sync/live-tree.ts";
-import { maxSequenceSteps } from "../tree-sync/sequences.ts";
-import { isYaml, readEntries, writeEntries } from "../tree-sync/tree-file.ts";
+import { readTreeFile } from "../tree-sync/location.ts";
+import { showChange } from "../tree-sync/show-change.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { booleanFlag, file, oneOf, optional, path, required, valueFlag } from "./parameters.ts";
 
@@ -25,12 +38,25 @@ const exportTree = command({
   async *run({ path = ".", yaml, file, ...files }, shell) {
     const root = shell.resolve(path);
     const chunks: string[] = [];
-    const { zk, signal, progress, connection } = shell;
-    const lifetimes = await readLifetimes(files, { hosts: connection.hosts, root });
-    const entries = readTree(zk, root, { signal, progress, lifetimes });
-    for await (const text of writeEntries(entries, yaml || isYaml(file ?? ""))) {
+    const lifetimes = await readLifetimes(files, { hosts: shell.connection.hosts, root });
+    const nodes = readTree(clientStore(shell.connection, shell), root, { lifetimes }, (skipped, reason) => {
+      if (skipped === root) throw new ShellUsageError(`Nothing was exported: ${root} is ${reason}.`);
+    });
+    let masked: string | undefined;
+    async function* entries() {
+      for await (const [key, entry] of nodes) {
+        if (hasMaskedHash(entry.acl)) masked ??= absolutePath(root, key);
+        yield [key, exportedEntry(entry)] as const;
+      }
+    }
+    for await (const text of writeEntries(entries(), yaml || isYaml(file ?? ""))) {
       if (file === undefined) yield { kind: "piece", text };
       else chunks.push(text);
+    }
+    if (masked !== undefined) {
+      yield notice(
+        `Warning: this export cannot be imported, because it has masked password hashes (digest:USER:x), first in the ACL of ${masked}. Export it with the ADMIN permission.`,
+      );
     }
     if (file === undefined) return;
     await writeFile(file, chunks.join(""), { mode: FileMode.file });
@@ -39,32 +65,46 @@ const exportTree = command({
 });
 
 const under = valueFlag("u", path, "The node that / in the file maps to (default: the current node)");
-const prune = booleanFlag("", "Delete nodes that are not in the file");
+const prune = booleanFlag("", "Delete nodes that are not in the file; requires --under");
 
-async function planOf(
-  shell: Shell,
-  from: string,
-  { root, prune }: { root: string; prune: boolean },
-): Promise<Change[]> {
-  const desired = await readEntries(await readText(from), from);
-  return changesBetween(desired, await collectTree(shell.zk, root, shell), { prune });
+async function readSource(file: string): Promise<Source> {
+  const entries = await readTreeFile(file);
+  if (entries === undefined) throw new ShellUsageError(`Cannot read ${file}: no such file or directory.`);
+  return { entries };
 }
 
-const plan = command({
-  name: "plan",
-  topic: "trees",
-  description: "Shows the changes that apply would make: + create, ~ update, - delete.",
-  args: { file: required(file) },
-  flags: { under, prune, exitCode: booleanFlag("", "Exit with code 1 if there are changes") },
-  example: "plan app.yaml --under /app",
-  async *run({ file, under = ".", prune, exitCode }, shell) {
-    const root = shell.resolve(under);
-    const changes = await planOf(shell, file, { root, prune });
-    for (const change of changes) yield showChange(root, change);
-    if (changes.length === 0) yield notice(`No changes: ${root} matches ${file}.`);
-    else if (exitCode) shell.exitCode = 1;
-  },
-});
+interface PlanInput {
+  readonly file: string;
+  readonly under: string | undefined;
+  readonly prune: boolean;
+}
+
+async function planOf({ file, under, prune }: PlanInput, shell: Shell, source: Source | undefined): Promise<Change[]> {
+  if (prune && under === undefined)
+    throw new ShellUsageError("--prune deletes nodes, so it needs an explicit destination. Add --under PATH.");
+  const desired = source ?? (await readSource(file));
+  const live = await collectTree(clientStore(shell.connection, shell), shell.resolve(under ?? "."));
+  const changes = planChanges(desired, live, { prune });
+  checkChanges(changes, live);
+  return changes;
+}
+
+const plan = (source?: Source) =>
+  command({
+    name: "plan",
+    topic: "trees",
+    description: "Shows the changes that apply would make: + create, ~ update, - delete.",
+    args: { file: required(file) },
+    flags: { under, prune, exitCode: booleanFlag("", "Exit with code 1 if there are changes") },
+    example: "plan app.yaml --under /app",
+    async *run({ file, under, prune, exitCode }, shell) {
+      const root = shell.resolve(under ?? ".");
+      const changes = await planOf({ file, under, prune }, shell, source);
+      for (const change of changes) yield showChange(change);
+      if (changes.length === 0) yield notice(`No changes: ${root} matches ${file}.`);
+      else if (exitCode) shell.exitCode = 1;
+    },
+  });
 
 /**
  * The plan that was shown at the confirmation prompt, keyed by the command's input. `apply` executes exactly this plan,
@@ -72,37 +112,29 @@ const plan = command({
  */
 const confirmedPlans = new WeakMap<object, Change[]>();
 
-const apply = command({
-  name: "apply",
-  topic: "trees",
-  description: "Updates a subtree to match a file. Shows the changes and asks for confirmation first.",
-  args: { file: required(file) },
-  flags: { under, prune, maxSequenceSteps },
-  example: "apply app.yaml --under /app",
-  writes: true,
-  async confirmationPrompt(input, shell) {
-    const { file, under = ".", prune } = input;
-    const root = shell.resolve(under);
-    const changes = await planOf(shell, file, { root, prune });
-    confirmedPlans.set(input, changes);
-    for (const change of changes) shell.show(showChange(root, change));
-    return changes.length === 0 ? undefined : `Make ${changes.length} ${changes.length === 1 ? "change" : "changes"}?`;
-  },
-  async *run(input, shell) {
-    const { file, under = ".", prune, maxSequenceSteps } = input;
-    const { signal, progress } = shell;
-    const root = shell.resolve(under);
-    const changes = confirmedPlans.get(input) ?? (await planOf(shell, file, { root, prune }));
-    await applyChanges(shell.zk, root, changes, { signal, progress, maxSequenceSteps });
-    yield value({ changes: changes.length }, `${changes.length} changed`);
-  },
-});
-
-/**
- * Whether a change would overwrite existing content, which `import` treats as a conflict. Creating a node or raising a
- * sequence counter overwrites nothing.
- */
-const overwrites = ({ what }: Change): boolean => what !== "create" && what !== "sequence";
+const apply = (source?: Source) =>
+  command({
+    name: "apply",
+    topic: "trees",
+    description: "Updates a subtree to match a file. Shows the changes and asks for confirmation first.",
+    args: { file: required(file) },
+    flags: { under, prune, maxSequenceSteps },
+    example: "apply app.yaml --under /app",
+    writes: true,
+    async confirmationPrompt(input, shell) {
+      const changes = await planOf(input, shell, source);
+      confirmedPlans.set(input, changes);
+      for (const change of changes) shell.show(showChange(change));
+      return changes.length === 0
+        ? undefined
+        : `Make ${changes.length} ${changes.length === 1 ? "change" : "changes"}?`;
+    },
+    async *run(input, shell) {
+      const changes = confirmedPlans.get(input) ?? (await planOf(input, shell, source));
+      await applyChanges(clientStore(shell.connection, shell), changes, { maxSequenceSteps: input.maxSequenceSteps });
+      yield value({ changes: changes.length }, `${changes.length} changed`);
+    },
+  });
 
 const importTree = command({
   name: "import",
@@ -122,24 +154,30 @@ const importTree = command({
   example: "import app.yaml --under /copy --conflict skip",
   writes: true,
   async *run({ file, under = ".", conflict = "fail", dryRun, maxSequenceSteps }, shell) {
-    const root = shell.resolve(under);
-    const all = await planOf(shell, file, { root, prune: false });
+    const source = await readSource(file);
+    const store = clientStore(shell.connection, shell);
+    const live = await collectTree(store, shell.resolve(under));
+    const all = planChanges(source, live, { prune: false });
+    const changes = conflict === "skip" ? all.filter((change) => !overwrites(change)) : all;
+    checkChanges(changes, live);
     const differing = all.filter(overwrites);
     if (conflict === "fail" && differing.length > 0) {
-      for (const change of differing) yield showChange(root, change);
+      for (const change of differing) yield showChange(change);
       throw new ShellUsageError(
         "Nothing was imported, because these nodes already exist and differ from the file. Use --conflict skip or --conflict overwrite.",
       );
     }
-    const changes = conflict === "overwrite" ? all : all.filter((change) => !overwrites(change));
     if (dryRun) {
-      for (const change of changes) yield showChange(root, change);
+      for (const change of changes) yield showChange(change);
       return;
     }
-    await applyChanges(shell.zk, root, changes, { signal: shell.signal, progress: shell.progress, maxSequenceSteps });
+    await applyChanges(store, changes, { maxSequenceSteps });
     yield value({ changes: changes.length }, `${changes.length} imported`);
   },
 });
 
 /** Commands that export a subtree to a JSON or YAML file, compare it with such a file, or apply the file. */
-export const importExport: readonly Command[] = [exportTree, importTree, plan, apply];
+export const importExport: readonly Command[] = [exportTree, importTree, plan(), apply()];
+
+/** Returns `plan` and `apply` for a source in memory. Their file argument is only a name for messages. */
+export const restoreCommands = (source: Source): readonly Command[] => [plan(source), apply(source)];

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isInside, mapPipelined } from "./walk.ts";
+import { isInside } from "@vivarium/tree-sync";
+import { mapPipelined } from "./walk.ts";
 
 test("pipelined reads yield results in input order, even if they complete in reverse", async () => {
   const resolvers: (() => void)[] = [];

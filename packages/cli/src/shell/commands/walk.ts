@@ -84,10 +84,6 @@ export async function* walk(
   }
 }
 
-/** Whether `path` is `root` or one of its descendants. */
-export const isInside = (path: string, root: string): boolean =>
-  path === root || path.startsWith(root === "/" ? "/" : `${root}/`);
-
 export interface ReadNode extends VisitedNode {
   readonly data: Exclude<Data, string>;
   readonly stat: Stat;

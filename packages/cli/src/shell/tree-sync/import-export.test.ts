@@ -4,9 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
+import { entriesOf, parseTreeFile, writeEntries } from "@vivarium/tree-sync";
 import fc from "fast-check";
 import { runShellScript } from "../testing/run-script.ts";
-import { readEntries, writeEntries } from "./tree-file.ts";
+
+const readEntries = async (text: string, file: string) => entriesOf(await parseTreeFile(Buffer.from(text), file), file);
 
 let server: TestServer;
 let folder: string;
@@ -46,7 +48,9 @@ test("arbitrary node data round-trips through a tree file", async () => {
   const text = fc.string({
     unit: fc.constantFrom(..."ab:#-{}[]&*!|>%@`'\" \n\t\r\\0123.~,?=\0\x01\x85\u2028\ufeff世"),
   });
-  const data = fc.oneof(fc.uint8Array(), text.map(Buffer.from));
+  const line = fc.constantFrom("", " ", "\t", " a", "a ", "---", "# a", "\x1b[1m".repeat(12), "long ".repeat(10));
+  const lines = fc.array(line).map((all) => all.join("\n"));
+  const data = fc.oneof(fc.uint8Array(), text.map(Buffer.from), lines.map(Buffer.from));
   await fc.assert(
     fc.asyncProperty(fc.array(data, { maxLength: 4 }), fc.constantFrom("tree.json", "tree.yaml"), async (all, file) => {
       const entries = new Map(all.map((data, at) => [`/${at}`, { data }]));
@@ -112,6 +116,18 @@ test("an invalid file is rejected with the location of the error", async () => {
     ["[]", /must contain a map from paths to data/],
     ['{"a":"b"}', /"a" is not a path/],
     ['{"/a":{"port":1}}', /\/a: unknown field port/],
+    ['{"/a/":"b"}', /must not end with/],
+    ['{"//a":"b"}', /an empty name/],
+    ['{"/a/../b":"b"}', /relative paths/],
+    ['{"/a":"1","/a":"2"}', /duplicate key \/a/],
+    ['{"/a":1234567890123456789}', /put it in quotes/],
+    ['{"/a":{"data":{"port":1}}}', /cannot be a map/],
+    ['{"/a":{}}', /cannot be a map/],
+    ['{"/a":"\\ud800"}', /not valid Unicode/],
+    ['{"/a":{"data":"!!","encoding":"base64"}}', /not valid Base64/],
+    ['{"/a":{"data":"ff","encoding":"hex"}}', /encoding must be/],
+    ['{"/a":{"acl":[]}}', /at least one entry/],
+    ['{"/a":{"acls":[1]}}', /acls must be/],
     ['{"/a":{"ttl":0}}', /\/a: ttl must be an integer number of milliseconds from 1 to/],
     ['{"/a":{"ttl":5,"container":true}}', /\/a: a container cannot have a ttl/],
     ['{"/a":{"data":"x","acl":["invalid"]}}', /is not an ACL entry/],
@@ -137,7 +153,7 @@ test("cp, mirror and mv copy complete subtrees, including to files and other ens
     "diff /app /twin",
     "mv /twin /moved",
     "diff /app /moved",
-    `cp -R /app file://${file}`,
+    `cp /app file://${file}`,
     "stat /twin",
     "cp -R /app /app/inside",
   ]);
@@ -227,6 +243,8 @@ for (const [name, commandsOf] of Object.entries<(root: string, file: string) => 
   cp: (root) => [`cp -R ${root}/masked ${root}/new`],
   mv: (root) => [`mv ${root}/masked ${root}/new`],
   import: (root, file) => [`import ${file} --under ${root}/new`],
+  plan: (root, file) => [`plan ${file} --under ${root}/new`],
+  "a dry run": (root, file) => [`import -n ${file} --under ${root}/new`],
   apply: (root, file) => [`apply ${file} --under ${root}/open --yes`],
 })) {
   test(`${name} changes nothing if it would write a masked password hash`, async () => {
@@ -242,3 +260,53 @@ for (const [name, commandsOf] of Object.entries<(root: string, file: string) => 
     assert.match(err, /masked password hash/);
   });
 }
+
+test("export warns about masked hashes, and diff does not take them for equal", async () => {
+  const creates = ["one", "two"].map((hash) => `create /hash-${hash} x world:anyone:r,digest:anna:${hash}:a`);
+  assert.match((await runShellScript(server, [...creates, "export /hash-one"])).err, /Warning: .* masked password/);
+  assert.equal((await runShellScript(server, ["diff /hash-one /hash-two"])).out, "-+ .\n");
+});
+
+test("a plan shows created parents and ACLs, and permission bits without a letter are kept", async () => {
+  const file = join(folder, "parents.json");
+  const tree = { "/": { data: "x", acl: ["world:anyone:63"] } };
+  await writeFile(file, JSON.stringify(tree));
+  const { out } = await runShellScript(server, [`plan ${file} -u /absent/app`, `import ${file} -u /absent/app`]);
+  assert.equal(out, "+ /absent  null\n+ /absent/app  x  ACL: world:anyone:63\n2 imported\n");
+  assert.deepEqual(JSON.parse(await dump("/absent/app")), tree);
+});
+
+test("a command that is ambiguous or cannot finish changes nothing", async () => {
+  const file = join(folder, "empty.json");
+  await writeFile(file, "{}");
+  await runShellScript(server, [
+    "create -p /busy/a/e-0000000005",
+    "create -p /fixed/a/b",
+    "setAcl /fixed/a world:anyone:r",
+  ]);
+  const url = `zk://${server.connectString}`;
+  const refused: [line: string, message: RegExp][] = [
+    [`apply ${file} --prune`, /explicit destination/],
+    [`mirror /app ${url}`, /must end in a path/],
+    [`mirror /app ${url}/busy/`, /must not end with/],
+    [`mirror /app/a ${url}/app`, /into itself/],
+    [`cp /app ${url}//new`, /an empty name/],
+    [`cp -R json://${file.replaceAll("/", "!")}/a/ /new`, /must not end with/],
+    ["cp /app file://", /Expected a host or a file/],
+    [`cp -R /app file://${file}`, /source has children/],
+    ["mv /busy /new", /\/busy\/a\/lock is ephemeral/],
+    ["mirror /app/lines /busy", /\/busy\/a\/lock is ephemeral/],
+    ["mv /fixed /new", /Insufficient permission.*\nNothing was changed/],
+  ];
+  for (const [line, message] of refused) {
+    const { out, err } = await runShellScript(server, [
+      "create -e /busy/a/lock",
+      `${line} --yes`,
+      "stat /new",
+      "ls /busy/a",
+    ]);
+    assert.match(err, message, line);
+    assert.match(err, /Node does not exist: \/new/, line);
+    assert.match(out, /\[e-0000000005, lock\]/, line);
+  }
+});

@@ -1,8 +1,8 @@
 import { parseConnectString } from "@vivarium/client/internal";
 import { NodeDisk } from "@vivarium/core/runtime";
+import type { Lifetime } from "@vivarium/tree-sync";
 import { file, valueFlag } from "../commands/parameters.ts";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
-import type { Lifetime } from "./live-tree.ts";
 import { lifetimeOf } from "./stored-tree.ts";
 
 const directory = { ...file, label: "dir" };

@@ -1,13 +1,25 @@
 import { readFile, writeFile } from "node:fs/promises";
-import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
+import { type ClientOptions, connect } from "@vivarium/client";
+import { pathProblem } from "@vivarium/core/protocol";
 import { FileMode } from "@vivarium/core/runtime";
+import {
+  applyChanges,
+  checkChanges,
+  collectTree,
+  type Entry,
+  entriesOf,
+  exportedEntry,
+  isInside,
+  isYaml,
+  parseTreeFile,
+  planChanges,
+  writeEntries,
+} from "@vivarium/tree-sync";
 import type { Shell } from "../commands/command.ts";
-import { isInside, type TaskContext } from "../commands/walk.ts";
+import type { TaskContext } from "../commands/walk.ts";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
-import { applyChanges, type Change, changesBetween } from "./changes.ts";
+import { clientStore, type Ensemble } from "./client-store.ts";
 import { readLifetimes, type ServerFiles } from "./lifetimes.ts";
-import { collectTree, type Entry, type LiveEntry } from "./live-tree.ts";
-import { isYaml, readEntries, writeEntries } from "./tree-file.ts";
 
 /**
  * The source or destination of a copy: a node of this ensemble (`/app`), a node of another ensemble
@@ -17,14 +29,28 @@ import { isYaml, readEntries, writeEntries } from "./tree-file.ts";
 export interface Location {
   /** The name to show in messages. */
   readonly name: string;
+  /** Undefined for a file. */
+  readonly node?: { readonly hosts: string; readonly root: string };
   /** Reads the entries. The map is empty if the location does not exist. */
-  read(recursive: boolean, files?: ServerFiles): Promise<Map<string, LiveEntry>>;
-  /** Updates the location to match `desired`, and returns the changes that were made. */
-  write(
-    desired: ReadonlyMap<string, Entry>,
-    options: { prune: boolean; maxSequenceSteps?: number | undefined },
-  ): Promise<Change[]>;
+  read(recursive: boolean, files?: ServerFiles): Promise<ReadonlyMap<string, Entry>>;
+  /** Updates the location to match `desired`, and returns the number of changes. */
+  write(desired: ReadonlyMap<string, Entry>, options: WriteOptions): Promise<number>;
   close(): Promise<void>;
+}
+
+interface WriteOptions {
+  /** What to do if the location exists. "prune" also deletes the nodes that are not in the source. */
+  readonly existing: "refuse" | "overwrite" | "prune";
+  readonly maxSequenceSteps?: number | undefined;
+}
+
+const alreadyExists = (name: string) => new ShellUsageError(`Node already exists: ${name}. Use -o to overwrite it.`);
+
+/** Validates the path of a URL. The message omits the URL, which can contain a password. */
+function urlPath(path: string): string {
+  const problem = pathProblem(path || "/");
+  if (problem !== undefined) throw new ShellUsageError(`Invalid node path in the URL: ${problem}.`);
+  return path || "/";
 }
 
 export async function openLocation(arg: string, shell: Shell): Promise<Location> {
@@ -35,9 +61,11 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
       : nodeLocation({ zk: shell.zk, hosts: shell.connection.hosts, root: shell.resolve(arg) }, shell);
   }
   const slash = rest.indexOf("/") === -1 ? rest.length : rest.indexOf("/");
+  if (rest === "" || (scheme !== "file" && slash === 0))
+    throw new ShellUsageError(`Expected a host or a file after ${scheme}://.`);
   if (scheme === "file") return dataFile(rest);
-  if (scheme === "json")
-    return treeFile(rest.slice(0, slash).replaceAll("!", "/"), rest.slice(slash).replace(/\/$/, ""));
+  const root = urlPath(rest.slice(slash));
+  if (scheme === "json") return treeFile(rest.slice(0, slash).replaceAll("!", "/"), root === "/" ? "" : root);
   if (scheme !== "zk" && scheme !== "zks")
     throw new ShellUsageError(`Unsupported scheme in ${arg}: expected zk://, zks:// (TLS), json:// or file://.`);
   const [, authScheme, auth = "", hosts = ""] = /^(?:(\w+):(.*)@)?(.*)$/s.exec(rest.slice(0, slash)) ?? [];
@@ -54,7 +82,6 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
     onSessionEvent: () => undefined,
     signal: shell.signal,
   });
-  const root = rest.slice(slash).replace(/(?<=.)\/$/, "") || "/";
   return { ...nodeLocation({ zk, hosts, root }, shell), name: `${scheme}://${hosts}${root}`, close: () => zk.close() };
 }
 
@@ -64,19 +91,26 @@ function identityOf(scheme: string, auth: string): ClientOptions {
   return scheme === "sasl" ? { sasl: { user, password: password.join(":") } } : { auth: [{ scheme, auth }] };
 }
 
-function nodeLocation(
-  { zk, hosts, root }: { zk: ZooKeeper; hosts: string; root: string },
-  { signal, progress }: TaskContext,
-): Location {
-  const context = { signal, progress };
+function nodeLocation({ zk, hosts, root }: Ensemble & { root: string }, context: TaskContext): Location {
+  const store = clientStore({ zk, hosts }, context);
   return {
     name: root,
-    read: async (recursive, files = {}) =>
-      collectTree(zk, root, { ...context, recursive, lifetimes: await readLifetimes(files, { hosts, root }) }),
-    async write(desired, options) {
-      const changes = changesBetween(desired, await collectTree(zk, root, context), options);
-      await applyChanges(zk, root, changes, { ...context, maxSequenceSteps: options.maxSequenceSteps });
-      return changes;
+    node: { hosts, root },
+    async read(recursive, files = {}) {
+      const lifetimes = await readLifetimes(files, { hosts, root });
+      const { entries, skipped } = await collectTree(store, root, { recursive, lifetimes });
+      if (skipped.has(root)) throw new ShellUsageError(`${root} is ${skipped.get(root)}. Use get to read its data.`);
+      return entries;
+    },
+    async write(entries, { existing, maxSequenceSteps }) {
+      const live = await collectTree(store, root, { recursive: existing !== "refuse" });
+      if (existing === "refuse" && live.entries.size > 0) throw alreadyExists(this.name);
+      const changes = planChanges({ entries }, live, { prune: existing === "prune" });
+      checkChanges(changes, live);
+      const advice =
+        existing === "refuse" ? "Run the command again with -o to apply the remaining changes." : undefined;
+      await applyChanges(store, changes, { maxSequenceSteps, advice });
+      return changes.length;
     },
     close: async () => {},
   };
@@ -84,47 +118,66 @@ function nodeLocation(
 
 /** A file that contains the data of one node. */
 function dataFile(file: string): Location {
-  const read = async (): Promise<Map<string, LiveEntry>> => {
-    const data = await readFileIfExists(file);
-    return new Map(data === undefined ? [] : [["", { data, version: -1 }]]);
-  };
   return {
     name: file,
-    read,
-    async write(desired, options) {
-      const changes = changesBetween(desired, await read(), options);
-      await writeFile(file, desired.get("")?.data ?? "", { mode: FileMode.file });
-      return changes;
+    async read() {
+      const data = await readFileIfExists(file);
+      return new Map(data === undefined ? [] : [["", { data }]]);
+    },
+    async write(desired, { existing }) {
+      const entry = desired.get("");
+      if (entry === undefined || desired.size > 1) {
+        throw new ShellUsageError(
+          "Nothing was copied: a file:// location holds the data of one node, but the source has children. Use export -f to save a subtree.",
+        );
+      }
+      if (existing === "refuse" && (await this.read(false)).size > 0) throw alreadyExists(file);
+      await writeFile(file, entry.data ?? "", { mode: FileMode.file });
+      return 1;
     },
     close: async () => {},
   };
 }
 
+/** Reads a tree file. Returns undefined if the file does not exist. */
+export async function readTreeFile(file: string): Promise<Map<string, Entry> | undefined> {
+  const bytes = await readFileIfExists(file);
+  return bytes && entriesOf(await parseTreeFile(bytes, file), file);
+}
+
 /** The subtree at `root` in a JSON or YAML tree file; "" selects the entire file. Writes preserve the other entries. */
 function treeFile(file: string, root: string): Location {
-  const readAll = async (): Promise<Map<string, Entry>> => {
-    const bytes = await readFileIfExists(file);
-    return bytes === undefined ? new Map() : readEntries(bytes.toString(), file);
-  };
-  const selectSubtree = (all: ReadonlyMap<string, Entry>): Map<string, LiveEntry> => {
-    const entries = [...all].filter(([path]) => isInside(path, root));
-    return new Map(entries.map(([path, entry]) => [path.slice(root.length), { ...entry, version: -1 }]));
-  };
   return {
     name: file,
     async read(recursive) {
-      const entries = selectSubtree(await readAll());
-      return recursive ? entries : new Map([...entries].filter(([path]) => path === ""));
+      const all = [...((await readTreeFile(file)) ?? [])];
+      const selected = all.filter(([path]) => (recursive ? isInside(path, root) : path === root));
+      return new Map(selected.map(([path, entry]) => [path.slice(root.length), entry]));
     },
-    async write(desired, options) {
-      const all = await readAll();
-      const changes = changesBetween(desired, selectSubtree(all), options);
-      const kept = [...all].filter(([path]) => !options.prune || !isInside(path, root));
-      const after = new Map([...kept, ...[...desired].map(([path, entry]) => [`${root}${path}`, entry] as const)]);
+    async write(desired, { existing }) {
+      const before = (await readTreeFile(file)) ?? new Map<string, Entry>();
+      const outside = [...before].filter(([path]) => !isInside(path, root));
+      if (existing === "refuse" && outside.length < before.size) throw alreadyExists(file);
+      const creates = [...desired].map(([path, after]) => ({ what: "create", path: path || "/", after }) as const);
+      checkChanges(creates, { skipped: new Map() });
+      const after = new Map(existing === "prune" ? outside : before);
+      for (const [key, entry] of desired) {
+        const path = `${root}${key}`;
+        const { acl, lifetime, sequence } = before.get(path) ?? {};
+        after.set(
+          path,
+          exportedEntry({
+            data: entry.data,
+            acl: entry.acl ?? acl,
+            lifetime: entry.lifetime ?? lifetime,
+            sequence: entry.sequence ?? sequence,
+          }),
+        );
+      }
       const chunks: string[] = [];
       for await (const chunk of writeEntries(after, isYaml(file))) chunks.push(chunk);
       await writeFile(file, chunks.join(""), { mode: FileMode.file });
-      return changes;
+      return desired.size;
     },
     close: async () => {},
   };

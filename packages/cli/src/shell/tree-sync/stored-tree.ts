@@ -1,10 +1,17 @@
 import { PROC_PATH } from "@vivarium/core/protocol";
 import type { NodeEntry } from "@vivarium/server/internal/data-files";
-import { isInside } from "../commands/walk.ts";
+import {
+  type Entry,
+  exportedEntry,
+  impliedSequence,
+  isInside,
+  type Lifetime,
+  mayBeSequential,
+  relativePath,
+  type Source,
+  writeEntries,
+} from "@vivarium/tree-sync";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
-import { type Entry, isOpenAcl, type Lifetime } from "./live-tree.ts";
-import { impliedSequence, mayBeSequential } from "./sequences.ts";
-import { writeEntries } from "./tree-file.ts";
 
 export interface StoredTreeOptions {
   /** The subtree to write. Its path becomes "/" in the output. */
@@ -25,20 +32,41 @@ export async function* storedTreeText(
   readNodes: () => NodeBatches,
   { root, yaml = false }: StoredTreeOptions,
 ): AsyncGenerator<string, void, undefined> {
-  const prefix = root === "/" ? "" : root;
   const sequences = await sequencesOf(readNodes());
   let hasNodes = false;
   async function* entries(): AsyncGenerator<readonly [string, Entry], void, undefined> {
     for await (const batch of readNodes()) {
       for (const node of batch) {
-        if (isInside(node.path, PROC_PATH) || !isInside(node.path, root) || node.kind === "ephemeral") continue;
+        if (!isRestorable(node) || !isInside(node.path, root)) continue;
         hasNodes = true;
-        yield [node.path === "/" ? "" : node.path.slice(prefix.length), entryOf(node, sequences.get(node.path))];
+        yield [relativePath(root, node.path), exportedEntry(entryOf(node, sequences.get(node.path)))];
       }
     }
     if (!hasNodes) throw new ShellUsageError(`There is no node ${root}.`);
   }
   yield* writeEntries(entries(), yaml);
+}
+
+const isRestorable = ({ path, kind }: NodeEntry): boolean => kind !== "ephemeral" && !isInside(path, PROC_PATH);
+
+/**
+ * Selects a subtree and its ancestors from a server's data files. Unlike an export, the result names every ACL.
+ *
+ * @param readNodes reads the subtree at the given path, parents first
+ */
+export async function storedSource(readNodes: (top: string) => NodeBatches, root: string): Promise<Source> {
+  const top = root.split("/", 2).join("/");
+  const sequences = await sequencesOf(readNodes(top));
+  const entries = new Map<string, Entry>();
+  const ancestors = new Map<string, Entry>();
+  for await (const batch of readNodes(top)) {
+    for (const node of batch.filter(isRestorable)) {
+      const entry = entryOf(node, sequences.get(node.path));
+      if (isInside(node.path, root)) entries.set(relativePath(root, node.path), entry);
+      else if (isInside(root, node.path)) ancestors.set(node.path, entry);
+    }
+  }
+  return { entries, ancestors };
 }
 
 /**
@@ -67,7 +95,7 @@ async function sequencesOf(nodes: NodeBatches): Promise<Map<string, number>> {
 }
 
 function entryOf(node: NodeEntry, sequence: number | undefined): Entry {
-  return { data: node.data, acl: isOpenAcl(node.acl) ? undefined : node.acl, lifetime: lifetimeOf(node), sequence };
+  return { data: node.data, acl: node.acl, lifetime: lifetimeOf(node), sequence };
 }
 
 export function lifetimeOf({ kind, ttlMs }: NodeEntry): Lifetime | undefined {

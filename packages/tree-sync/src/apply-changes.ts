@@ -1,0 +1,186 @@
+import { type BatchLimits, batches, toError } from "@vivarium/core/base";
+import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
+import { byPath, type Change, type NodeChange } from "./changes.ts";
+import { parentOf } from "./entry.ts";
+import { raiseSequence } from "./sequences.ts";
+import { type NodeStat, type TreeStore, TreeSyncError, type Write } from "./tree-store.ts";
+
+export interface ApplyOptions {
+  /** See {@link raiseSequence}. */
+  readonly maxSequenceSteps?: number | undefined;
+  /** Tells the user how to continue after a failure. */
+  readonly advice?: string | undefined;
+}
+
+/**
+ * Applies changes that `checkChanges` has accepted, in an order that allows an interrupted run to be repeated. A counter
+ * that cannot be raised does not stop the other changes; it is reported at the end.
+ *
+ * Writes are conditional on the node's version. A version does not show that a node was deleted and recreated, so the
+ * czxid is compared before each batch. ZooKeeper cannot make that comparison atomic with the write.
+ *
+ * @throws TreeSyncError with the number of applied changes and how to continue
+ */
+export async function applyChanges(
+  store: TreeStore,
+  planned: readonly Change[],
+  { maxSequenceSteps, advice = "Run the same command again to apply the remaining changes." }: ApplyOptions = {},
+): Promise<void> {
+  const { initial, finalAcls } = deferRestrictiveAcls(planned);
+  const sequences = planned.filter((change) => change.what === "sequence");
+  const total = initial.length + sequences.length + finalAcls.length;
+  let done = 0;
+  const advance = (count: number) => {
+    done += count;
+    store.showProgress?.(done, "changes made", total);
+  };
+  const problems: string[] = [];
+  try {
+    for (const batch of batches(initial, MULTI_LIMITS)) await applyBatch(store, batch, advance);
+    // Raise the counters after the creates, because the server may delete a container that has a raised counter and no
+    // children.
+    await forEachPipelined(store, sequences, async ({ path, sequence }) => {
+      try {
+        await raiseSequence(store, path, sequence, maxSequenceSteps);
+        advance(1);
+      } catch (error) {
+        if (!(error instanceof TreeSyncError) && store.refusalOf(error) === undefined) throw error;
+        problems.push(
+          `The sequence counter of ${path} was not raised to ${sequence}: ${store.describe(toError(error))}`,
+        );
+      }
+    });
+    await forEachPipelined(store, finalAcls, async ({ path, acl, aversion }) => {
+      await store.setAcl(path, acl, aversion);
+      advance(1);
+    });
+  } catch (error) {
+    if (total === 1 && store.refusalOf(error) !== undefined) throw error;
+    const warning =
+      finalAcls.length === 0 ? "" : " Until then, some ACLs may grant more permissions than in the source.";
+    throw new TreeSyncError(
+      `${store.describe(toError(error))}\nAt least ${done} of ${total} changes were applied. ${advice}${warning}`,
+    );
+  }
+  if (problems.length === 0) return;
+  throw new TreeSyncError(
+    `${problems.join("\n")}\nThe nodes were written, but sequential creates there can reuse numbers or fail with NodeExists. Fix the cause first. ${advice}`,
+  );
+}
+
+/** Returns the writes for these changes if one multi can make them all. */
+export function asOneMulti(changes: readonly Change[]): Write[] | undefined {
+  const writable = changes.filter((change) => change.what !== "acl" && change.what !== "sequence");
+  if (writable.length < changes.length || deferRestrictiveAcls(changes).finalAcls.length > 0) return undefined;
+  return [...batches<NodeChange>(writable, MULTI_LIMITS)].length === 1 ? writable.map(writeOf) : undefined;
+}
+
+async function applyBatch(store: TreeStore, batch: readonly NodeChange[], advance: (count: number) => void) {
+  const changes = await recheck(store, batch);
+  advance(batch.length - changes.length);
+  const applyOne = async (change: NodeChange) => {
+    if (change.what !== "acl") await store.commit([writeOf(change)]);
+    else await store.setAcl(change.path, change.after.acl ?? OPEN_ACL_UNSAFE, change.before.stat.aversion);
+    advance(1);
+  };
+  // A multi cannot contain setACL.
+  const writable = changes.filter((change) => change.what !== "acl");
+  if (changes.length <= 1 || writable.length < changes.length) return forEachPipelined(store, changes, applyOne);
+  try {
+    await store.commit(writable.map(writeOf));
+    advance(changes.length);
+  } catch (error) {
+    if (store.refusalOf(error) === undefined) throw error;
+    // The multi may only have been too large. Otherwise, this stops at the change that fails.
+    for (const change of changes) await applyBatch(store, [change], advance);
+  }
+}
+
+const CHECKED_FIELDS = {
+  set: ["czxid", "version"],
+  acl: ["czxid", "aversion"],
+  delete: ["czxid", "version", "aversion"],
+} satisfies Record<string, (keyof NodeStat)[]>;
+
+/**
+ * Checks that the nodes are as they were read. Returns the changes without the deletes of nodes that are already gone,
+ * such as a container whose last child was in the previous batch.
+ */
+async function recheck(store: TreeStore, changes: readonly NodeChange[]): Promise<NodeChange[]> {
+  const gone = new Set<NodeChange>();
+  const existing = changes.filter((change) => change.what !== "create");
+  await forEachPipelined(store, existing, async (change) => {
+    const stat = await store.stat(change.path);
+    if (stat === undefined && change.what === "delete") gone.add(change);
+    else if (CHECKED_FIELDS[change.what].some((field) => stat?.[field] !== change.before.stat[field]))
+      throw new TreeSyncError(`Another client changed ${change.path} after it was read.`);
+  });
+  return changes.filter((change) => !gone.has(change));
+}
+
+/** Runs `action` for many items at a time. After a failure, it waits for the calls in flight before it throws. */
+async function forEachPipelined<T>(
+  { maxInFlight }: TreeStore,
+  items: readonly T[],
+  action: (item: T) => Promise<void>,
+) {
+  for (let start = 0; start < items.length; start += maxInFlight) {
+    const outcomes = await Promise.allSettled(items.slice(start, start + maxInFlight).map(action));
+    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+  }
+}
+
+interface FinalAcl {
+  readonly path: string;
+  readonly acl: readonly ACL[];
+  readonly aversion: number;
+}
+
+/**
+ * Splits the changes into two phases. Creating and deleting children needs the CREATE and DELETE permissions on the
+ * parent, and raising its counter needs both. If a node's ACL grants these to no identity, the `initial` changes grant
+ * them temporarily to the identities in that ACL, and `finalAcls` has the real ACL.
+ */
+function deferRestrictiveAcls(changes: readonly Change[]): { initial: NodeChange[]; finalAcls: FinalAcl[] } {
+  const neededPerms = new Map<string, number>();
+  const need = (path: string, perms: number) => neededPerms.set(path, perms | (neededPerms.get(path) ?? 0));
+  for (const { what, path } of changes) {
+    if (what === "create") need(parentOf(path), Perms.CREATE);
+    if (what === "delete") need(parentOf(path), Perms.DELETE);
+    if (what === "sequence") need(path, Perms.CREATE | Perms.DELETE);
+  }
+  const finalAcls: FinalAcl[] = [];
+  const writes = changes
+    .filter((change) => change.what !== "sequence" && change.what !== "delete")
+    .sort(byPath)
+    .map((change): NodeChange => {
+      const { path, after } = change;
+      const needed = neededPerms.get(path);
+      if (needed === undefined || change.what === "set") return change;
+      if (after.acl === undefined || after.acl.some(({ perms }) => (perms & needed) === needed)) return change;
+      finalAcls.push({ path, acl: after.acl, aversion: change.what === "acl" ? change.before.stat.aversion + 1 : 0 });
+      const acl = after.acl.map(({ id, perms }) => ({ id, perms: perms | needed | Perms.ADMIN }));
+      return { ...change, after: { ...after, acl } };
+    });
+  return { initial: [...writes, ...changes.filter((change) => change.what === "delete")], finalAcls };
+}
+
+/** Size limits for one multi, which blocks the server while it is applied. */
+const MULTI_LIMITS: BatchLimits<NodeChange> = {
+  maxItems: 500,
+  maxBytes: 256 * 1024,
+  bytesOf(change) {
+    if (change.what === "delete") return change.path.length;
+    const { data, acl = [] } = change.after;
+    return change.path.length + (data?.length ?? 0) + JSON.stringify(acl).length;
+  },
+};
+
+function writeOf(change: Exclude<NodeChange, { what: "acl" }>): Write {
+  const { path } = change;
+  if (change.what === "create") return { op: "create", path, entry: change.after };
+  const { version } = change.before.stat;
+  return change.what === "set"
+    ? { op: "set", path, data: change.after.data, version }
+    : { op: "delete", path, version };
+}

@@ -1,0 +1,121 @@
+import { Perms } from "@vivarium/core/protocol";
+import { absolutePath, type Entry, hasMaskedHash, parentOf, sameAcl, sameData, withParents } from "./entry.ts";
+import type { LiveEntry, LiveTree } from "./live-tree.ts";
+import { impliedSequence, nextSequenceOf } from "./sequences.ts";
+import { TreeSyncError } from "./tree-store.ts";
+
+/** One step of a plan that makes a subtree match another. The path is absolute. */
+export type Change = NodeChange | { readonly what: "sequence"; readonly path: string; readonly sequence: number };
+
+export type NodeChange =
+  | { readonly what: "create"; readonly path: string; readonly after: Entry }
+  | { readonly what: "set"; readonly path: string; readonly before: LiveEntry; readonly after: Entry }
+  | { readonly what: "acl"; readonly path: string; readonly before: LiveEntry; readonly after: Entry }
+  | { readonly what: "delete"; readonly path: string; readonly before: LiveEntry };
+
+/** The desired state of a subtree. */
+export interface Source {
+  readonly entries: ReadonlyMap<string, Entry>;
+  /** The ancestors of the subtree by absolute path, if the source has them. Only missing ones are written. */
+  readonly ancestors?: ReadonlyMap<string, Entry>;
+}
+
+/** Whether a change replaces existing content. Creating a node or raising a sequence counter does not. */
+export const overwrites = ({ what }: Change): boolean => what !== "create" && what !== "sequence";
+
+export const byPath = (a: Change, b: Change): number => Number(a.path > b.path) - Number(a.path < b.path);
+
+/**
+ * Returns all changes that make `live` match `source`, including the creation of missing parents. With `prune`, nodes
+ * that are not in the source are deleted. Pass the changes to {@link checkChanges} before showing or applying them.
+ */
+export function planChanges(source: Source, live: LiveTree, { prune }: { readonly prune: boolean }): Change[] {
+  const desired = withParents(source.entries, live.entries);
+  const changes: Change[] = [];
+  const counters = new Map<string, Counter>();
+  for (const path of desired.size === 0 ? [] : live.missingAncestors) {
+    const after = source.ancestors?.get(path) ?? { data: null };
+    changes.push({ what: "create", path, after });
+    counters.set(path, { isNew: true, current: 0, desired: after.sequence });
+  }
+  for (const [key, after] of desired) {
+    const path = absolutePath(live.root, key);
+    const before = live.entries.get(key);
+    counters.set(path, {
+      isNew: before === undefined,
+      current: before === undefined ? 0 : nextSequenceOf(before.stat),
+      desired: source.entries.get(key)?.sequence,
+    });
+    if (before === undefined) changes.push({ what: "create", path, after });
+    else if (source.entries.has(key)) changes.push(...updatesOf(path, before, after));
+  }
+  const extraneous = prune ? deletesOf(live, (key) => key !== "" && !desired.has(key)) : [];
+  return [...changes.sort(byPath), ...sequenceChanges(counters, live.ancestorSequence), ...extraneous];
+}
+
+function updatesOf(path: string, before: LiveEntry, after: Entry): Change[] {
+  const updates: Change[] = [];
+  if (!sameData(before.data, after.data)) updates.push({ what: "set", path, before, after });
+  if (after.acl !== undefined && !sameAcl(before.acl, after.acl)) updates.push({ what: "acl", path, before, after });
+  // A read-only node needs its new ACL first.
+  return before.acl?.some(({ perms }) => (perms & Perms.WRITE) !== 0) ? updates : updates.reverse();
+}
+
+/** Returns the changes that delete the selected entries, children first. */
+export function deletesOf({ root, entries }: LiveTree, isSelected: (key: string) => boolean): Change[] {
+  return [...entries]
+    .filter(([key]) => isSelected(key))
+    .map(([key, before]): Change => ({ what: "delete", path: absolutePath(root, key), before }))
+    .sort(byPath)
+    .reverse();
+}
+
+interface Counter {
+  readonly isNew: boolean;
+  readonly current: number;
+  readonly desired: number | undefined;
+}
+
+/**
+ * Yields a change for each counter that is still too low after the missing children are created. If an entry has no
+ * counter, it is inferred from the names of the children. This includes the parent of the topmost new node.
+ */
+function* sequenceChanges(counters: ReadonlyMap<string, Counter>, ancestorSequence: number): Iterable<Change> {
+  const created = new Map<string, number>();
+  const implied = new Map<string, number>();
+  const all = new Map(counters);
+  for (const [path, { isNew }] of counters) {
+    if (path === "/") continue;
+    const parent = parentOf(path);
+    if (isNew) created.set(parent, (created.get(parent) ?? 0) + 1);
+    if (isNew && !all.has(parent)) all.set(parent, { isNew: false, current: ancestorSequence, desired: undefined });
+    implied.set(parent, Math.max(implied.get(parent) ?? 0, impliedSequence(path)));
+  }
+  for (const [path, { current, desired = implied.get(path) ?? 0 }] of all) {
+    if (desired > current + (created.get(path) ?? 0)) yield { what: "sequence", path, sequence: desired };
+  }
+}
+
+/**
+ * Refuses changes to `live` that would lock a user out, or that are certain to fail.
+ *
+ * @throws TreeSyncError
+ */
+export function checkChanges(changes: readonly Change[], live: Pick<LiveTree, "skipped">): void {
+  const planned = new Map(changes.filter(({ what }) => what !== "sequence").map(({ path, what }) => [path, what]));
+  for (const [path, reason] of live.skipped) {
+    if (planned.get(path) === "create" || planned.get(parentOf(path)) === "delete") {
+      const advice = reason === "ephemeral" ? " Stop the client that owns it, and try again." : "";
+      throw new TreeSyncError(
+        `Nothing was changed: ${path} is ${reason}, so it cannot be replaced or removed.${advice}`,
+      );
+    }
+  }
+  for (const change of changes) {
+    if ((change.what === "create" || change.what === "acl") && hasMaskedHash(change.after.acl)) {
+      throw new TreeSyncError(
+        `Nothing was changed: the ACL for ${change.path} has a masked password hash (digest:USER:x), which no password matches. Copy or export the source with its ADMIN permission, or correct the ACL in an exported file.`,
+      );
+    }
+  }
+}

@@ -1,0 +1,81 @@
+import { PROC_PATH } from "@vivarium/core/protocol";
+import { type Entry, isInside, type Lifetime, parentOf, relativePath } from "./entry.ts";
+import { mayBeSequential, nextSequenceOf } from "./sequences.ts";
+import type { NodeStat, TreeStore } from "./tree-store.ts";
+
+/** An entry that was read from a server. */
+export interface LiveEntry extends Entry {
+  readonly stat: NodeStat;
+}
+
+type SkipReason = "ephemeral" | "not readable with your permissions" | "reserved for the server";
+
+/** A subtree as it was read from a server. */
+export interface LiveTree {
+  readonly root: string;
+  /** Empty if the root does not exist. */
+  readonly entries: ReadonlyMap<string, LiveEntry>;
+  /** The nodes that exist but have no entry, by absolute path. */
+  readonly skipped: ReadonlyMap<string, SkipReason>;
+  /** The absolute paths of the root's ancestors that do not exist. */
+  readonly missingAncestors: readonly string[];
+  /** If the root does not exist, the sequence counter of its nearest existing ancestor, or 0 if that is unreadable. */
+  readonly ancestorSequence: number;
+}
+
+export interface TreeOptions {
+  /** Lifetimes from the server's data files, by entry path. */
+  readonly lifetimes?: ReadonlyMap<string, Lifetime>;
+  /** Whether to include the descendants of the root. The default is true. */
+  readonly recursive?: boolean;
+}
+
+/** Reads a subtree, parents first. Fails with the store's error if the root does not exist. */
+export async function* readTree(
+  store: TreeStore,
+  root: string,
+  { lifetimes, recursive = true }: TreeOptions,
+  onSkip: (path: string, reason: SkipReason) => void,
+): AsyncGenerator<[path: string, entry: LiveEntry], void, undefined> {
+  for await (const [path, node] of store.list(root, recursive)) {
+    if (root === "/" && !store.isChrooted && isInside(path, PROC_PATH)) onSkip(path, "reserved for the server");
+    else if (node === "unreadable") onSkip(path, "not readable with your permissions");
+    else if (node.isEphemeral) onSkip(path, "ephemeral");
+    else {
+      const { data, acl, stat, childNames } = node;
+      const key = relativePath(root, path);
+      const sequence = nextSequenceOf(stat);
+      const hasSequence = recursive && (sequence > stat.numChildren || childNames.some(mayBeSequential));
+      yield [key, { data, acl, stat, lifetime: lifetimes?.get(key), sequence: hasSequence ? sequence : undefined }];
+    }
+  }
+}
+
+/** Reads a subtree into memory. The root need not exist. */
+export async function collectTree(store: TreeStore, root: string, options: TreeOptions = {}): Promise<LiveTree> {
+  const entries = new Map<string, LiveEntry>();
+  const skipped = new Map<string, SkipReason>();
+  try {
+    const nodes = readTree(store, root, options, (path, reason) => skipped.set(path, reason));
+    for await (const [path, entry] of nodes) entries.set(path, entry);
+  } catch (error) {
+    if (store.refusalOf(error) !== "NONODE" || entries.size > 0) throw error;
+  }
+  const missingAncestors: string[] = [];
+  let ancestorSequence: number | undefined;
+  for (let path = root; entries.size === 0 && ancestorSequence === undefined && path !== "/"; path = parentOf(path)) {
+    ancestorSequence = await sequenceIfExists(store, parentOf(path));
+    if (ancestorSequence === undefined) missingAncestors.push(parentOf(path));
+  }
+  return { root, entries, skipped, missingAncestors, ancestorSequence: ancestorSequence ?? 0 };
+}
+
+async function sequenceIfExists(store: TreeStore, path: string): Promise<number | undefined> {
+  try {
+    const stat = await store.stat(path);
+    return stat && nextSequenceOf(stat);
+  } catch (error) {
+    if (store.refusalOf(error) === "NOAUTH") return 0;
+    throw error;
+  }
+}

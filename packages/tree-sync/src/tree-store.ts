@@ -1,0 +1,50 @@
+import type { ACL } from "@vivarium/core/protocol";
+import type { Entry } from "./entry.ts";
+
+/** The fields of a Stat that show whether a node has changed. */
+export interface NodeStat {
+  readonly czxid: number;
+  readonly version: number;
+  readonly cversion: number;
+  readonly aversion: number;
+  readonly numChildren: number;
+}
+
+export interface StoredNode {
+  readonly data: Uint8Array | null;
+  readonly acl: readonly ACL[];
+  readonly stat: NodeStat;
+  readonly isEphemeral: boolean;
+  readonly childNames: readonly string[];
+}
+
+export type Write =
+  | { readonly op: "create"; readonly path: string; readonly entry: Entry }
+  | { readonly op: "set"; readonly path: string; readonly data: Uint8Array | null; readonly version: number }
+  | { readonly op: "delete"; readonly path: string; readonly version: number };
+
+/** Sends requests to an ensemble, through a client or through the REST gateway. All paths are absolute. */
+export interface TreeStore {
+  /** The number of requests that may be in flight. They must take effect in the order of the calls. */
+  readonly maxInFlight: number;
+  /** If true, /zookeeper is an ordinary node. */
+  readonly isChrooted?: boolean;
+  /** Lists a node and optionally its descendants, parents first. Fails with NONODE if the root does not exist. */
+  list(root: string, recursive: boolean): AsyncIterable<readonly [path: string, node: StoredNode | "unreadable"]>;
+  /** Returns undefined if the node does not exist. */
+  stat(path: string): Promise<NodeStat | undefined>;
+  /** Applies the writes atomically. */
+  commit(writes: readonly Write[]): Promise<void>;
+  setAcl(path: string, acl: readonly ACL[], aversion: number): Promise<void>;
+  /** Says why a request was refused. Returns undefined if the request may have taken effect. */
+  refusalOf(error: unknown): "NONODE" | "NOAUTH" | "other" | undefined;
+  /** Returns the message to show for a failure. */
+  describe(error: Error): string;
+  showProgress?(done: number, label: string, total: number): void;
+}
+
+/** A refusal, or a report of an incomplete operation. The message is meant for the user. */
+export class TreeSyncError extends Error {
+  /** The command line recognizes errors that need no stack trace by this name. */
+  override readonly name = "UsageError";
+}
