@@ -244,7 +244,7 @@ for (const [name, commandsOf] of Object.entries<(root: string, file: string) => 
   mv: (root) => [`mv ${root}/masked ${root}/new`],
   import: (root, file) => [`import ${file} --under ${root}/new`],
   plan: (root, file) => [`plan ${file} --under ${root}/new`],
-  "a dry run": (root, file) => [`import -n ${file} --under ${root}/new`],
+  "dry-run": (root, file) => [`import -n ${file} --under ${root}/new`],
   apply: (root, file) => [`apply ${file} --under ${root}/open --yes`],
 })) {
   test(`${name} changes nothing if it would write a masked password hash`, async () => {
