@@ -97,7 +97,11 @@ const creationOf = ({ path, stat }: { path: string; stat: { czxid: number; ctime
   `${path} ${stat.czxid} ${stat.ctime}`;
 
 /** Runs shell commands with the operator's credentials. */
-async function runInShell({ hosts, auth, identity }: RestoreSubtreeOptions, lines: readonly string[], source?: Source) {
+async function runInShell(
+  { hosts, auth, identity, terminal }: RestoreSubtreeOptions,
+  lines: readonly string[],
+  source?: Source,
+) {
   const [output, errors] = [new Collector(), new Collector()];
   const needsJson = lines[0]?.startsWith("stat ") === true;
   const login = auth === undefined ? [] : [`addauth digest ${quoted(auth)}`];
@@ -106,7 +110,8 @@ async function runInShell({ hosts, auth, identity }: RestoreSubtreeOptions, line
     input: Readable.from([...login, ...lines].map((line) => `${line}\n`)),
     output,
     errors,
-    overrides: source === undefined ? [] : restoreCommands(source),
+    // An interrupted `apply` reports how many changes it has made.
+    ...(source && { overrides: restoreCommands(source), onStopSignal: terminal.onStopSignal.bind(terminal) }),
   });
   return { exitCode, printed: output.text, errorText: errors.text };
 }

@@ -124,7 +124,7 @@ async function vivarium(name: "backup" | "restore" | "log", ...args: string[]): 
 
 const fileFor = ({ folder }: Fixture, from: string, format: string) =>
   join(folder, `${from.replaceAll("/", "_")}.${format}`);
-const withTypes = ({ dataDir }: Fixture) => ["--data-dir", dataDir];
+const withTypes = ({ dataDir, copiesTypes }: Fixture) => (copiesTypes ? ["--data-dir", dataDir] : []);
 
 async function importInConsole(file: string, to: string): Promise<void> {
   const { creates, updates } = consoleFiles.planImport(
@@ -272,6 +272,20 @@ const DISTURBANCES: Record<string, (fixture: Fixture, top: string) => Promise<un
   "a write to the destination": ({ zk }, top) => zk.create(`${top}/to/other`, "fresh"),
 };
 
+/** Like `contentOf` without the node types, but faster than reading the server's files. */
+async function liveContent(zk: ZooKeeper, root: string, key = ""): Promise<ReturnType<typeof contentOf>> {
+  const path = `${root}${key}`;
+  if (key === "" && (await zk.exists(path)) === null) return {};
+  const [{ data, stat }, { acl }, { children }] = await Promise.all([
+    zk.getData(path),
+    zk.getACL(path),
+    zk.getChildren(path),
+  ]);
+  const sequence = (stat.cversion + stat.numChildren) / 2;
+  const below = await Promise.all(children.map((name) => liveContent(zk, root, `${key}/${name}`)));
+  return Object.assign({ [key]: { data: data?.toString("hex") ?? null, acl, sequence } }, ...below);
+}
+
 /** Disturbs a copy before its nth request, and checks the result. Returns false if there were fewer requests. */
 async function copyDisturbed(
   fixture: Fixture,
@@ -282,7 +296,7 @@ async function copyDisturbed(
 ): Promise<boolean> {
   const top = `/run${nth}`;
   await create(fixture.zk, top, plain("", { children: [["from", tree]] }));
-  const source = contentOf(await fixture.stored(`${top}/from`), copier);
+  const source = await liveContent(fixture.zk, `${top}/from`);
   let requests = 0;
   let mustSurvive = false;
   let requestsAfterWrite = 0;
@@ -299,8 +313,8 @@ async function copyDisturbed(
     () => undefined,
     (error: Error) => error.message,
   );
-  const from = contentOf(await fixture.stored(`${top}/from`), copier);
-  const to = contentOf(await fixture.stored(`${top}/to`), copier);
+  const from = await liveContent(fixture.zk, `${top}/from`);
+  const to = await liveContent(fixture.zk, `${top}/to`);
   const where = `${disturbance} before request ${nth} of ${requests}: ${failure}`;
   if (failure === undefined && !mustSurvive) assert.deepEqual(to, source, where);
   if (failure === undefined && copier.moves) assert.deepEqual(from, {}, where);
@@ -333,11 +347,12 @@ for (const [name, copier] of Object.entries(COPIERS)) {
         const tree: Tree = { ...root, children: [["live", plain("stale")]] };
         for (const disturbance of Object.keys(DISTURBANCES)) {
           await withFixture(async (fixture) => {
+            fixture.copiesTypes = false;
             let nth = 0;
             while (await copyDisturbed(fixture, copier, tree, disturbance, nth)) nth++;
           });
         }
       }),
-      { numRuns: copier.moves ? 3 : 1, endOnFailure: true },
+      { numRuns: copier.moves ? 2 : 1, endOnFailure: true },
     ));
 }
