@@ -106,7 +106,7 @@ const CHECKED_FIELDS = {
  * Checks that the nodes are as they were read. Returns the changes without the deletes of nodes that are already gone,
  * such as a container whose last child was in the previous batch.
  */
-async function recheck(store: TreeStore, changes: readonly NodeChange[]): Promise<NodeChange[]> {
+export async function recheck(store: TreeStore, changes: readonly NodeChange[]): Promise<NodeChange[]> {
   const gone = new Set<NodeChange>();
   const existing = changes.filter((change) => change.what !== "create");
   await forEachPipelined(store, existing, async (change) => {

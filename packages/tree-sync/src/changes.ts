@@ -62,10 +62,10 @@ function updatesOf(path: string, before: LiveEntry, after: Entry): Change[] {
 }
 
 /** Returns the changes that delete the selected entries, children first. */
-export function deletesOf({ root, entries }: LiveTree, isSelected: (key: string) => boolean): Change[] {
+export function deletesOf({ root, entries }: LiveTree, isSelected: (key: string) => boolean): NodeChange[] {
   return [...entries]
     .filter(([key]) => isSelected(key))
-    .map(([key, before]): Change => ({ what: "delete", path: absolutePath(root, key), before }))
+    .map(([key, before]): NodeChange => ({ what: "delete", path: absolutePath(root, key), before }))
     .sort(byPath)
     .reverse();
 }

@@ -38,7 +38,7 @@ export async function* readTree(
   onSkip: (path: string, reason: SkipReason) => void,
 ): AsyncGenerator<[path: string, entry: LiveEntry], void, undefined> {
   for await (const [path, node] of store.list(root, recursive)) {
-    if (root === "/" && !store.isChrooted && isInside(path, PROC_PATH)) onSkip(path, "reserved for the server");
+    if (root === "/" && !store.hasChroot && isInside(path, PROC_PATH)) onSkip(path, "reserved for the server");
     else if (node === "unreadable") onSkip(path, "not readable with your permissions");
     else if (node.isEphemeral) onSkip(path, "ephemeral");
     else {

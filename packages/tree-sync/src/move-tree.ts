@@ -1,6 +1,6 @@
 import { toError } from "@vivarium/core/base";
 import { isSpecialPath, parentPath, pathProblem } from "@vivarium/core/protocol";
-import { type ApplyOptions, applyChanges, asOneMulti } from "./apply-changes.ts";
+import { type ApplyOptions, applyChanges, asOneMulti, recheck } from "./apply-changes.ts";
 import { checkChanges, deletesOf, planChanges } from "./changes.ts";
 import { absolutePath, isInside } from "./entry.ts";
 import { collectTree, type LiveTree, type TreeOptions } from "./live-tree.ts";
@@ -27,7 +27,7 @@ export async function copyTree(store: TreeStore, options: CopyOptions): Promise<
  */
 export async function moveTree(store: TreeStore, options: CopyOptions): Promise<number> {
   const { from, to } = options;
-  if (isSpecialPath(from) && !store.isChrooted)
+  if (isSpecialPath(from) && !store.hasChroot)
     throw new TreeSyncError(`${from} belongs to the server and cannot be moved.`);
   const { source, creates } = await planCopy(store, options);
   const deletes = deletesOf(source, () => true);
@@ -37,7 +37,13 @@ export async function moveTree(store: TreeStore, options: CopyOptions): Promise<
   };
   const writes = asOneMulti([...creates, ...deletes]);
   if (writes !== undefined) {
-    await requireUnchanged(store, source).catch((error) => explain(error, "Nothing was changed."));
+    try {
+      await requireUnchanged(store, source);
+      // Reading the tree takes several round trips, so check for recreated nodes once more just before the multi.
+      await recheck(store, deletes);
+    } catch (error) {
+      explain(error, "Nothing was changed.");
+    }
     await store.commit(writes).catch((error) => {
       const unknown = `Either all changes were applied or none. Check whether ${to} exists.`;
       explain(error, store.refusalOf(error) === undefined ? unknown : "Nothing was changed.");

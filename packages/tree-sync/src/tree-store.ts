@@ -28,7 +28,7 @@ export interface TreeStore {
   /** The number of requests that may be in flight. They must take effect in the order of the calls. */
   readonly maxInFlight: number;
   /** If true, /zookeeper is an ordinary node. */
-  readonly isChrooted?: boolean;
+  readonly hasChroot?: boolean;
   /** Lists a node and optionally its descendants, parents first. Fails with NONODE if the root does not exist. */
   list(root: string, recursive: boolean): AsyncIterable<readonly [path: string, node: StoredNode | "unreadable"]>;
   /** Returns undefined if the node does not exist. */

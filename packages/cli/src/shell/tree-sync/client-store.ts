@@ -33,7 +33,7 @@ export interface Ensemble {
 export function clientStore({ zk, hosts }: Ensemble, { signal, progress }: TaskContext): TreeStore {
   return {
     maxInFlight: 256,
-    isChrooted: parseConnectString(hosts).chroot !== "",
+    hasChroot: parseConnectString(hosts).chroot !== "",
     async *list(root, recursive) {
       const read = async ({ path }: { path: string }) => {
         const node = await readNode(zk, path, signal).catch((error) => {

@@ -353,6 +353,9 @@ for (const [name, copier] of Object.entries(COPIERS)) {
           });
         }
       }),
-      { numRuns: copier.moves ? 2 : 1, endOnFailure: true },
+      // A move is one multi, unless it has to raise a counter.
+      copier.moves
+        ? { numRuns: 3, examples: [[plain("")], [plain("", { deletedChildren: 1 })]], endOnFailure: true }
+        : { numRuns: 1, endOnFailure: true },
     ));
 }
