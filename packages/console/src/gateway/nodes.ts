@@ -39,9 +39,7 @@ export interface Child {
 
 export type AclEntry = { readonly scheme: string; readonly id: string; readonly perms: string };
 
-/** Formats an ACL entry as in exports and history responses, for example "digest:anna:HASH:rw". */
-export const aclText = ({ scheme, id, perms }: AclEntry): string => `${scheme}:${id}:${perms}`;
-
+/** Parses an ACL entry of a history response, for example "digest:anna:HASH:rw". */
 export function aclEntryOf(text: string): AclEntry {
   const [scheme = "", ...rest] = text.split(":");
   return { scheme, id: rest.slice(0, -1).join(":"), perms: rest.at(-1) ?? "" };

@@ -34,7 +34,7 @@ export const writeAll = (changes: readonly Change[]): Promise<void> =>
   applyChanges(gatewayStore, changes, { advice: "Import the file again to apply the remaining changes." });
 
 /** The server replaces password hashes with "x" for clients without the admin permission. */
-export const isMasked = ({ scheme, id }: AclEntry): boolean => scheme === "digest" && id.endsWith(":x");
+const isMasked = ({ scheme, id }: AclEntry): boolean => scheme === "digest" && id.endsWith(":x");
 
 /** Adds the number of changes that were applied before an error, if any were. */
 const withProgress = (error: Error, writtenCount: number, total: number): Error =>

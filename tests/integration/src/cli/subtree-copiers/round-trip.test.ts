@@ -337,8 +337,8 @@ async function copyDisturbed(
   return requests > nth;
 }
 
-/** The requests of a move after its last read of the child: one more read, the multi, and closing the session. */
-const LAST_CHECK_REQUESTS = 3;
+/** After its last read of the child, a move sends one more read, the client's setup for writes, the multi and a close. */
+const LAST_CHECK_REQUESTS = 4;
 
 for (const [name, copier] of Object.entries(COPIERS)) {
   test(`${name}: an interruption or another client's write at any request loses nothing`, () =>
