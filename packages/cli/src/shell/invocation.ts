@@ -3,7 +3,7 @@ import { type Command, command } from "./commands/command.ts";
 import { booleanFlag, integer, seconds, text, valueFlag, verbatim } from "./commands/parameters.ts";
 import { type IdentityOptions, identityFlags } from "./identity.ts";
 import { readInput } from "./language/read-input.ts";
-import { tokenize } from "./language/tokens.ts";
+import { splitLine } from "./language/tokens.ts";
 import { helpOf } from "./language/usage.ts";
 
 /**
@@ -36,12 +36,18 @@ const invocation = command({
     "A shell for any ZooKeeper server. Runs commands interactively, from the command line, or from standard input.",
   args: { hosts: verbatim },
   flags: {
-    server: valueFlag(
-      "",
-      { ...text, label: "hosts" },
-      `Servers to connect to: host:port,host:port/chroot; can also be the first argument (default ${DEFAULT_HOSTS})`,
-    ),
-    timeout: valueFlag("", integer("ms", 1), "Session timeout and request timeout (default 30000)"),
+    server: {
+      ...valueFlag(
+        "",
+        { ...text, label: "hosts" },
+        `Servers to connect to: host:port,host:port/chroot; can also be the first argument (default ${DEFAULT_HOSTS})`,
+      ),
+      isRepeatable: true,
+    },
+    timeout: {
+      ...valueFlag("", integer("ms", 1), "Session timeout and request timeout (default 30000)"),
+      isRepeatable: true,
+    },
     json: booleanFlag("", "Print results as JSON, one value per line"),
     yes: booleanFlag("", "Answer yes to all confirmation prompts"),
     readOnly: booleanFlag("", "Reject commands that modify nodes"),
@@ -80,7 +86,8 @@ export function readInvocation(args: readonly string[], commands: readonly Comma
   const resolver = { resolve: (arg: string) => arg };
   const first = readInput(invocation, args, resolver).values;
   const [hosts, ...rest] = first["hosts"] as string[];
-  const isHosts = hosts !== undefined && !names.has(hosts) && looksLikeHosts(hosts, rest);
+  const isHosts =
+    first["server"] === undefined && hosts !== undefined && !names.has(hosts) && looksLikeHosts(hosts, rest);
   // Options can also appear between the hosts and the command.
   const second = isHosts ? readInput(invocation, rest, resolver).values : first;
   const has = (name: string): boolean => first[name] === true || second[name] === true;
@@ -90,7 +97,7 @@ export function readInvocation(args: readonly string[], commands: readonly Comma
     (Math.ceil((optionValue<number>("connectTimeout") ?? 0) * 1000) || DEFAULT_TIMEOUT_MS);
   return {
     hosts: optionValue<string>("server") ?? (isHosts ? hosts : DEFAULT_HOSTS),
-    command: [...tokenize(optionValue("runOnce") ?? "").map(({ text }) => text), ...(second["hosts"] as string[])],
+    command: [...splitLine(optionValue("runOnce") ?? ""), ...(second["hosts"] as string[])],
     isScript: has("runFromStdin"),
     client: { sessionTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs, readOnly: has("anyServer") || has("readonly") },
     identity: {

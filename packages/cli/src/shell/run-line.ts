@@ -2,7 +2,7 @@ import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
 import { ADVICE, adviceFor, isProgrammingError } from "@vivarium/core/base";
 import { TreeSyncError } from "@vivarium/tree-sync";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
-import { quoted } from "./language/tokens.ts";
+import { quoted, splitLine, tokenize } from "./language/tokens.ts";
 import { failureText } from "./results/failure-text.ts";
 import { notice } from "./results/result.ts";
 import type { Screen } from "./results/screen.ts";
@@ -14,6 +14,20 @@ export const INTERRUPTED = 130;
 
 /** Flags that every command accepts anywhere before `--`. */
 const GLOBAL_FLAGS = { "--json": "asJson", "--yes": "saysYes" } as const;
+
+/** Runs a line from a script or from the prompt, and returns its exit code. */
+export async function runLine(shell: CommandShell, line: string, screen: Screen): Promise<number> {
+  let args: string[];
+  try {
+    args = splitLine(line);
+  } catch (error) {
+    if (!(error instanceof ShellUsageError)) throw error;
+    shell.recordFailure(tokenize(line)[0]?.text);
+    screen.printError(error.message);
+    return error.exitCode;
+  }
+  return runCommand(shell, args, screen);
+}
 
 /**
  * Runs one command and prints its results or its error.

@@ -5,13 +5,13 @@ import { ConnectFailures } from "./connect-failures.ts";
 import { Connection } from "./connection.ts";
 import { clientIdentity } from "./identity.ts";
 import { type Invocation, readInvocation, shellHelp } from "./invocation.ts";
+import { readLines } from "./language/read-lines.ts";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
-import { tokenize } from "./language/tokens.ts";
 import { plain } from "./results/plain.ts";
 import type { Printer } from "./results/printer.ts";
 import type { Result } from "./results/result.ts";
 import { Screen } from "./results/screen.ts";
-import { INTERRUPTED, runCommand } from "./run-line.ts";
+import { INTERRUPTED, runCommand, runLine } from "./run-line.ts";
 import type { RunShellOptions } from "./run-shell-options.ts";
 import { CommandShell } from "./shell.ts";
 
@@ -121,25 +121,14 @@ async function runScript(
   screen: Screen,
   stopAtFailure: boolean,
 ): Promise<number> {
-  const { createInterface } = await import("node:readline");
   let exitCode = 0;
-  for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY, signal: shell.signal })) {
-    const tokens = tokenize(line);
-    if (tokens.length === 0 || line.trimStart().startsWith("#")) continue;
+  for await (const line of readLines(input, shell.signal)) {
+    if (/^\s*(#|$)/.test(line)) continue;
     shell.history.push(line);
-    if (tokens.some(({ isUnterminated }) => isUnterminated)) {
-      screen.printError(`Unterminated quote; the command was not run: ${line}`);
-      exitCode = 1;
-    } else {
-      const code = await runCommand(
-        shell,
-        tokens.map(({ text }) => text),
-        screen,
-      );
-      if (shell.shouldExit) return exitCode;
-      if (shell.signal.aborted) return code;
-      exitCode = code;
-    }
+    const code = await runLine(shell, line, screen);
+    if (shell.shouldExit) return exitCode;
+    if (shell.signal.aborted) return code;
+    exitCode = code;
     if (stopAtFailure && exitCode !== 0) return exitCode;
   }
   return shell.signal.aborted ? INTERRUPTED : exitCode;

@@ -4,7 +4,11 @@ import type { ProgressLine } from "../progress-line.ts";
 import type { Command, Shell } from "./commands/command.ts";
 import type { Connection } from "./connection.ts";
 import { readInput } from "./language/read-input.ts";
+import { resolvePath } from "./language/resolve-path.ts";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
+import { quoted } from "./language/tokens.ts";
+import { usageOf } from "./language/usage.ts";
+import { ZKCLI_COMMANDS } from "./language/zkcli-commands.ts";
 import { notice, type Result } from "./results/result.ts";
 import { Watches } from "./watches.ts";
 
@@ -37,7 +41,8 @@ export class CommandShell implements Shell {
   assumeYes = false;
   forwardSignal: ((signal: NodeJS.Signals) => void) | undefined;
   #cwd = "/";
-  #previousCwd = "/";
+  #previousCwd: string | undefined;
+  #lastCd: "none" | "succeeded" | "failed" = "none";
   #running = new AbortController();
   readonly #options: ShellOptions;
 
@@ -95,19 +100,30 @@ export class CommandShell implements Shell {
     return this.#cwd;
   }
 
-  setCwd(path: string): void {
-    this.#previousCwd = this.#cwd;
-    this.#cwd = path;
+  get previousCwd(): string | undefined {
+    return this.#previousCwd;
   }
 
-  resolve(path: string): string {
-    if (path === "-") return this.#previousCwd;
-    const names: string[] = [];
-    for (const name of (path.startsWith("/") ? path : `${this.#cwd}/${path}`).split("/")) {
-      if (name === "..") names.pop();
-      else if (name !== "" && name !== ".") names.push(name);
+  setCwd(path: string): void {
+    this.#previousCwd = this.#lastCd === "failed" ? undefined : this.#cwd;
+    this.#cwd = path;
+    this.#lastCd = "succeeded";
+  }
+
+  /** Records that a command has failed, or that its line could not be parsed. */
+  recordFailure(name: string | undefined): void {
+    if (name !== "cd" || this.isInteractive) return;
+    this.#lastCd = "failed";
+    // The script is not where its author expects, so a later `cd -` has no known target either.
+    this.#previousCwd = undefined;
+  }
+
+  resolve(token: string | undefined): string {
+    if (this.#lastCd === "failed" && token?.startsWith("/") !== true) {
+      throw new ShellUsageError("The last cd failed, so the current node is unknown. Use an absolute path.");
     }
-    return `/${names.join("/")}`;
+    if (token === undefined) return this.#cwd;
+    return resolvePath(token, this.isInteractive || this.#lastCd === "succeeded" ? this.#cwd : undefined);
   }
 
   find(name: string): Command {
@@ -122,11 +138,21 @@ export class CommandShell implements Shell {
   }
 
   async *execute([name = "", ...args]: readonly string[]): AsyncGenerator<Result, void, undefined> {
+    try {
+      yield* this.#execute(name, args);
+    } catch (error) {
+      this.recordFailure(name);
+      throw error;
+    }
+  }
+
+  async *#execute(name: string, args: readonly string[]): AsyncGenerator<Result, void, undefined> {
     const command = this.find(name);
-    const { values, unused } = readInput(command, args, this);
+    const { values, unused } = readInput(command, args, this, name);
     if (unused.length > 0) {
-      const hint = `Unexpected arguments for ${command.name}: ${unused.join(" ")}. Put data that contains spaces in quotes.`;
-      if (this.isInteractive) throw new ShellUsageError(hint);
+      const hint = `Unexpected arguments for ${command.name}: ${unused.map(quoted).join(" ")}. Put data that contains spaces in quotes.`;
+      if (this.isInteractive || !ZKCLI_COMMANDS.has(name))
+        throw new ShellUsageError(`${hint}\nusage: ${usageOf(command)}`);
       yield notice(hint);
     }
     if (command.writes === true && this.#options.readOnly) {
@@ -139,7 +165,6 @@ export class CommandShell implements Shell {
   }
 
   async #confirmCommand(command: Command, values: Readonly<Record<string, unknown>>): Promise<void> {
-    if (!this.isInteractive && command.whenNonInteractive === "proceed") return;
     const question = await command.confirmationPrompt?.(values, this);
     if (question !== undefined) await this.confirm(question);
   }

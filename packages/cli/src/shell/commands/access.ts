@@ -1,8 +1,20 @@
+import { type ACL, BadVersionError, NoAuthError } from "@vivarium/client";
+import { failureText } from "../results/failure-text.ts";
 import { aclEntry } from "../results/json.ts";
-import { value } from "../results/result.ts";
-import { type Command, command } from "./command.ts";
-import { accessList, booleanFlag, integer, optional, path, required, text, valueFlag } from "./parameters.ts";
-import { mapPipelined, walk } from "./walk.ts";
+import { notice, type Result, value } from "../results/result.ts";
+import { type Command, command, type Shell } from "./command.ts";
+import {
+  accessList,
+  booleanFlag,
+  integer,
+  nodeVersion,
+  optional,
+  path,
+  required,
+  text,
+  valueFlag,
+} from "./parameters.ts";
+import { mapExisting, walk } from "./walk.ts";
 
 const getAcl = command({
   name: "getAcl",
@@ -17,7 +29,7 @@ const getAcl = command({
   async *run({ path, stat: withStat, recursive }, { zk, signal, progress }) {
     const read = async (path: string) => ({ path, ...(await zk.getACL(path, { signal })) });
     if (recursive) {
-      for await (const { path: nodePath, acl } of mapPipelined(walk(zk, path, { signal, progress }), (node) =>
+      for await (const { path: nodePath, acl } of mapExisting(walk(zk, path, { signal, progress }), (node) =>
         read(node.path),
       )) {
         yield { kind: "path", path: nodePath };
@@ -45,7 +57,7 @@ const getAcls = command({
       nodePath: node.path,
       ...(await zk.getACL(node.path, { signal })),
     });
-    for await (const { nodePath, acl, stat } of mapPipelined(
+    for await (const { nodePath, acl, stat } of mapExisting(
       walk(zk, path, { signal, progress, depth: depth || undefined }),
       read,
     )) {
@@ -72,22 +84,43 @@ const setAcl = command({
   args: { path: required(path), acl: required(accessList) },
   flags: {
     stat: booleanFlag("s", "Show the new Stat"),
-    version: valueFlag("v", integer("version"), "Fail unless the ACL has this version"),
+    version: valueFlag("v", nodeVersion, "Fail unless the ACL has this version"),
     recursive: booleanFlag("R", "Also set it on all descendants"),
   },
   switches: ["recursive"],
   example: "setAcl -R /app world:anyone:r,auth::cdrwa",
   writes: true,
-  async *run({ path, acl, stat: withStat, version = -1, recursive }, { zk, signal, progress }) {
+  async *run({ path, acl, stat: withStat, version = -1, recursive }, shell) {
+    const { zk, signal } = shell;
     if (recursive) {
-      const set = (node: { path: string }) => zk.setACL(node.path, acl, { version, signal });
-      for await (const _ of mapPipelined(walk(zk, path, { signal, progress }), set));
+      yield* setAclOfSubtree(shell, path, acl, version);
+      if (withStat) yield { kind: "stat", path, stat: (await zk.getACL(path, { signal })).stat };
       return;
     }
     const stat = await zk.setACL(path, acl, { version, signal });
     if (withStat) yield { kind: "stat", path, stat };
   },
 });
+
+/** Like zkCli, changes each node before it lists the children, and continues after a node that refuses the change. */
+async function* setAclOfSubtree(shell: Shell, root: string, acl: ACL[], version: number): AsyncGenerator<Result> {
+  const { zk, signal } = shell;
+  const set = async (path: string): Promise<Result[]> => {
+    try {
+      await zk.setACL(path, acl, { version, signal });
+      return [];
+    } catch (error) {
+      if (!(error instanceof NoAuthError || error instanceof BadVersionError)) throw error;
+      shell.exitCode = 1;
+      return [notice(failureText(error))];
+    }
+  };
+  // Fail before the first change if the root cannot be read.
+  await zk.getData(root, { signal });
+  yield* await set(root);
+  const setDescendant = async ({ path }: { path: string }) => (path === root ? [] : set(path));
+  for await (const failures of mapExisting(walk(zk, root, shell), setDescendant)) yield* failures;
+}
 
 const addauth = command({
   name: "addauth",

@@ -1,10 +1,10 @@
 import { ErrorCode, NoNodeError } from "@vivarium/client";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
-import { tokenize } from "../language/tokens.ts";
+import { splitLine } from "../language/tokens.ts";
 import { helpOf, summaryOf, usageOf } from "../language/usage.ts";
 import { value } from "../results/result.ts";
 import { type Command, command, topics } from "./command.ts";
-import { integer, optional, path, required, text } from "./parameters.ts";
+import { integer, optional, required, text, unresolvedPath } from "./parameters.ts";
 
 const HELP_HINT = "Type help COMMAND for the arguments of a command and an example.";
 
@@ -41,10 +41,15 @@ const cd = command({
   name: "cd",
   topic: "shell",
   description: "Changes the current node, against which relative paths are resolved.",
-  args: { path: optional(path) },
+  args: { path: optional(unresolvedPath) },
   flags: {},
   example: "cd /app",
-  async run({ path = "/" }, shell) {
+  async run({ path: target }, shell) {
+    if (target === undefined && !shell.isInteractive) {
+      throw new ShellUsageError("cd needs a path in a script. For the root, use cd /");
+    }
+    const path = target === "-" ? shell.previousCwd : shell.resolve(target ?? "/");
+    if (path === undefined) throw new ShellUsageError("cd: there is no previous node. Use an absolute path.");
     if ((await shell.zk.exists(path, { signal: shell.signal })) === null) {
       throw new NoNodeError(ErrorCode.NONODE, { op: "exists", path });
     }
@@ -156,7 +161,7 @@ const redo = command({
     const line = shell.history[number];
     if (line === undefined || number >= shell.history.length - 1)
       throw new ShellUsageError("Command index out of range");
-    const args = tokenize(line).map(({ text }) => text);
+    const args = splitLine(line);
     if (args[0] === "redo") throw new ShellUsageError("No redoing redos");
     shell.history[shell.history.length - 1] = line;
     yield* shell.execute(args);

@@ -17,6 +17,8 @@ export interface Shell extends PathResolver {
   readonly progress: ProgressLine;
   /** The current node, as an absolute path. */
   readonly cwd: string;
+  /** The node that `cd -` returns to, if there is one. */
+  readonly previousCwd: string | undefined;
   /** The lines entered so far, including the current one. */
   readonly history: string[];
   /** Whether commands that modify nodes are rejected. */
@@ -29,6 +31,13 @@ export interface Shell extends PathResolver {
   exitCode: number;
   /** While a child process runs, forwards the signals that this process receives to the child. */
   forwardSignal: ((signal: NodeJS.Signals) => void) | undefined;
+  /**
+   * Returns the absolute path for an argument, or the current node for an omitted one. A relative path is valid at the
+   * prompt, and in a script while its last `cd` has succeeded.
+   *
+   * @throws ShellUsageError if the path is invalid
+   */
+  resolve(token: string | undefined): string;
   /** Changes the current node, against which relative paths are resolved. */
   setCwd(path: string): void;
   /** Releases the terminal for a child process. Call the returned function to reclaim it. */
@@ -108,13 +117,8 @@ export interface CommandDefinition<A extends Arguments, F extends Flags> {
   readonly secret?: boolean;
   /** Returns the confirmation prompt for a destructive operation, or undefined if no confirmation is needed. */
   confirmationPrompt?(input: Input<A, F>, shell: Shell): Promise<string | undefined>;
-  /**
-   * Set to "proceed" to skip the confirmation in scripts. zkCli's commands need this, because existing scripts do not
-   * pass --yes.
-   */
-  readonly whenNonInteractive?: "proceed";
   /** Adds the command's operation to a transaction. Only commands that define this can be used in `txn`. */
-  addToTransaction?(input: Input<A, F>, transaction: Transaction): void;
+  addToTransaction?(input: Input<A, F>, transaction: Transaction, resolver: PathResolver): void;
   /** Runs the command. It yields results, or returns a promise if it has no output. */
   run(input: Input<A, F>, shell: Shell): AsyncIterable<Result> | Promise<void>;
 }

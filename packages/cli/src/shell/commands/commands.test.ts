@@ -58,7 +58,6 @@ for (const [alias, name] of Object.entries({
   find_super_nodes: "big",
   get_acls: "getAcls",
   man: "help",
-  rmr: "deleteall",
   session_endpoint: "sessionEndpoint",
   session_info: "sessionInfo",
   set_acls: "setAcl",

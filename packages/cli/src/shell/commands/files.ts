@@ -2,7 +2,7 @@ import { NodeDisk } from "@vivarium/core/runtime";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { booleanFlag, file, required, text, valueFlag } from "./parameters.ts";
+import { absolutePath, booleanFlag, file, required, valueFlag } from "./parameters.ts";
 
 const txnlog = command({
   name: "txnlog",
@@ -10,7 +10,7 @@ const txnlog = command({
   description:
     "Lists the transactions in a log file and checks its integrity. Exits with code 1 if the file is corrupt.",
   args: { file: required(file) },
-  flags: { path: valueFlag("p", { ...text, label: "path" }, "Show only transactions for this subtree") },
+  flags: { path: valueFlag("p", absolutePath, "Show only transactions for this subtree") },
   example: "txnlog data/version-2/log.100000001 -p /app",
   async *run({ file, path }, shell) {
     const { endText, isDamaged, isSelected, readLogFile, recordOf, txnFields, txnText } = await import(
@@ -40,7 +40,7 @@ const snapshot = command({
   args: { file: required(file) },
   flags: {
     yaml: booleanFlag("y", "YAML"),
-    path: valueFlag("p", { ...text, label: "path" }, "Print only this subtree, with paths relative to it"),
+    path: valueFlag("p", absolutePath, "Print only this subtree, with paths relative to it"),
   },
   example: "snapshot data/version-2/snapshot.100000001 -p /app",
   async *run({ file, yaml, path: root = "/" }) {

@@ -35,7 +35,7 @@ const exportTree = command({
     ...serverFileFlags,
   },
   example: "export /app -f app.yaml",
-  async *run({ path = ".", yaml, file, ...files }, shell) {
+  async *run({ path, yaml, file, ...files }, shell) {
     const root = shell.resolve(path);
     const chunks: string[] = [];
     const lifetimes = await readLifetimes(files, { hosts: shell.connection.hosts, root });
@@ -83,7 +83,7 @@ async function planOf({ file, under, prune }: PlanInput, shell: Shell, source: S
   if (prune && under === undefined)
     throw new ShellUsageError("--prune deletes nodes, so it needs an explicit destination. Add --under PATH.");
   const desired = source ?? (await readSource(file));
-  const live = await collectTree(clientStore(shell.connection, shell), shell.resolve(under ?? "."));
+  const live = await collectTree(clientStore(shell.connection, shell), shell.resolve(under));
   const changes = planChanges(desired, live, { prune });
   checkChanges(changes, live);
   return changes;
@@ -98,7 +98,7 @@ const plan = (source?: Source) =>
     flags: { under, prune, exitCode: booleanFlag("", "Exit with code 1 if there are changes") },
     example: "plan app.yaml --under /app",
     async *run({ file, under, prune, exitCode }, shell) {
-      const root = shell.resolve(under ?? ".");
+      const root = shell.resolve(under);
       const changes = await planOf({ file, under, prune }, shell, source);
       for (const change of changes) yield showChange(change);
       if (changes.length === 0) yield notice(`No changes: ${root} matches ${file}.`);
@@ -153,7 +153,7 @@ const importTree = command({
   },
   example: "import app.yaml --under /copy --conflict skip",
   writes: true,
-  async *run({ file, under = ".", conflict = "fail", dryRun, maxSequenceSteps }, shell) {
+  async *run({ file, under, conflict = "fail", dryRun, maxSequenceSteps }, shell) {
     const source = await readSource(file);
     const store = clientStore(shell.connection, shell);
     const live = await collectTree(store, shell.resolve(under));

@@ -1,4 +1,5 @@
 import { type ACL, acl, digestACL } from "@vivarium/client";
+import { resolvePath } from "../language/resolve-path.ts";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 
 /** Resolves relative node paths while arguments are parsed. */
@@ -39,6 +40,8 @@ export interface Flag<Value = unknown> {
   readonly doc: string;
   /** The type of the flag's value, or undefined for a boolean flag. */
   readonly kind?: ArgumentType<unknown>;
+  /** Whether the flag can be repeated, with the last value taking effect. */
+  readonly isRepeatable?: boolean;
   /** Carries the value type for type inference. Never set at run time. */
   readonly value?: Value;
 }
@@ -66,8 +69,19 @@ export const path: ArgumentType<string> = {
   completes: "node",
   read: (token, resolver) => resolver.resolve(token),
 };
+/** A path that the command resolves itself, because it accepts more than `path` does. */
+export const unresolvedPath: ArgumentType<string> = { ...path, read: (token) => token };
+/** A path that is unrelated to the current node, such as one in a data file. */
+export const absolutePath: ArgumentType<string> = { label: "path", read: (token) => resolvePath(token) };
 export const text: ArgumentType<string> = { label: "text", read: (token) => token };
-export const file: ArgumentType<string> = { label: "file", completes: "file", read: (token) => token };
+export const file: ArgumentType<string> = {
+  label: "file",
+  completes: "file",
+  read: (token) => {
+    if (token === "") throw new ShellUsageError("A file name must not be empty.");
+    return token;
+  },
+};
 
 export const oneOf = <T extends string>(choices: readonly T[]): ArgumentType<T> => ({
   label: choices.join("|"),
@@ -86,7 +100,7 @@ export const integer = (
   to = Number.POSITIVE_INFINITY,
 ): ArgumentType<number> => ({
   label,
-  accepts: (token) => /^-?\d+$/.test(token),
+  accepts: (token) => /^[-+]?\d+$/.test(token),
   read: (token) => {
     const value = /^[-+]?\d+$/.test(token) ? Number(token) : Number.NaN;
     if (value > to) throw new ShellUsageError(`${label}: ${token} exceeds the maximum of ${to}.`);
@@ -96,6 +110,9 @@ export const integer = (
     );
   },
 });
+
+/** The version of a node or of its ACL, which is a 32-bit integer. */
+export const nodeVersion = integer("version", -(2 ** 31), 2 ** 31 - 1);
 
 export const seconds: ArgumentType<number> = {
   label: "seconds",
@@ -133,7 +150,8 @@ export const ignoredFlag: Flag<boolean> = booleanFlag("", "Ignored; accepted for
  */
 export const accessList: ArgumentType<ACL[]> = {
   label: "acl",
-  accepts: (token) => !SWITCH.test(token),
+  // Other spellings of a switch are more likely to be unquoted data, as in `create /light turned on`.
+  accepts: (token) => !/^(true|false|(ephemeral|sequence|recursive|async)=(true|false))$/i.test(token),
   read: (token) => token.split(/(?<=:[cdrwa]*)(?:,|\s+(?=\w+:))|,(?=\w+:)/).map(readEntry),
 };
 

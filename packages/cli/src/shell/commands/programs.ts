@@ -3,7 +3,7 @@ import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { runProgram } from "../programs/run-program.ts";
 import { notice, type Result, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { booleanFlag, path, required, seconds, text, valueFlag, verbatim } from "./parameters.ts";
+import { booleanFlag, path, required, seconds, unresolvedPath, valueFlag, verbatim } from "./parameters.ts";
 
 /** Holds a lock or leadership until the program exits, or until Ctrl-C if no program is given. Always releases it. */
 async function* whileHeld(
@@ -67,6 +67,7 @@ const elect = command({
     const { LeaderSelector } = await import("@vivarium/recipes");
     const election = new LeaderSelector(shell.zk, path);
     if (listen) {
+      if (command.length > 0) throw new ShellUsageError(`Unexpected arguments for elect -l: ${command.join(" ")}.`);
       for await (const leader of election.leaders({ signal: shell.signal })) {
         yield value(
           leader === null ? null : { holder: leader.holder, path: leader.path },
@@ -85,15 +86,17 @@ const watch = command({
   name: "watch",
   topic: "programs",
   description: "Runs a program on each change in a subtree. Without a program, prints the events until Ctrl-C.",
-  args: { path: required(text), command: verbatim },
+  args: { path: required(unresolvedPath), command: verbatim },
   flags: { node: booleanFlag("n", "Watch only the node and its list of children") },
   example: "watch /app/config -- systemctl reload web",
   stopsWithoutReader: true,
   async *run({ path, command, node }, shell) {
     const { zk, signal, watches } = shell;
     // zk-shell's `watch start|stop|stats PATH` runs in the background and counts events per path.
-    const [target] = command;
-    if (/^(start|stop|stats)$/.test(path) && target?.startsWith("/") === true) {
+    const [token, ...extra] = command;
+    if (/^(start|stop|stats)$/.test(path) && token?.startsWith("/") === true) {
+      if (extra.length > 0) throw new ShellUsageError(`Unexpected arguments for watch ${path}: ${extra.join(" ")}.`);
+      const target = shell.resolve(token);
       if (path === "start") await watches.add(zk, target, true);
       else if (path === "stop") await watches.remove(zk, target, "any");
       else

@@ -25,8 +25,8 @@ const setquota = command({
   writes: true,
   async *run(input, { zk, signal, progress }) {
     const { path } = input;
-    if (LIMITS.every((name) => input[name] === undefined))
-      throw new ShellUsageError("setquota: specify at least one of -n, -b, -N and -B.");
+    if (LIMITS.filter((name) => input[name] !== undefined).length !== 1)
+      throw new ShellUsageError("setquota: specify exactly one of -n, -b, -N and -B. Run it once for each limit.");
     if (path === "/" || path.startsWith(QUOTA_PATH)) throw new ShellUsageError(`${path} cannot have a quota.`);
     if ((await zk.exists(path, { signal })) === null) throw new ShellUsageError(`${path} does not exist.`);
     await rejectNestedQuota(zk, path, { signal, progress });
@@ -119,7 +119,7 @@ const listquota = command({
 const delquota = command({
   name: "delquota",
   topic: "quotas",
-  description: "Removes a subtree's quota, or only the selected limits.",
+  description: "Removes a subtree's quota, or only the selected limit.",
   args: { path: required(path) },
   flags: {
     count: booleanFlag("n", "Remove the soft node limit"),
@@ -131,12 +131,13 @@ const delquota = command({
   writes: true,
   async *run(input, { zk, signal }) {
     const { path } = input;
+    const selectedLimits = LIMITS.filter((name) => input[name]);
+    if (selectedLimits.length > 1) throw new ShellUsageError("delquota: specify at most one of -n, -b, -N and -B.");
     const limits = await read(zk, quotaLimitsPath(path), signal);
     if (limits === undefined) {
       yield value(null, `Quota does not exist for ${path}`);
       return;
     }
-    const selectedLimits = LIMITS.filter((name) => input[name]);
     if (selectedLimits.length > 0) {
       for (const name of selectedLimits) limits[name] = UNLIMITED;
       await zk.setData(quotaLimitsPath(path), limits.encode(), { signal });

@@ -41,7 +41,7 @@ const ls = command({
   },
   switches: ["watch", "sep"],
   example: "ls -R /app",
-  async *run({ path = ".", stat: withStat, watch, recursive, long, sep }, shell) {
+  async *run({ path, stat: withStat, watch, recursive, long, sep }, shell) {
     const { zk, watches, signal, progress } = shell;
     const root = shell.resolve(path);
     if (recursive) {

@@ -1,14 +1,14 @@
 import { readInput } from "../language/read-input.ts";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
-import { tokenize } from "../language/tokens.ts";
+import { splitLine } from "../language/tokens.ts";
 import { type Command, command } from "./command.ts";
-import { integer, oneOrMore, path, required, text } from "./parameters.ts";
+import { nodeVersion, oneOrMore, path, required, text } from "./parameters.ts";
 
 const check = command({
   name: "check",
   topic: "nodes",
   description: "Fails unless a node has the given version.",
-  args: { path: required(path), version: required(integer("version")) },
+  args: { path: required(path), version: required(nodeVersion) },
   flags: {},
   example: "check /app/config 3",
   addToTransaction: ({ path, version }, transaction) => transaction.check(path, { version }),
@@ -28,7 +28,7 @@ const txn = command({
   async run({ commands }, shell) {
     const transaction = shell.zk.multi();
     for (const line of commands) {
-      const [name = "", ...args] = tokenize(line).map(({ text }) => text);
+      const [name = "", ...args] = splitLine(line);
       const part = shell.commands.get(name);
       if (part?.addToTransaction === undefined)
         throw new ShellUsageError(`txn: ${name} is not allowed in a transaction; use create, set, delete or check.`);
@@ -37,7 +37,7 @@ const txn = command({
         throw new ShellUsageError(
           `txn: unexpected arguments for ${name}: ${unused.join(" ")}. Put data that contains spaces in quotes.`,
         );
-      part.addToTransaction(values, transaction);
+      part.addToTransaction(values, transaction, shell);
     }
     await transaction.commit({ signal: shell.signal });
   },

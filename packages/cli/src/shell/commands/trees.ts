@@ -5,7 +5,7 @@ import { sessionText } from "../results/stat-text.ts";
 import { childrenTable } from "./children-table.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { booleanFlag, integer, optional, path, required, text, valueFlag } from "./parameters.ts";
-import { mapPipelined, readNodes, walk } from "./walk.ts";
+import { mapExisting, mapPipelined, readNodes, walk } from "./walk.ts";
 
 const tree = command({
   name: "tree",
@@ -15,7 +15,7 @@ const tree = command({
   args: { path: optional(path), depth: optional(integer("levels", 0)) },
   flags: {},
   example: "tree /app 2",
-  async *run({ path = ".", depth = 0 }, shell) {
+  async *run({ path, depth = 0 }, shell) {
     const top = shell.resolve(path);
     const { children } = await shell.zk.listChildren(top, { signal: shell.signal }).all();
     yield value(".");
@@ -56,7 +56,7 @@ const childCount = command({
   args: { path: optional(path), depth: optional(integer("levels", 0)) },
   flags: {},
   example: "childCount /app",
-  async *run({ path = ".", depth = 1 }, shell) {
+  async *run({ path, depth = 1 }, shell) {
     const { zk, signal } = shell;
     const parent = shell.resolve(path);
     const { children } = await zk.listChildren(parent, { signal }).all();
@@ -65,7 +65,7 @@ const childCount = command({
       count: await zk.getAllChildrenNumber(path, { signal }),
     });
     const nodes = walkDepthFirst(shell, { parent, children, level: 1, depth });
-    for await (const entry of mapPipelined(nodes, count)) yield value(entry, `${entry.path}: ${entry.count}`);
+    for await (const entry of mapExisting(nodes, count)) yield value(entry, `${entry.path}: ${entry.count}`);
   },
 });
 
@@ -76,7 +76,7 @@ const du = command({
   args: { path: optional(path) },
   flags: {},
   example: "du /app",
-  async *run({ path = "." }, shell) {
+  async *run({ path }, shell) {
     const { zk, signal } = shell;
     let bytes = 0;
     const read = async (node: { path: string }) => (await zk.exists(node.path, { signal }))?.dataLength ?? 0;
@@ -93,7 +93,7 @@ const findCommand = (name: string, ignoreCase: boolean): Command =>
     args: { path: optional(path), match: required(text) },
     flags: {},
     example: `${name} /app config`,
-    async *run({ path = ".", match }, shell) {
+    async *run({ path, match }, shell) {
       const pattern = patternOf(match, ignoreCase ? "i" : "");
       const top = shell.resolve(path);
       for await (const { path } of walk(shell.zk, top, shell)) {
@@ -111,7 +111,7 @@ const grepCommand = (name: string, ignoreCase: boolean): Command =>
     flags: { showMatches: booleanFlag("m", "Also show the matching lines") },
     switches: ["showMatches"],
     example: `${name} /app 'port: \\d+' -m`,
-    async *run({ path = ".", content, showMatches }, shell) {
+    async *run({ path, content, showMatches }, shell) {
       const pattern = patternOf(content, ignoreCase ? "i" : "");
       for await (const { path: nodePath, data } of readNodes(shell.zk, shell.resolve(path), shell)) {
         const lines = (data === null ? "" : Buffer.from(data).toString())
@@ -155,7 +155,7 @@ const childMatches = command({
       }
       return { path: node.path, has: false };
     };
-    for await (const { path: nodePath, has } of mapPipelined(walk(zk, path, { signal, progress }), read)) {
+    for await (const { path: nodePath, has } of mapExisting(walk(zk, path, { signal, progress }), read)) {
       if (has !== inverse && nodePath !== path) yield { kind: "path", path: nodePath };
     }
   },
@@ -168,7 +168,7 @@ const summary = command({
   args: { path: optional(path), top: optional(integer("number")) },
   flags: {},
   example: "summary /app",
-  async *run({ path = ".", top = 0 }, shell) {
+  async *run({ path, top = 0 }, shell) {
     const parent = shell.resolve(path);
     const { children } = await shell.zk.listChildren(parent, { signal: shell.signal }).all();
     const time = (ms: number): string => new Date(ms).toISOString();
@@ -203,7 +203,7 @@ const big = command({
     ),
   },
   example: "big / 10 -b 1000 -c 100",
-  async *run({ path = ".", number = 20, bytes = BIG_BYTES, children = BIG_CHILD_COUNT }, shell) {
+  async *run({ path, number = 20, bytes = BIG_BYTES, children = BIG_CHILD_COUNT }, shell) {
     const { zk, signal } = shell;
     let rows: (readonly [string, number, number])[] = [];
     const weight = ([, data, numChildren]: readonly [string, number, number]): number =>

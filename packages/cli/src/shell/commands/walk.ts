@@ -107,6 +107,22 @@ export async function* readNodes(
   for await (const node of mapPipelined(walk(zk, root, options), read)) if (node !== undefined) yield node;
 }
 
+/** Like `mapPipelined`, but skips the nodes that were deleted after they had been listed. */
+export async function* mapExisting<T, R>(
+  nodes: AsyncIterable<T>,
+  request: (node: T) => Promise<R>,
+): AsyncGenerator<R, void, undefined> {
+  const attempt = async (node: T): Promise<R[]> => {
+    try {
+      return [await request(node)];
+    } catch (error) {
+      if (error instanceof NoNodeError) return [];
+      throw error;
+    }
+  };
+  for await (const results of mapPipelined(nodes, attempt)) yield* results;
+}
+
 /** Maps items through `read` with many calls in flight, and yields the results in input order. */
 export async function* mapPipelined<T, R>(
   items: AsyncIterable<T> | Iterable<T>,

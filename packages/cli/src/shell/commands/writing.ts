@@ -1,17 +1,21 @@
-import { type ACL, CreateMode, ErrorCode, NoNodeError } from "@vivarium/client";
+import { type ACL, CreateMode } from "@vivarium/client";
 import { MAX_TTL_MS } from "@vivarium/core/protocol";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { type Command, command, type Shell } from "./command.ts";
+import { deleteSubtrees } from "./delete-subtrees.ts";
 import {
   accessList,
   booleanFlag,
   ignoredFlag,
   integer,
+  nodeVersion,
   oneOrMore,
   optional,
+  type PathResolver,
   path,
   required,
   text,
+  unresolvedPath,
   valueFlag,
 } from "./parameters.ts";
 
@@ -19,7 +23,7 @@ const create = command({
   name: "create",
   topic: "nodes",
   description: "Creates a node.",
-  args: { path: required(path), data: optional(text), acl: optional(accessList) },
+  args: { path: required(unresolvedPath), data: optional(text), acl: optional(accessList) },
   flags: {
     ephemeral: booleanFlag("e", "Ephemeral: deleted when this session ends"),
     sequence: booleanFlag("s", "Sequential: append an increasing number to the name"),
@@ -36,15 +40,16 @@ const create = command({
   switches: ["ephemeral", "sequence", "recursive", "async"],
   example: "create /app/config 'port: 80'",
   writes: true,
-  addToTransaction(input, transaction) {
+  addToTransaction(input, transaction, resolver) {
     if (input.recursive)
       throw new ShellUsageError(
         "txn: create -p is not supported in a transaction. Add a create command for each parent.",
       );
-    transaction.create(input.path, dataOf(input), createOptionsOf(input));
+    transaction.create(pathToCreate(input, resolver), dataOf(input), createOptionsOf(input));
   },
-  async *run(input, { zk, signal }) {
-    const created = await zk.create(input.path, dataOf(input), {
+  async *run(input, shell) {
+    const { zk, signal } = shell;
+    const created = await zk.create(pathToCreate(input, shell), dataOf(input), {
       ...createOptionsOf(input),
       signal,
       makeParents: input.recursive,
@@ -60,8 +65,29 @@ interface CreateFlags {
   readonly ttl: number | undefined;
 }
 
+/** A sequential node's path is validated with a number appended, so `create -s /queue/` creates a child of /queue. */
+function pathToCreate({ path, sequence }: { path: string; sequence: boolean }, resolver: PathResolver): string {
+  return sequence && path.includes("/") ? resolver.resolve(`${path}0`).slice(0, -1) : resolver.resolve(path);
+}
+
 function dataOf({ data, base64 }: { data: string | undefined; base64: boolean }): Buffer | null {
-  return data === undefined ? null : Buffer.from(data, base64 ? "base64" : "utf8");
+  if (data === undefined) return null;
+  if (base64 && !isBase64(data)) {
+    throw new ShellUsageError(
+      "The data is not valid Base64: expected groups of four of A-Z, a-z, 0-9, + and /, without spaces or line breaks.",
+    );
+  }
+  // Node.js has already replaced invalid bytes in the arguments and on standard input with U+FFFD.
+  if (/[\ufffd\p{Surrogate}]/u.test(data)) {
+    throw new ShellUsageError("The data is not valid UTF-8, or contains U+FFFD. Pass it as Base64 with -b.");
+  }
+  return Buffer.from(data, base64 ? "base64" : "utf8");
+}
+
+/** Whether `text` is Base64 (RFC 4648, section 4), with or without its padding. */
+function isBase64(text: string): boolean {
+  if (!/^[A-Za-z0-9+/]*={0,2}$/.test(text)) return false;
+  return text.endsWith("=") ? text.length % 4 === 0 : text.length % 4 !== 1;
 }
 
 function createOptionsOf(input: CreateFlags & { readonly acl: ACL[] | undefined }) {
@@ -88,10 +114,10 @@ const set = command({
   name: "set",
   topic: "nodes",
   description: "Replaces a node's data.",
-  args: { path: required(path), data: required(text), expected: optional(integer("version")) },
+  args: { path: required(path), data: required(text), expected: optional(nodeVersion) },
   flags: {
     stat: booleanFlag("s", "Show the new Stat"),
-    version: valueFlag("v", integer("version"), "Fail unless the node has this version"),
+    version: valueFlag("v", nodeVersion, "Fail unless the node has this version"),
     base64: booleanFlag("b", "The data is base64-encoded"),
   },
   example: "set -v 3 /app/config 'port: 81'",
@@ -108,8 +134,8 @@ const remove = command({
   name: "delete",
   topic: "nodes",
   description: "Deletes a node that has no children.",
-  args: { path: required(path), expected: optional(integer("version")) },
-  flags: { version: valueFlag("v", integer("version"), "Fail unless the node has this version") },
+  args: { path: required(path), expected: optional(nodeVersion) },
+  flags: { version: valueFlag("v", nodeVersion, "Fail unless the node has this version") },
   example: "delete /app/old",
   writes: true,
   addToTransaction: ({ path, expected, version = expected ?? -1 }, transaction) =>
@@ -137,54 +163,42 @@ const rm = command({
 
 const deleteall = command({
   name: "deleteall",
-  aliases: ["rmr"],
   topic: "trees",
-  description: "Deletes nodes and all their descendants.",
-  args: { paths: oneOrMore(path) },
-  flags: { batch: valueFlag("b", integer("size", 1), "Ignored; accepted for compatibility with zkCli") },
+  description: "Deletes a node and all its descendants. In a script, deleting everything under / requires --yes.",
+  args: { path: required(path) },
+  flags: {
+    batch: valueFlag("b", integer("size", -(2 ** 31), 2 ** 31 - 1), "Ignored; accepted for compatibility with zkCli"),
+  },
   example: "deleteall /app/old",
   writes: true,
-  whenNonInteractive: "proceed",
-  async confirmationPrompt({ paths }, { zk, signal }) {
-    const counts = await Promise.all(paths.map((path) => zk.getAllChildrenNumber(path, { signal })));
-    const descendants = counts.reduce((sum, count) => sum + count, 0);
-    return descendants === 0
-      ? undefined
-      : `Delete ${paths.join(" ")} and ${descendants.toLocaleString("en")} ${descendants === 1 ? "descendant" : "descendants"}?`;
-  },
-  async run({ paths }, shell) {
-    const { zk, signal } = shell;
-    for (const path of paths) {
-      if ((await zk.exists(path, { signal })) === null) throw new NoNodeError(ErrorCode.NONODE, { op: "delete", path });
-      // The root and the reserved /zookeeper subtree are never deleted.
-      const { children } = path === "/" ? await zk.listChildren(path, { signal }).all() : { children: [] };
-      const roots = path === "/" ? children.filter((name) => name !== "zookeeper").map((name) => `/${name}`) : [path];
-      for (const root of roots) await deleteWithProgress(shell, root);
-    }
-  },
+  confirmationPrompt: ({ path }, shell) => deletePrompt(shell, [path]),
+  run: ({ path }, shell) => deleteSubtrees(shell, [path]),
 });
 
-/**
- * How often `deleteall` counts the remaining nodes for its progress display. The interval is long, because Apache
- * ZooKeeper scans all its nodes to count the descendants of one node.
- */
-const COUNT_EVERY_MS = 1000;
+const rmr = command({
+  name: "rmr",
+  topic: "trees",
+  description: "Like deleteall, but accepts several paths.",
+  args: { paths: oneOrMore(path) },
+  flags: {},
+  example: "rmr /app/old",
+  writes: true,
+  confirmationPrompt: ({ paths }, shell) => deletePrompt(shell, paths),
+  run: ({ paths }, shell) => deleteSubtrees(shell, paths),
+});
 
-async function deleteWithProgress({ zk, signal, progress }: Shell, root: string): Promise<void> {
-  const finished = new AbortController();
-  // Ignore errors here. The delete fails for the same reason and reports it.
-  const count = () =>
-    zk.getAllChildrenNumber(root, { signal: finished.signal }).then(
-      (left) => progress.count(left, "nodes left"),
-      () => {},
-    );
-  const timer = progress.isVisible ? setInterval(count, COUNT_EVERY_MS) : undefined;
-  try {
-    await zk.deleteSubtree(root, { signal });
-  } finally {
-    clearInterval(timer);
-    finished.abort();
-  }
+async function deletePrompt(
+  { zk, signal, isInteractive }: Shell,
+  paths: readonly string[],
+): Promise<string | undefined> {
+  if (paths.includes("/")) return "Delete all nodes under /?";
+  // Scripts that were written for zkCli or zk-shell do not pass --yes.
+  if (!isInteractive) return undefined;
+  const counts = await Promise.all(paths.map((path) => zk.getAllChildrenNumber(path, { signal })));
+  const descendants = counts.reduce((sum, count) => sum + count, 0);
+  return descendants === 0
+    ? undefined
+    : `Delete ${paths.join(" ")} and ${descendants.toLocaleString("en")} ${descendants === 1 ? "descendant" : "descendants"}?`;
 }
 
-export const writing: readonly Command[] = [create, set, remove, rm, deleteall];
+export const writing: readonly Command[] = [create, set, remove, rm, deleteall, rmr];

@@ -3,6 +3,7 @@ import type { Command } from "../commands/command.ts";
 import { type Argument, booleanValue, type Flag, type PathResolver } from "../commands/parameters.ts";
 import { ShellUsageError } from "./shell-usage-error.ts";
 import { flagName, usageOf } from "./usage.ts";
+import { ZKCLI_COMMANDS } from "./zkcli-commands.ts";
 
 export interface ParsedInput {
   readonly values: Readonly<Record<string, unknown>>;
@@ -14,14 +15,24 @@ export interface ParsedInput {
  * Parses a command's arguments according to its definition. Flags can appear anywhere before `--`, in zkCli style (`-s
  * -w`, `-sw`, `-t 300`, `-t300`, `-add x`) or GNU style (`--ttl 300`, `--ttl=300`).
  *
+ * @param name the name or alias by which the command was called
  * @throws ShellUsageError if the arguments are invalid
  */
-export function readInput(command: Command, tokens: readonly string[], resolver: PathResolver): ParsedInput {
-  const { values, rest } = readFlags(command, tokens, resolver);
-  return { values, unused: readArguments(command, { values, rest, resolver }) };
+export function readInput(
+  command: Command,
+  tokens: readonly string[],
+  resolver: PathResolver,
+  name = command.name,
+): ParsedInput {
+  const isZkCli = ZKCLI_COMMANDS.has(name);
+  const { values, rest } = readFlags(command, tokens, resolver, isZkCli);
+  const extra = readArguments(command, { values, rest, resolver });
+  // zkCli ignores what follows an ACL, so `setAcl /a ACL true` must not become recursive as it does in zk-shell.
+  if (isZkCli && values["acl"] !== undefined) return { values, unused: extra };
+  return { values, unused: readSwitches(command, { values, rest: extra, resolver }) };
 }
 
-function readFlags(command: Command, tokens: readonly string[], resolver: PathResolver) {
+function readFlags(command: Command, tokens: readonly string[], resolver: PathResolver, isZkCli: boolean) {
   const values: Record<string, unknown> = {};
   for (const [name, { kind }] of Object.entries(command.flags)) values[name] = kind === undefined ? false : undefined;
   const rest: string[] = [];
@@ -32,6 +43,9 @@ function readFlags(command: Command, tokens: readonly string[], resolver: PathRe
     if (token === "--") {
       rest.push(...remaining);
       break;
+    }
+    if (isZkCli && /^-\d/.test(token)) {
+      throw usageError(command, `unknown option ${token}. Put -- before an argument that starts with a dash`);
     }
     if (!/^-[^\d]/.test(token)) {
       rest.push(token);
@@ -46,7 +60,10 @@ function readFlags(command: Command, tokens: readonly string[], resolver: PathRe
       }
       const text = inline ?? remaining.shift();
       if (text === undefined) throw usageError(command, `${token} needs a value`);
-      values[name] = flag.kind.read(text, resolver);
+      const value = flag.kind.read(text, resolver);
+      // zkCli's commands use the first value of a repeated option.
+      if (values[name] === undefined || flag.isRepeatable === true) values[name] = value;
+      else if (!isZkCli) throw usageError(command, `--${flagName(name)} was given more than once`);
     }
   }
   return { values, rest };
@@ -63,7 +80,10 @@ function flagsOf(command: Command, token: string): FlagMatch[] {
   const flags = Object.entries(command.flags);
   const [typedName = "", ...values] = token.replace(/^--?/, "").split("=");
   const inline = values.length === 0 ? undefined : values.join("=");
-  const exactMatch = flags.find(([name, { short }]) => typedName === flagName(name) || typedName === short);
+  const exactMatch = flags.find(
+    ([name, { short }]) =>
+      typedName === flagName(name) || (short !== "" && typedName === short && !token.startsWith("--")),
+  );
   if (exactMatch !== undefined) {
     if (exactMatch[1].kind === undefined && inline !== undefined)
       throw usageError(command, `${token.split("=")[0]} takes no value`);
@@ -92,7 +112,7 @@ interface ParseState {
   readonly resolver: PathResolver;
 }
 
-/** Assigns tokens to the positional arguments and then to the switches. Returns the remaining tokens. */
+/** Assigns tokens to the positional arguments. Returns the remaining tokens. */
 function readArguments(command: Command, { values, rest, resolver }: ParseState): string[] {
   const remaining = [...rest];
   const args = Object.entries(command.args);
@@ -107,13 +127,19 @@ function readArguments(command: Command, { values, rest, resolver }: ParseState)
     if (isMissing) throw usageError(command, `missing argument: ${name}`);
     values[name] = argument.count === "one" || argument.count === "optional" ? read[0] : read;
   }
+  return remaining;
+}
+
+/** Assigns tokens to zk-shell's trailing switches. Returns the remaining tokens. */
+function readSwitches(command: Command, { values, rest, resolver }: ParseState): string[] {
+  const remaining = [...rest];
   const switches = [...(command.switches ?? [])];
   for (let token = remaining[0]; token !== undefined; token = remaining[0]) {
     const next = switches.shift();
     // zk-shell names switches in snake case: show_matches=true.
     const [, label, text = token] = /^(\w+)=(.*)$/s.exec(token) ?? [];
     const name = label?.replace(/_(\w)/g, (_, letter: string) => letter.toUpperCase()) ?? next;
-    if (name === undefined || !Object.hasOwn(command.flags, name)) break;
+    if (name === undefined || command.switches?.includes(name) !== true) break;
     const kind = command.flags[name]?.kind ?? booleanValue;
     if (kind.accepts?.(text) === false) break;
     values[name] = kind.read(text, resolver);

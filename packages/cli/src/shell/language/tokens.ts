@@ -1,3 +1,6 @@
+import { ShellUsageError } from "./shell-usage-error.ts";
+import { ZKCLI_COMMANDS } from "./zkcli-commands.ts";
+
 export interface Token {
   readonly text: string;
   /** The token's offset in the line. */
@@ -6,9 +9,10 @@ export interface Token {
   readonly isUnterminated: boolean;
 }
 
-const TOKEN = /\$'((?:[^'\\]|\\[\s\S])*)'(?=\s|$)|"([^"]*)"|'([^']*)'|([^\s"']\S*)|(["'][\s\S]*)/g;
+/** Only ASCII whitespace separates tokens. A name or a value can contain other spaces, such as U+00A0. */
+const TOKEN = /\$'((?:[^'\\]|\\[\s\S])*)'(?=[ \t-\r]|$)|"([^"]*)"|'([^']*)'|([^ \t-\r"'][^ \t-\r]*)|(["'][\s\S]*)/g;
 
-const ESCAPE = /\\(x[0-9a-fA-F]{1,2}|u[0-9a-fA-F]{1,4}|[\s\S])/g;
+const ESCAPE = /\\(x[0-9a-fA-F]{1,2}(?:\\x[0-9a-fA-F]{1,2})*|u[0-9a-fA-F]{1,4}|[\s\S])/g;
 const ESCAPED: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", e: "\x1b", a: "\x07", b: "\b", 0: "\0" };
 
 /**
@@ -26,9 +30,31 @@ export function tokenize(line: string): Token[] {
   }));
 }
 
+/**
+ * Splits a complete line into a command's name and arguments.
+ *
+ * @throws ShellUsageError if a quote is not closed, or if text follows it directly. In that case, as in `"/a"/b`,
+ *   zkCli's commands see two arguments.
+ */
+export function splitLine(line: string): string[] {
+  const tokens = tokenize(line);
+  if (tokens.some(({ isUnterminated }) => isUnterminated)) {
+    throw new ShellUsageError(`Unterminated quote; the command was not run: ${line}`);
+  }
+  const args = tokens.map(({ text }) => text);
+  if (!ZKCLI_COMMANDS.has(args[0] ?? "") && tokens.some(({ start }) => /["']/.test(line.charAt(start - 1)))) {
+    throw new ShellUsageError(`Quotes must enclose a whole argument; the command was not run: ${line}`);
+  }
+  return args;
+}
+
 function unescaped(text: string): string {
   return text.replace(ESCAPE, (_, sequence: string) => {
-    const isCode = /^[xu]./.test(sequence);
+    if (/^x./.test(sequence)) {
+      const bytes = sequence.split("\\").map((byte) => Number.parseInt(byte.slice(1), 16));
+      return Buffer.from(bytes).toString();
+    }
+    const isCode = /^u./.test(sequence);
     return isCode ? String.fromCharCode(Number.parseInt(sequence.slice(1), 16)) : (ESCAPED[sequence] ?? sequence);
   });
 }
@@ -61,5 +87,5 @@ function escaped(char: string): string {
   const code = char.charCodeAt(0);
   if (char === "\n") return "\\n";
   if (char === "\t") return "\\t";
-  return code < 0x100 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`;
+  return code < 0x80 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`;
 }

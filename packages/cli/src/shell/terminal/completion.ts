@@ -1,5 +1,6 @@
 import { readdir } from "node:fs/promises";
-import type { ChildListing } from "@vivarium/client";
+import { type ChildListing, childPath } from "@vivarium/client";
+import { parentPath } from "@vivarium/core/protocol";
 import type { Command } from "../commands/command.ts";
 import type { Argument, ArgumentType } from "../commands/parameters.ts";
 import { escapeForTerminal, quoted, type Token, tokenize } from "../language/tokens.ts";
@@ -18,7 +19,7 @@ const LOOKUP_TIMEOUT_MS = 2000;
 export async function complete(shell: CommandShell, line: string): Promise<[candidates: string[], word: string]> {
   const tokens = tokenize(line);
   const last = tokens.at(-1);
-  const isNew = last === undefined || (/\s$/.test(line) && !last.isUnterminated);
+  const isNew = last === undefined || (/[ \t-\r]$/.test(line) && !last.isUnterminated);
   const token: Token = isNew ? { text: "", start: line.length, isUnterminated: false } : last;
   const typed = line.slice(token.start);
   const before = (isNew ? tokens : tokens.slice(0, -1)).map(({ text }) => text);
@@ -88,14 +89,21 @@ async function valuesOf(
 async function nodesFrom(shell: CommandShell, typed: string, { text }: Token): Promise<string[]> {
   const folder = text.slice(0, text.lastIndexOf("/") + 1);
   const start = text.slice(folder.length);
-  const parent = shell.resolve(folder);
   const options = { timeoutMs: LOOKUP_TIMEOUT_MS };
-  // Offer nothing if the client is disconnected or the parent does not exist.
-  const names = await namesStartingWith(shell.zk.listChildren(parent, options), start).catch(() => []);
+  let parent: string;
+  let names: string[];
+  try {
+    // The added name makes the folder a complete path.
+    parent = parentPath(shell.resolve(`${folder}name`)) || "/";
+    names = await namesStartingWith(shell.zk.listChildren(parent, options), start);
+  } catch {
+    // Offer nothing if the client is disconnected, or the parent is invalid or does not exist.
+    return [];
+  }
   const [only] = names;
   if (names.length === 1 && only !== undefined) {
-    const stat = await shell.zk.exists(shell.resolve(`${folder}${only}`), options).catch(() => null);
-    return [quoteCompletion(`${folder}${only}`, typed, stat !== null && stat.numChildren > 0 ? "/" : " ")];
+    const stat = await shell.zk.exists(childPath(parent, only), options).catch(() => null);
+    return [quoteCompletion(`${folder}${only}`, typed, stat !== null && stat.numChildren > 0 ? "" : " ")];
   }
   return names.map((name) => quoteCompletion(`${folder}${name}`, typed, ""));
 }
@@ -109,7 +117,7 @@ async function namesStartingWith(listing: ChildListing, prefix: string): Promise
 }
 
 /** Quotes a path with the quote character that the user typed, or as needed if the user typed none. */
-function quoteCompletion(path: string, typed: string, end: "/" | " " | ""): string {
+function quoteCompletion(path: string, typed: string, end: " " | ""): string {
   const quote = /^["']/.exec(typed)?.[0];
   if (quote !== undefined && escapeForTerminal(path) === path)
     return end === " " ? `${quote}${path}${quote} ` : `${quote}${path}${end}`;

@@ -7,7 +7,7 @@ import { escapeForTerminal, tokenize } from "../language/tokens.ts";
 import { notice } from "../results/result.ts";
 import { Screen } from "../results/screen.ts";
 import { ttyPrinter } from "../results/tty.ts";
-import { runCommand } from "../run-line.ts";
+import { runLine } from "../run-line.ts";
 import type { RunShellOptions } from "../run-shell-options.ts";
 import { CommandShell } from "../shell.ts";
 import { complete } from "./completion.ts";
@@ -128,7 +128,7 @@ class TerminalSession {
     this.#isRunning = true;
     this.#shell.begin();
     try {
-      return await runCommand(this.#shell, args, this.#screen);
+      return await runLine(this.#shell, line, this.#screen);
     } finally {
       this.#isRunning = false;
     }

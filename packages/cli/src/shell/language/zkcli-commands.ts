@@ -1,0 +1,34 @@
+/**
+ * The names of zkCli's commands. Existing scripts use them, so their arguments are read by zkCli's rules. All other
+ * names, including the aliases of these commands, reject whatever is ambiguous.
+ */
+export const ZKCLI_COMMANDS: ReadonlySet<string> = new Set([
+  "addWatch",
+  "addauth",
+  "close",
+  "config",
+  "connect",
+  "create",
+  "delete",
+  "deleteall",
+  "delquota",
+  "get",
+  "getAcl",
+  "getAllChildrenNumber",
+  "getEphemerals",
+  "history",
+  "listquota",
+  "ls",
+  "printwatches",
+  "quit",
+  "reconfig",
+  "redo",
+  "removewatches",
+  "set",
+  "setAcl",
+  "setquota",
+  "stat",
+  "sync",
+  "version",
+  "whoami",
+]);
