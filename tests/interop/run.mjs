@@ -51,6 +51,7 @@ const suites = [
   { name: "unresponsive", file: "unresponsive/unresponsive", needs: "vivarium" },
   { name: "regex", file: "java-regex", needs: "vivarium" },
   { name: "shell", file: "shell/shell" },
+  { name: "zkcli-fuzz", file: "shell/zkcli-fuzz", needs: "vivarium" },
   { name: "tls", file: "tls/tls" },
   { name: "certificates", file: "tls/certificates" },
 ];

@@ -105,7 +105,7 @@ export const lines = [
   ["nosuchcommand", "suggests a command instead of printing the full help"],
   ["get", "prints the usage with an example"],
   ["get -q /a", "prints the usage with an example"],
-  ["create /a/minus -5", "does not mistake a negative number for a flag"],
+  ["create /a/minus -5", "explains how to pass an argument that starts with a dash"],
   ["deleteall /a"],
   ["deleteall /a"],
   ["version", "prints its own version"],

@@ -101,8 +101,8 @@ export interface CommandDefinition<A extends Arguments, F extends Flags> {
   readonly args: A;
   readonly flags: F;
   /**
-   * Flags that can also be given as trailing positional arguments, in this order, as in zk-shell: `create /a b true
-   * false` or `create /a b ephemeral=true`. For a flag that takes a value, the argument is that value.
+   * Flags that can also be given as trailing positional arguments, in this order, as in zk-shell: `get /a true`
+   * or `create /a b ephemeral=true`. For a flag that takes a value, the argument is that value.
    */
   readonly switches?: readonly (keyof F & string)[];
   readonly example: string;

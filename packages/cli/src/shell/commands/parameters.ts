@@ -150,8 +150,8 @@ export const ignoredFlag: Flag<boolean> = booleanFlag("", "Ignored; accepted for
  */
 export const accessList: ArgumentType<ACL[]> = {
   label: "acl",
-  // Other spellings of a switch are more likely to be unquoted data, as in `create /light turned on`.
-  accepts: (token) => !/^(true|false|(ephemeral|sequence|recursive|async)=(true|false))$/i.test(token),
+  // A switch without a name could be unquoted data, as in `create /light turned on`, which zkCli rejects.
+  accepts: (token) => !/^(ephemeral|sequence|recursive|async)=(true|false)$/i.test(token),
   read: (token) => token.split(/(?<=:[cdrwa]*)(?:,|\s+(?=\w+:))|,(?=\w+:)/).map(readEntry),
 };
 

@@ -16,9 +16,9 @@ const setquota = command({
     "Limits the number of nodes or bytes in a subtree. Exceeding a soft limit only logs a warning on the servers.",
   args: { path: required(path) },
   flags: {
-    count: valueFlag("n", integer("nodes", 1), "Soft limit on the number of nodes"),
+    count: valueFlag("n", integer("nodes", 1, 2 ** 31 - 1), "Soft limit on the number of nodes"),
     bytes: valueFlag("b", integer("bytes", 0), "Soft limit on the data size"),
-    countHardLimit: valueFlag("N", integer("nodes", 1), "Hard limit on the number of nodes"),
+    countHardLimit: valueFlag("N", integer("nodes", 1, 2 ** 31 - 1), "Hard limit on the number of nodes"),
     byteHardLimit: valueFlag("B", integer("bytes", 0), "Hard limit on the data size"),
   },
   example: "setquota -N 1000 /app",

@@ -20,7 +20,7 @@ const rows: [lines: string[], out: string | RegExp, err?: RegExp][] = [
   [["find /z ^/a/.$"], "/z/a/x\n/z/a/y\n"],
   [["child_count /z 2"], /^\/z\/a: 2\n\/z\/a\/x: 0\n/],
   [["ls /z false ,"], "a,b\n"],
-  [["txn 'create /t x true' 'create -e /u'", "getEphemerals /"], /^\[\/[tu], \/[tu]\]/],
+  [["txn 'create /t x ephemeral=true' 'create -e /u'", "getEphemerals /"], /^\[\/[tu], \/[tu]\]/],
   [["txn 'delete /z/a/x one'"], "", /unexpected arguments for delete: one/],
   [["cp /z /few true false false false 1", "ls -R /few"], /\n\/few\n\/few\/a\n$/],
   [

@@ -53,8 +53,8 @@ test("flags are accepted in zkCli, zk-shell and GNU style", () => {
     ["-add=x=y /a", { add: "x=y" }],
     ["/a -5", { data: "-5" }],
     ["/a -- -e", { data: "-e" }],
-    ["/a b true", { data: "b", ephemeral: true }],
-    ["/a b false true", { data: "b", sequence: true }],
+    ["/a b ephemeral=true", { data: "b", ephemeral: true }],
+    ["/a b ephemeral=false true", { data: "b", sequence: true }],
     ["/a b sequence=true", { data: "b", sequence: true }],
     ["/a true", { data: "true" }],
   ];

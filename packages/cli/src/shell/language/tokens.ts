@@ -45,6 +45,10 @@ export function splitLine(line: string): string[] {
   if (!ZKCLI_COMMANDS.has(args[0] ?? "") && tokens.some(({ start }) => /["']/.test(line.charAt(start - 1)))) {
     throw new ShellUsageError(`Quotes must enclose a whole argument; the command was not run: ${line}`);
   }
+  // zkCli keeps the quotes around such an argument, so the line has two possible meanings.
+  if (tokens.some(({ start, text }) => /["']/.test(line.charAt(start)) && /[\x85\u2028\u2029]/.test(text))) {
+    throw new ShellUsageError("A quoted argument contains a Unicode line separator. Escape it, as in $'a\\u2028b'.");
+  }
   return args;
 }
 

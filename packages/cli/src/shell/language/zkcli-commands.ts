@@ -1,9 +1,9 @@
 /**
  * The names of zkCli's commands. Existing scripts use them, so their arguments are read by zkCli's rules. All other
- * names, including the aliases of these commands, reject whatever is ambiguous.
+ * names, including the aliases of these commands, reject whatever is ambiguous. `addWatch` and `version` are
+ * left out, because zkCli rejects extra arguments for them too.
  */
 export const ZKCLI_COMMANDS: ReadonlySet<string> = new Set([
-  "addWatch",
   "addauth",
   "close",
   "config",
@@ -29,6 +29,5 @@ export const ZKCLI_COMMANDS: ReadonlySet<string> = new Set([
   "setquota",
   "stat",
   "sync",
-  "version",
   "whoami",
 ]);

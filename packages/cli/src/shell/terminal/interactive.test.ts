@@ -26,13 +26,20 @@ async function withTerminal(action: (terminal: TestTerminal) => Promise<void>): 
 
 test("Tab completes commands, nodes and flags, and quotes names that need it", () =>
   withTerminal(async (terminal) => {
-    await terminal.type("get /ap\t", "get /app/");
-    await terminal.type("o\t", "one ");
+    await terminal.type("get /ap\t", "get /app");
+    await terminal.type("/o\t", "one ");
     await terminal.type("\x03get '/app/t\t", "get '/app/two words' ");
     await terminal.type("\r", "\n2");
     await terminal.type("getAllC\t", "getAllChildrenNumber ");
     await terminal.type("\x03ephem\t", "ephemeralEndpoint ");
     await terminal.type("\x03child_c\t", "child_count ");
+  }));
+
+test("Tab gives a usable path for a node with children, and ignores a malformed one", () =>
+  withTerminal(async (terminal) => {
+    await terminal.type("getAcl ap\t", "getAcl app");
+    await terminal.type("\r", "anyone");
+    await terminal.type("get //a\t\r", "Invalid path //a:");
   }));
 
 test("Ctrl-C cancels the current line, a waiting command and type-ahead, but does not exit the shell", () =>
