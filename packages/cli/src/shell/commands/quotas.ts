@@ -31,7 +31,10 @@ const setquota = command({
     if ((await zk.exists(path, { signal })) === null) throw new ShellUsageError(`${path} does not exist.`);
     await rejectNestedQuota(zk, path, { signal, progress });
     const limits = (await read(zk, quotaLimitsPath(path), signal)) ?? noLimits();
-    for (const name of LIMITS) limits[name] = input[name] ?? limits[name];
+    for (const name of LIMITS) {
+      const limit = input[name];
+      if (limit !== undefined) limits[name] = limit;
+    }
     await zk.create(quotaLimitsPath(path), limits.encode(), { makeParents: true, orSet: true, signal });
     const stats = (await read(zk, quotaStatsPath(path), signal)) ?? (await startCounting(zk, path, signal));
     for (const warning of warnings(limits, stats)) yield value({ warning }, warning);
