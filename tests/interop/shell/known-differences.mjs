@@ -8,6 +8,7 @@ export const knownDifferences = [
   { title: "An unterminated quote", matches: ({ own }) => refused(own, /^Unterminated quote/) },
   { title: "U+0085, U+2028 or U+2029 in quotes", matches: ({ own }) => refused(own, /Unicode line separator/) },
   { title: "A malformed ACL entry", matches: ({ own }) => refused(own, /is not an ACL entry/) },
+  { title: "`whoami` with an option", matches: ({ own }) => refused(own, /^whoami: unknown option/) },
   { title: "`addWatch` with a repeated `-m`", matches: ({ own }) => refused(own, /^addWatch: .* more than once/) },
   {
     title: "An invalid option value",

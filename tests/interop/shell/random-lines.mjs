@@ -7,7 +7,7 @@ const VALUES = {
     "x",
     "two words",
     '{"a":"b"}',
-    "QUJD",
+    "MTIz",
     "QQ",
     "QQ==",
     "QQ=",

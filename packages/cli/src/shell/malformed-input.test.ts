@@ -71,7 +71,7 @@ test("deleteall / in a chroot needs --yes, and then also deletes a child named z
 });
 
 for (const line of [
-  "setAcl -R /a world:anyone:cdra",
+  "setAcl -R /a world:anyone:cdrwa",
   "getAcl -R /a",
   "getAcls /a 0",
   "childMatches /a x",
