@@ -70,7 +70,7 @@ test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => 
     await terminal.type("\x03", /> $/);
   });
   await t.test("control characters are escaped in JSON, error messages and the prompt", async () => {
-    const lines = String.raw`create $'/a\u202e' $'\x9b2J'|get $'/a\u202e' --json|create $'/a\u202e'|cd $'/a\u202e'|`;
+    const lines = String.raw`create $'/a\u202e' $'\u009b2J'|get $'/a\u202e' --json|create $'/a\u202e'|cd $'/a\u202e'|`;
     assert.doesNotMatch(await terminal.type(lines.replaceAll("|", "\r"), /u009b2J.*exists.*u202e> $/s), /[\u202e\x9b]/);
   });
   await t.test("the prompt shows a lost connection, and the session is resumed", async () => {
