@@ -43,7 +43,7 @@ const withProgress = (error: Error, writtenCount: number, total: number): Error 
 export interface AclEdit {
   readonly path: string;
   readonly acl: readonly AclEntry[];
-  /** The znode's czxid and the ETag of its ACL when the edit began. A recreated znode can have the same ETag. */
+  /** The znode's czxid and the ETag of its ACL when the edit began. */
   readonly czxid: Stat["czxid"];
   readonly etag: string;
   readonly isRecursive: boolean;
