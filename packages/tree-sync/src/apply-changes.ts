@@ -1,7 +1,7 @@
 import { type BatchLimits, batches, toError } from "@vivarium/core/base";
 import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
 import { byPath, type Change, type NodeChange } from "./changes.ts";
-import { parentOf } from "./entry.ts";
+import { parentOf, sameAcl } from "./entry.ts";
 import { raiseSequence } from "./sequences.ts";
 import { type NodeStat, type TreeStore, TreeSyncError, type Write } from "./tree-store.ts";
 
@@ -26,9 +26,10 @@ export async function applyChanges(
   planned: readonly Change[],
   { maxSequenceSteps, advice = "Run the same command again to apply the remaining changes." }: ApplyOptions = {},
 ): Promise<void> {
-  const { initial, finalAcls } = deferRestrictiveAcls(planned);
+  const { revocations, remaining } = revokeReadersFirst(planned);
+  const { initial, finalAcls } = deferRestrictiveAcls(remaining);
   const sequences = planned.filter((change) => change.what === "sequence");
-  const total = initial.length + sequences.length + finalAcls.length;
+  const total = revocations.length + initial.length + sequences.length + finalAcls.length;
   let done = 0;
   const advance = (count: number) => {
     done += count;
@@ -36,6 +37,7 @@ export async function applyChanges(
   };
   const problems: string[] = [];
   try {
+    for (const batch of batches(revocations, MULTI_LIMITS)) await applyBatch(store, batch, advance);
     for (const batch of batches(initial, MULTI_LIMITS)) await applyBatch(store, batch, advance);
     // Raise the counters after the creates, because the server may delete a container that has a raised counter and no
     // children.
@@ -57,7 +59,9 @@ export async function applyChanges(
   } catch (error) {
     if (total === 1 && store.refusalOf(error) !== undefined) throw error;
     const warning =
-      finalAcls.length === 0 ? "" : " Until then, some ACLs may grant more permissions than in the source.";
+      revocations.length + finalAcls.length === 0
+        ? ""
+        : " Until then, some ACLs may grant more permissions than in the source.";
     throw new TreeSyncError(
       `${store.describe(toError(error))}\nAt least ${done} of ${total} changes were applied. ${advice}${warning}`,
     );
@@ -129,6 +133,29 @@ async function forEachPipelined<T>(
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
   }
 }
+
+/**
+ * Hides a node's new data from the identities that its new ACL excludes. The new ACL cannot simply be set first, because
+ * it may forbid the write. So the `revocations` remove only READ from the old entries, and add the new readers.
+ */
+function revokeReadersFirst(changes: readonly Change[]): { revocations: NodeChange[]; remaining: Change[] } {
+  const rewritten = new Set(changes.filter(({ what }) => what === "set").map(({ path }) => path));
+  const revocations: NodeChange[] = [];
+  const remaining = changes.map((change): Change => {
+    if (change.what !== "acl" || !rewritten.has(change.path)) return change;
+    const { before, after } = change;
+    const readers = readersOf(after.acl);
+    const canStillRead = (old: ACL) => readers.some((entry) => entry.id.scheme === "world" || sameAcl([entry], [old]));
+    if (readersOf(before.acl).every(canStillRead)) return change;
+    const withoutRead = (before.acl ?? OPEN_ACL_UNSAFE).map(({ id, perms }) => ({ id, perms: perms & ~Perms.READ }));
+    revocations.push({ ...change, after: { ...after, acl: [...withoutRead, ...readers] } });
+    return { ...change, before: { ...before, stat: { ...before.stat, aversion: before.stat.aversion + 1 } } };
+  });
+  return { revocations, remaining };
+}
+
+const readersOf = (acl: readonly ACL[] = OPEN_ACL_UNSAFE): ACL[] =>
+  acl.filter(({ perms }) => (perms & Perms.READ) !== 0).map(({ id }) => ({ id, perms: Perms.READ }));
 
 interface FinalAcl {
   readonly path: string;

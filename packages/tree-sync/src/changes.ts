@@ -55,7 +55,7 @@ export function planChanges(source: Source, live: LiveTree, { prune }: { readonl
 
 function updatesOf(path: string, before: LiveEntry, after: Entry): Change[] {
   const updates: Change[] = [];
-  if (!sameData(before.data, after.data)) updates.push({ what: "set", path, before, after });
+  if (!after.omitsData && !sameData(before.data, after.data)) updates.push({ what: "set", path, before, after });
   if (after.acl !== undefined && !sameAcl(before.acl, after.acl)) updates.push({ what: "acl", path, before, after });
   // A read-only node needs its new ACL first.
   return before.acl?.some(({ perms }) => (perms & Perms.WRITE) !== 0) ? updates : updates.reverse();

@@ -6,6 +6,8 @@ import { type ACL, OPEN_ACL_UNSAFE, Perms, parentPath, permsText } from "@vivari
  */
 export interface Entry {
   readonly data: Uint8Array | null;
+  /** Set if a file names no data. An existing node then keeps its data, and a new node gets null. */
+  readonly omitsData?: true;
   /** Undefined if the source names no ACL. An existing node then keeps its ACL, and a new node gets the open ACL. */
   readonly acl?: readonly ACL[] | undefined;
   /** Undefined for a persistent node, or if the type is unknown because the client protocol does not expose it. */

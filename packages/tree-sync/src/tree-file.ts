@@ -205,6 +205,7 @@ function entryOf(serialized: unknown, where: string): Entry {
     throw new TreeSyncError(`${where}: use only one of data and content, and only one of acl and acls.`);
   return {
     data: readData(data ?? content ?? null, content === undefined ? encoding : (encoding ?? "base64"), where),
+    ...(data === undefined && content === undefined ? { omitsData: true } : {}),
     acl: acls === undefined ? readAcl(acl, where) : readZkShellAcl(acls, where),
     lifetime: readLifetime(serialized, where),
     sequence: readSequence(serialized["sequence"], where),

@@ -24,6 +24,8 @@ const refusals: (readonly [script: string, message: RegExp])[] = [
   ["deleteall /", /--yes/],
   ["rmr /q /", /--yes/],
   ["cd /a\ndeleteall ..", /--yes/],
+  ["cd /a\nimport file.json --under -n", /--under needs a value/],
+  ["diff /none /missing", /Neither/],
   ["rmr /q /none", /does not exist/],
   ["rmr '/a'/q", /whole argument/],
   ["deleteall /a\u00a0b", /does not exist/],
@@ -68,6 +70,14 @@ test("deleteall / in a chroot needs --yes, and then also deletes a child named z
   const script = "deleteall /\nls /\ndeleteall / --yes\nls /\n";
   const { out } = await runShellWith([`${server.connectString}/a`], script, server.clientOptions);
   assert.equal(out, "[b, zookeeper]\n[]\n");
+});
+
+test("mirror in a chroot does not delete its own source through a URL", async (t) => {
+  const server = await startWithTree(t);
+  const script = `mirror /b zk://${server.connectString}/a --yes\nls /\n`;
+  const { out, err } = await runShellWith([`${server.connectString}/a`], script, server.clientOptions);
+  assert.match(err, /\/a\/b is inside \/a/);
+  assert.equal(out, "[b, zookeeper]\n");
 });
 
 for (const line of [

@@ -29,7 +29,8 @@ async function withLocations<T>(
 }
 
 function rejectNested({ node: outer }: Location, { node: inner }: Location): void {
-  if (outer === undefined || inner?.hosts !== outer.hosts || !isInside(inner.root, outer.root)) return;
+  if (outer === undefined || inner === undefined || !isInside(inner.root, outer.root)) return;
+  if (!inner.servers.some((server) => outer.servers.includes(server))) return;
   throw new ShellUsageError(`${inner.root} is inside ${outer.root}; a subtree cannot be copied into itself.`);
 }
 
@@ -140,6 +141,7 @@ const diff = command({
   async *run({ first, second, exitCode }, shell) {
     const [a, b] = await withLocations(shell, [first, second], async (from, to) => {
       const [a, b] = [await from.read(true), await to.read(true)];
+      if (a.size === 0 && b.size === 0) throw new ShellUsageError(`Neither ${from.name} nor ${to.name} exists.`);
       return [withParents(a, b), withParents(b, a)] as const;
     });
     const marks = new Map<string, string>();

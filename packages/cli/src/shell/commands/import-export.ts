@@ -1,5 +1,3 @@
-import { writeFile } from "node:fs/promises";
-import { FileMode } from "@vivarium/core/runtime";
 import {
   absolutePath,
   applyChanges,
@@ -20,6 +18,7 @@ import { notice, value } from "../results/result.ts";
 import { clientStore, maxSequenceSteps } from "../tree-sync/client-store.ts";
 import { readLifetimes, serverFileFlags } from "../tree-sync/lifetimes.ts";
 import { readTreeFile } from "../tree-sync/location.ts";
+import { saveFile } from "../tree-sync/save-file.ts";
 import { showChange } from "../tree-sync/show-change.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { booleanFlag, file, oneOf, optional, path, required, valueFlag } from "./parameters.ts";
@@ -59,7 +58,7 @@ const exportTree = command({
       );
     }
     if (file === undefined) return;
-    await writeFile(file, chunks.join(""), { mode: FileMode.file });
+    await saveFile(file, chunks.join(""));
     yield notice(`Exported ${root} to ${file}`);
   },
 });

@@ -59,7 +59,9 @@ function readFlags(command: Command, tokens: readonly string[], resolver: PathRe
         continue;
       }
       const text = inline ?? remaining.shift();
-      if (text === undefined) throw usageError(command, `${token} needs a value`);
+      // With an empty variable, `--under $ROOT --dry-run` must not take the next option as the value.
+      if (text === undefined || (inline === undefined && isFlagOf(command, text)))
+        throw usageError(command, `${token} needs a value`);
       const value = flag.kind.read(text, resolver);
       // zkCli's commands use the first value of a repeated option.
       if (values[name] === undefined || flag.isRepeatable === true) values[name] = value;
@@ -67,6 +69,12 @@ function readFlags(command: Command, tokens: readonly string[], resolver: PathRe
     }
   }
   return { values, rest };
+}
+
+function isFlagOf({ flags }: Command, token: string): boolean {
+  return Object.entries(flags).some(
+    ([name, { short }]) => token === `--${flagName(name)}` || (short !== "" && token === `-${short}`),
+  );
 }
 
 interface FlagMatch {

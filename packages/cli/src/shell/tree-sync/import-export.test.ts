@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, open, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -310,3 +310,40 @@ test("a command that is ambiguous or cannot finish changes nothing", async () =>
     assert.match(out, /\[e-0000000005, lock\]/, line);
   }
 });
+
+for (const [at, { name, perms, entry, data }] of [
+  { name: "keeps data that the file omits", perms: "cdrwa", entry: { acl: ["world:anyone:r"] }, data: "old" },
+  { name: "writes no data that it cannot protect", perms: "rw", entry: { data: "new", acl: ["auth::r"] }, data: "old" },
+  {
+    name: "writes data that its ACL makes read-only",
+    perms: "rwa",
+    entry: { data: "new", acl: ["auth::r"] },
+    data: "new",
+  },
+].entries()) {
+  test(`apply ${name}`, async () => {
+    const [path, file] = [`/protected-${at}`, join(folder, `protected-${at}.json`)];
+    await writeFile(file, JSON.stringify({ "/": entry }));
+    const login = "addauth digest user:password";
+    await runShellScript(server, [login, `create ${path} old world:anyone:${perms}`, `apply ${file} -u ${path} --yes`]);
+    assert.equal((await runShellScript(server, [login, `get ${path}`])).out, `${data}\n`);
+  });
+}
+
+test("cp -o of one node needs no access to the destination's children", async () => {
+  await runShellScript(server, ["create /one", "create /one/hidden x world:anyone:a", "cp -o /app/a /one"]);
+  assert.equal((await runShellScript(server, ["get /one"])).out, "hello\n");
+});
+
+for (const [at, line] of ["export /app/a -f ", "cp -o /app/a file://", "cp /app/a json://"].entries()) {
+  test(`${line}FILE follows a link, and does not truncate the old file`, async (t) => {
+    const [file, link] = [join(folder, `old-${at}.json`), join(folder, `link-${at}.json`)];
+    await writeFile(file, "{}");
+    await symlink(file, link);
+    const old = await open(file);
+    t.after(() => old.close());
+    await runShellScript(server, [line + (line.includes("json:") ? link.replaceAll("/", "!") : link)]);
+    assert.match(await readFile(file, "utf8"), /hello/);
+    assert.equal(await old.readFile("utf8"), "{}");
+  });
+}

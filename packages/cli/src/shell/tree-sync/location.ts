@@ -1,8 +1,8 @@
-import { readFile, writeFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { type ClientOptions, connect } from "@vivarium/client";
 import { pathProblem } from "@vivarium/core/protocol";
-import { FileMode } from "@vivarium/core/runtime";
 import {
+  absolutePath,
   applyChanges,
   checkChanges,
   collectTree,
@@ -20,6 +20,7 @@ import type { TaskContext } from "../commands/walk.ts";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { clientStore, type Ensemble } from "./client-store.ts";
 import { readLifetimes, type ServerFiles } from "./lifetimes.ts";
+import { saveFile } from "./save-file.ts";
 
 /**
  * The source or destination of a copy: a node of this ensemble (`/app`), a node of another ensemble
@@ -29,8 +30,8 @@ import { readLifetimes, type ServerFiles } from "./lifetimes.ts";
 export interface Location {
   /** The name to show in messages. */
   readonly name: string;
-  /** Undefined for a file. */
-  readonly node?: { readonly hosts: string; readonly root: string };
+  /** The servers, and the path including any chroot. Undefined for a file. */
+  readonly node?: { readonly servers: readonly string[]; readonly root: string };
   /** Reads the entries. The map is empty if the location does not exist. */
   read(recursive: boolean, files?: ServerFiles): Promise<ReadonlyMap<string, Entry>>;
   /** Updates the location to match `desired`, and returns the number of changes. */
@@ -95,7 +96,10 @@ function nodeLocation({ zk, hosts, root }: Ensemble & { root: string }, context:
   const store = clientStore({ zk, hosts }, context);
   return {
     name: root,
-    node: { hosts, root },
+    node: {
+      servers: hosts.replace(/\/.*/s, "").split(","),
+      root: absolutePath(zk.chrootPath, root === "/" ? "" : root),
+    },
     async read(recursive, files = {}) {
       const lifetimes = await readLifetimes(files, { hosts, root });
       const { entries, skipped } = await collectTree(store, root, { recursive, lifetimes });
@@ -103,7 +107,9 @@ function nodeLocation({ zk, hosts, root }: Ensemble & { root: string }, context:
       return entries;
     },
     async write(entries, { existing, maxSequenceSteps }) {
-      const live = await collectTree(store, root, { recursive: existing !== "refuse" });
+      const hasChildren = [...entries.keys()].some((key) => key !== "");
+      const recursive = existing === "prune" || (existing === "overwrite" && hasChildren);
+      const live = await collectTree(store, root, { recursive });
       if (existing === "refuse" && live.entries.size > 0) throw alreadyExists(this.name);
       const changes = planChanges({ entries }, live, { prune: existing === "prune" });
       checkChanges(changes, live);
@@ -132,7 +138,7 @@ function dataFile(file: string): Location {
         );
       }
       if (existing === "refuse" && (await this.read(false)).size > 0) throw alreadyExists(file);
-      await writeFile(file, entry.data ?? "", { mode: FileMode.file });
+      await saveFile(file, entry.data ?? "");
       return 1;
     },
     close: async () => {},
@@ -163,11 +169,11 @@ function treeFile(file: string, root: string): Location {
       const after = new Map(existing === "prune" ? outside : before);
       for (const [key, entry] of desired) {
         const path = `${root}${key}`;
-        const { acl, lifetime, sequence } = before.get(path) ?? {};
+        const { data = null, acl, lifetime, sequence } = before.get(path) ?? {};
         after.set(
           path,
           exportedEntry({
-            data: entry.data,
+            data: entry.omitsData ? data : entry.data,
             acl: entry.acl ?? acl,
             lifetime: entry.lifetime ?? lifetime,
             sequence: entry.sequence ?? sequence,
@@ -176,7 +182,7 @@ function treeFile(file: string, root: string): Location {
       }
       const chunks: string[] = [];
       for await (const chunk of writeEntries(after, isYaml(file))) chunks.push(chunk);
-      await writeFile(file, chunks.join(""), { mode: FileMode.file });
+      await saveFile(file, chunks.join(""));
       return desired.size;
     },
     close: async () => {},
