@@ -101,3 +101,9 @@ for (const line of [
     assert.deepEqual({ code, err }, { code: 0, err: "" });
   });
 }
+
+test("an empty program name is an error, and the lock is released", async (t) => {
+  const { out, err } = await runShellScript(await startWithTree(t), ["lock /q ''", "ls /q"]);
+  assert.match(err, /program to run is empty/);
+  assert.equal(out, "[]\n");
+});

@@ -20,7 +20,7 @@ export interface Edited {
  * @throws ShellUsageError if the editor fails
  */
 export async function editText(shell: Shell, path: string, data: Uint8Array): Promise<Edited | undefined> {
-  const editor = process.env["VISUAL"] ?? process.env["EDITOR"] ?? "vi";
+  const editor = process.env["VISUAL"] || process.env["EDITOR"] || "vi";
   const folder = await mkdtemp(join(tmpdir(), "vivarium-edit-"));
   const cleanUp = (): Promise<void> => rm(folder, { recursive: true });
   const name = path.slice(path.lastIndexOf("/") + 1).replace(/[^\w.-]/g, "_") || "root";

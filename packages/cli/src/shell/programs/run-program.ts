@@ -24,6 +24,7 @@ export async function runProgram(
   [file = "", ...args]: readonly string[],
   options: ProgramOptions = {},
 ): Promise<number> {
+  if (file === "") throw new ShellUsageError("The name of the program to run is empty.");
   const { environment, stop } = options;
   const { startProgram } = await import("./start-program.ts");
   const reclaimTerminal = shell.releaseTerminal();
