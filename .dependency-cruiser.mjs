@@ -118,7 +118,7 @@ for (const folder of ["packages/core", "packages/server"]) {
 const pure = "^packages/(core/src/(base|failure-detector|jute|protocol)|server/src/(config|extensions|tree|zab))/";
 const recipeBuildingBlocks = "^packages/recipes/src/core/";
 /** What every module of its package may import: the command's output helpers, and the recipes' building blocks. */
-const sharedFiles = `^packages/cli/src/(progress-line|table)\\.ts$|${recipeBuildingBlocks}`;
+const sharedFiles = `^packages/cli/src/(output-monitor|progress-line|table)\\.ts$|${recipeBuildingBlocks}`;
 const testCode = "\\.test\\.ts$|/testing/|^packages/recipes/src/contract/";
 
 const moduleRules = Object.entries(layers).flatMap(([folder, modules]) =>

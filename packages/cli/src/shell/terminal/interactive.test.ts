@@ -100,7 +100,7 @@ test("apply does not overwrite a change made while its prompt was open", () =>
     await runShellScript(server, ["create /agreed old"]);
     await terminal.type(`apply ${file} --under /agreed\r`, /old → ours[\s\S]*Make 1 change\?/);
     await runShellScript(server, ["set /agreed theirs"]);
-    await terminal.type("y\r", "version No is not valid : /agreed");
+    await terminal.type("y\r", "Another client changed /agreed");
     assert.equal((await runShellScript(server, ["get /agreed"])).out, "theirs\n");
     await rm(folder, { recursive: true });
   }));
