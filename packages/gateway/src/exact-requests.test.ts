@@ -71,6 +71,8 @@ const refusals: [line: string, status: number, content?: Content][] = [
   ["PUT /nodes", 400],
   ["PUT /acl", 400, json({ acl: open })],
   ["DELETE /nodes?recursive=true", 400],
+  ["DELETE /nodes/?recursive=true", 400],
+  ["DELETE /nodes/%2F?recursive=true", 400],
   ["POST /nodes/a?prefix=b/", 400],
   ["POST /nodes/a?prefix=%ff", 400],
   ["GET /children/a?after=/b", 400],
@@ -80,6 +82,7 @@ const refusals: [line: string, status: number, content?: Content][] = [
   ["PUT /nodes/a?__proto__=x", 400],
   ["PUT /nodes/a?kind=container", 409],
   ["PUT /nodes/a?ttlMs=1000", 409],
+  ["PUT /nodes/a?kind=persistent&ttlMs=1000", 409],
   ["PUT /nodes/a?ttlMs=1000", 409, { headers: { "if-match": "*" } }],
   ["PUT /nodes/a?kind=ephemeral", 422, { headers: { "if-match": "*" } }],
   ["PUT /nodes/a", 412, { headers: { "if-match": "*", "if-none-match": "*" } }],
@@ -114,12 +117,17 @@ test("a request is refused without a change if a part of it would be ignored or 
   assert.deepEqual(fixture.server.dump(), before);
 });
 
-test("a PUT with a kind updates only an ephemeral node of its own session", async (t) => {
+test("a PUT with a kind updates only a node with the matching owner", async (t) => {
   const fixture = await startGateway(t);
   await fixture.server.seed(tree);
   const [owner, other] = [await openSession(fixture), await openSession(fixture)];
   assert.equal(await statusOf(fixture, "PUT /nodes/me?kind=ephemeral", owner), 201);
+  // An update needs no permission to create.
+  await (await fixture.server.connect()).setACL("/a", [worldACL("rw")]);
+  assert.equal(await statusOf(fixture, "PUT /nodes/new?kind=persistent"), 201);
   const cases = [
+    ["a?kind=persistent", owner, 204],
+    ["a/b?kind=persistent", owner, 204],
     ["me?kind=ephemeral", owner, 204],
     ["me?kind=ephemeral", other, 409],
     ["me?kind=persistent", owner, 409],

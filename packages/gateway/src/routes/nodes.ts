@@ -71,7 +71,7 @@ const write = bytesRoute({
   responses: {
     201: { doc: "Created." },
     204: {
-      doc: "Updated. With kind or ttlMs, an existing node is refused with 409 instead, unless kind is ephemeral and the session owns the node.",
+      doc: "Updated. The status is 409 instead with ttlMs or kind=container, with kind=persistent if the node is ephemeral, and with kind=ephemeral unless the session owns the node.",
     },
   },
   async run({ zk, path, query, body, header, session, exchange }) {
@@ -84,7 +84,9 @@ const write = bytesRoute({
     const hasMode = query.kind !== undefined || query.ttlMs !== undefined;
     const update = async (version = -1): Promise<Reply> => {
       const setData = () => zk.setData(path, body, { version });
-      const stat = await (hasMode ? ifKindMatches({ zk, path, kind: query.kind }, setData) : setData());
+      const stat = await (hasMode
+        ? ifKindMatches({ zk, path, kind: query.kind, ttlMs: query.ttlMs }, setData)
+        : setData());
       return { status: 204, headers: statHeaders(stat) };
     };
     if (ifMatch !== undefined) {
@@ -95,6 +97,8 @@ const write = bytesRoute({
     const create = async () => createdReply(await zk.create(path, body, options));
     if (mustBeAbsent) return ifAbsent(zk, path, create);
     if (hasMode) {
+      // An update does not need the create permission on the parent.
+      if (query.kind === "persistent" && (await zk.exists(path)) !== null) return update();
       return create().catch((error) => {
         if (!(error instanceof NodeExistsError)) throw error;
         return update();
@@ -113,28 +117,30 @@ const write = bytesRoute({
 });
 
 /**
- * Updates an existing znode only if it is known to be of the requested kind. A Stat shows the owner of an ephemeral
+ * Updates an existing znode only if its owner matches the requested kind. A Stat shows the owner of an ephemeral
  * node, but does not tell persistent, container and TTL nodes apart.
  * @throws Problem 409
  */
 async function ifKindMatches(
-  { zk, path, kind }: { zk: ZooKeeper; path: string; kind: string | undefined },
+  { zk, path, kind, ttlMs }: { zk: ZooKeeper; path: string; kind: string | undefined; ttlMs: number | undefined },
   setData: () => Promise<Stat>,
 ): Promise<Stat> {
   const conflict = (detail: string) =>
     new Problem(409, `Node ${path} ${detail}`, { members: { code: "NODEEXISTS", path } });
-  if (kind !== "ephemeral") {
+  if (kind === "container" || ttlMs !== undefined) {
     throw conflict(
       "can get a kind or TTL only when it is created. Omit kind and ttlMs to set its data, or delete it first.",
     );
   }
-  const isOwned = (stat: Stat | null) => stat !== null && stat.ephemeralOwner === zk.session.id;
-  if (!isOwned(await zk.exists(path))) {
-    throw conflict("is not an ephemeral node of this session. Delete it first, or retry after its session has ended.");
+  const owner = kind === "ephemeral" ? zk.session.id : 0n;
+  const expected = kind === "ephemeral" ? "an ephemeral node of this session" : "a persistent node";
+  if ((await zk.exists(path))?.ephemeralOwner !== owner) {
+    throw conflict(`is not ${expected}. Delete it first, or retry after its session has ended.`);
   }
   const stat = await setData();
-  if (!isOwned(stat))
-    throw conflict("was recreated by another client meanwhile. Its data was set, but this session does not own it.");
+  if (stat.ephemeralOwner !== owner) {
+    throw conflict(`was recreated by another client meanwhile. Its data was set, but it is not ${expected}.`);
+  }
   return stat;
 }
 
