@@ -25,8 +25,8 @@ export const gatewayStore: TreeStore = {
     const nodes = await listNodes(root, recursive);
     const names = new Map<string, string[]>([...nodes.keys()].map((path) => [path, []]));
     for (const path of nodes.keys()) if (path !== root) names.get(parentOf(path))?.push(nameOf(path));
-    for (const [path, { stat, acl, ...encoded }] of nodes) {
-      if (stat === undefined || acl === undefined) yield [path, "unreadable"];
+    for (const [path, { stat, acl, isUnreadable, ...encoded }] of nodes) {
+      if (isUnreadable || stat === undefined || acl === undefined) yield [path, "unreadable"];
       else {
         const isEphemeral = stat.ephemeralOwner !== "0x0";
         const childNames = names.get(path) ?? [];

@@ -35,6 +35,8 @@ export interface Child {
   readonly text?: string;
   readonly base64?: string;
   readonly acl?: readonly AclEntry[];
+  /** True in a recursive listing if the user may not list this znode, so its descendants are missing. */
+  readonly isUnreadable?: boolean;
 }
 
 export type AclEntry = { readonly scheme: string; readonly id: string; readonly perms: string };
@@ -151,10 +153,11 @@ export async function* listPages(path: string, { signal, ...query }: ListOptions
       query: { limit: 1000, ...query, after },
       signal,
     });
-    const { children, next } = (await response.json()) as { children: Child[]; next?: string };
-    yield children;
-    if (next === undefined) return;
-    after = next;
+    const page = (await response.json()) as { children: Child[]; unreadable?: string[]; next?: string };
+    const unreadable = new Set(page.unreadable);
+    yield page.children.map((child) => (unreadable.has(child.name) ? { ...child, isUnreadable: true } : child));
+    if (page.next === undefined) return;
+    after = page.next;
   }
 }
 

@@ -126,20 +126,21 @@ export function DeleteDialog({
 }
 
 /** Counts the znodes in the subtrees at `paths`. Returns undefined while counting. */
-function useSubtreeSummary(paths: readonly string[]): (SubtreeSummary & { isComplete: boolean }) | undefined {
-  const [summary, setSummary] = useState<SubtreeSummary & { isComplete: boolean }>();
+function useSubtreeSummary(paths: readonly string[]): SubtreeSummary | undefined {
+  const [summary, setSummary] = useState<SubtreeSummary>();
   useEffect(() => {
     const stop = new AbortController();
     const countNodes = async () => {
-      let total: SubtreeSummary = { count: 0, first: [] };
+      let total: SubtreeSummary = { count: 0, first: [], isComplete: true };
       for (const path of paths) {
-        const { count, first } = await summarizeSubtree(path, stop.signal);
+        const { count, first, isComplete } = await summarizeSubtree(path, stop.signal);
         total = {
           count: total.count + count,
+          isComplete: total.isComplete && isComplete,
           first: [...total.first, path, ...first.map((name) => childOf(path, name))].slice(0, MAX_PREVIEW_NAMES),
         };
       }
-      setSummary({ ...total, isComplete: true });
+      setSummary(total);
     };
     countNodes().catch(() => setSummary({ count: paths.length, first: [], isComplete: false }));
     return () => stop.abort();
@@ -147,7 +148,7 @@ function useSubtreeSummary(paths: readonly string[]): (SubtreeSummary & { isComp
   return summary;
 }
 
-function SubtreePreview({ summary }: { readonly summary: (SubtreeSummary & { isComplete: boolean }) | undefined }) {
+function SubtreePreview({ summary }: { readonly summary: SubtreeSummary | undefined }) {
   if (summary === undefined) return <p class="muted">Counting nodes…</p>;
   const { count, first, isComplete } = summary;
   return (

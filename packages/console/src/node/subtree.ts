@@ -2,11 +2,14 @@
 import { applyChanges, type Change, collectTree, copyTree, type LiveTree, moveTree } from "@vivarium/tree-sync";
 import { gatewayStore } from "../gateway/gateway-store.ts";
 import { type AclEntry, childOf, listPages, readAcl, readNode, type Stat, writeAcl } from "../gateway/nodes.ts";
+import { hasErrorCode } from "../gateway/request.ts";
 
 /** The number of znodes in a subtree, and the first few names. */
 export interface SubtreeSummary {
   readonly count: number;
   readonly first: readonly string[];
+  /** False if a part of the subtree could not be listed. */
+  readonly isComplete: boolean;
 }
 
 export const MAX_PREVIEW_NAMES = 8;
@@ -15,11 +18,13 @@ export const MAX_PREVIEW_NAMES = 8;
 export async function summarizeSubtree(path: string, signal: AbortSignal): Promise<SubtreeSummary> {
   const first: string[] = [];
   let count = 1;
+  let isComplete = true;
   for await (const page of listPages(path, { recursive: true, include: "names", limit: 10_000, signal })) {
     count += page.length;
+    if (page.some(({ isUnreadable }) => isUnreadable)) isComplete = false;
     first.push(...page.slice(0, MAX_PREVIEW_NAMES - first.length).map(({ name }) => name));
   }
-  return { count, first };
+  return { count, first, isComplete };
 }
 
 export const readSubtree = (path: string): Promise<LiveTree> => collectTree(gatewayStore, path);
@@ -61,20 +66,30 @@ export async function saveAcl({ path, acl, czxid, etag, isRecursive, isCancelled
     throw new Error("Nothing was saved: a password hash is masked. Sign in as an administrator of this node.");
   const paths = [path];
   if (isRecursive) {
-    for await (const page of listPages(path, { recursive: true, include: "names" }))
+    for await (const page of listPages(path, { recursive: true, include: "names" })) {
+      const unreadable = page.find(({ isUnreadable }) => isUnreadable);
+      if (unreadable !== undefined)
+        throw new Error(
+          `Nothing was saved: you need the read permission on ${childOf(path, unreadable.name)} to list its children.`,
+        );
       paths.push(...page.map(({ name }) => childOf(path, name)));
+    }
   }
   // This znode is written last, so the version check of that write comes too late for its descendants.
   const [node, current] = await Promise.all([readNode(path), readAcl(path)]);
   if (node.stat.czxid !== czxid) throw new Error("Nothing was saved: the node was deleted and recreated. Reload it.");
   if (current.etag !== etag) throw new Error("Nothing was saved: the permissions changed while you were editing them.");
-  for (const [writtenCount, target] of paths.toReversed().entries()) {
+  let writtenCount = 0;
+  for (const target of paths.toReversed()) {
     try {
       if (isCancelled()) throw new Error(`Saving the permissions of ${path} was cancelled.`);
       await writeAcl(target, acl, target === path ? etag : undefined);
+      writtenCount++;
     } catch (error) {
+      // A descendant, such as a lock node, may have been deleted since the listing.
+      if (target !== path && hasErrorCode(error, "NONODE")) continue;
       throw withProgress(error as Error, writtenCount, paths.length);
     }
   }
-  return paths.length - 1;
+  return writtenCount - 1;
 }
