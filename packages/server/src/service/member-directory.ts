@@ -31,13 +31,15 @@ export async function refuseMemberDirectory({ file }: ServerConfig, loaded: Load
 async function hadOtherVoters(loaded: LoadedDirectory): Promise<boolean> {
   const { disk, directories, tree } = loaded;
   const { acceptedEpoch, currentEpoch } = await readEpochs(disk, directories.snapshots);
-  // A copy of a log directory has a watermark file, but no epoch files.
-  if (acceptedEpoch === 0 && currentEpoch === 0) return false;
   const { watermark, hasForeignEpoch } = await LogContinuity.read(disk, directories);
   const lastZxid = tree.lastProcessedZxid;
   const hasForeignWrites = watermark?.isClean && lastZxid > watermark.zxid && zxidCounter(lastZxid) > 0;
   // Apache ZooKeeper has used the directory since, with a membership that Vivarium's files do not describe.
   if (hasForeignEpoch || hasForeignWrites) return false;
+  if (acceptedEpoch === 0 && currentEpoch === 0) {
+    // A copy of a log directory has a watermark file too. Only a member that lost its epoch files has the cluster ID.
+    return watermark?.hasOtherVoters === true && (await hasIdFromLeader(loaded, currentEpoch));
+  }
   if (watermark?.hasOtherVoters !== undefined) return watermark.hasOtherVoters;
   // The watermark file was removed, or is from a build before 1.0.
   return (await hasIdFromLeader(loaded, currentEpoch)) && !(await isOnlyVoterInTree(loaded));

@@ -1,9 +1,11 @@
 /**
  * The last step of a crash test: each server's files must contain the acknowledged history without help from its peers.
  */
+
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { CLUSTER_ID_FILE } from "@vivarium/server/internal/storage";
 import { freePort, ServerProcess } from "@vivarium/test-support/processes";
 import { runVivarium } from "./backup-command.ts";
 import { InvariantViolation } from "./reconcile.ts";
@@ -31,8 +33,9 @@ export async function checkStandaloneRecovery({ name, dataDir, compare }: Standa
   let server: ServerProcess | undefined;
   try {
     cpSync(join(dataDir, "version-2"), join(copy, "version-2"), { recursive: true });
-    // With its epoch files, the copy would be refused as a member's directory.
-    for (const name of ["acceptedEpoch", "currentEpoch"]) rmSync(join(copy, "version-2", name), { force: true });
+    // With its epoch files or its cluster ID, the copy would be refused as a member's directory.
+    for (const name of ["acceptedEpoch", "currentEpoch", CLUSTER_ID_FILE])
+      rmSync(join(copy, "version-2", name), { force: true });
     server = new ServerProcess({ dataDir: copy, port: await freePort() });
     await server.waitUntilServing();
     await compare(server.port);

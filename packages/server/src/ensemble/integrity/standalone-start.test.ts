@@ -64,6 +64,7 @@ const refused: readonly Case[] = [
   { name: "the observer of a single voter", options: { ...DYNAMIC, servers: 1, observers: 1 }, id: 2 },
   { name: "a removed member", options: DYNAMIC, whileRunning: keepOnlyServer3 },
   { name: "a member without a watermark", afterStop: removeWatermark },
+  { name: "a member without epoch files", afterStop: (member) => remove(member, /Epoch$/) },
   {
     name: "a member that kept only its own server line",
     afterStop: (member) => Object.assign(member.settings, { "server.1": addressOf(1) }),
@@ -123,6 +124,10 @@ const accepted: readonly Case[] = [
   { name: "an ensemble that was reconfigured to one", ...shrunk },
   { name: "an ensemble that was reconfigured to one and has no watermark", ...shrunk, afterStop: removeWatermark },
   { name: "a copy of the snapshots and logs", afterStop: keepOnlyData },
+  {
+    name: "a copy of the snapshots and of dataLogDir",
+    afterStop: (member) => remove(member, /^(?!log\.|snapshot\.|vivarium\.watermark)/),
+  },
   { name: "an Apache member", afterStop: (member) => remove(member, /^(?!log\.|snapshot\.|\w+Epoch)/) },
   {
     name: "a member that went back to an Apache ensemble",
