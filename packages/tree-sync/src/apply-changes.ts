@@ -27,7 +27,7 @@ export async function applyChanges(
   { maxSequenceSteps, advice = "Run the same command again to apply the remaining changes." }: ApplyOptions = {},
 ): Promise<void> {
   const { revocations, remaining } = revokeReadersFirst(planned);
-  const { initial, finalAcls } = deferRestrictiveAcls(remaining);
+  const { initial, finalAcls } = deferRestrictiveAcls(remaining, await callerFor(store, planned));
   const sequences = planned.filter((change) => change.what === "sequence");
   const total = revocations.length + initial.length + sequences.length + finalAcls.length;
   let done = 0;
@@ -70,6 +70,27 @@ export async function applyChanges(
   throw new TreeSyncError(
     `${problems.join("\n")}\nThe nodes were written, but sequential creates there can reuse numbers or fail with NodeExists. Fix the cause first. ${advice}`,
   );
+}
+
+/** Asks for the caller's identity, but only if a temporary ACL needs it. */
+export async function callerFor(store: TreeStore, changes: readonly Change[]): Promise<ACL["id"] | undefined> {
+  return deferRestrictiveAcls(changes).finalAcls.length === 0 ? undefined : store.caller?.();
+}
+
+/**
+ * Returns the steps of {@link applyChanges} that set an ACL which a later step replaces, for display in a plan.
+ *
+ * @param caller the result of {@link callerFor}
+ */
+export function temporaryAcls(
+  changes: readonly Change[],
+  caller?: ACL["id"],
+): Extract<Change, { what: "create" | "acl" }>[] {
+  const { revocations, remaining } = revokeReadersFirst(changes);
+  const { initial, finalAcls } = deferRestrictiveAcls(remaining, caller);
+  const deferred = new Set(finalAcls.map(({ path }) => path));
+  const steps = [...revocations, ...initial.filter(({ path }) => deferred.has(path))];
+  return steps.filter((change) => change.what === "create" || change.what === "acl");
 }
 
 /** Returns the writes for these changes if one multi can make them all. */
@@ -166,9 +187,12 @@ interface FinalAcl {
 /**
  * Splits the changes into two phases. Creating and deleting children needs the CREATE and DELETE permissions on the
  * parent, and raising its counter needs both. If a node's ACL grants these to no identity, the `initial` changes grant
- * them temporarily to the identities in that ACL, and `finalAcls` has the real ACL.
+ * them temporarily, and `finalAcls` has the real ACL.
  */
-function deferRestrictiveAcls(changes: readonly Change[]): { initial: NodeChange[]; finalAcls: FinalAcl[] } {
+function deferRestrictiveAcls(
+  changes: readonly Change[],
+  caller?: ACL["id"],
+): { initial: NodeChange[]; finalAcls: FinalAcl[] } {
   const neededPerms = new Map<string, number>();
   const need = (path: string, perms: number) => neededPerms.set(path, perms | (neededPerms.get(path) ?? 0));
   for (const { what, path } of changes) {
@@ -186,10 +210,23 @@ function deferRestrictiveAcls(changes: readonly Change[]): { initial: NodeChange
       if (needed === undefined || change.what === "set") return change;
       if (after.acl === undefined || after.acl.some(({ perms }) => (perms & needed) === needed)) return change;
       finalAcls.push({ path, acl: after.acl, aversion: change.what === "acl" ? change.before.stat.aversion + 1 : 0 });
-      const acl = after.acl.map(({ id, perms }) => ({ id, perms: perms | needed | Perms.ADMIN }));
+      const acl = withGrant(after.acl, needed | Perms.ADMIN, caller);
       return { ...change, after: { ...after, acl } };
     });
   return { initial: [...writes, ...changes.filter((change) => change.what === "delete")], finalAcls };
+}
+
+/**
+ * Grants permissions to as few identities as possible: the caller, or else the ACL's administrators, or else its readers.
+ * Other clients can share the caller's address, and could give themselves READ, so an address is added only to a node
+ * that everyone can read.
+ */
+function withGrant(acl: readonly ACL[], granted: number, caller: ACL["id"] | undefined): ACL[] {
+  const holdersOf = (permission: number) => acl.filter(({ perms }) => (perms & permission) !== 0);
+  const isPublic = holdersOf(Perms.READ).some(({ id }) => id.scheme === "world");
+  if (caller !== undefined && (caller.scheme === "auth" || isPublic)) return [...acl, { id: caller, perms: granted }];
+  const grantees = [holdersOf(Perms.ADMIN), holdersOf(Perms.READ)].find(({ length }) => length > 0) ?? acl;
+  return acl.map((entry) => (grantees.includes(entry) ? { ...entry, perms: entry.perms | granted } : entry));
 }
 
 /** Size limits for one multi, which blocks the server while it is applied. */

@@ -1,4 +1,4 @@
-import { Perms } from "@vivarium/core/protocol";
+import { isSpecialPath, Perms } from "@vivarium/core/protocol";
 import { absolutePath, type Entry, hasMaskedHash, parentOf, sameAcl, sameData, withParents } from "./entry.ts";
 import type { LiveEntry, LiveTree } from "./live-tree.ts";
 import { impliedSequence, nextSequenceOf } from "./sequences.ts";
@@ -101,7 +101,10 @@ function* sequenceChanges(counters: ReadonlyMap<string, Counter>, ancestorSequen
  *
  * @throws TreeSyncError
  */
-export function checkChanges(changes: readonly Change[], live: Pick<LiveTree, "skipped">): void {
+export function checkChanges(changes: readonly Change[], live: Pick<LiveTree, "skipped" | "hasChroot">): void {
+  const reserved = changes.find((change) => overwrites(change) && change.path !== "/" && isSpecialPath(change.path));
+  if (reserved !== undefined && !live.hasChroot)
+    throw new TreeSyncError(`Nothing was changed: ${reserved.path} belongs to the server. Choose another destination.`);
   const planned = new Map(changes.filter(({ what }) => what !== "sequence").map(({ path, what }) => [path, what]));
   for (const [path, reason] of live.skipped) {
     if (planned.get(path) === "create" || planned.get(parentOf(path)) === "delete") {

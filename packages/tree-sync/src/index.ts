@@ -2,7 +2,7 @@
  * The subtree copier of the shell, the web console, `restore --subtree` and `log undo`. It runs in Node.js and in
  * browsers, and reaches an ensemble through a {@link TreeStore}.
  */
-export { applyChanges } from "./apply-changes.ts";
+export { applyChanges, callerFor, temporaryAcls } from "./apply-changes.ts";
 export { type Change, checkChanges, overwrites, planChanges, type Source } from "./changes.ts";
 export {
   absolutePath,

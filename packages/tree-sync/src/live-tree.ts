@@ -13,6 +13,8 @@ type SkipReason = "ephemeral" | "not readable with your permissions" | "reserved
 /** A subtree as it was read from a server. */
 export interface LiveTree {
   readonly root: string;
+  /** If true, /zookeeper is an ordinary node. */
+  readonly hasChroot?: boolean | undefined;
   /** Empty if the root does not exist. */
   readonly entries: ReadonlyMap<string, LiveEntry>;
   /** The nodes that exist but have no entry, by absolute path. */
@@ -67,7 +69,14 @@ export async function collectTree(store: TreeStore, root: string, options: TreeO
     ancestorSequence = await sequenceIfExists(store, parentOf(path));
     if (ancestorSequence === undefined) missingAncestors.push(parentOf(path));
   }
-  return { root, entries, skipped, missingAncestors, ancestorSequence: ancestorSequence ?? 0 };
+  return {
+    root,
+    hasChroot: store.hasChroot,
+    entries,
+    skipped,
+    missingAncestors,
+    ancestorSequence: ancestorSequence ?? 0,
+  };
 }
 
 async function sequenceIfExists(store: TreeStore, path: string): Promise<number | undefined> {

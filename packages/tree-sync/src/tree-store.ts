@@ -36,6 +36,8 @@ export interface TreeStore {
   /** Applies the writes atomically. */
   commit(writes: readonly Write[]): Promise<void>;
   setAcl(path: string, acl: readonly ACL[], aversion: number): Promise<void>;
+  /** Returns `auth` if the session is authenticated, or else its `ip` identity if that is known. */
+  caller?(): Promise<ACL["id"] | undefined>;
   /** Says why a request was refused. Returns undefined if the request may have taken effect. */
   refusalOf(error: unknown): "NONODE" | "NOAUTH" | "other" | undefined;
   /** Returns the message to show for a failure. */

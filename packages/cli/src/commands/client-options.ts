@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import type { ClientOptions } from "@vivarium/client";
+import { parseConnectString } from "@vivarium/client/internal";
 import { type CommandLine, UsageError } from "../command-line.ts";
 import { clientIdentity, flagName, type IdentityOptions, identityFlags, type JavaClient } from "../shell/index.ts";
 
@@ -14,6 +15,15 @@ export function readConnectString(line: CommandLine): string {
     throw new UsageError("pass the servers either as an argument or with --server, not both.");
   }
   return hosts ?? line.value("server") ?? "";
+}
+
+/** Validates `--server` for a command that takes its paths from data files. @throws UsageError, ClientOptionError */
+export function rejectChroot(hosts: string): void {
+  const { chroot } = parseConnectString(hosts);
+  if (chroot === "") return;
+  throw new UsageError(
+    `--server cannot have a chroot, because logs and backups hold full paths. Remove ${chroot} from it, and pass the znode's full path.`,
+  );
 }
 
 /** Reads the TLS, SASL and token options in the same way as `vivarium shell`. @throws the shell's UsageError */

@@ -3,6 +3,7 @@ import { type Command, command } from "./commands/command.ts";
 import { booleanFlag, integer, seconds, text, valueFlag, verbatim } from "./commands/parameters.ts";
 import { type IdentityOptions, identityFlags } from "./identity.ts";
 import { readInput } from "./language/read-input.ts";
+import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { splitLine } from "./language/tokens.ts";
 import { helpOf } from "./language/usage.ts";
 
@@ -95,9 +96,12 @@ export function readInvocation(args: readonly string[], commands: readonly Comma
   const timeoutMs =
     optionValue<number>("timeout") ??
     (Math.ceil((optionValue<number>("connectTimeout") ?? 0) * 1000) || DEFAULT_TIMEOUT_MS);
+  const line = optionValue<string>("runOnce");
+  const runOnce = splitLine(line ?? "");
+  if (line !== undefined && runOnce.length === 0) throw new ShellUsageError("--run-once needs a command.");
   return {
     hosts: optionValue<string>("server") ?? (isHosts ? hosts : DEFAULT_HOSTS),
-    command: [...splitLine(optionValue("runOnce") ?? ""), ...(second["hosts"] as string[])],
+    command: [...runOnce, ...(second["hosts"] as string[])],
     isScript: has("runFromStdin"),
     client: { sessionTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs, readOnly: has("anyServer") || has("readonly") },
     identity: {

@@ -1,6 +1,7 @@
 import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
 import { ADVICE, adviceFor, isProgrammingError } from "@vivarium/core/base";
 import { TreeSyncError } from "@vivarium/tree-sync";
+import { programLength } from "./language/read-input.ts";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { quoted, splitLine, tokenize } from "./language/tokens.ts";
 import { failureText } from "./results/failure-text.ts";
@@ -12,8 +13,17 @@ import { suggestPath } from "./suggest-path.ts";
 /** The conventional exit code after Ctrl-C: 128 + SIGINT. */
 export const INTERRUPTED = 130;
 
-/** Flags that every command accepts anywhere before `--`. */
-const GLOBAL_FLAGS = { "--json": "asJson", "--yes": "saysYes" } as const;
+/** Whether this is a flag that every command accepts, anywhere before `--` or the name of a program. */
+export const isGlobalFlag = (arg: string): boolean => arg === "--json" || arg === "--yes";
+
+function splitGlobalFlags(shell: CommandShell, args: readonly string[]): { flags: string[]; words: string[] } {
+  const [name = "", ...tokens] = args.filter((arg) => !isGlobalFlag(arg));
+  const positions = [...args.entries()].filter(([, arg]) => !isGlobalFlag(arg)).map(([at]) => at);
+  const programStart = positions[positions.length - programLength(shell.find(name), tokens)] ?? args.length;
+  const end = args.includes("--") ? Math.min(args.indexOf("--"), programStart) : programStart;
+  const own = args.slice(0, end);
+  return { flags: own.filter(isGlobalFlag), words: [...own.filter((arg) => !isGlobalFlag(arg)), ...args.slice(end)] };
+}
 
 /** Runs a line from a script or from the prompt, and returns its exit code. */
 export async function runLine(shell: CommandShell, line: string, screen: Screen): Promise<number> {
@@ -41,18 +51,13 @@ export async function runCommand(
   screen: Screen,
   isOneShot = false,
 ): Promise<number> {
-  const end = args.includes("--") ? args.indexOf("--") : args.length;
-  const isGlobalFlag = (arg: string, at: number): arg is keyof typeof GLOBAL_FLAGS =>
-    at < end && Object.hasOwn(GLOBAL_FLAGS, arg);
   const before = { asJson: screen.asJson, saysYes: shell.assumeYes };
-  for (const arg of args.filter(isGlobalFlag)) {
-    if (GLOBAL_FLAGS[arg] === "asJson") screen.asJson = true;
-    else shell.assumeYes = true;
-  }
   shell.exitCode = 0;
   screen.progress.clear();
   try {
-    const words = args.filter((arg, at) => !isGlobalFlag(arg, at));
+    const { flags, words } = splitGlobalFlags(shell, args);
+    screen.asJson ||= flags.includes("--json");
+    shell.assumeYes ||= flags.includes("--yes");
     for await (const result of shell.execute(words)) {
       await screen.show(result);
       if (!screen.isOutputOpen && shell.find(words[0] ?? "").stopsWithoutReader === true) break;

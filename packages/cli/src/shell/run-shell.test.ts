@@ -130,7 +130,7 @@ test("invalid hosts fail the command, and the script continues with its current 
     "cp / zk://host:x/a",
     "ls /zookeeper",
   ]);
-  assert.deepEqual({ code, out }, { code: 0, out: "[config, quota]\n" });
+  assert.deepEqual({ code, out }, { code: 1, out: "[config, quota]\n" });
   assert.equal(err, "host:x: the port must be a number from 1 to 65535\n".repeat(3));
   assert.equal((await runShellWith(["host:x", "ls", "/"])).code, 1);
 });
@@ -150,4 +150,21 @@ test("ls -R lists a large subtree parents first, and deleteall removes it", asyn
     out: "",
     err: "Node does not exist: /many\n",
   });
+});
+
+for (const [line, code] of [
+  ["export /missing", 1],
+  ["--json export /missing", 1],
+  ["export '/missing", 1],
+  ["get /missing", 0],
+  ["addWatch", 0],
+  ["no-such-command", 0],
+] as const) {
+  test(`a script exits with ${code} if a success follows ${line}`, async () => {
+    for (const last of ["", "quit"]) assert.equal((await runShellScript(server, [line, "ls /", last])).code, code);
+  });
+}
+
+test("--run-once needs a command", async () => {
+  for (const line of ["", " "]) assert.equal((await runShellScript(server, [], ["--run-once", line])).code, 2);
 });

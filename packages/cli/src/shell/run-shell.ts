@@ -7,11 +7,13 @@ import { clientIdentity } from "./identity.ts";
 import { type Invocation, readInvocation, shellHelp } from "./invocation.ts";
 import { readLines } from "./language/read-lines.ts";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
+import { tokenize } from "./language/tokens.ts";
+import { existsInZkCli } from "./language/zkcli-commands.ts";
 import { plain } from "./results/plain.ts";
 import type { Printer } from "./results/printer.ts";
 import type { Result } from "./results/result.ts";
 import { Screen } from "./results/screen.ts";
-import { INTERRUPTED, runCommand, runLine } from "./run-line.ts";
+import { INTERRUPTED, isGlobalFlag, runCommand, runLine } from "./run-line.ts";
 import type { RunShellOptions } from "./run-shell-options.ts";
 import { CommandShell } from "./shell.ts";
 
@@ -22,7 +24,7 @@ const INVALID_INVOCATION = 2;
  * Runs `vivarium shell [HOSTS] [command]`: a single command, a script from standard input, or an interactive session.
  * The interactive modules are loaded only when needed.
  *
- * @returns the exit code of the last command
+ * @returns the exit code of the last command; see `runScript` for the exception
  */
 export async function runShell(options: RunShellOptions): Promise<number> {
   const { args, input, output, errors } = options;
@@ -114,7 +116,10 @@ async function printerFor({ output, environment = process.env }: RunShellOptions
   return ttyPrinter({ useColor, width: () => output.columns ?? 80 });
 }
 
-/** Runs commands line by line. Like zkCli, it continues after a failure unless `stopAtFailure` is set. */
+/**
+ * Runs commands line by line. Like zkCli, it continues after a failure unless `stopAtFailure` is set, and returns the
+ * code of the last command. However, a later success does not hide the failure of a command that zkCli lacks.
+ */
 async function runScript(
   shell: CommandShell,
   input: Readable,
@@ -122,14 +127,21 @@ async function runScript(
   stopAtFailure: boolean,
 ): Promise<number> {
   let exitCode = 0;
+  let ownFailure = 0;
   for await (const line of readLines(input, shell.signal)) {
     if (/^\s*(#|$)/.test(line)) continue;
     shell.history.push(line);
     const code = await runLine(shell, line, screen);
     if (shell.shouldExit) return exitCode;
     if (shell.signal.aborted) return code;
-    exitCode = code;
+    if (code !== 0 && isOwnCommand(shell, line)) ownFailure = code;
+    exitCode = code || ownFailure;
     if (stopAtFailure && exitCode !== 0) return exitCode;
   }
   return shell.signal.aborted ? INTERRUPTED : exitCode;
+}
+
+function isOwnCommand(shell: CommandShell, line: string): boolean {
+  const name = tokenize(line).find(({ text }) => !isGlobalFlag(text))?.text ?? "";
+  return shell.commands.has(name) && !existsInZkCli(name);
 }

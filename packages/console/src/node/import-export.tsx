@@ -1,6 +1,6 @@
 /** Downloads a subtree as a file, and imports such a file. */
 
-import { aclEntryText, type Change, isOpenAcl, parseTreeFile } from "@vivarium/tree-sync";
+import { aclEntryText, type Change, isOpenAcl, parseTreeFile, temporaryAcls } from "@vivarium/tree-sync";
 import { useState } from "preact/hooks";
 import { Dialog } from "../components/dialog.tsx";
 import { formatCount } from "../components/format.ts";
@@ -68,8 +68,8 @@ export function ImportDialog({ path }: { readonly path: string }) {
     }
   };
   const validPlan = typeof plan === "object" ? plan : undefined;
+  const changes = [...(validPlan?.creates ?? []), ...(overwrites ? (validPlan?.updates ?? []) : [])];
   const submit = async () => {
-    const changes = [...(validPlan?.creates ?? []), ...(overwrites ? (validPlan?.updates ?? []) : [])];
     await writeAll(changes);
     notify(`Imported ${formatCount(new Set(changes.map((change) => change.path)).size, "node")}.`);
   };
@@ -96,6 +96,7 @@ export function ImportDialog({ path }: { readonly path: string }) {
           </p>
           <ChangeList title="To create:" changes={validPlan.creates} />
           <ChangeList title="ACLs to replace:" changes={validPlan.updates} />
+          <ChangeList title="Temporary ACLs during the import:" changes={temporaryAcls(changes)} />
           {validPlan.updates.length > 0 && (
             <label>
               <input type="checkbox" checked={overwrites} onChange={() => setOverwrites(!overwrites)} /> Overwrite nodes

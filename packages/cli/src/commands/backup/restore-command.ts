@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { basename } from "node:path";
-import { parseConnectString } from "@vivarium/client/internal";
 import { CONFIG_PATH, type Member, parseMembership, pathProblem, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import { isWildcardAddress, NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import {
@@ -19,7 +18,7 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import type { Terminal } from "../../terminal.ts";
-import { identityArguments, readAuth, sequenceArguments } from "../client-options.ts";
+import { identityArguments, readAuth, rejectChroot, sequenceArguments } from "../client-options.ts";
 import { reportDeletes } from "../files/partial-restore.ts";
 import { describeNewHistory, readNewHistorySettings } from "../new-history-options.ts";
 import { reportError } from "./backup-command.ts";
@@ -210,8 +209,7 @@ function readTarget(line: CommandLine): string | SubtreeTarget {
   }
   const misplaced = ["keep-sessions", "epoch-increment"].find((name) => line.has(name));
   if (misplaced !== undefined) throw new UsageError(`--${misplaced} applies only to --to, not to --subtree.`);
-  // Reject malformed servers or a malformed chroot before the backup is loaded.
-  parseConnectString(hosts);
+  rejectChroot(hosts);
   const problem = pathProblem(subtree);
   if (problem !== undefined) throw new UsageError(`--subtree ${subtree}: expected a path such as /app; ${problem}.`);
   return {

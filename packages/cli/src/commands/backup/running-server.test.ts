@@ -238,3 +238,17 @@ test("a backup under a digest alarm is marked, and the server that is restored f
   await restored.stop();
   assert.equal(digestAlarm, "mismatch");
 });
+
+test("log undo and restore --subtree refuse a chroot", async (t) => {
+  const { hosts, zk, dataDir, folder } = await start(t);
+  const to = `0x${(await zk.exists("/log"))?.pzxid.toString(16)}`;
+  await run(backupCommand, dataDir, "--to", folder);
+  for (const [command, ...args] of [
+    [logCommand, "undo", "/log", dataDir, "--to", to],
+    [restoreCommand, folder, "--subtree", "/log", "--another-ensemble"],
+  ] as const) {
+    const { code, err } = await run(command, ...args, "--server", `${hosts}/log`, "--yes");
+    assert.deepEqual([code, await zk.exists("/log/log")], [2, null]);
+    assert.match(err, /chroot/);
+  }
+});

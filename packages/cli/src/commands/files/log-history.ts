@@ -15,7 +15,7 @@ import {
 import { type Source, writeEntries } from "@vivarium/tree-sync";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { identityArguments, sequenceArguments } from "../client-options.ts";
+import { identityArguments, rejectChroot, sequenceArguments } from "../client-options.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
 import { jsonLine, streamOutput } from "./output.ts";
 import { reportDeletes } from "./partial-restore.ts";
@@ -54,6 +54,8 @@ export async function diffHistory({ line, terminal }: Invocation): Promise<ExitC
 export async function undoChanges(invocation: Invocation): Promise<ExitCode> {
   const { line, terminal } = invocation;
   const { path, files } = await readPathAndFiles(line);
+  const server = line.value("server");
+  if (server !== undefined) rejectChroot(server);
   const { storedSource } = await import("../../shell/index.ts");
   const zxid = await pointOf(files, line, "to");
   const tree = await PastTree.load(files, zxid);
@@ -65,7 +67,6 @@ export async function undoChanges(invocation: Invocation): Promise<ExitCode> {
   const print = (message: string) => terminal.printError(`vivarium log undo: ${message}\n`);
   if (!reportDeletes(await findDeleteSeries(files, path, zxid), { isAllowed: line.has("allow-partial"), print }))
     return ExitCode.unexpected;
-  const server = line.value("server");
   if (server !== undefined) return applyToEnsemble(server, path, source, invocation);
   let text = "";
   for await (const chunk of writeEntries(source.entries, false)) text += chunk;

@@ -119,7 +119,8 @@ async function* setAclOfSubtree(shell: Shell, root: string, acl: ACL[], version:
   await zk.getData(root, { signal });
   yield* await set(root);
   const setDescendant = async ({ path }: { path: string }) => (path === root ? [] : set(path));
-  for await (const failures of mapExisting(walk(zk, root, shell), setDescendant)) yield* failures;
+  const nodes = walk(zk, root, { signal, progress: shell.progress, listsAfterVisit: true });
+  for await (const failures of mapExisting(nodes, setDescendant)) yield* failures;
 }
 
 const addauth = command({

@@ -113,6 +113,8 @@ export interface CommandDefinition<A extends Arguments, F extends Flags> {
    * listings. Other commands run to their end, so that their changes are complete and their exit code is true.
    */
   readonly stopsWithoutReader?: boolean;
+  /** Whether the verbatim argument is a program, given all positional arguments. The default is true. */
+  readonly runsProgram?: (args: readonly string[]) => boolean;
   /** Whether the arguments contain a secret. Such lines are not saved in the history. */
   readonly secret?: boolean;
   /** Returns the confirmation prompt for a destructive operation, or undefined if no confirmation is needed. */

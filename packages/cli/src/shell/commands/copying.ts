@@ -28,9 +28,16 @@ async function withLocations<T>(
   }
 }
 
-function rejectNested({ node: outer }: Location, { node: inner }: Location): void {
+async function rejectNested({ node: outer }: Location, { node: inner }: Location): Promise<void> {
   if (outer === undefined || inner === undefined || !isInside(inner.root, outer.root)) return;
-  if (!inner.servers.some((server) => outer.servers.includes(server))) return;
+  let isSameEnsemble = inner.servers.some((server) => outer.servers.includes(server));
+  // An ensemble has many names, so compare znodes too. Equal paths are exempt: such a copy changes nothing within one
+  // ensemble, and an ensemble that was restored or migrated from another has the same znodes.
+  for (const path of inner.root === outer.root ? [] : [inner.root, outer.root]) {
+    const [first, second] = await Promise.all([inner.identify(path), outer.identify(path)]);
+    isSameEnsemble ||= first !== undefined && first === second;
+  }
+  if (!isSameEnsemble) return;
   throw new ShellUsageError(`${inner.root} is inside ${outer.root}; a subtree cannot be copied into itself.`);
 }
 
@@ -60,7 +67,7 @@ const cp = command({
   async *run({ src, dst, recursive, overwrite, maxItems = 0, maxSequenceSteps, ...files }, shell) {
     const startedMs = performance.now();
     const changes = await withLocations(shell, [src, dst], async (from, to) => {
-      if (recursive) rejectNested(from, to);
+      if (recursive) await rejectNested(from, to);
       const all = await readSource(from, recursive, files);
       const entries = maxItems === 0 ? all : new Map([...all].slice(0, maxItems + 1));
       const existing = overwrite || dst.startsWith("json:") ? "overwrite" : "refuse";
@@ -99,8 +106,8 @@ const mirror = command({
     }
     const startedMs = performance.now();
     const changes = await withLocations(shell, [src, dst], async (from, to) => {
-      rejectNested(from, to);
-      rejectNested(to, from);
+      await rejectNested(from, to);
+      await rejectNested(to, from);
       return to.write(await readSource(from, true, files), { existing: "prune", maxSequenceSteps });
     });
     yield copySummary(changes, startedMs, "Mirroring");

@@ -19,7 +19,7 @@ import { clientStore, maxSequenceSteps } from "../tree-sync/client-store.ts";
 import { readLifetimes, serverFileFlags } from "../tree-sync/lifetimes.ts";
 import { readTreeFile } from "../tree-sync/location.ts";
 import { saveFile } from "../tree-sync/save-file.ts";
-import { showChange } from "../tree-sync/show-change.ts";
+import { showChange, showPlan } from "../tree-sync/show-change.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { booleanFlag, file, oneOf, optional, path, required, valueFlag } from "./parameters.ts";
 
@@ -99,7 +99,7 @@ const plan = (source?: Source) =>
     async *run({ file, under, prune, exitCode }, shell) {
       const root = shell.resolve(under);
       const changes = await planOf({ file, under, prune }, shell, source);
-      for (const change of changes) yield showChange(change);
+      yield* showPlan(clientStore(shell.connection, shell), changes);
       if (changes.length === 0) yield notice(`No changes: ${root} matches ${file}.`);
       else if (exitCode) shell.exitCode = 1;
     },
@@ -123,7 +123,7 @@ const apply = (source?: Source) =>
     async confirmationPrompt(input, shell) {
       const changes = await planOf(input, shell, source);
       confirmedPlans.set(input, changes);
-      for (const change of changes) shell.show(showChange(change));
+      for await (const line of showPlan(clientStore(shell.connection, shell), changes)) shell.show(line);
       return changes.length === 0
         ? undefined
         : `Make ${changes.length} ${changes.length === 1 ? "change" : "changes"}?`;
@@ -167,7 +167,7 @@ const importTree = command({
       );
     }
     if (dryRun) {
-      for (const change of changes) yield showChange(change);
+      yield* showPlan(store, changes);
       return;
     }
     await applyChanges(store, changes, { maxSequenceSteps });

@@ -82,6 +82,10 @@ const elect = command({
   },
 });
 
+/** zk-shell's `watch start|stop|stats PATH` runs in the background and counts events per path. */
+const isBackgroundWatch = ([action = "", target = ""]: readonly string[]): boolean =>
+  /^(start|stop|stats)$/.test(action) && target.startsWith("/");
+
 const watch = command({
   name: "watch",
   topic: "programs",
@@ -89,12 +93,12 @@ const watch = command({
   args: { path: required(unresolvedPath), command: verbatim },
   flags: { node: booleanFlag("n", "Watch only the node and its list of children") },
   example: "watch /app/config -- systemctl reload web",
+  runsProgram: (args) => !isBackgroundWatch(args),
   stopsWithoutReader: true,
   async *run({ path, command, node }, shell) {
     const { zk, signal, watches } = shell;
-    // zk-shell's `watch start|stop|stats PATH` runs in the background and counts events per path.
     const [token, ...extra] = command;
-    if (/^(start|stop|stats)$/.test(path) && token?.startsWith("/") === true) {
+    if (isBackgroundWatch([path, ...command])) {
       if (extra.length > 0) throw new ShellUsageError(`Unexpected arguments for watch ${path}: ${extra.join(" ")}.`);
       const target = shell.resolve(token);
       if (path === "start") await watches.add(zk, target, true);

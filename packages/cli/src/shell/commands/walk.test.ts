@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TestServer } from "@vivarium/testkit";
 import { isInside } from "@vivarium/tree-sync";
-import { mapPipelined } from "./walk.ts";
+import { ProgressLine } from "../../progress-line.ts";
+import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { mapPipelined, walk } from "./walk.ts";
 
 test("pipelined reads yield results in input order, even if they complete in reverse", async () => {
   const resolvers: (() => void)[] = [];
@@ -33,4 +36,28 @@ test("a subtree contains its root and descendants, but not siblings with the sam
   const inside = ["/app", "/app/a", "/apple", "/"].filter((path) => isInside(path, "/app"));
   assert.deepEqual(inside, ["/app", "/app/a"]);
   assert.ok(isInside("/app", "/"));
+});
+
+test("a walk keeps zkCli's order, and reads a bounded number of nodes ahead in later branches", async (t) => {
+  const server = await TestServer.start();
+  t.after(() => server.stop());
+  const zk = await server.connect();
+  const branches = Array.from({ length: 600 }, (_, at) => `/top/${1000 + at}`);
+  const paths = ["/top", ...branches, ...branches.flatMap((path) => [`${path}/a`, `${path}/a/b`])];
+  const multi = zk.multi();
+  for (const path of paths) multi.create(path, null);
+  await multi.commit();
+  const requested = new Set<string>();
+  const options = (path: string) => {
+    requested.add(path);
+    return {};
+  };
+  const progress = new ProgressLine(new FakeTerminal());
+  const visited: string[] = [];
+  for await (const { path } of walk(zk, "/top", { signal: t.signal, progress, options })) {
+    visited.push(path);
+    if (path === "/top/1010/a")
+      assert.deepEqual([requested.has("/top/1050/a"), requested.has("/top/1500")], [true, false]);
+  }
+  assert.deepEqual(visited, paths);
 });

@@ -12,6 +12,8 @@ export interface WalkOptions extends TaskContext {
   readonly depth?: number | undefined;
   /** Returns extra options for the listing of each node. */
   readonly options?: (path: string) => ReadOptions;
+  /** Whether to list a node only after it was yielded, which costs a round trip for each node that has children. */
+  readonly listsAfterVisit?: boolean;
 }
 
 export interface VisitedNode {
@@ -29,8 +31,15 @@ const MAX_READS_IN_FLIGHT = 256;
  */
 const NAMES_PER_TURN = 5000;
 
-interface ChildList extends VisitedNode {
-  readonly names: readonly string[];
+/** A request for the children of a node. */
+interface Listing extends VisitedNode {
+  readonly reply: Promise<readonly string[]>;
+  /** The children to descend into. Undefined until the reply has arrived. */
+  branches?: readonly string[];
+  /** The number of branches whose listing was requested. */
+  requested: number;
+  /** The listings of branches that were requested and are not visited yet. */
+  readonly ahead: Listing[];
 }
 
 /**
@@ -45,33 +54,13 @@ export async function* walk(
   root: string,
   options: WalkOptions,
 ): AsyncGenerator<VisitedNode, void, undefined> {
-  const { signal, progress, depth: maxDepth = Number.POSITIVE_INFINITY, options: extraOptions } = options;
-  const listChildren = async (path: string, depth: number): Promise<ChildList> => {
-    try {
-      return {
-        path,
-        depth,
-        names: (await zk.listChildren(path, { signal, ...extraOptions?.(path) }).all()).children.sort(),
-      };
-    } catch (error) {
-      if (error instanceof NoNodeError && depth > 0) return { path, depth, names: [] };
-      throw error;
-    }
-  };
-  const first = await listChildren(root, 0);
-  yield { path: root, depth: 0 };
-  /** A stack with one iterator per level, over the child lists that are not visited yet. */
-  const levels: (Iterator<ChildList, unknown> | AsyncIterator<ChildList, unknown>)[] =
-    maxDepth > 0 ? [[first].values()] : [];
+  const { signal, progress } = options;
   let [opened, listed] = [0, 0];
-  for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
-    const next = await level.next();
-    if (next.done === true) {
-      levels.pop();
-      continue;
-    }
+  for (const { path, depth, reply } of listingsOf(zk, root, options)) {
+    const names = await reply;
+    if (depth === 0) yield { path, depth };
+    if (options.depth !== undefined && depth >= options.depth) return;
     progress.count(++opened, "nodes read");
-    const { path, depth, names } = next.value;
     for (const name of names) {
       yield { path: childPath(path, name), depth: depth + 1 };
       if (++listed % NAMES_PER_TURN !== 0) continue;
@@ -79,8 +68,60 @@ export async function* walk(
       await new Promise(setImmediate);
       signal.throwIfAborted();
     }
-    if (names.length > 0 && depth + 1 < maxDepth)
-      levels.push(mapPipelined(names, (name) => listChildren(childPath(path, name), depth + 1)));
+  }
+}
+
+/** Yields the listings of a subtree, depth first. The caller must await each reply before it takes the next listing. */
+function* listingsOf(zk: ZooKeeper, root: string, options: WalkOptions): Generator<Listing, void, undefined> {
+  const { signal, depth: maxDepth = Number.POSITIVE_INFINITY, options: extraOptions, listsAfterVisit } = options;
+  const readNames = async (path: string, depth: number): Promise<string[]> => {
+    try {
+      return (await zk.listChildren(path, { signal, ...extraOptions?.(path) }).all()).children.sort();
+    } catch (error) {
+      if (error instanceof NoNodeError && depth > 0) return [];
+      throw error;
+    }
+  };
+  const request = (path: string, depth: number): Listing => {
+    const listing: Listing = { path, depth, reply: readNames(path, depth), requested: 0, ahead: [] };
+    listing.reply.then(
+      (names) => {
+        listing.branches = depth + 1 < maxDepth ? names : [];
+      },
+      // The caller gets the error when it reaches this node.
+      () => undefined,
+    );
+    return listing;
+  };
+  /** Makes sure that the next `count` known descendants are requested. Returns the unused part of `count`. */
+  const readAhead = (count: number, parent: Listing): number => {
+    let remaining = count;
+    for (let at = 0; remaining > 0; at++) {
+      let child = parent.ahead[at];
+      if (child === undefined) {
+        const name = parent.branches?.[parent.requested];
+        if (name === undefined) break;
+        child = request(childPath(parent.path, name), parent.depth + 1);
+        parent.ahead.push(child);
+        parent.requested++;
+      }
+      remaining = listsAfterVisit ? remaining - 1 : readAhead(remaining - 1, child);
+    }
+    return remaining;
+  };
+  const ancestors = [request(root, 0)];
+  yield* ancestors;
+  for (let parent = ancestors.at(-1); parent !== undefined; parent = ancestors.at(-1)) {
+    readAhead(1, parent);
+    const next = parent.ahead.shift();
+    if (next === undefined) {
+      ancestors.pop();
+      continue;
+    }
+    // The caller has to wait for this reply, so use the same round trip for the nodes that follow.
+    if (next.branches === undefined) ancestors.reduceRight(readAhead, MAX_READS_IN_FLIGHT - 1);
+    yield next;
+    ancestors.push(next);
   }
 }
 

@@ -32,6 +32,18 @@ export function readInput(
   return { values, unused: readSwitches(command, { values, rest: extra, resolver }) };
 }
 
+/**
+ * Returns the number of tokens at the end that are the command line of another program.
+ *
+ * @throws ShellUsageError if the flags before them are invalid
+ */
+export function programLength(command: Command, tokens: readonly string[]): number {
+  const start = Object.values(command.args).findIndex(({ count }) => count === "verbatim");
+  if (start === -1) return 0;
+  const { rest } = readFlags(command, tokens, { resolve: (token: string) => token }, false);
+  return command.runsProgram?.(rest) === false ? 0 : rest.slice(start).length;
+}
+
 function readFlags(command: Command, tokens: readonly string[], resolver: PathResolver, isZkCli: boolean) {
   const values: Record<string, unknown> = {};
   for (const [name, { kind }] of Object.entries(command.flags)) values[name] = kind === undefined ? false : undefined;

@@ -31,3 +31,7 @@ export const ZKCLI_COMMANDS: ReadonlySet<string> = new Set([
   "sync",
   "whoami",
 ]);
+
+/** Whether zkCli has a command with this name. */
+export const existsInZkCli = (name: string): boolean =>
+  ZKCLI_COMMANDS.has(name) || name === "addWatch" || name === "version";

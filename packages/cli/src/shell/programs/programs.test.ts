@@ -94,3 +94,11 @@ test("chkzk passes for a healthy server and fails for an unreachable one", async
   assert.match(err, /127\.0\.0\.1:1: .*ECONNREFUSED/);
   assert.match((await run("top", "-n", "1")).out, /^127\.0\.0\.1:\d+\tstandalone\t/);
 });
+
+for (const prefix of ["lock /flags", "--yes lock --json /flags -t 600 --yes", "elect /flags"]) {
+  test(`${prefix} passes --yes and --json after the program's name to the program`, async () => {
+    const file = join(folder, "count-arguments.cjs");
+    await writeFile(file, "process.exit(process.argv.slice(2).length)");
+    assert.equal((await run(...prefix.split(" "), process.execPath, file, "--yes", "--json")).code, 2);
+  });
+}

@@ -1,9 +1,11 @@
+import { isIPv4 } from "node:net";
 import {
   CreateMode,
   type MultiCreateOptions,
   NoAuthError,
   NoNodeError,
   RequestError,
+  UnimplementedError,
   type ZooKeeper,
 } from "@vivarium/client";
 import { parseConnectString } from "@vivarium/client/internal";
@@ -59,6 +61,16 @@ export function clientStore({ zk, hosts }: Ensemble, { signal, progress }: TaskC
     },
     async setAcl(path, acl, version) {
       await zk.setACL(path, [...acl], { version, signal });
+    },
+    async caller() {
+      const identities = await zk.whoAmI({ signal }).catch((error) => {
+        if (error instanceof UnimplementedError) return [];
+        throw error;
+      });
+      if (identities.some(({ authScheme }) => authScheme !== "ip")) return { scheme: "auth", id: "" };
+      // Not every release of Apache ZooKeeper accepts an IPv6 address in an ACL.
+      const address = identities[0]?.user ?? "";
+      return isIPv4(address) ? { scheme: "ip", id: address } : undefined;
     },
     refusalOf(error) {
       if (signal.aborted || !(error instanceof RequestError) || error.mayHaveHappened) return undefined;

@@ -347,3 +347,39 @@ for (const [at, line] of ["export /app/a -f ", "cp -o /app/a file://", "cp /app/
     assert.equal(await old.readFile("utf8"), "{}");
   });
 }
+
+for (const [at, { login, acl, temporary }] of [
+  { login: ["addauth digest user:password"], acl: ["world:anyone:r"], temporary: "world:anyone:r,auth::ca" },
+  { login: [], acl: ["world:anyone:r"], temporary: "world:anyone:r,ip:127.0.0.1:ca" },
+  { login: [], acl: ["world:anyone:w", "ip:127.0.0.1:ra"], temporary: "world:anyone:w,ip:127.0.0.1:cra" },
+  { login: [], acl: ["world:anyone:w", "ip:127.0.0.1:r"], temporary: "world:anyone:w,ip:127.0.0.1:cra" },
+].entries()) {
+  test(`a parent with the ACL ${acl} temporarily gets ${temporary}, which plans show`, async () => {
+    const [path, file] = [`/temporary-${at}`, join(folder, `temporary-${at}.json`)];
+    await writeFile(file, JSON.stringify({ "/": { acl }, "/child": "x" }));
+    for (const name of ["plan", "import -n", "apply"]) {
+      const { out } = await runShellScript(server, [...login, `${name} ${file} -u ${path}`]);
+      assert.ok(out.includes(`~ ${path}  temporary ACL: ${temporary}\n`), out);
+    }
+    const { code, err } = await runShellScript(server, [...login, `import ${file} -u ${path}`]);
+    assert.equal(code, 0, err);
+    assert.deepEqual(JSON.parse(await dump(path))["/"].acl, acl);
+  });
+}
+
+test("a copy is refused if it is nested under another host name, or overwrites the server's nodes", async () => {
+  await runShellScript(server, ["create -p /nest/a/b x", "set /nest/a data"]);
+  const alias = `zk://${server.connectString.replace("127.0.0.1", "localhost")}`;
+  const state = async () => [await dump("/nest"), await dump("/zookeeper")];
+  const original = await state();
+  for (const [line, message] of [
+    ["mirror /nest/a /zookeeper", /belongs to the server/],
+    ["mirror /nest/a /zookeeper/config", /belongs to the server/],
+    [`mirror /nest/a ${alias}/nest`, /into itself/],
+    [`mirror ${alias}/nest/a /nest`, /into itself/],
+    [`cp -R /nest ${alias}/nest/new`, /into itself/],
+  ] as const) {
+    assert.match((await runShellScript(server, [`${line} --yes`])).err, message, line);
+    assert.deepEqual(await state(), original, line);
+  }
+});

@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { type ClientOptions, connect } from "@vivarium/client";
+import { type ClientOptions, connect, NoAuthError } from "@vivarium/client";
 import { pathProblem } from "@vivarium/core/protocol";
 import {
   absolutePath,
@@ -13,6 +13,7 @@ import {
   isYaml,
   parseTreeFile,
   planChanges,
+  relativePath,
   writeEntries,
 } from "@vivarium/tree-sync";
 import type { Shell } from "../commands/command.ts";
@@ -30,8 +31,13 @@ import { saveFile } from "./save-file.ts";
 export interface Location {
   /** The name to show in messages. */
   readonly name: string;
-  /** The servers, and the path including any chroot. Undefined for a file. */
-  readonly node?: { readonly servers: readonly string[]; readonly root: string };
+  /** Undefined for a file. Its paths include any chroot. */
+  readonly node?: {
+    readonly servers: readonly string[];
+    readonly root: string;
+    /** Identifies a znode by its czxid and ctime. Undefined if it is missing, inaccessible or built in. */
+    identify(path: string): Promise<string | undefined>;
+  };
   /** Reads the entries. The map is empty if the location does not exist. */
   read(recursive: boolean, files?: ServerFiles): Promise<ReadonlyMap<string, Entry>>;
   /** Updates the location to match `desired`, and returns the number of changes. */
@@ -99,6 +105,16 @@ function nodeLocation({ zk, hosts, root }: Ensemble & { root: string }, context:
     node: {
       servers: hosts.replace(/\/.*/s, "").split(","),
       root: absolutePath(zk.chrootPath, root === "/" ? "" : root),
+      async identify(path) {
+        if (!isInside(path, zk.chrootPath)) return undefined;
+        try {
+          const stat = await zk.exists(relativePath(zk.chrootPath, path) || "/", { signal: context.signal });
+          return stat === null || stat.czxid === 0 ? undefined : `${stat.czxid} ${stat.ctime}`;
+        } catch (error) {
+          if (error instanceof NoAuthError) return undefined;
+          throw error;
+        }
+      },
     },
     async read(recursive, files = {}) {
       const lifetimes = await readLifetimes(files, { hosts, root });

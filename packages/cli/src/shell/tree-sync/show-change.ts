@@ -1,11 +1,28 @@
 import { escapeControls } from "@vivarium/core/base";
 import { OPEN_ACL_UNSAFE } from "@vivarium/core/protocol";
-import { aclEntryText, type Change, type Entry, isOpenAcl } from "@vivarium/tree-sync";
+import {
+  aclEntryText,
+  type Change,
+  callerFor,
+  type Entry,
+  isOpenAcl,
+  type TreeStore,
+  temporaryAcls,
+} from "@vivarium/tree-sync";
 import { escapeForTerminal, quoted } from "../language/tokens.ts";
 import { dataFields } from "../results/json.ts";
 import { type Result, value } from "../results/result.ts";
 
 const MAX_PREVIEW_LENGTH = 60;
+
+/** Formats the changes, followed by the ACLs that nodes have only while the changes are applied. */
+export async function* showPlan(store: TreeStore, changes: readonly Change[]): AsyncGenerator<Result> {
+  for (const change of changes) yield showChange(change);
+  for (const { path, after } of temporaryAcls(changes, await callerFor(store, changes))) {
+    const fields = { change: "temporaryAcl", path, acl: after.acl?.map(aclEntryText) };
+    yield value(fields, `~ ${quoted(path)}  temporary ACL: ${aclText(after)}`);
+  }
+}
 
 /** Formats a change for display, such as "+ /app/port  8080". */
 export function showChange(change: Change): Result {
