@@ -12,9 +12,9 @@ import { startLiveServer } from "../../../../packages/cli/dist/testing/live-serv
 
 const benchCommand = cliCommand("bench");
 
-const smallRunArgs = [
+const smallRunArgs = (seconds = "0.1") => [
   "--seconds",
-  "0.1",
+  seconds,
   "--connections",
   "3",
   "--window",
@@ -59,7 +59,7 @@ interface JsonReport {
 test("every workload reports results and deletes its nodes", async () => {
   await withServer(async (hostPort) => {
     const terminal = new FakeTerminal();
-    assert.equal(await benchCommand({ args: [hostPort, "--json", ...smallRunArgs], terminal }), 0, terminal.errors);
+    assert.equal(await benchCommand({ args: [hostPort, "--json", ...smallRunArgs()], terminal }), 0, terminal.errors);
     const { settings, results } = JSON.parse(terminal.printed) as JsonReport;
     assert.equal(settings["sessions"], 8);
     for (const { name } of workloads) {
@@ -88,7 +88,7 @@ test("the selected workloads run under the chroot, and the results are printed a
     await client.create("/team");
     await client.close();
     const terminal = new FakeTerminal();
-    const args = [`${hostPort}/team`, "--only", "multi,mixed", "--read-percent", "0", ...smallRunArgs];
+    const args = [`${hostPort}/team`, "--only", "multi,mixed", "--read-percent", "0", ...smallRunArgs()];
     assert.equal(await benchCommand({ args, terminal }), 0, terminal.errors);
     const lines = terminal.printed.trimEnd().split("\n");
     assert.match(lines[0] ?? "", /^multis of 10 setData +[\d,]+ +ops\/s$/);
@@ -113,7 +113,7 @@ test("Ctrl-C stops the run, deletes its nodes and prints the results so far", as
         terminal.signal("SIGINT");
       }
     };
-    const args = [hostPort, "--only", "multi,ephemerals,storm", ...smallRunArgs, "--seconds", "0.5"];
+    const args = [hostPort, "--only", "multi,ephemerals,storm", ...smallRunArgs("0.5")];
     assert.equal(await benchCommand({ args, terminal }), 1);
     assert.match(terminal.printed, /^multis of 10 setData/);
     assert.match(terminal.errors, /stopping and deleting \/vivarium-bench-\w+/);
@@ -129,10 +129,7 @@ test("on a TTY, progress is shown on a single line", async () => {
   await withServer(async (hostPort) => {
     const terminal = new FakeTerminal();
     terminal.isInteractive = true;
-    assert.equal(
-      await benchCommand({ args: [hostPort, "--only", "reads", ...smallRunArgs, "--seconds", "0.5"], terminal }),
-      0,
-    );
+    assert.equal(await benchCommand({ args: [hostPort, "--only", "reads", ...smallRunArgs("0.5")], terminal }), 0);
     assert.match(terminal.errors.replaceAll("\x1b", "<esc>"), /\r<esc>\[K█+░+ \d+ % {2}reads: reads/);
     assert.ok(!terminal.errors.includes("\n"));
   });
@@ -145,13 +142,10 @@ test("a server that stops or is unreachable is reported", async () => {
       FakeTerminal.prototype.printError.call(terminal, text);
       void server.stop();
     };
-    assert.equal(
-      await benchCommand({ args: [hostPort, "--only", "writes", ...smallRunArgs, "--seconds", "5"], terminal }),
-      1,
-    );
+    assert.equal(await benchCommand({ args: [hostPort, "--only", "writes", ...smallRunArgs("5")], terminal }), 1);
     assert.match(terminal.errors, /could not delete \/vivarium-bench-\w+; remove it manually/);
     const late = new FakeTerminal();
-    assert.equal(await benchCommand({ args: [hostPort, ...smallRunArgs], terminal: late }), 1);
+    assert.equal(await benchCommand({ args: [hostPort, ...smallRunArgs()], terminal: late }), 1);
     assert.match(late.errors, /could not open a session with any server \(127\.0\.0\.1:\d+: /);
   });
 });
