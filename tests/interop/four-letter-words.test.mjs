@@ -61,6 +61,7 @@ const vivariumOnlyMetrics = [
   "tree_digest_zxid",
   "stored_config_version",
   "fast_failover",
+  "lease_missing",
   "cluster_id",
   "cluster_id_state",
 ].map((name) => `zk_${name}`);

@@ -211,7 +211,7 @@ export const ensembleSettings = {
     default: "false",
     doc: "Whether a hung or partitioned server is replaced after 2 seconds instead of syncLimit. It applies once every voter and observer has it. A server then responds to clients only under a lease.",
     whenToChange:
-      "Set it on every server, unless they pause for seconds or the round trip between them exceeds 200 ms (docs/operations/failure-detection.md).",
+      "Set it on every server if no server pauses for seconds or falls a second behind the leader, even in a burst of writes (docs/operations/failure-detection.md).",
   }),
   leaderTransferTimeoutMs: withDefault("leaderTransferTimeoutMs", {
     form: "both",

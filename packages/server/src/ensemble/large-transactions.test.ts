@@ -332,18 +332,28 @@ const MAY_USE_TLS = { portUnification: true, "ssl.quorum.keyStore.location": "/u
  * Blocks all members with a multi for a second. As with TLS, each member's first heartbeats leave, and its later writes to
  * other members are held back for `heldMs`. syncLimit is 5 seconds, and initLimit is 10.
  */
-async function blockWithHeldWrites(heldMs: number, settings: Settings): Promise<Ensemble> {
+async function blockWithHeldWrites(
+  heldMs: number,
+  settings: Settings,
+  { observers = 0, blocksOnlyLeader = false } = {},
+): Promise<Ensemble> {
   let latencyMs = (_from: string, _to: string): number => 0;
-  const target = await member(({ leader }) => leader, { settings, latencyMs: (from, to) => latencyMs(from, to) });
+  const target = await member(({ leader }) => leader, {
+    settings,
+    observers,
+    latencyMs: (from, to) => latencyMs(from, to),
+  });
   const { ensemble } = target;
   const writer = await writerOf(target);
-  for (const blocked of ensemble.up)
+  const blockedMembers = blocksOnlyLeader ? [target.member] : ensemble.up;
+  for (const blocked of blockedMembers)
     await slowWatcher(targetOf(ensemble, blocked), "n", { timeOut: 20_000, msPerNode: 50 });
   const sizeBefore = target.tree().nodes.size;
   const releaseMs = ensemble.clock.monotonicMs() + heldMs;
   const memberAt = (host: string) => ensemble.up.find((candidate) => candidate.host === host);
   latencyMs = (from, to) => {
-    const isHeld = memberAt(to) !== undefined && (memberAt(from)?.tree.nodes.size ?? 0) > sizeBefore + NODES / 2;
+    const sender = blockedMembers.find(({ host }) => host === from);
+    const isHeld = memberAt(to) !== undefined && (sender?.tree.nodes.size ?? 0) > sizeBefore + NODES / 2;
     return isHeld ? Math.max(0, releaseMs - ensemble.clock.monotonicMs()) : 0;
   };
   writer.send(createAll("n"));
@@ -372,6 +382,33 @@ for (const { description, settings, toleratedMs, fatalMs } of [
     });
   }
 }
+
+for (const [master, settings] of [
+  ["the leader", {}],
+  ["an observer master", OBSERVER_MASTERS.settings],
+] as const) {
+  test(`no learner reports a missing lease during a long step of the leader, with an observer of ${master}`, async () => {
+    const allSettings = { fastFailover: true, ...MAY_USE_TLS, ...settings };
+    const ensemble = await blockWithHeldWrites(8000, allSettings, { observers: 1, blocksOnlyLeader: true });
+    await ensemble.run(7000);
+    for (const { peer } of ensemble.members)
+      assert.ok(Number(peer.server.lease?.untilMs) < peer.server.nowMs, "the lease has ended");
+    await ensemble.run(2000);
+    const warnings = [...ensemble.followers, ensemble.member(4)].flatMap((learner) => learner.logged("warn"));
+    assert.doesNotMatch(warnings.join("\n"), /has no lease|looking for a leader again/);
+    await ensemble.end();
+  });
+}
+
+test("a member reports no missing lease after its own long step", async () => {
+  const target = await member(({ leader }) => leader, { settings: { fastFailover: true } });
+  const writer = await writerOf(target);
+  const bystander = await slowWatcher(target, "n");
+  writer.send(createAll("n"));
+  await assertSurvives(target, bystander, NODES);
+  assert.doesNotMatch(target.member.logged("warn").join("\n"), /has no lease/);
+  await target.end();
+});
 
 test("short steps do not prolong the announcement of a long one", async () => {
   const ensemble = await blockWithHeldWrites(0, { fastFailover: true, ...MAY_USE_TLS });

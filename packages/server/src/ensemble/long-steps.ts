@@ -11,7 +11,7 @@ export interface LongStepsOptions {
   readonly initTimeoutMs: number;
   /** Sends a heartbeat on each quorum connection. */
   sendHeartbeat(): void;
-  /** Sends an election notification to the server at the other end of each quorum connection. */
+  /** Sends an election notification to the members that may be waiting for this server. */
   notifyPeers(): void;
 }
 

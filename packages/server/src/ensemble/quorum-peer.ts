@@ -106,6 +106,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
         unreachedVoters: election?.unreachedVoters,
         lagMs: term?.lagMs ?? 0,
         hasShortTimeouts: term?.hasShortTimeouts ?? false,
+        isLeaseMissing: cycle?.isLeaseMissing ?? false,
         observers: term?.observers,
         leader: term?.metrics,
         repair: repair?.status ?? { state: "none", recentAttempts: 0 },

@@ -1,6 +1,7 @@
 import { invariant, isProgrammingError, unreachable } from "@vivarium/core/base";
-import { Role, ServerState } from "@vivarium/core/protocol";
+import { Capability, Role, ServerState } from "@vivarium/core/protocol";
 import type { Logger, Timer } from "@vivarium/core/runtime";
+import type { Lease } from "../connections/index.ts";
 import type { ClientPort, DiskMonitor, ZooKeeperServer } from "../service/index.ts";
 import { TermWatch, type Vote } from "../zab/index.ts";
 import { ElectionBackoff } from "./election/election-backoff.ts";
@@ -11,6 +12,7 @@ import type { ForwardedCxids } from "./learner/forwarded-cxids.ts";
 import { LearnerConnections } from "./learner/learner-connections.ts";
 import { LearnerTerm } from "./learner/learner-term.ts";
 import { ObserverMasters } from "./learner/observer-masters.ts";
+import { LeaseMonitor } from "./lease/lease-monitor.ts";
 import { LongSteps } from "./long-steps.ts";
 import type { PeerHandshakes } from "./peer-handshakes.ts";
 import { ReadOnlyService } from "./read-only-service.ts";
@@ -59,6 +61,8 @@ interface InTerm {
   /** True if this server was excluded from the election of this term's leader. */
   readonly wasExcluded: boolean;
   isEstablished: boolean;
+  /** Set once the term is established, if it needs a lease. */
+  leaseMonitor?: LeaseMonitor;
 }
 
 /** The last term still finishes its writes, but it can neither start to serve nor cause another election. */
@@ -172,6 +176,11 @@ export class TermCycle {
     return (this.#phase.name === "electing" ? this.#phase.readOnly : this.term)?.server ?? null;
   }
 
+  /** See `EnsembleStatus.isLeaseMissing`. */
+  get isLeaseMissing(): boolean {
+    return this.#phase.name === "inTerm" && this.#phase.leaseMonitor?.isMissing === true;
+  }
+
   get #nowMs(): number {
     return this.#member.environment.clock.monotonicMs();
   }
@@ -191,13 +200,17 @@ export class TermCycle {
     this.#lookForLeader();
   }
 
-  /** Sends a notification to the Vivarium servers with which the current term has a quorum connection. */
+  /**
+   * Sends a notification to the Vivarium servers with which the current term has a quorum connection, and to the other
+   * members with leases, because those can depend on this server indirectly.
+   */
   #notifyPeers(): void {
     const { term, election } = this;
     const { id: ownId, members } = this.#member.membership;
     for (const id of members.keys()) {
       const isPeer = id !== ownId && (term?.masterId === id || term?.hasLearner(id));
-      if (isPeer && election.isPollable(id)) election.announce(id);
+      const mayLoseLease = id !== ownId && this.role !== null && election.hasAnnounced(id, Capability.leases);
+      if (mayLoseLease || (isPeer && election.isPollable(id))) election.announce(id);
     }
   }
 
@@ -311,6 +324,17 @@ export class TermCycle {
     });
   }
 
+  #newLeaseMonitor(lease: Lease): LeaseMonitor {
+    const { environment, membership } = this.#member;
+    const { longSteps } = this;
+    return new LeaseMonitor({
+      clock: environment.clock,
+      logger: this.#options.logger,
+      lease,
+      isExcused: () => longSteps.isAnnounced || membership.voters.some((id) => longSteps.excuses(id)),
+    });
+  }
+
   #serve(
     phase: InTerm,
     { server, epoch, onServing }: { server: ZooKeeperServer; epoch: number; onServing: (() => void) | undefined },
@@ -323,6 +347,7 @@ export class TermCycle {
       return this.#endTerm(phase, { reason, reload: false });
     }
     phase.isEstablished = true;
+    if (server.lease !== null) phase.leaseMonitor = this.#newLeaseMonitor(server.lease);
     this.#hasNoTrustedData = false;
     this.#hasSynced = true;
     identity.beginService();
@@ -348,7 +373,7 @@ export class TermCycle {
     return null;
   }
 
-  #endTerm({ term, watchTimer, isEstablished }: InTerm, end: EndOfTerm): void {
+  #endTerm({ term, watchTimer, leaseMonitor, isEstablished }: InTerm, end: EndOfTerm): void {
     const { membership, identity, termination } = this.#member;
     const { logger, port } = this.#options;
     this.#phase = IDLE;
@@ -356,6 +381,7 @@ export class TermCycle {
     this.#member.environment.onEvent?.({ type: "termEnded" });
     identity.endService();
     watchTimer.cancel();
+    leaseMonitor?.stop();
     this.election.withdraw();
     if (isEstablished) this.#unavailableSinceMs = this.#nowMs;
     port.listener.endService("this server has lost its quorum");
@@ -405,7 +431,10 @@ export class TermCycle {
     const phase: Stopping = { name: "stopping", term, transferEnded: Promise.resolve() };
     this.#phase = phase;
     if (previous.name === "electing") previous.readOnly?.end();
-    if (previous.name === "inTerm") previous.watchTimer.cancel();
+    if (previous.name === "inTerm") {
+      previous.watchTimer.cancel();
+      previous.leaseMonitor?.stop();
+    }
     await this.election.close();
     const { leaderTransferTimeoutMs: timeoutMs } = this.#member.config;
     if (!transfersLeadership || !(term instanceof LeaderTerm) || term.server === null || timeoutMs === 0) return;

@@ -84,12 +84,7 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
   t.after(() => Promise.all(clients.map((client) => client.close())));
   const [zk, other] = clients as [(typeof clients)[0], (typeof clients)[0]];
   await zk.create("/app", "well");
-  const { advisories, ...healthy } = await examine(hosts.join());
-  assert.deepEqual(healthy, { code: 0, findings: [], notes: [] });
-  assert.deepEqual(
-    advisories?.map(({ kind }) => kind),
-    ["slow-failover"],
-  );
+  assert.deepEqual(await examine(hosts.join()), { code: 0, findings: [], notes: [] });
 
   await t.test("a stopped server that is not in the membership is reported as not serving", async () => {
     const stopped = `${network}.4:2181`;

@@ -158,6 +158,7 @@ test("a disk that is filling up is reported with the date when it will be full",
 /** Problems that cannot be injected without harming the test machine. */
 const cases: readonly [kind: string, metrics: Readonly<Record<string, number>>, lag?: number][] = [
   ["lag", {}, 5000],
+  ["no-lease", { lease_missing: 1 }],
   ["file-descriptors", { open_file_descriptor_count: 900, max_file_descriptor_count: 1000 }],
   ["watches", { watch_count: 3_000_000 }],
   ["clock-skew", { min_proposal_latency: 5000, cnt_proposal_latency: 50 }],

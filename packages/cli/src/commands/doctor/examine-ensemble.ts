@@ -15,7 +15,6 @@ import { inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { compareMembers, diagnoseComparison } from "./compare-members.ts";
 import { countersOf, reportedCounterFindings } from "./counter-findings.ts";
-import { examineLiveFailover } from "./failover.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding, plural } from "./finding.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
 import { sampleMembers } from "./member-states.ts";
@@ -54,9 +53,10 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const { nonMembers, unidentified } = await queryNonMembers(members, options);
     const servers = [...members, ...nonMembers];
     const findings = serverChecks.flatMap((check) => check(servers));
-    // Servers whose disks are stalled can have a quorum, and still be unable to create this command's session.
+    // Servers with a stalled disk or without a lease can have a quorum, and still be unable to create this command's session.
     const isOnlyStalled =
-      servers.every(({ view }) => view.isServing) && findings.some(({ kind }) => kind === "stalled-disk");
+      servers.every(({ view }) => view.isServing) &&
+      findings.some(({ kind }) => kind === "stalled-disk" || kind === "no-lease");
     if (config === undefined && !isOnlyStalled && !isRefused) findings.push(noQuorum(hosts, problems));
     findings.push(...sessionFindings(members, Date.now()));
     const refused = servers.filter((server) => server.refused.length > 0);
@@ -80,7 +80,6 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
       diagnoseMissingAddresses(members),
       diagnoseMissingResponses(servers, unidentified),
       examineLivePasswords(members),
-      examineLiveFailover(members),
       examineVersions(members),
     ];
     parts.push(await diagnoseComparison(comparison, { identity, limit: maxNodes }));
