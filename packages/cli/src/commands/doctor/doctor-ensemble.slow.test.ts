@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "@vivarium/client";
+import { CreateMode, connect } from "@vivarium/client";
 import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
 import { NodeClock, NodeNetwork, silentLogger } from "@vivarium/core/runtime";
 import { Mutex } from "@vivarium/recipes";
@@ -85,6 +85,12 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
   const [zk, other] = clients as [(typeof clients)[0], (typeof clients)[0]];
   await zk.create("/app", "well");
   assert.deepEqual(await examine(hosts.join()), { code: 0, findings: [], notes: [] });
+
+  await t.test("an ephemeral sequential node that belongs to no lock is not a problem", async () => {
+    await zk.create("/app/worker0000000001", "", { mode: CreateMode.EPHEMERAL });
+    assert.deepEqual(await examine(hosts.join()), { code: 0, findings: [], notes: [] });
+    await zk.delete("/app/worker0000000001");
+  });
 
   await t.test("a stopped server that is not in the membership is reported as not serving", async () => {
     const stopped = `${network}.4:2181`;

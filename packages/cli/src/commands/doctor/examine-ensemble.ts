@@ -11,7 +11,7 @@ import {
 import { parseConnectString, viewMembers } from "@vivarium/client/internal";
 import { adviceFor } from "@vivarium/core/base";
 import { formatHostAndPort } from "@vivarium/core/protocol";
-import { inspectLocks } from "@vivarium/recipes";
+import { ForeignNodeError, inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { compareMembers, diagnoseComparison } from "./compare-members.ts";
 import { countersOf, reportedCounterFindings } from "./counter-findings.ts";
@@ -86,8 +86,8 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     if (isRefused) parts.push(couldNotCheck(REFUSED_SESSION));
     if (config === undefined) return diagnosisOf(parts);
     const tree = await examineTree(zk, maxNodes).catch((error: unknown) => {
-      // An unhealthy ensemble may stop responding. The findings so far are still reported.
-      if (!(error instanceof RequestError)) throw error;
+      // An unhealthy ensemble may stop responding, and a lock may change. The findings so far are still reported.
+      if (!(error instanceof RequestError || error instanceof ForeignNodeError)) throw error;
       return couldNotCheck(`The tree could not be read: ${adviceFor("cli", error.message)}`);
     });
     return diagnosisOf([...parts, tree, { findings: reportedCounterFindings(members, tree.findings), notes: [] }]);
@@ -217,8 +217,22 @@ async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
   return { findings: [...survey.findings(), ...atVirtualPaths, ...(await deadlocks(zk, [...parents]))], notes };
 }
 
+/** Returns the paths whose sequential nodes are all named like those of a lock. Applications use such nodes for other purposes too. */
+async function locksAmong(zk: ZooKeeper, paths: readonly string[]): Promise<string[]> {
+  const locks: string[] = [];
+  for (const path of paths) {
+    try {
+      await inspectLocks(zk, [path]);
+      locks.push(path);
+    } catch (error) {
+      if (!(error instanceof ForeignNodeError)) throw error;
+    }
+  }
+  return locks;
+}
+
 async function deadlocks(zk: ZooKeeper, paths: readonly string[]): Promise<Finding[]> {
-  const { deadlocks: cycles } = await inspectLocks(zk, paths);
+  const { deadlocks: cycles } = await inspectLocks(zk, await locksAmong(zk, paths));
   return cycles.map((cycle) => ({
     kind: "deadlock",
     severity: "error",
