@@ -30,9 +30,9 @@ const SWEEP_INTERVAL_MS = 400;
 /** A marker is no longer used once it reaches this version, well before the int32 overflows. */
 const MAX_VERSION = 2 ** 30;
 
-/** Whether a node name or path is that of a marker. */
+/** Whether a node name or path is that of a marker, or belongs to a queue of writers (see writer-queue.ts). */
 export function isMarker(nameOrPath: string): boolean {
-  return /(^|\/)_vivarium-[0-9a-f]{32}\.journal$/.test(nameOrPath);
+  return /(^|\/)_vivarium-[0-9a-f]{32}\.(journal|waiters(\/[^/]+)?)$/.test(nameOrPath);
 }
 
 /** The parent and the ACL of markers. Recipes of one client share their markers if both are equal. */

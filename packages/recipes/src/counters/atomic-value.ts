@@ -29,8 +29,9 @@ import {
 } from "../core/journal.ts";
 import { parentOf, withParent } from "../core/parents.ts";
 import { type WatchingReader, watchResults } from "../core/until.ts";
+import { Contention } from "../transactions/contention.ts";
 import { ReadSet, type WrittenNode } from "../transactions/read-set.ts";
-import { backOff, TransactionAttempt } from "../transactions/transaction-attempt.ts";
+import { TransactionAttempt } from "../transactions/transaction-attempt.ts";
 
 /** Options for {@link AtomicValue}. */
 export interface AtomicValueOptions<T> extends JournalOptions {
@@ -42,7 +43,7 @@ export interface AtomicValueOptions<T> extends JournalOptions {
 
 const OPTIONS: OptionNames<AtomicValueOptions<unknown>> = { codec: true, initial: true, ...JOURNAL_OPTIONS };
 
-/** The maximum backoff. A conflict means that another client made progress, so backoff only serves fairness. */
+/** The maximum backoff. It is short, because a conflict means that another client made progress. */
 const MAX_BACKOFF_MS = 50;
 
 /** A call of `update` whose caller is still waiting. */
@@ -58,8 +59,9 @@ interface PendingUpdate<T> {
 /**
  * A value that many processes can update concurrently. Each update is applied exactly once, even if a response is lost.
  *
- * Concurrent updates through one instance are batched into one transaction, which is retried after a conflict. An update
- * that directly follows another reuses the written value and version, and so takes one round trip.
+ * Concurrent updates through one instance are batched into one transaction, which is retried after a conflict. Processes
+ * that contend for the value write in FIFO order. Without contention, an update that directly follows another reuses the
+ * written value and version, and so takes one round trip.
  *
  * @example
  * const tags = new AtomicValue(zk, "/tags", { codec: json<string[]>(), initial: [] });
@@ -72,6 +74,7 @@ export class AtomicValue<T> {
   readonly #source: ErrorSource;
   readonly #options: AtomicValueOptions<T>;
   readonly #journal: Journal;
+  readonly #contention: Contention;
   readonly #pending = new Set<PendingUpdate<T>>();
   /** Cancels the requests of the write loop when the last caller gives up. It is replaced after that. */
   #cancellation: { readonly controller: AbortController; readonly deadline: Deadline } | undefined;
@@ -95,6 +98,7 @@ export class AtomicValue<T> {
     this.path = path;
     this.#source = { zk, recipe, path };
     this.#options = { ...options };
+    this.#contention = new Contention(zk, this.#options);
     this.#journal = Journal.forRecipe(this.#source, options);
   }
 
@@ -163,12 +167,16 @@ export class AtomicValue<T> {
     for (let failedAttempts = 0; this.#pending.size > 0; ) {
       const deadline = this.#writeDeadline();
       try {
-        if (failedAttempts > 0) await backOff(this.#source, deadline, failedAttempts, MAX_BACKOFF_MS);
+        const isRetry = failedAttempts > 0;
+        if (isRetry) {
+          const [oldest] = this.#pending;
+          await oldest?.context.run(() => this.#contention.waitToRetry(deadline, failedAttempts, MAX_BACKOFF_MS));
+        }
         const write = async (): Promise<boolean> => {
           await deadline.untilConnected();
           // The call that started this loop may have ended, so each attempt runs in the context of its oldest update.
           const [oldest] = this.#pending;
-          const attempt = () => withParent(this.#zk, parentOf(this.path), {}, () => this.#tryWrite(deadline));
+          const attempt = () => withParent(this.#zk, parentOf(this.path), {}, () => this.#tryWrite(deadline, isRetry));
           return oldest?.context.run(attempt) ?? true;
         };
         const writing = retry(this.#zk, write, { deadline, ...JOURNAL_RETRIES });
@@ -178,6 +186,7 @@ export class AtomicValue<T> {
         // After a cancellation, all pending updates are new and unaffected.
         if (deadline === this.#cancellation?.deadline) this.#fail(error);
       }
+      if (failedAttempts === 0 || this.#pending.size === 0) this.#contention.finish();
     }
     this.#isWriting = false;
   }
@@ -193,12 +202,12 @@ export class AtomicValue<T> {
   }
 
   /** Applies all pending updates in one transaction. Returns false if nothing was written and they are still pending. */
-  async #tryWrite(deadline: Deadline): Promise<boolean> {
+  async #tryWrite(deadline: Deadline, isRetry: boolean): Promise<boolean> {
     const { path } = this;
     deadline.check();
     const written = this.#written?.freshness.isFresh === true ? this.#written : undefined;
     this.#written = undefined;
-    const tx = new TransactionAttempt(this.#source, this.#options, deadline, written);
+    const tx = new TransactionAttempt(this.#source, this.#options, deadline, this.#contention, written);
     try {
       tx.reserveMarker(this.#journal);
       const node = await tx.get(path);
@@ -212,7 +221,8 @@ export class AtomicValue<T> {
       // The change of a caller that has given up in the meantime must not be applied.
       if (batch.some((update) => !this.#pending.has(update))) return false;
       if (!(await this.#commit(tx, batch))) return false;
-      this.#written = tx.written;
+      // After a retry, the next writer may already be reading. A write without a read would overtake it.
+      if (!isRetry) this.#written = tx.written;
       for (const update of batch) this.#pending.delete(update);
       for (const settle of settlements) settle();
       return true;

@@ -19,8 +19,9 @@ import { runUntilStopped } from "../core/run-until-stopped.ts";
 import { ServerClock } from "../core/server-clock.ts";
 import { runTask } from "../core/task-runner.ts";
 import { decimal } from "../counters/numbers.ts";
+import { Contention } from "../transactions/contention.ts";
 import type { OptimisticTransaction } from "../transactions/optimistic-transaction.ts";
-import { backOff, TransactionAttempt } from "../transactions/transaction-attempt.ts";
+import { TransactionAttempt } from "../transactions/transaction-attempt.ts";
 
 /** When a job runs: at a fixed interval, or at times computed by a function, for example from a cron expression. */
 export type JobSchedule =
@@ -199,21 +200,27 @@ export class ClusterJob {
   async #claim(tick: DueTick, addWrites: ClusterJobRunOptions["claim"], deadline: Deadline): Promise<boolean> {
     const zk = this.#zk;
     let quotaError: QuotaExceededError | undefined;
+    const contention = new Contention(zk, this.#options);
     const attempt = () =>
-      withParent(zk, parentOf(this.path), { deadline }, () => this.#tryClaim(tick, addWrites, deadline)).catch(
-        (error) => {
-          quotaError = error instanceof QuotaExceededError ? error : undefined;
-          throw error;
-        },
-      );
-    for (let conflicts = 1; ; conflicts++) {
-      const isClaimed = await retry(zk, attempt, { deadline });
-      // Unlike an outage, a quota can last for good without any other sign.
-      if (isClaimed === false && quotaError !== undefined && tick.isMissed()) {
-        reportCallbackError(tick.source, "the tick is skipped", quotaError);
+      withParent(zk, parentOf(this.path), { deadline }, () =>
+        this.#tryClaim(tick, addWrites, deadline, contention),
+      ).catch((error) => {
+        quotaError = error instanceof QuotaExceededError ? error : undefined;
+        throw error;
+      });
+    try {
+      for (let conflicts = 1; ; conflicts++) {
+        const isClaimed = await retry(zk, attempt, { deadline });
+        // Unlike an outage, a quota can last for good without any other sign.
+        if (isClaimed === false && quotaError !== undefined && tick.isMissed()) {
+          reportCallbackError(tick.source, "the tick is skipped", quotaError);
+        }
+        if (isClaimed !== undefined) return isClaimed;
+        // The first conflict usually means that another process has claimed the tick, which the next read shows.
+        if (conflicts > 1) await contention.waitToRetry(deadline, conflicts, MAX_BACKOFF_MS);
       }
-      if (isClaimed !== undefined) return isClaimed;
-      await backOff(tick.source, deadline, conflicts, MAX_BACKOFF_MS);
+    } finally {
+      contention.finish();
     }
   }
 
@@ -222,10 +229,11 @@ export class ClusterJob {
     tick: DueTick,
     addWrites: ClusterJobRunOptions["claim"],
     deadline: Deadline,
+    contention: Contention,
   ): Promise<boolean | undefined> {
     const { path } = this;
     await deadline.untilConnected();
-    const tx = new TransactionAttempt(this.#journal.source, this.#options, deadline);
+    const tx = new TransactionAttempt(this.#journal.source, this.#options, deadline, contention);
     try {
       tx.reserveMarker(this.#journal);
       const node = await tx.get(path);

@@ -41,6 +41,8 @@ export interface WrittenNode {
 export class ReadSet {
   /** The result of each finished read. Null means that the node was missing. */
   readonly nodes = new Map<string, GetDataResult | null>();
+  /** The existing nodes that `validate` found changed. */
+  readonly changedPaths = new Set<string>();
   readonly #zk: ZooKeeper;
   readonly #deadline: Deadline;
   readonly #reads = new Map<string, Promise<GetDataResult | null>>();
@@ -109,7 +111,10 @@ export class ReadSet {
     const sentAtMs = clock.monotonicMs();
     const results = await this.#deadline.retry((limits) => {
       const isUnchanged = (path: string, mzxid: number | undefined): Promise<boolean> =>
-        zk.exists(path, limits).then((stat) => stat?.mzxid === mzxid, falseIfDenied);
+        zk.exists(path, limits).then((stat) => {
+          if (stat !== null && mzxid !== undefined && stat.mzxid !== mzxid) this.changedPaths.add(path);
+          return stat?.mzxid === mzxid;
+        }, falseIfDenied);
       const areMissing = async (): Promise<boolean> => {
         // multiRead needs ZooKeeper 3.6, so use it only if necessary.
         if (missingPaths.length < 2) return missingPaths[0] === undefined || isUnchanged(missingPaths[0], undefined);

@@ -10,8 +10,9 @@ import {
 import { checkFunction, describeValue } from "../core/arguments.ts";
 import { RecipeError } from "../core/errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, JOURNAL_RETRIES } from "../core/journal.ts";
+import { Contention } from "./contention.ts";
 import type { OptimisticTransaction } from "./optimistic-transaction.ts";
-import { backOff, TransactionAttempt } from "./transaction-attempt.ts";
+import { TransactionAttempt } from "./transaction-attempt.ts";
 
 export type { OptimisticTransaction };
 
@@ -51,8 +52,9 @@ keepNames({ TooManyConflictsError });
  * clients.
  *
  * Writes are buffered until `work` returns. They are then committed exactly once, in one multi that checks every node
- * read. If one of those nodes has changed, `work` runs again after a random backoff. That also applies if `work` throws
- * or writes nothing, so the caller never sees an outcome that is based on inconsistent reads.
+ * read. If one of those nodes has changed, `work` runs again. That also applies if `work` throws or writes nothing, so
+ * the caller never sees an outcome that is based on inconsistent reads. Transactions that contend for a node retry in
+ * FIFO order, so a distant client does not starve.
  *
  * @param work May run more than once and may see inconsistent reads, so it must have no other side effects.
  * @returns The result of `work`.
@@ -82,19 +84,24 @@ export async function transact<T>(
     if (!(maxAttempts >= 1 && (Number.isInteger(maxAttempts) || maxAttempts === Number.POSITIVE_INFINITY))) {
       throw new TypeError(`transact: maxAttempts is ${describeValue(maxAttempts)}; expected an integer of 1 or more`);
     }
-    const attempt = async () => {
+    const contention = new Contention(zk, options);
+    const attempt = async (isLastAttempt: boolean) => {
       await deadline.untilConnected();
-      return runAttempt(new TransactionAttempt(source, options, deadline), work, deadline);
+      return runAttempt(new TransactionAttempt(source, options, deadline, contention), work, deadline, isLastAttempt);
     };
-    for (let attempts = 1; ; attempts++) {
-      const outcome = await retry(zk, attempt, { deadline, ...JOURNAL_RETRIES });
-      if (outcome?.status === "rejected") throw outcome.reason;
-      if (outcome !== undefined) return outcome.value;
-      if (attempts >= maxAttempts) {
-        const remedy = "read fewer nodes, reduce concurrent writes to them, or raise maxAttempts";
-        throw new TooManyConflictsError("/", `transact: all ${attempts} attempts conflicted; ${remedy}`);
+    try {
+      for (let attempts = 1; ; attempts++) {
+        const outcome = await retry(zk, () => attempt(attempts >= maxAttempts), { deadline, ...JOURNAL_RETRIES });
+        if (outcome?.status === "rejected") throw outcome.reason;
+        if (outcome !== undefined) return outcome.value;
+        if (attempts >= maxAttempts) {
+          const remedy = "read fewer nodes, reduce concurrent writes to them, or raise maxAttempts";
+          throw new TooManyConflictsError("/", `transact: all ${attempts} attempts conflicted; ${remedy}`);
+        }
+        await contention.waitToRetry(deadline, attempts, MAX_BACKOFF_MS);
       }
-      await backOff(source, deadline, attempts, MAX_BACKOFF_MS);
+    } finally {
+      contention.finish();
     }
   });
 }
@@ -104,6 +111,7 @@ async function runAttempt<T>(
   tx: TransactionAttempt,
   work: (tx: OptimisticTransaction) => T | Promise<T>,
   deadline: Deadline,
+  isLastAttempt: boolean,
 ): Promise<PromiseSettledResult<T> | undefined> {
   try {
     let result: T;
@@ -113,7 +121,9 @@ async function runAttempt<T>(
       deadline.check();
       return (await tx.isConsistent()) ? { status: "rejected", reason: error } : undefined;
     }
-    return (await tx.prepare()) && (await tx.commit()) ? { status: "fulfilled", value: result } : undefined;
+    return (await tx.prepare({ isLastAttempt })) && (await tx.commit())
+      ? { status: "fulfilled", value: result }
+      : undefined;
   } finally {
     tx.end();
   }

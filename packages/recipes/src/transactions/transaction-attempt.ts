@@ -21,6 +21,7 @@ import { bytesOf, encodeFor } from "../core/codec.ts";
 import { nullIfMissing, RecipeError } from "../core/errors.ts";
 import { isMarker, Journal, type JournalAttempt, type JournalOptions, NOT_APPLIED } from "../core/journal.ts";
 import { aclOption, parentOf } from "../core/parents.ts";
+import type { Contention } from "./contention.ts";
 import type { OptimisticTransaction } from "./optimistic-transaction.ts";
 import { Freshness, ReadSet, type WrittenNode } from "./read-set.ts";
 
@@ -79,13 +80,22 @@ export class TransactionAttempt implements OptimisticTransaction {
   readonly #source: ErrorSource;
   readonly #options: JournalOptions;
   readonly #deadline: Deadline;
+  readonly #contention: Contention;
   readonly #reads: ReadSet;
   readonly #writes: Write[] = [];
   #operations: Operation[] = [];
   #journalAttempt: JournalAttempt | undefined;
   #isOpen = true;
 
-  constructor(source: ErrorSource, options: JournalOptions, deadline: Deadline, written?: WrittenNode) {
+  constructor(
+    source: ErrorSource,
+    options: JournalOptions,
+    deadline: Deadline,
+    contention: Contention,
+    written?: WrittenNode,
+  ) {
+    contention.startAttempt();
+    this.#contention = contention;
     this.#source = source;
     this.#options = options;
     this.#deadline = deadline;
@@ -101,6 +111,8 @@ export class TransactionAttempt implements OptimisticTransaction {
   get<T>(path: string, options: { codec: DataCodec<T> }): Promise<{ data: T; stat: Stat } | null>;
   async get(path: string, options: CodecOption = {}): Promise<{ data: unknown; stat: Stat } | null> {
     this.#checkCall("tx.get", path, options, { codec: true });
+    // With a reusable marker, this read may be the last request before the commit. Otherwise `prepare` probes.
+    if (this.#reusesMarker) void this.#contention.probe(path);
     const writes = this.#writes.filter((write) => write.path === path && write.type !== "createSequential");
     let node = writes.every(({ type }) => type === "set") ? await this.#reads.get(path) : null;
     for (const write of writes) node = applyWrite(node, write);
@@ -145,6 +157,10 @@ export class TransactionAttempt implements OptimisticTransaction {
     if (options.codec !== undefined) checkCodec(method, options.codec);
   }
 
+  get #reusesMarker(): boolean {
+    return this.#journalAttempt !== undefined || this.#options.journalPath !== undefined;
+  }
+
   /** Reserves a marker of `journal` now, so that its creation is pipelined with the reads. */
   reserveMarker(journal: Journal): void {
     this.#journalAttempt = journal.begin(this.#deadline);
@@ -156,18 +172,27 @@ export class TransactionAttempt implements OptimisticTransaction {
     return this.#reads.isConsistent();
   }
 
-  /** Does everything that must precede the commit. Returns false if a node has changed since it was read. */
-  async prepare(): Promise<boolean> {
+  /**
+   * Does everything that must precede the commit. Returns false if a node has changed since it was read, or if other
+   * transactions are waiting for a node that this one would update. The last allowed attempt does not yield to them.
+   */
+  async prepare({ isLastAttempt = false } = {}): Promise<boolean> {
     if (this.#writes.length === 0) return this.isConsistent();
     this.#isOpen = false;
     const reads = this.#reads;
     await reads.finish();
     const missingNodeChecks = [...reads.nodes.values()].includes(null) ? await this.#missingNodeChecks() : [];
     this.#operations = [...missingNodeChecks, ...this.#versionChecks(), ...this.#writeOperations()];
+    const updatedPaths = this.#writes.flatMap(({ type, path }) => (type === "set" ? [path] : []));
+    const unprobedPaths = updatedPaths.filter((path) => !(this.#reusesMarker && reads.nodes.has(path)));
+    const probes = unprobedPaths.map((path) => this.#contention.probe(path));
     this.#journalAttempt ??= Journal.below(this.#source, this.#options, this.#markerParents()).begin(this.#deadline);
     // This validation is pipelined with the creation of the marker, so the second one is normally unnecessary.
     if (!this.#journalAttempt.isReady && !(await reads.validate())) return false;
     await this.#journalAttempt.ready;
+    if (probes.length > 0) await this.#deadline.wait(Promise.all(probes));
+    const busyPaths = updatedPaths.filter((path) => this.#contention.mustYield(path));
+    if (busyPaths.length > 0 && !isLastAttempt) return false;
     return reads.isFresh || reads.validate();
   }
 
@@ -281,12 +306,17 @@ export class TransactionAttempt implements OptimisticTransaction {
       return tx;
     };
     try {
-      const results = await this.#journalAttempt.commit(build, () => this.#isUnapplied());
+      // A queue could be a child of a node that the transaction deletes, or use the last of a quota.
+      if (this.#writes.some(({ type }) => type !== "set")) this.#contention.leaveQueues();
+      const committing = this.#journalAttempt.commit(build, () => this.#isUnapplied());
+      this.#contention.leaveQueues();
+      const results = await committing;
       if (results === NOT_APPLIED) return false;
       if (results !== null) this.#noteResults(results, sentAtMs);
       return true;
     } catch (error) {
       if (!(error instanceof RequestError) || error.index === undefined) throw error;
+      if (error instanceof BadVersionError && error.path !== undefined) this.#contention.noteConflict(error.path);
       if (operations[error.index]?.conflicts.some((conflict) => error instanceof conflict) === true) return false;
       // The write may have failed only because it was based on a node that has changed.
       if (!(await this.#reads.validate()) || (await this.#isBlockedByMarkers(error))) return false;
@@ -303,6 +333,8 @@ export class TransactionAttempt implements OptimisticTransaction {
         const error = new RecipeError(path, `${path} was deleted and re-created while the commit was in flight`);
         reportError(this.#source, "the commit overwrote a new node", error);
       }
+      // A client that cannot create nodes cannot queue either, so skipping its next read would starve its peers.
+      if (this.#journalAttempt?.hasMarker !== true) continue;
       const freshness = new Freshness(this.#source.zk.environment.clock, sentAtMs);
       this.written = { path, node: { data, stat }, freshness };
     }
@@ -333,10 +365,12 @@ export class TransactionAttempt implements OptimisticTransaction {
     return (node?.children ?? []).every((name) => isMarker(name) || deletedPaths.has(childPath(path, name)));
   }
 
-  /** Releases the marker, and rejects any further use. */
+  /** Releases the marker, leaves the queues, and rejects any further use. */
   end(): void {
     this.#isOpen = false;
     this.#journalAttempt?.end();
+    this.#contention.leaveQueues();
+    for (const path of this.#reads.changedPaths) this.#contention.noteConflict(path);
   }
 }
 
@@ -358,9 +392,4 @@ function encode(method: string, path: string, value: unknown, codec: CodecOption
   if (data === null || typeof data === "string" || data instanceof Uint8Array) return copyOf(data);
   const expected = `a string, bytes or null, or a codec as in ${method}(path, value, { codec: json() })`;
   throw new TypeError(`${method}: the data is ${describeValue(data)}; expected ${expected}`);
-}
-
-/** Waits for a random time before the next attempt. The limit doubles with each failed attempt, up to `maxMs`. */
-export function backOff({ zk }: ErrorSource, deadline: Deadline, failedAttempts: number, maxMs: number): Promise<void> {
-  return deadline.sleep(zk.environment.random.int(Math.min(maxMs, 2 ** (failedAttempts - 1))));
 }

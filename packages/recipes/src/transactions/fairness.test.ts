@@ -1,0 +1,139 @@
+import assert from "node:assert/strict";
+import { json, type Network, Perms, worldACL, type ZooKeeper } from "@vivarium/client";
+import type { TestServer } from "@vivarium/testkit";
+import { pause } from "../core/abort.ts";
+import { AtomicLong, Configuration, IdBlocks, type OptimisticTransaction, RateLimiter, transact } from "../index.ts";
+import { recipeTest, type TestContext } from "../testing/recipe-test.ts";
+
+const PATH = "/app/value";
+const codec = json<number>();
+
+type Workload = (zk: ZooKeeper, index: number) => () => Promise<unknown>;
+
+/** Connects a client whose requests take `roundTripMs` to reach the server. */
+function connectAt({ server, zk, connect }: TestContext, roundTripMs: number): Promise<ZooKeeper> {
+  const direct = server.clientOptions.network;
+  const network: Network = {
+    listen: direct.listen.bind(direct),
+    connect(target) {
+      const connection = direct.connect(target);
+      const write = connection.write.bind(connection);
+      connection.write = (bytes) => {
+        const copy = Buffer.from(bytes);
+        zk.environment.clock.setTimer(roundTripMs, () => write(copy));
+        return true;
+      };
+      return connection;
+    },
+  };
+  return server.advanceUntil(connect({ network }));
+}
+
+async function increment(tx: OptimisticTransaction, path = PATH): Promise<void> {
+  const node = await tx.get(path, { codec });
+  if (node === null) tx.create(path, 1, { codec });
+  else tx.set(path, node.data + 1, { codec });
+}
+
+const queueNodes = (server: TestServer): string[] =>
+  Object.keys(server.dump()).filter((path) => path.includes(".waiters"));
+
+const counting: Workload = (zk) => {
+  const counter = new AtomicLong(zk, PATH);
+  return () => counter.increment();
+};
+
+const workloads: Record<string, Workload> = {
+  AtomicLong: counting,
+  IdBlocks(zk) {
+    const ids = new IdBlocks(zk, PATH, { size: 1 });
+    return () => ids.next();
+  },
+  RateLimiter(zk) {
+    const limiter = new RateLimiter(zk, PATH, { limit: 100_000 });
+    return () => limiter.tryAcquire();
+  },
+  Configuration(zk) {
+    const configuration = new Configuration(zk, PATH, { codec, initial: 0 });
+    return () => configuration.set(1);
+  },
+  transact: (zk) => () => transact(zk, increment),
+  "transact with journalPath": (zk) => () => transact(zk, increment, { journalPath: "/journal" }),
+  "transact on overlapping nodes": (zk, index) => () =>
+    transact(zk, async (tx) => {
+      for (const offset of [0, 1]) await increment(tx, `${PATH}-${(index + offset) % 3}`);
+    }),
+  "transact that only reads two busy nodes": (zk, index) => () =>
+    transact(zk, async (tx) => {
+      if (index < 2) await increment(tx, `${PATH}-${index}`);
+      else await Promise.all([tx.get(`${PATH}-0`), tx.get(`${PATH}-1`)]);
+    }),
+};
+
+/** Keeps all clients busy until each has completed several calls, and fails if one gets too far ahead before that. */
+async function assertProgress(context: TestContext, roundTripsMs: number[], workload: Workload): Promise<void> {
+  const { server } = context;
+  const requiredCalls = 4;
+  const maxCalls = (6 * requiredCalls * Math.max(...roundTripsMs)) / Math.min(...roundTripsMs);
+  const clients: ZooKeeper[] = [];
+  for (const roundTripMs of roundTripsMs) clients.push(await connectAt(context, roundTripMs));
+  const counts = clients.map(() => 0);
+  const loops = clients.map(workload).map(async (call, index) => {
+    for (let count = 1; Math.min(...counts) < requiredCalls && Math.max(...counts) < maxCalls; count++) {
+      await call();
+      counts[index] = count;
+    }
+  });
+  await server.advanceUntil(Promise.all(loops));
+  await server.advance(1000);
+  const remaining = queueNodes(server);
+  await server.advanceUntil(Promise.all(clients.map((client) => client.close())));
+  assert.ok(Math.min(...counts) >= requiredCalls, `completed calls: ${counts.join(", ")}`);
+  assert.deepEqual(remaining, []);
+}
+
+for (const [name, workload] of Object.entries(workloads)) {
+  for (const roundTripsMs of [
+    [20, 20, 20],
+    [2, 20, 150],
+  ]) {
+    recipeTest(`${name}: no client starves with round trips of ${roundTripsMs.join(", ")} ms`, async (context) => {
+      await context.zk.create("/app");
+      await assertProgress(context, roundTripsMs, workload);
+    });
+  }
+}
+
+recipeTest("no client starves if the counter's parent is read-only", async (context) => {
+  await context.zk.create(PATH, null, { makeParents: true });
+  await context.zk.setACL("/app", [worldACL(Perms.READ)]);
+  await assertProgress(context, [20, 20, 150], counting);
+});
+
+recipeTest("a transaction with a slow callback does not starve", async (context) => {
+  await context.zk.create("/app");
+  const workload: Workload = (zk, index) => () =>
+    transact(zk, async (tx) => {
+      await increment(tx);
+      if (index === 1) await pause(zk.environment.clock, 1500, undefined);
+    });
+  await assertProgress(context, [20, 150], workload);
+});
+
+recipeTest("a callback that hangs at the head of the queue does not block other writers", async (context) => {
+  const { server, zk } = context;
+  await zk.create(PATH, "0", { makeParents: true });
+  const controller = new AbortController();
+  const hangOnceQueued = async (tx: OptimisticTransaction): Promise<void> => {
+    if (queueNodes(server).length > 0) await new Promise(() => undefined);
+    await increment(tx);
+    await zk.setData(PATH, "0");
+  };
+  const hanging = transact(await context.connect(), hangOnceQueued, { signal: controller.signal });
+  await server.advance(100);
+  assert.notDeepEqual(queueNodes(server), []);
+  await server.advanceUntil(transact(zk, increment));
+  controller.abort();
+  await assert.rejects(hanging, { name: "AbortError" });
+  assert.deepEqual(queueNodes(server), []);
+});
