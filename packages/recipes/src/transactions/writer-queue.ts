@@ -141,7 +141,7 @@ export class Ticket {
           reader.wakeAfter(head.limitMs * Math.min(position, MAX_CHECK_FACTOR));
           return undefined;
         }
-        if (position === 1) return true;
+        if (watched === head) listing = tickets.slice(1).map(({ name }) => name);
       }
     });
   }
