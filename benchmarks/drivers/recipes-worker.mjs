@@ -8,6 +8,7 @@ import process from "node:process";
 const [checkout, address, task] = process.argv.slice(2);
 const [seconds, concurrency, batch] = process.argv.slice(5).map(Number);
 const WARM_UP_SECONDS = 3;
+const COUNTING_CLIENTS = 3;
 
 const entryPoint = (name) => join(checkout, "packages", name, "dist", "index.js");
 /** @type {typeof import("@vivarium/client")} */
@@ -84,6 +85,22 @@ async function perSecond(forSeconds, [operations, step]) {
   return (operations * 1000) / tookMs.sort((a, b) => a - b)[Math.floor(tookMs.length / 2)];
 }
 
+/** Lets several clients increment one counter without a pause, and returns the rate of the slowest. */
+async function slowestPerSecond() {
+  const counters = await times(COUNTING_CLIENTS, async () => new AtomicLong(await connect(address), "/recipes/count"));
+  const startMs = performance.now() + WARM_UP_SECONDS * 1000;
+  const incrementsOf = async (counter) => {
+    let increments = 0;
+    for (;;) {
+      await counter.increment();
+      const elapsedMs = performance.now() - startMs;
+      if (elapsedMs > seconds * 1000) return increments;
+      if (elapsedMs > 0) increments++;
+    }
+  };
+  return Math.min(...(await Promise.all(counters.map(incrementsOf)))) / seconds;
+}
+
 /**
  * Returns the bytes in use. Runs the garbage collector several times, because off-heap memory is freed only shortly
  * after a collection.
@@ -111,6 +128,7 @@ async function startCache(path) {
 }
 
 if (task === "cache") console.log(JSON.stringify(await startCache("/fill")));
+else if (task === "sharedCount") console.log(JSON.stringify({ perSecond: await slowestPerSecond() }));
 else {
   const step = await steps[task]();
   await perSecond(WARM_UP_SECONDS, step);

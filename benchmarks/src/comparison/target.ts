@@ -53,7 +53,7 @@ export interface EtcdCluster extends LoadedCluster {
 export type Role = "candidate" | "baseline" | "earlier" | "bare" | "etcd";
 
 /** The recipe benchmarks. See suites/recipes.ts. */
-export type RecipeTask = "lock" | "passedLock" | "queue" | "count" | "countAtOnce" | "cache";
+export type RecipeTask = "lock" | "passedLock" | "queue" | "count" | "countAtOnce" | "sharedCount" | "cache";
 
 export interface RecipeLoad {
   /** Duration of the measurement, excluding warm-up. */

@@ -7,6 +7,7 @@ import {
   seconds,
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
+import { withDelayingProxy } from "../delaying-proxy.ts";
 import { hostsOf, network, untilServing } from "../server-probes.ts";
 import { halfTheRounds, type Suite } from "../suite.ts";
 import type { RecipeTask } from "../target.ts";
@@ -17,6 +18,8 @@ const CACHED_ZNODES = 100_000;
 const CONCURRENCY = 50;
 /** Number of queue items added at once. */
 const BATCH = 1000;
+/** The round trip of a client in a nearby region. */
+const ROUND_TRIP_MS = 20;
 
 type ThroughputBenchmark = readonly [task: RecipeTask, title: string];
 
@@ -28,21 +31,26 @@ const throughputBenchmarks: readonly ThroughputBenchmark[] = [
   ["countAtOnce", `counter increments, ${CONCURRENCY} at once`],
 ];
 
+const distantBenchmarks: readonly ThroughputBenchmark[] = [
+  ...throughputBenchmarks,
+  ["sharedCount", "counter increments by the slowest of 3 busy clients"],
+];
+
 /**
  * Compares the client-side cost of the recipes with Curator's. Each task runs in a separate process against the same
  * kind of server, with fsync off.
  */
 export const recipes: Suite = {
   name: "recipes",
-  about: "recipes compared with Curator on the same server: locks, queue, counter, cache load time and memory",
+  about: "recipes compared with Curator on the same server: locks, queue, counter, cache; also at a 20 ms round trip",
   roles: ["candidate", "baseline"],
   rounds: halfTheRounds,
   async run({ target, sharedServer, scale, record, setStatus }) {
     const server = await sharedServer.start();
     const withCuratorPrefix = (title: string) => `compared with Curator: ${title}`;
-    const run = (task: RecipeTask): Promise<Readonly<Record<string, number>>> => {
+    const run = (task: RecipeTask, { port }: { port: number } = server): Promise<Readonly<Record<string, number>>> => {
       setStatus(task);
-      return target.runRecipe(task, server, { seconds: scale.seconds, concurrency: CONCURRENCY, batch: BATCH });
+      return target.runRecipe(task, { port }, { seconds: scale.seconds, concurrency: CONCURRENCY, batch: BATCH });
     };
     try {
       await untilServing(server.port);
@@ -66,6 +74,21 @@ export const recipes: Suite = {
         ),
       ];
       for (const result of results) record(result);
+      await withDelayingProxy(server, ROUND_TRIP_MS, async (proxy) => {
+        const titleOf = (title: string) => withCuratorPrefix(`${title}, ${ROUND_TRIP_MS} ms round trip`);
+        for (const [task, title] of distantBenchmarks) {
+          const { perSecond = Number.NaN } = await run(task, proxy);
+          record(opsPerSecond(`recipes.distant.${task}`, titleOf(title), perSecond));
+        }
+        const { seconds: loadSeconds = Number.NaN } = await run("cache", proxy);
+        record(
+          seconds(
+            "recipes.distant.cache",
+            titleOf(`initial load of a cache with ${CACHED_ZNODES} znodes`),
+            loadSeconds,
+          ),
+        );
+      });
     } finally {
       await server.stop();
       sharedServer.remove(server.dataDir);

@@ -28,6 +28,7 @@ import org.apache.curator.retry.RetryOneTime;
  */
 public final class RecipeSpeed {
     private static final double WARM_UP_SECONDS = 3;
+    private static final int COUNTING_CLIENTS = 3;
 
     private final String address;
     private final int crowd;
@@ -87,6 +88,28 @@ public final class RecipeSpeed {
         if (atOnce == 1) return increment;
         ExecutorService threads = Executors.newFixedThreadPool(atOnce);
         return () -> threads.invokeAll(Collections.nCopies(atOnce, increment));
+    }
+
+    /** Lets several clients increment one counter without a pause, and returns the rate of the slowest. */
+    private double slowestPerSecond(double seconds) throws Exception {
+        List<Callable<?>> counters = new ArrayList<>();
+        for (int each = 0; each < COUNTING_CLIENTS; each++) counters.add(count(1));
+        long start = System.nanoTime() + (long) (WARM_UP_SECONDS * 1e9);
+        List<Callable<Integer>> loops = new ArrayList<>();
+        for (Callable<?> increment : counters) {
+            loops.add(() -> {
+                int increments = 0;
+                while (true) {
+                    increment.call();
+                    long elapsed = System.nanoTime() - start;
+                    if (elapsed > seconds * 1e9) return increments;
+                    if (elapsed > 0) increments++;
+                }
+            });
+        }
+        int fewest = Integer.MAX_VALUE;
+        for (var loop : Executors.newCachedThreadPool().invokeAll(loops)) fewest = Math.min(fewest, loop.get());
+        return fewest / seconds;
     }
 
     /** Uses `lockPath`, because otherwise an item is lost if its consumer crashes. */
@@ -157,7 +180,9 @@ public final class RecipeSpeed {
         String task = args[1];
         RecipeSpeed speed = new RecipeSpeed(args[0], Integer.parseInt(args[3]), Integer.parseInt(args[4]));
         if (task.equals("cache")) System.out.println(speed.cache("/fill"));
-        else {
+        else if (task.equals("sharedCount")) {
+            System.out.println("{\"perSecond\":" + speed.slowestPerSecond(Double.parseDouble(args[2])) + "}");
+        } else {
             int operations = task.equals("queue") ? speed.batch : task.equals("lock") || task.equals("count") ? 1 : speed.crowd;
             Callable<?> step = switch (task) {
                 case "lock" -> lockAndUnlock(speed.connect());
