@@ -184,8 +184,8 @@ export class TransactionAttempt implements OptimisticTransaction {
     const missingNodeChecks = [...reads.nodes.values()].includes(null) ? await this.#missingNodeChecks() : [];
     this.#operations = [...missingNodeChecks, ...this.#versionChecks(), ...this.#writeOperations()];
     const updatedPaths = this.#writes.flatMap(({ type, path }) => (type === "set" ? [path] : []));
-    const unprobedPaths = updatedPaths.filter((path) => !(this.#reusesMarker && reads.nodes.has(path)));
-    const probes = unprobedPaths.map((path) => this.#contention.probe(path));
+    const pathsToProbe = updatedPaths.filter((path) => !(this.#reusesMarker && reads.nodes.has(path)));
+    const probes = pathsToProbe.map((path) => this.#contention.probe(path));
     this.#journalAttempt ??= Journal.below(this.#source, this.#options, this.#markerParents()).begin(this.#deadline);
     // This validation is pipelined with the creation of the marker, so the second one is normally unnecessary.
     if (!this.#journalAttempt.isReady && !(await reads.validate())) return false;
