@@ -11,16 +11,17 @@ import { Mirror, type MirrorOptions } from "./mirror.ts";
 import { CacheSelection } from "./selection.ts";
 
 /**
- * A listener that receives the changes each time a cache publishes a new view (a consistent copy of the cached nodes).
- * It is not called for the initial load. A node that was deleted and re-created is reported as a deletion and a
- * creation.
+ * A listener that receives the changes each time a cache publishes a new view (a copy of the cached nodes). It is not
+ * called for the initial load. A node that was deleted and re-created is reported as a deletion and a creation. The list
+ * is empty if the only change is that the view has become consistent; see {@link Cache.isConsistent}.
  */
 export type CacheListener = (changes: readonly NodeChange[]) => void;
 
 /**
- * The base class of all caches. It provides the life cycle, staleness tracking and change notification.
+ * The base class of all caches. It provides the life cycle, status and change notification.
  *
- * A cache exposes a sequence of views. Each view is a consistent copy of the cached nodes as of one zxid.
+ * A cache exposes a sequence of views. Each view is a copy of the cached nodes as of one zxid, unless they change too
+ * fast for that; see {@link Cache.isConsistent}.
  *
  * @example
  * const cache: Cache<Buffer | null> = new TreeCache(zk, "/config");
@@ -67,11 +68,15 @@ export abstract class Cache<T> implements AsyncDisposable {
     this.#lifecycle = new Lifecycle(source, (stop, started) => {
       // A cancelled start may still have reads in flight, so each attempt gets a mirror of its own.
       this.mirror = new Mirror(source, mirrorOptions);
+      let wasInconsistent = false;
       return this.mirror.run(stop, (changes) => {
         this.#views++;
         // This also wakes the loops of `values`.
         started();
-        this.#notifyListeners(changes);
+        const { isConsistent } = this.mirror;
+        if (changes.length > 0 || (wasInconsistent && isConsistent)) this.#notifyListeners(changes);
+        wasInconsistent = !isConsistent;
+        for (const listener of [...this.#viewListeners]) callListener(source, listener, undefined);
       });
     });
     this.ended = this.#lifecycle.ended;
@@ -86,22 +91,27 @@ export abstract class Cache<T> implements AsyncDisposable {
     return this.#lifecycle.start(options, this);
   }
 
-  /** The zxid of the current view, or 0 before the first view. */
+  /** The zxid of the current view, or 0 before the first view. An inconsistent view may also have later changes. */
   get zxid(): number {
     return this.mirror.zxid;
   }
 
-  /** True while the client is connected to a server with a quorum, and knows of no change that the view is missing. */
+  /**
+   * True while the client is connected, and the cache is loaded and has caught up after the last reconnection. Writes do
+   * not make it false, so a health check can use it. It is false on a read-only server. It does not show whether the
+   * connected server is behind its leader.
+   */
   get isCurrent(): boolean {
     return this.mirror.isCurrent;
   }
 
   /**
-   * An upper bound on the staleness of the view, in milliseconds. While the cache is current, this is the time since
-   * the last contact with the server. It grows while the client is disconnected, and is Infinity before the first view.
+   * True if the current view equals the cached nodes at `zxid`, and thus contains all of a transaction or none of it.
+   * False before the first view, and if the nodes changed too fast to be read at one zxid. Each node then has a recent
+   * value, but the values may be from different times. A consistent view follows at the latest when the writes pause.
    */
-  get staleMs(): number {
-    return this.mirror.staleMs;
+  get isConsistent(): boolean {
+    return this.mirror.isConsistent;
   }
 
   /**
@@ -162,8 +172,6 @@ export abstract class Cache<T> implements AsyncDisposable {
   }
 
   #notifyListeners(changes: readonly NodeChange[]): void {
-    if (changes.length > 0)
-      for (const listener of [...this.#listeners.values()]) callListener(this.#source, listener, changes);
-    for (const listener of [...this.#viewListeners]) callListener(this.#source, listener, undefined);
+    for (const listener of [...this.#listeners.values()]) callListener(this.#source, listener, changes);
   }
 }

@@ -10,7 +10,7 @@ function drainChanges(changes: NodeChange[]): string[] {
 recipeTest("a tree cache loads all nodes and tracks their changes", async ({ server, zk, connect, advance }) => {
   await server.seed({ app: { a: "1", b: { c: "3" } }, other: "x" });
   const cache = new TreeCache(await connect(), "/app", { codec: text });
-  assert.equal(cache.staleMs, Number.POSITIVE_INFINITY);
+  assert.deepEqual([cache.isCurrent, cache.isConsistent], [false, false]);
   const changes: NodeChange[] = [];
   cache.onChange((batch) => changes.push(...batch));
   await cache.start();
@@ -84,23 +84,6 @@ recipeTest(
   },
   { settings: { extensionsEnabled: false } },
 );
-
-recipeTest("staleMs bounds the age of the view", async ({ server, zk, connect, advance }) => {
-  const cache = new NodeCache(await connect(), "/n", { codec: text });
-  await cache.start();
-  await advance(60_000);
-  assert.equal(cache.isCurrent, true);
-  assert.ok(cache.staleMs < 10_000 / 2, `${cache.staleMs} ms with a connection`);
-  server.pause();
-  await advance(6000);
-  assert.ok(cache.staleMs >= 6000, `${cache.staleMs} ms without one`);
-  server.resume();
-  await zk.create("/n", "1");
-  await advance(1000);
-  assert.deepEqual([cache.value, cache.isCurrent], ["1", true]);
-  assert.ok(cache.staleMs < 10_000 / 2, `${cache.staleMs} ms afterwards`);
-  await cache.close();
-});
 
 recipeTest(
   "a cache continues in a renewed session, and fails if the session is not renewed",

@@ -4,7 +4,7 @@ import type { CacheOptions } from "./cache-options.ts";
 import type { CachedNode } from "./node-table.ts";
 
 /**
- * Caches the children of a node and their data. Each view is consistent as of one zxid. Corresponds to Curator's
+ * Caches the children of a node and their data. Each view says whether it is consistent. Corresponds to Curator's
  * `PathChildrenCache`.
  *
  * @example

@@ -10,6 +10,7 @@ import { Deadline, isSessionReplaced, NO_TIMEOUT, onAuthAdded, retryInSession } 
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
 import { checkChroot } from "../core/parents.ts";
+import { BusyNodes } from "./busy-nodes.ts";
 import type { CacheOptions } from "./cache-options.ts";
 import type { NodeChange } from "./changes/differences.ts";
 import { differences } from "./changes/differences.ts";
@@ -39,7 +40,8 @@ interface SubtreeCopy<T> {
 const MAX_READS = 500;
 
 /**
- * Maintains an in-memory copy of a subtree that is always consistent as of one zxid.
+ * Maintains an in-memory copy of a subtree. The copy is consistent as of one zxid, unless waiting for that would
+ * let it fall behind.
  *
  * ```text
  * add watch ─► read all nodes ─► events ─► read the affected nodes ─► publish a view ─► …
@@ -55,13 +57,15 @@ const MAX_READS = 500;
 export class Mirror<T> {
   /** The zxid of the published copy, or 0 until the initial load has completed. */
   zxid = 0;
+  /** Whether the published copy equals the subtree at `zxid`. */
+  isConsistent = false;
   readonly #source: ErrorSource;
   readonly #zk: ZooKeeper;
   readonly #path: string;
   readonly #options: MirrorOptions<T>;
   readonly #reader: NodeReader<T>;
   #published: SubtreeCopy<T>;
-  /** A reloaded copy that has not been published yet. */
+  /** A copy that is being loaded, or is loaded and not published yet. */
   #next: SubtreeCopy<T> | null = null;
   #timeline = new Timeline<T>();
   #hasGap = false;
@@ -70,8 +74,12 @@ export class Mirror<T> {
   /** The options of requests that are repeated until they succeed. Their signal stops the mirror. */
   #limits: CallOptions = NO_TIMEOUT;
   #onView: ViewListener = () => undefined;
-  /** The monotonic time since which the view may be stale, or null while it is current. */
-  #staleSinceMs: number | null = null;
+  /** Whether the view has all changes from before the last load or reconnection. */
+  #isCaughtUp = false;
+  /** Whether a request has been sent since the last gap or change of the session's state. */
+  #hasSentRequest = false;
+  /** The position in the timeline before which all missed events lie, or null until a response has proved that. */
+  #missedEventsEnd: number | null = null;
   /** Whether an event has arrived or the session's state has changed since `#catchUp` sent its last requests. */
   #isAwake = false;
   #wake: () => void = () => undefined;
@@ -97,22 +105,7 @@ export class Mirror<T> {
 
   get isCurrent(): boolean {
     // Reading the state makes the client notice a process pause.
-    return this.#zk.state === "connected" && this.zxid > 0 && this.#staleSinceMs === null && !this.#isEnded;
-  }
-
-  /** An upper bound on the staleness of the view, in milliseconds. */
-  get staleMs(): number {
-    if (this.zxid === 0) return Number.POSITIVE_INFINITY;
-    return this.#staleSinceMs === null ? this.#msSinceLastContact : this.#nowMs - this.#staleSinceMs;
-  }
-
-  get #nowMs(): number {
-    return this.#zk.environment.clock.monotonicMs();
-  }
-
-  /** The time since the client sent the last packet that the server responded to. */
-  get #msSinceLastContact(): number {
-    return Math.max(0, this.#zk.sessionTimeoutMs - this.#zk.sessionRemainingMs);
+    return this.#zk.state === "connected" && this.#isCaughtUp && !this.#isEnded;
   }
 
   #emptyCopy(): SubtreeCopy<T> {
@@ -159,11 +152,12 @@ export class Mirror<T> {
     while (!this.#isEnded) {
       try {
         if (this.zxid === 0 || this.#hasGap) await this.#reload(watch);
-        await this.#catchUp();
+        await this.#catchUp(watch);
         await this.#waitForEvent();
       } catch (error) {
         if (!isSessionReplaced(this.#zk, error)) throw error;
         this.#hasGap = true;
+        this.#markStale();
       }
     }
     if (this.#isLost) await throwWatchLost(this.#zk, this.#path);
@@ -176,10 +170,15 @@ export class Mirror<T> {
   #onWatchEvent(event: WatchEvent | LostEvent): void {
     if (event.type === "childrenChanged" || this.#levelOf(event.path) > this.#options.depth) return;
     if (event.path !== this.#path && !this.#options.includes(event.path)) return;
-    this.#markStale();
+    if (event.type === "lost" || event.type === "gap") this.#markStale();
     if (event.type === "lost") this.#isLost = true;
     else if (event.type === "gap") this.#hasGap = true;
     else this.#timeline.push(event);
+    if (this.#timeline.needsCompaction) {
+      const { nodes } = this.#next ?? this.#published;
+      this.#timeline.compact((path) => nodes.has(path) || this.#reader.isReading(path));
+    }
+    this.#wakeUp();
   }
 
   /** Returns the depth of `path` below the cache's root. */
@@ -191,7 +190,13 @@ export class Mirror<T> {
   }
 
   #markStale(): void {
-    this.#staleSinceMs ??= this.#nowMs - this.#msSinceLastContact;
+    this.#isCaughtUp = false;
+    this.#hasSentRequest = false;
+    this.#missedEventsEnd = null;
+    this.#wakeUp();
+  }
+
+  #wakeUp(): void {
     this.#isAwake = true;
     this.#wake();
   }
@@ -209,9 +214,10 @@ export class Mirror<T> {
 
   async #reload(watch: Watch): Promise<void> {
     this.#hasGap = false;
-    this.#next = null;
+    this.#hasSentRequest = true;
     this.#timeline = new Timeline();
     const copy = this.#emptyCopy();
+    this.#next = copy;
     const onNodeRead = (path: string, reading: ReadResult<T> | null): Promise<void> | undefined => {
       if (reading === null) return undefined;
       const { mzxid, pzxid } = reading.stat;
@@ -234,7 +240,6 @@ export class Mirror<T> {
     copy.since = Math.max(copy.since, watch.zxid);
     copy.nodes.shrinkToFit();
     this.#timeline.begin();
-    this.#next = copy;
   }
 
   /** Reuses the published value of an unchanged node, so that its object identity is stable. */
@@ -251,28 +256,55 @@ export class Mirror<T> {
   }
 
   /**
-   * Applies pending events. Sends at least one request, because its response proves that all earlier events have
-   * arrived.
+   * Applies pending events, in rounds of reads. Sends at least one request, because its response proves that all
+   * earlier events have arrived.
    */
-  async #catchUp(): Promise<void> {
+  async #catchUp(watch: Watch): Promise<void> {
     const timeline = this.#timeline;
+    const busyNodes = new BusyNodes();
     while (!this.#shouldAbandonReads) {
       this.#isAwake = false;
-      const pushedAtRequest = timeline.pushed;
-      const confirmedZxid = this.#zk.session.lastZxid ?? 0;
-      const onResult = (path: string, reading: ReadResult<T> | null): undefined => {
-        timeline.recordRead(path, reading, pushedAtRequest);
-      };
-      const { pathsToRead } = timeline;
-      if (pathsToRead.length === 0) await this.#roundTrip();
-      else await this.#reader.readAll(pathsToRead, onResult, () => this.#shouldAbandonReads);
+      const pushedAtRequest = timeline.startRound();
+      // The responses of the load or of the previous round came after any replayed events.
+      if (this.#hasSentRequest) this.#missedEventsEnd ??= pushedAtRequest;
+      this.#hasSentRequest = true;
+      const zxidAtRequest = this.#zk.session.lastZxid ?? 0;
+      await this.#readChangedNodes(busyNodes, pushedAtRequest);
       if (this.#shouldAbandonReads) return;
-      const steps = timeline.take(pushedAtRequest);
-      // If the client has reconnected meanwhile, the responses may be from before the events that it missed.
-      if (timeline.length === 0 && this.#zk.state === "connected" && !this.#isAwake) this.#staleSinceMs = null;
-      if (steps !== null) this.#publish(steps, timeline.length === 0 ? confirmedZxid : 0);
+
+      let steps = timeline.take(pushedAtRequest);
+      const isBehind = steps === null || timeline.hasStepsBefore(pushedAtRequest);
+      const canWait = !isBehind || (!timeline.isOverdue && busyNodes.isCheapToRead(timeline.pathsToRead));
+      if (!canWait) steps = [...(steps ?? []), ...timeline.takeInconsistent(pushedAtRequest)];
+      if (steps === null) continue;
+
+      const lacksMissedEvents = timeline.hasStepsBefore(this.#missedEventsEnd ?? timeline.pushed);
+      if (this.#hasSentRequest && !lacksMissedEvents && this.#zk.state === "connected") this.#isCaughtUp = true;
+      let confirmedZxid = timeline.length === 0 || !canWait ? zxidAtRequest : 0;
+      // Only a later response can date an event that has no zxid.
+      if (timeline.length === 0 && steps.at(-1)?.zxid === null) confirmedZxid = Math.max(confirmedZxid, watch.zxid);
+      this.#publish(steps, { confirmedZxid, isConsistent: canWait });
       if (timeline.length === 0) return;
     }
+  }
+
+  async #readChangedNodes(busyNodes: BusyNodes, pushedAtRequest: number): Promise<void> {
+    const timeline = this.#timeline;
+    const { pathsToRead } = timeline;
+    if (pathsToRead.length === 0) return this.#roundTrip();
+    const onResult = (path: string, reading: ReadResult<T> | null): undefined => {
+      busyNodes.recordSize(path, reading?.stat.dataLength ?? 0);
+      timeline.recordRead(path, reading, pushedAtRequest);
+    };
+    const readEach = (paths: string[]) => this.#reader.readAll(paths, onResult, () => this.#shouldAbandonReads);
+    const busyPaths = new Set(busyNodes.startRound(pathsToRead));
+    if (!this.#reader.canMultiRead) busyPaths.clear();
+    const [, hasReadBusyPaths] = await Promise.all([
+      readEach(pathsToRead.filter((path) => !busyPaths.has(path))),
+      busyPaths.size === 0 ||
+        this.#reader.readAtomically([...busyPaths], onResult, (path) => timeline.hasStepsFor(path)),
+    ]);
+    if (!hasReadBusyPaths) await readEach(pathsToRead.filter((path) => busyPaths.has(path)));
   }
 
   async #roundTrip(): Promise<void> {
@@ -285,7 +317,10 @@ export class Mirror<T> {
   }
 
   /** Publishes a view. `confirmedZxid` is a zxid up to which the subtree is known to have no further changes. */
-  #publish(steps: readonly Step<T>[], confirmedZxid: number): void {
+  #publish(
+    steps: readonly Step<T>[],
+    { confirmedZxid, isConsistent }: { confirmedZxid: number; isConsistent: boolean },
+  ): void {
     const next = this.#next;
     const isFirst = this.zxid === 0;
     const before = this.#published;
@@ -294,7 +329,9 @@ export class Mirror<T> {
     let changes = apply(this.#published, steps, this.#options.keepLast);
     if (next !== null) changes = isFirst ? [] : differences(before.nodes, next.nodes);
     this.zxid = Math.max(next?.since ?? this.zxid, confirmedZxid, steps.at(-1)?.zxid ?? 0);
-    if (next === null && changes.length === 0) return;
+    const wasConsistent = this.isConsistent;
+    this.isConsistent = isConsistent;
+    if (next === null && changes.length === 0 && isConsistent === wasConsistent) return;
     this.#reportProblem(isFirst ? [...this.problems.keys()] : changes.map(({ path }) => path));
     this.#onView(changes);
   }

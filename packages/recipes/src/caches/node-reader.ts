@@ -3,6 +3,7 @@ import {
   type CallOptions,
   CodecError,
   type DataCodec,
+  type GetDataResult,
   NoAuthError,
   NoNodeError,
   SessionExpiredError,
@@ -33,6 +34,13 @@ const UNREADABLE_STAT: Stat = {
   pzxid: -1,
 };
 
+/** Returns the result for a missing or unreadable node, and throws any other error. */
+function resultOfError<T>(error: unknown): ReadResult<T> | null {
+  if (error instanceof NoNodeError) return null;
+  if (error instanceof NoAuthError) return { data: undefined, stat: UNREADABLE_STAT, problem: error };
+  throw error;
+}
+
 /** Receives each result. If it returns a promise, `readAll` waits for it. */
 type ResultHandler<T> = (path: string, reading: ReadResult<T> | null) => Promise<void> | undefined;
 
@@ -41,11 +49,49 @@ export class NodeReader<T> {
   readonly #zk: ZooKeeper;
   readonly #codec: DataCodec<T> | undefined;
   readonly #maxReads: number;
+  #pathsInFlight = new Set<string>();
+  /** False once a multiRead has failed for a reason that would recur. */
+  canMultiRead = true;
 
   constructor(zk: ZooKeeper, { codec, maxReads }: ReaderOptions<T>) {
     this.#zk = zk;
     this.#codec = codec;
     this.#maxReads = maxReads;
+  }
+
+  /** Whether the latest `readAll` has requested a node and not yet passed it on. */
+  isReading(path: string): boolean {
+    return this.#pathsInFlight.has(path);
+  }
+
+  /**
+   * Reads `paths` in one multiRead, and passes on the nodes for which `isWanted` is true after the response. Returns
+   * false if the request failed, in which case the caller must use `readAll`.
+   */
+  async readAtomically(
+    paths: readonly string[],
+    onResult: ResultHandler<T>,
+    isWanted: (path: string) => boolean,
+  ): Promise<boolean> {
+    const reads = this.#zk.multiRead();
+    for (const path of paths) reads.getData(path);
+    try {
+      const results: PromiseSettledResult<GetDataResult>[] = await reads.commit(NO_TIMEOUT);
+      await Promise.all(
+        results.map(async (result, index) => {
+          const path = paths[index] as string;
+          if (!isWanted(path)) return;
+          const reading =
+            result.status === "fulfilled" ? this.#resultOf(path, result.value) : resultOfError<T>(result.reason);
+          await onResult(path, await reading);
+        }),
+      );
+      return true;
+    } catch (error) {
+      // Do not exceed a size limit twice, because an oversized response closes the connection.
+      if (!isTransient(this.#zk, error)) this.canMultiRead = false;
+      return false;
+    }
   }
 
   /**
@@ -54,7 +100,16 @@ export class NodeReader<T> {
    * @throws SessionExpiredError, or any other error that is not specific to one node
    */
   readAll(paths: string[], onResult: ResultHandler<T>, shouldStop: () => boolean): Promise<boolean> {
-    const readOne = (path: string): Promise<void> => this.#read(path).then((reading) => onResult(path, reading));
+    // The reads of an abandoned call must not remove the paths of this one.
+    const pathsInFlight = new Set<string>();
+    this.#pathsInFlight = pathsInFlight;
+    const readOne = (path: string): Promise<void> => {
+      pathsInFlight.add(path);
+      return this.#read(path).then((reading) => {
+        pathsInFlight.delete(path);
+        return onResult(path, reading);
+      });
+    };
     return new Promise((resolve, reject) => {
       let inFlight = 0;
       const sendMore = (): void => {
@@ -83,17 +138,12 @@ export class NodeReader<T> {
   }
 
   #read(path: string): Promise<ReadResult<T> | null> {
-    return this.#zk.getData(path, NO_TIMEOUT).then(
-      ({ data, stat }) => {
-        const raw = { data, stat, checksum: data === null ? -1 : crc32(data) };
-        return this.#codec === undefined ? (raw as ReadResult<T>) : this.#decode(path, raw, this.#codec);
-      },
-      (error) => {
-        if (error instanceof NoNodeError) return null;
-        if (error instanceof NoAuthError) return { data: undefined, stat: UNREADABLE_STAT, problem: error };
-        throw error;
-      },
-    );
+    return this.#zk.getData(path, NO_TIMEOUT).then((node) => this.#resultOf(path, node), resultOfError<T>);
+  }
+
+  #resultOf(path: string, { data, stat }: GetDataResult): ReadResult<T> | Promise<ReadResult<T>> {
+    const raw = { data, stat, checksum: data === null ? -1 : crc32(data) };
+    return this.#codec === undefined ? (raw as ReadResult<T>) : this.#decode(path, raw, this.#codec);
   }
 
   async #decode(path: string, raw: ReadResult<Buffer | null>, codec: DataCodec<T>): Promise<ReadResult<T>> {

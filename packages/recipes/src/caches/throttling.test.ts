@@ -71,7 +71,7 @@ for (const [name, follow] of Object.entries(FOLLOWERS)) {
           const isCorrect = (): boolean => follower.view()[`${root}/a`] === mzxid;
           await advance();
           for (let waitedMs = 0; !isCorrect(); waitedMs += 50) {
-            assert.ok(!follower.isCurrent(), `request ${nth}: isCurrent with an old view`);
+            assert.ok(!(isDisconnected && follower.isCurrent()), `request ${nth}: isCurrent without a missed change`);
             assert.ok(waitedMs < 5000, `request ${nth}: no progress`);
             await advance(50);
           }

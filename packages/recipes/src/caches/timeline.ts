@@ -1,4 +1,5 @@
 import type { NodeEvent, Stat } from "@vivarium/client";
+import { parentOf } from "../core/parents.ts";
 
 export interface ReadResult<T> {
   readonly data: T | undefined;
@@ -17,9 +18,16 @@ export interface Step<T> {
   readonly zxid: number | null;
   /** The node after this step: null if it had been deleted again, undefined if not known yet. */
   reading: ReadResult<T> | null | undefined;
+  /** The result of a read that was sent after this step. It may include later steps. */
+  laterReading?: ReadResult<T>;
   /** The number of steps pushed before this one. */
   readonly position: number;
 }
+
+/** The number of rounds of reads for which a step may wait for a consistent view. */
+const MAX_ROUNDS = 4;
+/** The least number of steps that are pushed between two compactions. */
+const COMPACTION_STEPS = 10_000;
 
 /**
  * Combines watch events and read results into consistent views. An event names the changed node but not its data, and a
@@ -31,8 +39,8 @@ export interface Step<T> {
  * view?     yes          no               no           yes: all data up to here is known
  * ```
  *
- * A read result is attached to the event whose zxid equals its mzxid. Thus a node that is written faster than it can be
- * read does not block updates of other nodes.
+ * A read result is attached to the event whose zxid equals its mzxid. Under steady writes there may be no point at
+ * which all data is known. `takeInconsistent` then bounds the staleness, and `compact` bounds the memory.
  *
  * The timeline performs no I/O. It relies on ZooKeeper's ordering guarantee: the events of a transaction arrive before
  * any response that reflects the transaction.
@@ -41,24 +49,58 @@ export class Timeline<T> {
   #steps: Step<T>[] = [];
   readonly #byPath = new Map<string, Step<T>[]>();
   /**
-   * The number of steps that the first view must include. An earlier view would be inconsistent, because the initial
-   * load read the nodes at different times.
+   * The number of steps that the next consistent view must include. Before that point, the nodes were read at different
+   * times (by the initial load or for an inconsistent view), or steps have been dropped by `compact`.
    */
   #floor = 0;
   #pushed = 0;
+  /** The value of `pushed` at the start of each of the last rounds, oldest first. */
+  readonly #roundStarts: number[] = [];
+  /** The value of `pushed` at which the steps of the current round are due for compaction. */
+  #compactAt = COMPACTION_STEPS;
 
   /** The number of pending steps. */
   get length(): number {
     return this.#steps.length;
   }
 
-  /** The total number of steps pushed. Record it when sending a request, and pass it to `recordRead` and `take`. */
+  /** The total number of steps pushed. */
   get pushed(): number {
     return this.#pushed;
   }
 
+  /** Whether a step has waited too long for a consistent view. */
+  get isOverdue(): boolean {
+    return this.hasStepsBefore(this.#roundStarts.at(-MAX_ROUNDS) ?? 0);
+  }
+
+  get needsCompaction(): boolean {
+    return this.#pushed >= this.#compactAt;
+  }
+
+  /** Whether the view lacks one of the first `position` events. */
+  hasStepsBefore(position: number): boolean {
+    return (this.#steps[0]?.position ?? position) < position;
+  }
+
+  hasStepsFor(path: string): boolean {
+    return this.#byPath.has(path);
+  }
+
+  /** Starts a round, which must read all `pathsToRead`. Returns the `pushedAtRequest` of its requests. */
+  startRound(): number {
+    this.#compactAt = this.#pushed + COMPACTION_STEPS;
+    this.#roundStarts.push(this.#pushed);
+    if (this.#roundStarts.length > MAX_ROUNDS) this.#roundStarts.shift();
+    return this.#pushed;
+  }
+
   push({ type, path, zxid }: NodeEvent): void {
-    const step: Step<T> = { type, path, zxid, reading: undefined, position: this.#pushed++ };
+    this.#append({ type, path, zxid, reading: undefined, position: this.#pushed++ });
+  }
+
+  #append(step: Step<T>): void {
+    const { path } = step;
     this.#steps.push(step);
     const pathSteps = this.#byPath.get(path);
     if (pathSteps === undefined) this.#byPath.set(path, [step]);
@@ -98,6 +140,7 @@ export class Timeline<T> {
       reading === null && steps.some(({ type, position }) => type === "deleted" && position >= pushedAtRequest);
     const step = exact ?? (isDeletedLater ? undefined : before);
     if (step !== undefined) step.reading = reading;
+    if (before !== undefined && reading !== null) before.laterReading = reading;
   }
 
   /**
@@ -118,15 +161,53 @@ export class Timeline<T> {
     if (end === -1) return null;
     this.#floor = 0;
     const completedSteps = this.#steps.slice(0, end);
-    this.#steps = this.#steps.slice(end);
-    // A replay can queue very many steps for one path, so remove them in one pass.
-    const lastPosition = completedSteps.at(-1)?.position ?? -1;
-    for (const path of new Set(completedSteps.map((step) => step.path))) {
-      const remaining = this.#byPath.get(path)?.filter(({ position }) => position > lastPosition) ?? [];
-      if (remaining.length === 0) this.#byPath.delete(path);
-      else this.#byPath.set(path, remaining);
-    }
+    if (end > 0) this.#replaceSteps(this.#steps.slice(end));
     return completedSteps;
+  }
+
+  /**
+   * Removes and returns all steps from before the round that has just completed, with data that may be newer than they
+   * are. Each node that is wrong as a result has a later step, which corrects it.
+   */
+  takeInconsistent(pushedAtRequest: number): Step<T>[] {
+    const steps = this.#steps.filter(({ position }) => position < pushedAtRequest);
+    this.#replaceSteps(this.#steps.slice(steps.length));
+    this.#floor = this.length;
+    /** The nodes that were deleted before they could be read, and their descendants. Their deletions are pending. */
+    const vanished = new Set<string>();
+    for (const [path, last] of new Map(steps.map((step) => [step.path, step]))) {
+      if (!isKnown(last)) last.reading = last.laterReading;
+      if (!isKnown(last)) vanished.add(path);
+    }
+    for (const { path } of steps) if (vanished.has(parentOf(path))) vanished.add(path);
+    return steps.filter(({ type, path }) => type === "deleted" || !vanished.has(path));
+  }
+
+  /**
+   * Reduces the steps since the start of the round to their net effect. A path keeps at most its first deletion, its
+   * last creation and its last update. A node that was created and deleted unseen keeps nothing.
+   * @param mayBeCached Whether the copy to which the steps will be applied may contain a node.
+   */
+  compact(mayBeCached: (path: string) => boolean): void {
+    const roundStart = this.#roundStarts.at(-1) ?? 0;
+    // The last step gives the next view its zxid.
+    const kept = new Set([this.#steps.at(-1)]);
+    for (const [path, pathSteps] of this.#byPath) {
+      const steps = pathSteps.filter(({ position }) => position >= roundStart);
+      if (steps.length < pathSteps.length || mayBeCached(path)) kept.add(steps.find(({ type }) => type === "deleted"));
+      const sinceDeletion = steps.slice(steps.findLastIndex(({ type }) => type === "deleted") + 1);
+      kept.add(sinceDeletion.find(({ type }) => type === "created"));
+      kept.add(sinceDeletion.at(-1));
+    }
+    this.#replaceSteps(this.#steps.filter((step) => step.position < roundStart || kept.has(step)));
+    this.#floor = this.#steps.length;
+    this.#compactAt = this.#pushed + Math.max(COMPACTION_STEPS, this.length);
+  }
+
+  #replaceSteps(steps: readonly Step<T>[]): void {
+    this.#steps = [];
+    this.#byPath.clear();
+    for (const step of steps) this.#append(step);
   }
 
   #isBoundary(index: number, pushedAtRequest: number): boolean {

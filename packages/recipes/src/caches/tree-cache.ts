@@ -14,7 +14,7 @@ export interface TreeCacheOptions<T> extends CacheOptions<T> {
 const OPTIONS: OptionNames<TreeCacheOptions<unknown>> = { ...CACHE_OPTIONS, depth: true };
 
 /**
- * Caches a subtree in memory. Each view is consistent as of one zxid. Corresponds to Curator's `CuratorCache` and
+ * Caches a subtree in memory. Each view says whether it is consistent. Corresponds to Curator's `CuratorCache` and
  * kazoo's `TreeCache`.
  *
  * @example

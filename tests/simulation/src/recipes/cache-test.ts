@@ -1,6 +1,6 @@
 /**
- * The common test of all caches. Each view must equal the tree at the zxid that the cache reports, and a cache that says
- * `isCurrent` must have every change that its client has seen.
+ * The common test of all caches. Each view that says `isConsistent` must equal the tree at the zxid that the cache reports,
+ * and a cache that says `isCurrent` must have every change that its client had seen when it last connected.
  */
 import type { WaitOptions } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
@@ -15,7 +15,7 @@ const LONGEST_MS = 3000;
 const LONGEST_POLL_MS = 200;
 const WRITES_WHILE_LOADING = 4;
 
-interface AnyCache extends Pick<Cache<unknown>, "zxid" | "isCurrent" | "onChange" | "close"> {
+interface AnyCache extends Pick<Cache<unknown>, "zxid" | "isCurrent" | "isConsistent" | "onChange" | "close"> {
   start(options: WaitOptions): Promise<unknown>;
 }
 
@@ -51,23 +51,27 @@ const format = (view: string[]): string => view.sort().join(" ");
  */
 export function checkWhileCurrent(
   { zk, rng, sleep, fail }: RecipeTestContext,
-  cache: Pick<AnyCache, "isCurrent">,
+  cache: Pick<AnyCache, "zxid" | "isCurrent" | "isConsistent">,
   { view, expectedAt }: { view(): string; expectedAt(zxid: number): string },
 ): () => void {
   let isStopped = false;
+  let zxidAtConnect = zk.session.lastZxid ?? 0;
+  const stopListening = zk.onSessionEvent(({ type }) => {
+    if (type === "connected") zxidAtConnect = zk.session.lastZxid ?? 0;
+  });
   const poll = async (): Promise<void> => {
     for (; !isStopped; await sleep(rng.ms(1, LONGEST_POLL_MS))) {
       if (!cache.isCurrent) continue;
       if (zk.state !== "connected") fail(`a cache says isCurrent while its client is ${zk.state}`);
-      const { lastZxid = 0 } = zk.session;
-      // The last zxid may come from the event of another watch, with this cache's event still on its way.
-      if (view() === expectedAt(lastZxid) || view() === expectedAt(lastZxid - 1)) continue;
-      fail(`a cache says isCurrent with ${view()}, but at 0x${zxidHex(lastZxid)} the tree has ${expectedAt(lastZxid)}`);
+      const zxid = Math.max(cache.zxid, zxidAtConnect);
+      if (cache.isConsistent ? view() === expectedAt(zxid) : cache.zxid >= zxidAtConnect) continue;
+      fail(`a cache says isCurrent with ${view()}, but at 0x${zxidHex(zxid)} the tree has ${expectedAt(zxid)}`);
     }
   };
   void poll();
   return () => {
     isStopped = true;
+    stopListening();
   };
 }
 
@@ -84,7 +88,9 @@ export function createCacheTest<C extends AnyCache>(spec: CacheSpec<C>): RecipeT
   /** Starts a cache with a listener that sometimes throws, and records its views until `use` ends. */
   async function follow(context: RecipeTestContext, timeoutMs: number, use: (cache: C) => Promise<void>) {
     const cache = make(context);
-    const recordView = (): void => context.recordResult(`${VIEW}${cache.zxid} ${format(viewOf(cache))}`);
+    const recordView = (): void => {
+      if (cache.isConsistent) context.recordResult(`${VIEW}${cache.zxid} ${format(viewOf(cache))}`);
+    };
     cache.onChange(() => {
       recordView();
       if (context.rng.chance(0.1)) throw new PlannedError("a cache listener fails");
@@ -114,8 +120,11 @@ export function createCacheTest<C extends AnyCache>(spec: CacheSpec<C>): RecipeT
       follow(context, Number.POSITIVE_INFINITY, async (cache) => {
         const { model } = context.committedHistory;
         await context.untilHealed();
-        const isCurrent = () => format(viewOf(cache)) === format(expectedAt(model, Number.POSITIVE_INFINITY));
-        await eventually(context, `the cache of ${path} catches up`, isCurrent);
+        const isCaughtUp = () =>
+          cache.isCurrent &&
+          cache.isConsistent &&
+          format(viewOf(cache)) === format(expectedAt(model, Number.POSITIVE_INFINITY));
+        await eventually(context, `the cache of ${path} catches up`, isCaughtUp);
       }),
     check: ({ model, report }, results) => {
       for (const entry of results) {

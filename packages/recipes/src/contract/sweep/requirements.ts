@@ -77,16 +77,27 @@ export function countIncrements(context: BusyContext<unknown>, read: () => Promi
     );
 }
 
-/** Starts a cache of the client under test, and requires that its view equals the tree whenever it is current. */
+/**
+ * Starts a cache of the client under test. While it is current, a consistent view must equal the tree, unless the client
+ * has seen a later zxid than the view's. In the end it must equal the tree in any case.
+ */
 export function followTree<
-  Cache extends AsyncDisposable & { isCurrent: boolean; ended: Promise<void>; start(): Promise<Cache> },
+  Cache extends AsyncDisposable & {
+    zxid: number;
+    isCurrent: boolean;
+    isConsistent: boolean;
+    ended: Promise<void>;
+    start(): Promise<Cache>;
+  },
 >(context: BusyContext<unknown>, cache: Cache, { view, tree }: { view(): unknown; tree(): unknown }): void {
   const { self, require } = context;
   self.keepOpen("the cache", () => cache.start());
   context.eventually("the cache is current", () => cache.isCurrent);
+  context.eventually("the view equals the tree", () => cache.isConsistent && isDeepStrictEqual(view(), tree()));
   context.always(() => {
     if (!cache.isCurrent) return;
     require(self.zk.state === "connected", `isCurrent is true, but the client is ${self.zk.state}`);
+    if (!cache.isConsistent || cache.zxid < (self.zk.session.lastZxid ?? 0)) return;
     const [actual, expected] = [view(), tree()];
     if (isDeepStrictEqual(actual, expected)) return;
     require(false, `isCurrent is true, but the view is ${JSON.stringify(actual)}, not ${JSON.stringify(expected)}`);
