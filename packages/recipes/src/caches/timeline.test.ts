@@ -1,6 +1,6 @@
 /**
- * Tests the timeline against a tree that changes randomly while it is read. Every view must equal the tree after some
- * transaction, and the last view must equal the final tree.
+ * Tests the timeline against a tree that changes randomly while it is read. Every consistent view must equal the tree
+ * after some transaction, and the last view must equal the final tree.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -80,7 +80,7 @@ class ModelCache {
    */
   catchUp(randomInt: RandomInt, betweenReads: () => void): boolean {
     const { timeline } = this;
-    const pushedAtRequest = timeline.pushed;
+    const pushedAtRequest = timeline.startRound();
     const responses = timeline.pathsToRead.map((path) => {
       betweenReads();
       return { path, reading: this.#server.read(path), events: this.#server.events.length };
@@ -91,20 +91,23 @@ class ModelCache {
       const next = Math.min(this.#server.events.length, events - received + randomInt(2));
       this.receive(next);
       received += next;
+      if (randomInt(8) === 0) timeline.compact((cached) => this.view.has(cached));
       timeline.recordRead(path, reading, pushedAtRequest);
     }
     if (responses.length === 0) this.receive();
     const steps = timeline.take(pushedAtRequest);
-    for (const { type, path, reading } of steps ?? []) {
+    const givesUp = timeline.hasStepsBefore(pushedAtRequest) && randomInt(3) === 0;
+    const inconsistentSteps = givesUp ? timeline.takeInconsistent(pushedAtRequest) : [];
+    for (const { type, path, reading } of [...(steps ?? []), ...inconsistentSteps]) {
       if (type === "deleted" || reading === null) this.view.delete(path);
       else if (reading !== undefined) this.view.set(path, reading.stat);
     }
-    return steps !== null;
+    return steps !== null && !givesUp;
   }
 }
 
 for (const sendsZxid of [true, false]) {
-  test(`every view equals a past state of the tree${sendsZxid ? "" : ", even if events have no zxid"}`, () => {
+  test(`every consistent view equals a past state of the tree${sendsZxid ? "" : ", even if events have no zxid"}`, () => {
     for (let seed = 1; seed <= 5000; seed++) {
       const randomInt = createRng(seed);
       const server = new Server(randomInt);
@@ -161,4 +164,17 @@ test("the first view waits for a read of a node that was re-created during the i
   timeline.push({ type: "created", path: "/a", zxid: 7 });
   timeline.begin();
   assert.deepEqual([timeline.take(timeline.pushed), timeline.pathsToRead], [null, ["/a"]]);
+});
+
+test("the pending steps are bounded while no read completes", () => {
+  const timeline = new Timeline<string>();
+  timeline.startRound();
+  for (let zxid = 1; zxid <= 20_000; zxid++) {
+    timeline.push({ type: "dataChanged", path: "/hot", zxid });
+    timeline.push({ type: "created", path: `/n${zxid}`, zxid });
+    timeline.push({ type: "deleted", path: `/n${zxid - 1}`, zxid });
+    if (timeline.needsCompaction) timeline.compact((path) => path === "/hot" || path === "/n0");
+    assert.ok(timeline.length < 10_010);
+  }
+  assert.deepEqual([timeline.pathsToRead.sort(), timeline.hasStepsFor("/n0")], [["/hot", "/n20000"], true]);
 });

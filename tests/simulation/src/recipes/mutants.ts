@@ -34,6 +34,8 @@ function runSeeds(workload: WorkloadChoice, count: number): Scenario["run"] {
  */
 const LEFT_BEHIND = /recipes leave nothing behind|every client gets its replies/;
 
+const WRONG_VIEW = /a cache matches the tree at its zxid|a cache says isCurrent with/;
+
 /** Disables fencing: a holder that has lost its lock keeps writing. */
 const UNGUARDED = {
   file: "recipes/core/guarded.ts",
@@ -246,7 +248,7 @@ export const scenarios: readonly Scenario[] = [
         file: "recipes/caches/mirror.ts",
         from: 'else if (event.type === "gap") this.#hasGap = true;',
         to: 'else if (event.type === "gap") return;',
-        fails: /a cache matches the tree at its zxid/,
+        fails: WRONG_VIEW,
       },
       {
         bug: "a late read is treated as the state at the time of the event",
@@ -270,6 +272,36 @@ export const scenarios: readonly Scenario[] = [
           },
         ],
         fails: /a cache says isCurrent with/,
+      },
+    ],
+  },
+  {
+    about: ["CuratorCache"],
+    title: "an overloaded cache matches the tree whenever it says that it is consistent",
+    // With these limits, a few concurrent writes overload a cache.
+    setupEdits: [
+      { file: "recipes/caches/timeline.ts", from: "MAX_ROUNDS = 4", to: "MAX_ROUNDS = 1" },
+      {
+        file: "recipes/caches/timeline.ts",
+        from: "return this.#pushed >= this.#compactAt;",
+        to: "return this.#pushed % 5 === 0;",
+      },
+    ],
+    run: runSeeds("recipes:treeCache", 30),
+    mutants: [
+      {
+        bug: "every view says that it is consistent",
+        file: "recipes/caches/mirror.ts",
+        from: "isConsistent: canWait",
+        to: "isConsistent: true",
+        fails: WRONG_VIEW,
+      },
+      {
+        bug: "compaction drops the deletion of a cached node",
+        file: "recipes/caches/timeline.ts",
+        from: "|| mayBeCached(path)",
+        to: "",
+        fails: WRONG_VIEW,
       },
     ],
   },
