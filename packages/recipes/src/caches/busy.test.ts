@@ -59,7 +59,10 @@ async function connectUnderLoad({ server, zk, connect, advance }: TestContext, {
   isWriting = true;
   const until = async (what: string, isDone: () => boolean): Promise<void> => {
     for (let steps = 0; !isDone(); steps++) {
-      assert.ok(steps < 300, `no progress: ${what}`);
+      if (steps === 300) {
+        await stopWriting();
+        assert.fail(`no progress: ${what}`);
+      }
       await advance(10);
     }
   };
