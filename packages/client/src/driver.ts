@@ -109,6 +109,11 @@ export class Driver implements MachineDriver, GuardedSession {
     this.#flushSoon();
   }
 
+  countLocks(change: 1 | -1): void {
+    this.machine.lockClock.locks += change;
+    if (change > 0) this.#arm();
+  }
+
   useHosts(hosts: readonly Host[]): void {
     this.machine.useHosts(hosts, this.nowMs);
     this.#arm();

@@ -1,4 +1,5 @@
 import { type DetectorChoice, LivenessMonitor } from "@vivarium/core/failure-detector";
+import { LockClock } from "./lock-clock.ts";
 
 /** Bounds for the backoff while a session can be resumed. Apache's client also waits for up to a second. */
 const MAX_BACKOFF_MS = 1000;
@@ -22,6 +23,7 @@ const RECHECK_DELAY_MS = 5;
  * treats the session as expired after 4/3.
  */
 export class SessionClock {
+  readonly lockClock = new LockClock();
   readonly #giveUpAfterMs: number | undefined;
   readonly #detector: DetectorChoice | undefined;
   /**
@@ -48,6 +50,7 @@ export class SessionClock {
   recordHandshake(timeoutMs: number, sentMs: number, nowMs: number): void {
     this.#timeoutMs = timeoutMs;
     this.#monitor = this.#detector && new LivenessMonitor(this.#detector, timeoutMs / 3);
+    this.lockClock.recordHandshake(timeoutMs, sentMs, nowMs);
     this.#acknowledgedMs = sentMs;
     this.#sentMs = nowMs;
     this.#receivedMs = nowMs;
@@ -70,6 +73,7 @@ export class SessionClock {
 
   /** Records a response to a packet that was sent at `sentMs`. */
   recordAck(sentMs: number): void {
+    this.lockClock.recordAck(sentMs, this.#receivedMs);
     if (sentMs > this.#acknowledgedMs) this.#acknowledgedMs = sentMs;
   }
 
@@ -90,15 +94,21 @@ export class SessionClock {
    */
   maxBackoffMs(nowMs: number): number {
     if (this.#timeoutMs === 0) return MAX_BACKOFF_MS;
-    const leftMs = this.safeUntilMs - nowMs;
+    const leftMs = this.#leftMs(nowMs);
     const partMs = leftMs > 0 ? Math.max(leftMs / 4, MIN_BACKOFF_MS) : this.#timeoutMs / 8;
     return Math.min(MAX_BACKOFF_MS, partMs);
   }
 
   /** Returns the timeout for one attempt, which may use the fraction `share` of the session's remaining time. */
   attemptTimeoutMs(nowMs: number, share: number): number {
-    const leftMs = this.safeUntilMs - nowMs;
+    const leftMs = this.#leftMs(nowMs);
     return leftMs > 0 ? Math.max(MIN_ATTEMPT_TIMEOUT_MS, leftMs * share) : Number.POSITIVE_INFINITY;
+  }
+
+  /** The time that is left to reconnect without losing a lock, or else the session. */
+  #leftMs(nowMs: number): number {
+    const { locks, stopAtMs } = this.lockClock;
+    return (locks > 0 && stopAtMs > nowMs ? Math.min(stopAtMs, this.safeUntilMs) : this.safeUntilMs) - nowMs;
   }
 
   get pingAtMs(): number {

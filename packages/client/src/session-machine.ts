@@ -12,6 +12,7 @@ import { AuthFailedError, ClosedError, type ErrorContext, SessionExpiredError } 
 import { Exchange, type ExchangeOptions, type ExchangeOwner, type Handshake } from "./exchange.ts";
 import { HangDetector, type Probe } from "./hang-detector.ts";
 import { HostList, isSameTarget, type Target } from "./host-list.ts";
+import type { LockClock } from "./lock-clock.ts";
 import { operations } from "./operations.ts";
 import { Request } from "./request.ts";
 import { connectionLost } from "./request-failures.ts";
@@ -187,6 +188,14 @@ export class SessionMachine implements ExchangeOwner {
     return this.#hasSession ? this.#clock.safeUntilMs : Number.NEGATIVE_INFINITY;
   }
 
+  get lockClock(): LockClock {
+    return this.#clock.lockClock;
+  }
+
+  get #pingAtMs(): number {
+    return Math.min(this.#clock.pingAtMs, this.#exchange.expectsResponse ? NEVER : this.lockClock.pingAtMs);
+  }
+
   get #hasSession(): boolean {
     return this.#clock.timeoutMs > 0 && this.#phase !== "terminated" && this.#state !== "connecting";
   }
@@ -204,7 +213,7 @@ export class SessionMachine implements ExchangeOwner {
   wakeAtMs(): number {
     let at = Math.min(this.#phaseEndsMs, this.#exchange.queue.earliestDeadlineMs, this.#exchange.resolver.deadlineMs);
     if (this.#phase === "open") {
-      at = Math.min(at, this.#clock.pingAtMs, this.#clock.unresponsiveAtMs, this.#probeAtMs, this.hangCheckAtMs);
+      at = Math.min(at, this.#pingAtMs, this.#clock.unresponsiveAtMs, this.#probeAtMs, this.hangCheckAtMs);
     } else if (this.#isAwaitingSession) {
       at = Math.min(at, this.#attemptMonitor.tickAtMs);
     }
@@ -541,7 +550,7 @@ export class SessionMachine implements ExchangeOwner {
       this.#hungServer = this.hosts.current;
       return this.#leaveHungServer(serving, nowMs);
     }
-    if (nowMs >= this.#clock.pingAtMs) this.#exchange.ping(nowMs);
+    if (nowMs >= this.#pingAtMs) this.#exchange.ping(nowMs);
     if (nowMs >= this.#probeAtMs) this.#probeForReadWrite(nowMs);
   }
 

@@ -797,6 +797,16 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /** @internal */
+  get lockRemainingMs(): number {
+    return this.#core.machine.lockClock.stopAtMs - this.#core.driver.nowMs;
+  }
+
+  /** @internal */
+  countLocks(change: 1 | -1): void {
+    this.#core.driver.countLocks(change);
+  }
+
+  /** @internal */
   get canSendNow(): boolean {
     const { exchange } = this.#core.machine;
     return this.state === "connected" && exchange.canSendNow && !exchange.resolver.needsStream;
@@ -967,6 +977,19 @@ export async function connect(connectString: string, options: ClientOptions & Ca
     void zk.close();
     throw error;
   }
+}
+
+/**
+ * Milliseconds until the holder of a lock must stop, because its server may be partitioned from the quorum. Infinity if
+ * the session timeout is too short to allow for that.
+ */
+export function lockRemainingMs(zk: ZooKeeper): number {
+  return zk.lockRemainingMs;
+}
+
+/** Counts the start or the end of a lock that depends on `lockRemainingMs`. A client with such locks pings more often. */
+export function countLocks(zk: ZooKeeper, change: 1 | -1): void {
+  zk.countLocks(change);
 }
 
 /** Whether the next write would be sent on the current connection without being queued. */

@@ -90,6 +90,21 @@ test("a lock stays with its session when the server restarts", async (t) => {
   assert.deepEqual(await acquire(), acquiredLock);
 });
 
+test("heartbeats report a lock that was lost behind a silent server, until it is released", async (t) => {
+  const fixture = await startGateway(t);
+  const headers = await sessionOf(fixture);
+  const heartbeat = () => fixture.send("PUT", `/v1/sessions/${headers["zookeeper-session"]}`);
+  await fixture.send("POST", "/v1/locks/a", { headers });
+  assert.equal((await heartbeat()).status, 204);
+  fixture.server.pause();
+  await fixture.server.advance(15_500);
+  const response = await heartbeat();
+  fixture.server.resume();
+  assert.deepEqual(await errorOf(response), { status: 409, code: "LOCKLOST", type: "application/problem+json" });
+  await fixture.send("DELETE", "/v1/locks/a", { headers });
+  assert.equal((await heartbeat()).status, 204);
+});
+
 test("lock requests time out while ZooKeeper does not respond", async (t) => {
   const fixture = await startGateway(t, { client: { requestTimeoutMs: 200 } });
   const headers = await sessionOf(fixture);

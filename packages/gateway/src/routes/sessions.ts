@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { checkAdmitted } from "../accounts.ts";
 import { sessionExpired } from "../gateway-sessions.ts";
+import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
 
@@ -37,9 +38,16 @@ const heartbeat = route({
   method: "PUT",
   address: `${address}/{id}`,
   summary: "Send a heartbeat, which extends the session by timeoutMs",
-  responses: { 204: { doc: "Extended." } },
+  responses: { 204: { doc: "Extended. The status is 409 if the session was extended, but has lost a lock." } },
   async run({ parameter, sessions }) {
     if (!sessions.heartbeat(parameter("id"))) throw sessionExpired();
+    for (const [path, lock] of sessions.find(parameter("id"))?.locks ?? []) {
+      // A lock that is being released is not held either, but its signal is not aborted.
+      if (lock.isHeld || !lock.signal.aborted) continue;
+      throw new Problem(409, `This session has lost the lock ${path}. Stop the work, and then release the lock.`, {
+        members: { code: "LOCKLOST", path },
+      });
+    }
     return { status: 204 };
   },
 });

@@ -129,6 +129,30 @@ for (const [name, hold] of Object.entries(HOLDERS)) {
     await holder.release();
   });
 
+  for (const [stop, start] of [
+    ["pause", "resume"],
+    ["kill", "restart"],
+  ] as const) {
+    recipeTest(`${name} is lost 15 s after a server ${stop}, and removed at the promised time`, async (context) => {
+      const { server, advance } = context;
+      const { zk, errors, onError } = await setUp(context, { sessionTimeoutMs: 30_000 });
+      const holder = await hold(zk, { onError });
+      await advance(29_500);
+      const nodes = remainingEphemerals(server).sort();
+      await server[stop]();
+      await advance(13_900);
+      assert.ok(!holder.signal.aborted);
+      await advance(1200);
+      assert.ok(holder.signal.aborted);
+      await server[start]();
+      await advance(13_800);
+      assert.equal(zk.state, "connected");
+      assert.deepEqual(remainingEphemerals(server).sort(), nodes);
+      await advance(1200);
+      assert.deepEqual({ nodes: remainingEphemerals(server), errors }, { nodes: [], errors: [] });
+    });
+  }
+
   recipeTest(`${name} of an abandoned session is not removed by the next session`, async (context) => {
     const { server, advance } = context;
     const { zk, errors, onError, outage } = await setUp(context, { giveUpAfterMs: 12_000, renewSession: true });
@@ -175,6 +199,58 @@ for (const [name, hold] of Object.entries(HOLDERS)) {
     });
   }
 }
+
+for (const [sessionTimeoutMs, pingsWhileHeld, pingsAfterRelease] of [
+  [30_000, 20, 2],
+  [15_000, 4, 4],
+] as const) {
+  recipeTest(
+    `a holder with a session of ${sessionTimeoutMs} ms pings ${pingsWhileHeld} times in 20 s`,
+    async (context) => {
+      const { zk } = await setUp(context, { sessionTimeoutMs });
+      const lock = await new Mutex(zk, "/lock").acquire();
+      await context.advance(20_500);
+      assert.equal(zk.counters.pings, pingsWhileHeld);
+      await lock.release();
+      await context.advance(20_500);
+      assert.equal(zk.counters.pings, pingsWhileHeld + pingsAfterRelease);
+    },
+  );
+}
+
+recipeTest(
+  "a lock is not held right after a pause of most of the session timeout, but can be taken again",
+  async (context) => {
+    const { zk, pause } = await setUp(context, { sessionTimeoutMs: 30_000 });
+    const mutex = new Mutex(zk, "/lock");
+    const lock = await mutex.acquire();
+    pause(28_000);
+    assert.equal(lock.isHeld, false);
+    await lock.release();
+    const next = await mutex.acquire();
+    await context.advance(20_000);
+    assert.ok(next.isHeld);
+    await next.release();
+  },
+);
+
+recipeTest(
+  'a silent server ends no barrier membership early, and a lock with stopAt "suspended" keeps its node',
+  async (context) => {
+    const { server, advance } = context;
+    const { zk, errors, onError } = await setUp(context, { sessionTimeoutMs: 30_000 });
+    const membership = await new DoubleBarrier(zk, "/barrier", { members: 1 }).enter();
+    const lock = await new Mutex(zk, "/lock", { stopAt: "suspended", onError }).acquire();
+    server.pause();
+    await advance(18_000);
+    server.resume();
+    await advance(30_000);
+    assert.deepEqual([membership.signal.aborted, lock.signal.aborted, errors.length], [false, true, 1]);
+    assert.notEqual(server.node(lock.path), undefined);
+    await lock.release();
+    await membership.leave();
+  },
+);
 
 recipeTest("a write is not sent if the process pauses while it is being built", async (context) => {
   const { zk, pause } = await setUp(context);

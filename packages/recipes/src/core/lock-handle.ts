@@ -6,7 +6,7 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, retryInSession } from "@vivarium/client/internal";
+import { countLocks, lockRemainingMs, NO_TIMEOUT, retryInSession, runDetached } from "@vivarium/client/internal";
 import { reportError } from "./background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "./clean-up.ts";
 import { type LossReason, NotHeldError, RecipeError } from "./errors.ts";
@@ -18,15 +18,19 @@ import { type OwnNode, pathsOf, type WaitQueue } from "./wait-queue.ts";
 /** Options that control when a {@link LockHandle} counts as lost. */
 export interface LockHandleOptions {
   /**
-   * When to treat the handle as lost during a disconnection. `"suspended"`: immediately. `"loss"` (the default): when
-   * only a tenth of the session timeout remains according to the local clock.
+   * When to treat the handle as lost during a disconnection. `"suspended"`: immediately. `"loss"` (the default): at
+   * most half the session timeout after the last answered request, which also applies while connected. With a session
+   * timeout below 30 s, and for a `DoubleBarrier`, it is nine tenths. See docs/recipes/index.md#network-partitions.
    */
   stopAt?: "suspended" | "loss" | undefined;
 }
 
 /** The options of a handle, including those that only recipes set. */
 export interface HoldOptions extends LockHandleOptions {
-  /** Whether the node of a lost handle always stays until `release`, without a report. Default: false. */
+  /**
+   * Whether the node of a lost handle always stays until `release`, without a report. Such a handle protects no work
+   * from a successor, so it does not allow for a partitioned server either. Default: false.
+   */
   readonly keepsLostNode?: boolean | undefined;
 }
 
@@ -41,7 +45,8 @@ const MARGIN = 0.1;
  *
  * A handle can count as lost although its session survives, and its node would then block all other contenders. When the
  * session resumes, the node is deleted if the time for which the holder was promised the lock has passed. Before that
- * time, the holder may still be stopping its work, so the node stays until `release`, and that is reported.
+ * time, the holder may still be stopping its work, so the node stays. If the holder stopped early to allow for a partitioned
+ * server, it stays until that time. Otherwise it stays until `release`, and that is reported.
  */
 class HeldNode {
   readonly queue: WaitQueue;
@@ -50,8 +55,12 @@ class HeldNode {
   /** Set once the node is lost. */
   lost: NotHeldError | undefined;
   readonly options: HoldOptions;
-  readonly #stopListening: () => void;
+  readonly #removeSessionListener: () => void;
   #timer: { cancel(): void } | undefined;
+  /** Checks `lockRemainingMs`. It exists while a hold lasts that allows for a partitioned server. */
+  #silenceTimer: { cancel(): void } | undefined;
+  /** Runs from the end of `lockRemainingMs` until the promised time. */
+  #promiseTimer: { cancel(): void } | undefined;
   readonly #sinceMs: number;
   #isEnded = false;
   #lostController: AbortController | undefined;
@@ -69,7 +78,42 @@ class HeldNode {
     this.queue = queue;
     this.ownNode = ownNode;
     this.options = options;
-    this.#stopListening = queue.zk.onSessionEvent((event) => this.#onSession(event));
+    this.#removeSessionListener = queue.zk.onSessionEvent((event) => this.#onSession(event));
+    if (!options.keepsLostNode && Number.isFinite(lockRemainingMs(queue.zk))) {
+      countLocks(queue.zk, 1);
+      this.#scheduleSilenceCheck();
+    }
+  }
+
+  #setTimer(ms: number, callback: () => void): { cancel(): void } {
+    const { clock } = this.queue.zk.environment;
+    return runDetached(() => clock.setTimer(Math.max(0, Math.ceil(ms)), callback, { background: true }));
+  }
+
+  #scheduleSilenceCheck(): void {
+    const { zk } = this.queue;
+    // Another server can grant a shorter session timeout, for which `lockRemainingMs` is infinite.
+    this.#silenceTimer = this.#setTimer(Math.min(lockRemainingMs(zk), zk.sessionTimeoutMs), () => {
+      this.#checkSilence();
+      if (!this.#isEnded) this.#scheduleSilenceCheck();
+    });
+  }
+
+  /** Loses the node if no request has been answered for too long, whether or not the connection is open. */
+  #checkSilence(): void {
+    const { zk } = this.queue;
+    if (this.#silenceTimer === undefined || lockRemainingMs(zk) > 0) return;
+    this.#promiseTimer = this.#setTimer(zk.sessionRemainingMs, () => {
+      this.#promiseTimer = undefined;
+      if (this.options.stopAt !== "suspended") this.#promisedUntilMs = Number.NEGATIVE_INFINITY;
+      this.#handleLostNode();
+    });
+    runDetached(() => this.lose("session"));
+  }
+
+  #stopListening(): void {
+    this.#removeSessionListener();
+    this.#promiseTimer?.cancel();
   }
 
   /**
@@ -99,6 +143,7 @@ class HeldNode {
    */
   get isCertain(): boolean {
     const { zk } = this.queue;
+    this.#checkSilence();
     return isCertain(zk, this.ownNode) && this.lost === undefined;
   }
 
@@ -151,7 +196,7 @@ class HeldNode {
     // Without handles, the node was released, or a write is about to delete it and must find out whether it did.
     if (lost === undefined || lost.reason === "deleted" || this.handles === 0 || this.options.keepsLostNode) return;
     if (queue.zk.state !== "connected" || queue.zk.session.id !== ownNode.sessionId) return;
-    if (this.#removal !== undefined) return;
+    if (this.#removal !== undefined || this.#promiseTimer !== undefined) return;
     if (this.#promisedUntilMs !== undefined) {
       queue.cleanUp(this.remove());
     } else if (!this.#hasReportedNode) {
@@ -173,7 +218,7 @@ class HeldNode {
     this.#timer?.cancel();
     if (this.#isEnded) return;
     if (ms <= 0) this.lose("session");
-    else this.#timer = this.queue.zk.environment.clock.setTimer(ms, () => this.lose("session"), { background: true });
+    else this.#timer = this.#setTimer(ms, () => this.lose("session"));
   }
 
   /** The watch listener for the held node. All reads share it, so that the client deduplicates their watches. */
@@ -241,6 +286,11 @@ class HeldNode {
     this.#isEnded = true;
     this.#timer?.cancel();
     const { queue, ownNode } = this;
+    if (this.#silenceTimer !== undefined) {
+      this.#silenceTimer.cancel();
+      this.#silenceTimer = undefined;
+      countLocks(queue.zk, -1);
+    }
     traceLock(event, { queue, kind: ownNode.kind, node: ownNode.path, sinceMs: this.#sinceMs, error });
     if (event === "released") this.onRelease?.();
   }
@@ -253,12 +303,12 @@ function isCertain({ state, session, sessionRemainingMs }: ZooKeeper, { sessionI
 /**
  * A held lock, semaphore lease or leadership.
  *
- * It is lost when its session ends, its node is deleted, or the connection is down for too long. `signal` reports the
+ * It is lost when its session ends, its node is deleted, or no server responds for too long. `signal` reports the
  * loss, but a paused process may notice it late. Protect writes to ZooKeeper with {@link LockHandle.guard}, which does
  * not depend on clocks, and pass {@link LockHandle.token} to other systems as a fencing token.
  *
- * Release a lost handle too. If its session resumes before it could have expired, the node stays until then, and `onError`
- * is told so. If the session resumes later than that, the node is deleted automatically.
+ * Release a lost handle too. If its session survives, the node keeps blocking other clients, at least until the session
+ * could have expired. See docs/recipes/index.md#lost-locks.
  *
  * @example
  * const lock = await new Mutex(zk, "/locks/report").acquire();
@@ -280,6 +330,7 @@ export class LockHandle implements AsyncDisposable {
   /** Creates a handle, or returns null if the node's session may no longer be the client's current one. @internal */
   static take(queue: WaitQueue, ownNode: OwnNode, options: HoldOptions): LockHandle | null {
     if (queue.zk.state !== "connected" || !isCertain(queue.zk, ownNode)) return null;
+    if (!options.keepsLostNode && lockRemainingMs(queue.zk) <= 0) return null;
     return new LockHandle(new HeldNode(queue, ownNode, options));
   }
 
