@@ -26,6 +26,7 @@ export type StreamName =
   | "members"
   | "knobs"
   | "files"
+  | "zones"
   | "damage"
   | "backup"
   | "disaster"

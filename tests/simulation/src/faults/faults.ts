@@ -56,6 +56,8 @@ export const FILE_FAULTS = [
 const INCIDENTS = [
   /** A server fails right after LEADERINFO, NEWLEADER or TRUNC has been delivered. */
   "aimedFault",
+  /** A minority of the servers is partitioned from the others, together with some of the clients. */
+  "zonePartition",
   /** A disk temporarily completes no operation. */
   "hungDisk",
   /** The disks of all servers are temporarily full. */

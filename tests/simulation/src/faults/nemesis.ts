@@ -195,6 +195,8 @@ export class Nemesis {
         return this.#oneWayPartition();
       case "isolation":
         return this.#isolate(this.#rng.pick([...this.#servers, ...this.#clients]).machine);
+      case "zonePartition":
+        return this.#partitionZone();
       case "reset":
         return this.#reset();
       case "slowNetwork":
@@ -497,14 +499,30 @@ export class Nemesis {
   #isolate(machine: Machine): boolean {
     const ms = this.#durationMs(100, 10_000);
     this.#traceFault(machine.name, `is partitioned from all other machines, for ${ms} ms`);
-    const others = this.#machines().filter((other) => other !== machine);
+    return this.#partition([machine], ms);
+  }
+
+  #partitionZone(): boolean {
+    const rng = this.#sim.rng("zones");
+    const count = Math.max(1, Math.floor(this.#swarm.servers / 2));
+    const servers = new Set(Array.from({ length: count }, () => rng.pick(this.#servers)));
+    const zone = [...servers, ...this.#clients.filter(() => rng.chance(2 / 3))].map(({ machine }) => machine);
+    const ms = rng.ms(this.#swarm.tickTimeMs, 2 * this.#swarm.sessionTimeoutMs);
+    this.#traceFault("-", `the zone of ${zone.map(({ name }) => name).join(" ")} is partitioned, for ${ms} ms`);
+    return this.#partition(zone, ms);
+  }
+
+  /** Partitions these machines from all others for `ms`. */
+  #partition(machines: readonly Machine[], ms: number): boolean {
+    const others = this.#machines().filter((other) => !machines.includes(other));
+    const pairs = machines.flatMap((machine) => others.map((other) => [machine, other] as const));
     const { network } = this.#sim;
-    for (const other of others) {
+    for (const [machine, other] of pairs) {
       network.partition(machine, other);
       network.partition(other, machine);
     }
     this.#revertAfter(ms, () => {
-      for (const other of others) {
+      for (const [machine, other] of pairs) {
         network.heal(machine, other);
         network.heal(other, machine);
       }

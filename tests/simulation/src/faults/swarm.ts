@@ -153,7 +153,7 @@ export function drawSwarm(
   const modes = sim.rng("modes");
   const localSessions = servers > 1 && modes.chance(LOCAL_SESSIONS_SHARE);
   const readers = servers > 1 && modes.chance(READERS_SHARE) ? 1 : 0;
-  const swarm = isLong ? drawLong(rng, servers) : drawShort(rng, servers);
+  const swarm = withZones(sim.rng("zones"), isLong ? drawLong(rng, servers) : drawShort(rng, servers));
   const faults = {
     ...swarm.faults,
     ...drawProgramFaults(sim.rng("inner"), swarm.chaosMs, forcedFaults),
@@ -170,6 +170,23 @@ export function drawSwarm(
   const drawn = { ...swarm, ...NO_INCIDENTS, faults, ending, localSessions, readers, knobs };
   if (workload !== "calls") return forRecipes(sim, drawn);
   return { ...withIncidents(sim.rng("incidents"), drawn), apacheMember: drawApacheRole(sim.rng("apache"), drawn) };
+}
+
+/** The timing of the sample zoo.cfg and of a default client, with enough time for a session to expire. */
+const DEFAULT_TIMING = { tickTimeMs: 2000, syncLimit: 5, sessionTimeoutMs: 30_000, chaosMs: 80_000, thinkMs: 1000 };
+
+/** Adds zone partitions to some ensemble runs. The long ones get the timing with which locks allow for them. */
+function withZones(rng: Rng, swarm: BaseSwarmOptions): BaseSwarmOptions {
+  if (swarm.servers === 1 || !rng.chance(1 / 3)) return swarm;
+  // A partitioned server answers nothing after a write, so only a client that does not write is misled.
+  const actions = rng.pick([swarm.actions, ["readKey"]]);
+  const timed = swarm.size === "long" ? { ...swarm, ...DEFAULT_TIMING, actions } : swarm;
+  return { ...timed, faults: { ...swarm.faults, zonePartition: timed.chaosMs / 2 } };
+}
+
+/** Whether the timing meets the condition of docs/recipes/index.md#network-partitions. */
+export function locksAllowForPartitions({ sessionTimeoutMs, syncLimit, tickTimeMs }: SwarmOptions): boolean {
+  return sessionTimeoutMs >= Math.max(30_000, 2.5 * (syncLimit + 1) * tickTimeMs);
 }
 
 function drawApacheRole(rng: Rng, { servers, observers, faults }: SwarmOptions): ApacheRole {

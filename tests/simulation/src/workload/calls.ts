@@ -5,6 +5,7 @@ import { checkSubtrees } from "../checkers/check-subtrees.ts";
 import { checkValues } from "../checkers/check-values.ts";
 import { checkWatches } from "../checkers/check-watches.ts";
 import { checkWrites } from "../checkers/check-writes.ts";
+import { locksAllowForPartitions } from "../faults/swarm.ts";
 import { History } from "./history.ts";
 import { SimClient } from "./sim-client.ts";
 import type { ClientIdentity, Workload, WorkloadClient, WorkloadOptions } from "./workload.ts";
@@ -18,8 +19,17 @@ export class CallsWorkload implements Workload {
     this.#options = options;
   }
 
+  /** Whether the clients themselves allow for a partitioned follower, so that the checks need not. */
+  get #usesLockClock(): boolean {
+    return this.#options.leaderLagMs > 0 && locksAllowForPartitions(this.#options.swarm);
+  }
+
+  get #leaderLagMs(): number {
+    return this.#usesLockClock ? 0 : this.#options.leaderLagMs;
+  }
+
   makeClient(identity: ClientIdentity): WorkloadClient {
-    const { sim, swarm, connectString, detectors, leaderLagMs, onUncaughtError } = this.#options;
+    const { sim, swarm, connectString, detectors, onUncaughtError } = this.#options;
     const { sessionTimeoutMs, thinkMs, preparedAtOnce, actions } = swarm;
     return new SimClient({
       ...identity,
@@ -29,7 +39,8 @@ export class CallsWorkload implements Workload {
       detectors,
       sessionTimeoutMs,
       thinkMs,
-      leaderLagMs,
+      leaderLagMs: this.#leaderLagMs,
+      usesLockClock: this.#usesLockClock,
       preparedAtOnce,
       actions,
       onError: (error) => onUncaughtError(error, identity.name),
@@ -38,9 +49,9 @@ export class CallsWorkload implements Workload {
 
   onSessionExpired(sessionId: bigint, { isLocal }: { readonly isLocal: boolean }): void {
     const session = this.#history.sessions.find(({ id }) => id === sessionId);
-    const { committedHistory, leaderLagMs } = this.#options;
+    const { committedHistory } = this.#options;
     if (session !== undefined)
-      checkExpiry({ sessionId, session, committedHistory, leaderLagMs: isLocal ? 0 : leaderLagMs });
+      checkExpiry({ sessionId, session, committedHistory, leaderLagMs: isLocal ? 0 : this.#leaderLagMs });
   }
 
   /** Always returns null, because these clients leave their nodes in place on purpose. */

@@ -1,4 +1,5 @@
 import { type SessionEvent, ZooKeeper } from "@vivarium/client";
+import { lockRemainingMs } from "@vivarium/client/internal";
 import { Machine } from "../environment/machine.ts";
 import type { Rng } from "../environment/rng.ts";
 import type { Simulation } from "../environment/simulation.ts";
@@ -22,6 +23,8 @@ export interface SimClientOptions {
   /** Mean pause between two actions. */
   thinkMs: number;
   leaderLagMs: number;
+  /** Whether the client relies on its session only for as long as a lock handle would. */
+  usesLockClock: boolean;
   /** How many nodes are created concurrently during setup. */
   preparedAtOnce: number;
   /** The names of the ACTIONS that are enabled in this run. */
@@ -168,7 +171,8 @@ export class SimClient implements WorkloadClient {
       guaranteedDeletes: [],
       closing: false,
       alive: true,
-      remainingMs: () => zk.sessionRemainingMs,
+      remainingMs: () =>
+        this.#options.usesLockClock ? Math.min(zk.sessionRemainingMs, lockRemainingMs(zk)) : zk.sessionRemainingMs,
     };
     history.sessions.push(session);
     this.#caller = new Caller({ sim, history, session, zk });
