@@ -507,7 +507,8 @@ export class Nemesis {
     const count = Math.max(1, Math.floor(this.#swarm.servers / 2));
     const servers = new Set(Array.from({ length: count }, () => rng.pick(this.#servers)));
     const zone = [...servers, ...this.#clients.filter(() => rng.chance(2 / 3))].map(({ machine }) => machine);
-    const ms = rng.ms(this.#swarm.tickTimeMs, 2 * this.#swarm.sessionTimeoutMs);
+    const { tickTimeMs, sessionTimeoutMs } = this.#swarm;
+    const ms = rng.ms(rng.pick([tickTimeMs, sessionTimeoutMs]), 2 * sessionTimeoutMs);
     this.#traceFault("-", `the zone of ${zone.map(({ name }) => name).join(" ")} is partitioned, for ${ms} ms`);
     return this.#partition(zone, ms);
   }

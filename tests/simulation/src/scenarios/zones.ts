@@ -184,9 +184,9 @@ export const scenarios: readonly Scenario[] = [
     title: "no session expires while a holder relies on it in random zone partitions, if sessions expire as in Apache",
     setupEdits: [APACHE_EXPIRY],
     run: async (expected) => {
-      for (let seed = 1, runs = 0; runs < (expected === undefined ? 5 : 100); seed++) {
-        const { faults, actions } = drawSwarm(new Simulation(seed), { servers: 3, runSize: "long" });
-        if (faults.zonePartition === undefined || actions.length > 1) continue;
+      for (let seed = 1, runs = 0; runs < (expected === undefined ? 5 : 200); seed++) {
+        const { faults, actions, clients } = drawSwarm(new Simulation(seed), { servers: 3, runSize: "long" });
+        if (faults.zonePartition === undefined || actions.length > 1 || clients < 4) continue;
         runs++;
         const report = await runSeed({ seed, servers: 3, runSize: "long", fault: "zonePartition" });
         if (report.violation !== null) throw new Error(failureReport(report));
