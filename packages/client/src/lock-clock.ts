@@ -1,5 +1,5 @@
 /**
- * The shortest session timeout that has room both for the `syncLimit` of the sample zoo.cfg and for a leader election.
+ * The shortest session timeout that is enough both for the `syncLimit` of the sample zoo.cfg and for a leader election.
  * The other constants are fractions of the session timeout.
  */
 const MIN_TIMEOUT_MS = 30_000;

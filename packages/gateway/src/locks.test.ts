@@ -100,7 +100,7 @@ test("heartbeats report a lock that was lost behind a silent server, until it is
   await fixture.server.advance(15_500);
   const response = await heartbeat();
   fixture.server.resume();
-  assert.deepEqual(await errorOf(response), { status: 409, code: "LOCKLOST", type: "application/problem+json" });
+  assert.deepEqual(await errorOf(response), { status: 409, code: "LOST", type: "application/problem+json" });
   await fixture.send("DELETE", "/v1/locks/a", { headers });
   assert.equal((await heartbeat()).status, 204);
 });

@@ -45,7 +45,7 @@ const heartbeat = route({
       // A lock that is being released is not held either, but its signal is not aborted.
       if (lock.isHeld || !lock.signal.aborted) continue;
       throw new Problem(409, `This session has lost the lock ${path}. Stop the work, and then release the lock.`, {
-        members: { code: "LOCKLOST", path },
+        members: { code: "LOST", path },
       });
     }
     return { status: 204 };
