@@ -2,6 +2,14 @@ import { type Connection, poisonBorrowedChunk } from "@vivarium/core/runtime";
 import type { EventLoop, Process } from "./event-loop.ts";
 import type { Trace } from "./trace.ts";
 
+/** The path from one machine to another. */
+export interface Route {
+  /** The one-way delay, which is added to the network's random latency. */
+  readonly delayMs: number;
+  /** The bandwidth of each connection. Data queues behind earlier data of the same connection. Default: unlimited. */
+  readonly bytesPerMs?: number;
+}
+
 /** The part of the simulated network that a connection uses. */
 export interface Link {
   readonly loop: EventLoop;
@@ -9,7 +17,8 @@ export interface Link {
   readonly rng: { int(below: number): number };
   delivered: number;
   readonly deliveryFilter: ((to: SimConnection, bytes: Uint8Array) => number) | null;
-  latencyMs(): number;
+  route(from: string, to: string): Route;
+  latencyMs(from: string, to: string): number;
   isPartitioned(from: string, to: string): boolean;
   hasPower(address: string): boolean;
   removeConnection(connection: SimConnection): void;
@@ -26,6 +35,8 @@ type Segment =
 
 /** The combined kernel buffer size of both ends. Beyond it, `write` returns false. */
 const KERNEL_BYTES = 256 * 1024;
+/** The largest segment on a route with limited bandwidth, so that a large write arrives gradually. */
+const SEGMENT_BYTES = 16 * 1024;
 const noop = (): void => {};
 
 /**
@@ -51,6 +62,8 @@ export class SimConnection implements Connection {
   /** True once the process is gone. Incoming data is answered with a reset if the machine has power. */
   #orphaned = false;
   #lastArrivalMs = 0;
+  /** When the last queued byte leaves this end, on a route with limited bandwidth. */
+  #lastDepartureMs = 0;
   /** Segments written before the connection was established. */
   readonly #preConnectSegments: Segment[] = [];
   /** Segments that have arrived but have not been passed to the process. */
@@ -142,11 +155,26 @@ export class SimConnection implements Connection {
     else this.#preConnectSegments.push(segment);
   }
 
+  #latencyMs(): number {
+    return this.#link.latencyMs(this.localAddress, this.remoteAddress);
+  }
+
   #transmit(segment: Segment): void {
+    const { nowMs } = this.#link.loop;
+    const { bytesPerMs } = this.#link.route(this.localAddress, this.remoteAddress);
+    if (segment.kind !== "data" || bytesPerMs === undefined) return this.#departAt(nowMs, segment);
+    for (let at = 0; at < segment.bytes.length; at += SEGMENT_BYTES) {
+      const bytes = segment.bytes.subarray(at, at + SEGMENT_BYTES);
+      this.#lastDepartureMs = Math.max(nowMs, this.#lastDepartureMs) + bytes.length / bytesPerMs;
+      this.#departAt(this.#lastDepartureMs, { kind: "data", bytes });
+    }
+  }
+
+  #departAt(departureMs: number, segment: Segment): void {
     const peer = this.#peer;
     if (peer === null) return;
     const { loop } = this.#link;
-    const arrivesMs = Math.max(loop.nowMs + this.#link.latencyMs(), this.#lastArrivalMs);
+    const arrivesMs = Math.max(departureMs + this.#latencyMs(), this.#lastArrivalMs);
     this.#lastArrivalMs = arrivesMs;
     loop.schedule(arrivesMs, null, () => peer.#arrive(segment));
   }
@@ -194,7 +222,7 @@ export class SimConnection implements Connection {
     this.#link.removeConnection(this);
     const { loop } = this.#link;
     const error = failure("ECONNRESET", "the other end does not know this connection");
-    loop.after(this.#link.latencyMs(), null, () => peer.#arrive({ kind: "reset", error }));
+    loop.after(this.#latencyMs(), null, () => peer.#arrive({ kind: "reset", error }));
   }
 
   /** Passes received segments to the process, one event per segment. */
@@ -242,7 +270,7 @@ export class SimConnection implements Connection {
     this.#unread -= count;
     if (!this.#wantsDrain || this.bufferedBytes > 0) return;
     this.#wantsDrain = false;
-    this.#link.loop.after(this.#link.latencyMs(), this.#process, () => {
+    this.#link.loop.after(this.#latencyMs(), this.#process, () => {
       if (!this.isClosed) this.onDrain();
     });
   }
@@ -265,7 +293,7 @@ export class SimConnection implements Connection {
     for (const end of [this, peer]) {
       if (end === null || end.isClosed || end.#orphaned) continue;
       end.#dropInFlight();
-      loop.after(this.#link.latencyMs(), null, () => end.#close(failure("ECONNRESET", "the connection was reset")));
+      loop.after(this.#latencyMs(), null, () => end.#close(failure("ECONNRESET", "the connection was reset")));
     }
   }
 

@@ -2,7 +2,7 @@ import type { Connection, ConnectOptions, Listener, ListenOptions, Network } fro
 import type { EventLoop, Process } from "./event-loop.ts";
 import type { MachineHandle } from "./machine-handle.ts";
 import type { Rng } from "./rng.ts";
-import { failure, type Link, SimConnection } from "./sim-connection.ts";
+import { failure, type Link, type Route, SimConnection } from "./sim-connection.ts";
 import type { Trace } from "./trace.ts";
 
 interface Endpoint {
@@ -15,6 +15,7 @@ interface Endpoint {
 const CONNECT_RETRY_MS = 1000;
 const FIRST_EPHEMERAL_PORT = 32768;
 const LAST_PORT = 65535;
+const LOCAL_ROUTE: Route = { delayMs: 0 };
 
 /**
  * The network between machines: ordered byte streams like TCP, with latency, stalls, one-way partitions and resets.
@@ -36,6 +37,8 @@ export class SimNetwork implements Link {
   #nextPort = FIRST_EPHEMERAL_PORT;
   /** Shortest and longest time for bytes from one machine to another, in milliseconds. */
   latency = { fromMs: 0.25, toMs: 1 };
+  /** Returns the delay and bandwidth from one address to another. By default, all machines are in one rack. */
+  route: (from: string, to: string) => Route = () => LOCAL_ROUTE;
   delivered = 0;
   /**
    * Returns how many of the arriving bytes to deliver. The rest is held until the partition heals. Null delivers
@@ -60,8 +63,8 @@ export class SimNetwork implements Link {
     };
   }
 
-  latencyMs(): number {
-    return this.rng.ms(this.latency.fromMs, this.latency.toMs);
+  latencyMs(from: string, to: string): number {
+    return this.route(from, to).delayMs + this.rng.ms(this.latency.fromMs, this.latency.toMs);
   }
 
   // --- Faults
@@ -162,7 +165,7 @@ export class SimNetwork implements Link {
     const clientEnd = new SimConnection(this, machine.process, local, options.zeroCopyReads);
     this.#connections.add(clientEnd);
     if (!this.isAddressStale(machine.address, host))
-      this.loop.after(this.latencyMs(), null, () => this.#attemptConnect(clientEnd, host, port));
+      this.loop.after(this.latencyMs(machine.address, host), null, () => this.#attemptConnect(clientEnd, host, port));
     if (timeoutMs !== undefined) {
       machine.clock.setTimer(timeoutMs, () => {
         if (!clientEnd.isConnected) clientEnd.fail("ETIMEDOUT", `not connected after ${timeoutMs} ms`);
@@ -184,7 +187,7 @@ export class SimNetwork implements Link {
     }
     const endpoint = this.#endpoints.get(`${host} ${port}`);
     if (endpoint === undefined) {
-      this.loop.after(this.latencyMs(), null, () =>
+      this.loop.after(this.latencyMs(host, clientEnd.localAddress), null, () =>
         clientEnd.fail("ECONNREFUSED", `connect ECONNREFUSED ${host}:${port}`),
       );
       return;
