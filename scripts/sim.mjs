@@ -5,18 +5,21 @@ import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
 
 const usage = `usage: npm run sim -- [--seed N] [--count M] [--servers 1] [--run-size mixed] [--workload calls] [--members mixed] [--trace]
-               [--detectors none] [--seconds S] [--workers W] [--keep-going]
+               [--detectors none] [--network P] [--seconds S] [--workers W] [--keep-going]
   --seed N       First seed. Default: derived from the clock
   --count M      Number of seeds to run, in parallel. Default: 1
   --servers S    Ensemble size, or a list of sizes to rotate through, such as 3,5. Default: 1
   --run-size K   Length of a run: long (30 simulated seconds, enough for timeouts), short (a few seconds with
                  frequent faults), or mixed (chosen by the seed, mostly short). Default: mixed
   --workload W   Client workload: calls, reconnects (write resolution and watch replay), recipes, or selected recipes
-                 such as recipes:mutex,semaphore. Default: calls
+                 such as recipes:mutex,semaphore. load checks progress under steady load, and load:TreeCache,Mutex
+                 selects its recipes. Default: calls
   --members M    Membership: fixed, changing (reconfigures voters and ports), or mixed (chosen by the seed).
                  Default: mixed
   --detectors D  Failure detector for servers and clients: none, random, fixed, chen, bertier, phi or histogram.
                  Default: none
+  --network P    Network profile: rack, zones, regions, narrow, or mixed (chosen by the seed). Not for reconnects.
+                 Default: mixed for the load workload, otherwise the same latency between all machines
   --fault F      Inject only this kind of fault, at a low rate: kill, isolation, freeze, fullDisk, ... (one seed only)
   --trace        Print the full trace (one seed only)
   --seconds S    Start no new seeds after this many seconds
@@ -32,6 +35,7 @@ const { values } = parseArgs({
     workload: { type: "string", default: "calls" },
     members: { type: "string", default: "mixed" },
     detectors: { type: "string", default: "none" },
+    network: { type: "string" },
     fault: { type: "string" },
     trace: { type: "boolean", default: false },
     seconds: { type: "string" },
@@ -53,6 +57,7 @@ const {
   FAULTS,
   isWorkload,
   MEMBERS,
+  NETWORKS,
   runBatch,
   runSeed,
   failureReport,
@@ -67,12 +72,13 @@ const count = Number(values.count);
 const servers = values.servers.split(",").map(Number);
 /** @typedef {Omit<Parameters<typeof runSeed>[0], "seed" | "servers">} Choices */
 const choices = { ...values, runSize: values["run-size"] };
-const { runSize, workload, members, detectors, fault } = /** @type {Choices} */ (choices);
+const { runSize, workload, members, detectors, network, fault } = /** @type {Choices} */ (choices);
 if (
   !RUN_SIZES.includes(runSize) ||
   !isWorkload(workload) ||
   !MEMBERS.includes(members) ||
   !DETECTORS.includes(detectors) ||
+  (network !== undefined && (!NETWORKS.includes(network) || workload === "reconnects")) ||
   ![seed, count, ...servers].every((number) => Number.isSafeInteger(number))
 ) {
   console.error(usage);
@@ -87,7 +93,17 @@ const startMs = performance.now();
 /** Runs one seed in this process. */
 async function runOne() {
   const print = values.trace ? (line) => console.log(line) : undefined;
-  const report = await runSeed({ seed, servers: servers[0], runSize, workload, members, detectors, fault, print });
+  const report = await runSeed({
+    seed,
+    servers: servers[0],
+    runSize,
+    workload,
+    members,
+    detectors,
+    network,
+    fault,
+    print,
+  });
   const { hash, events, simulatedMs, operations, acknowledged, violation } = report;
   console.log(
     `seed=${seed} hash=${hash} ${violation === null ? "ok" : "VIOLATION"}: ${(simulatedMs / 1000).toFixed(1)} s simulated, ` +
@@ -109,6 +125,7 @@ async function runMany() {
     workload,
     members,
     detectors,
+    network,
     stopAtFailure: !values["keep-going"],
     ...(values.seconds === undefined ? {} : { limitSeconds: Number(values.seconds) }),
     ...(values.workers === undefined ? {} : { workers: Number(values.workers) }),

@@ -28,14 +28,27 @@ export function failureReport(report: SeedReport, { limit = 40 }: FailureReportO
   ].join("\n");
 }
 
-export type Replay = Pick<SeedReport, "seed" | "servers" | "runSize" | "workload" | "members" | "detectors" | "fault">;
+export type Replay = Pick<
+  SeedReport,
+  "seed" | "servers" | "runSize" | "workload" | "members" | "detectors" | "network" | "fault"
+>;
 
-export function replayCommand({ seed, servers, runSize, workload, members, detectors, fault }: Replay): string {
+export function replayCommand({
+  seed,
+  servers,
+  runSize,
+  workload,
+  members,
+  detectors,
+  network,
+  fault,
+}: Replay): string {
   const workloadFlag = workload === "calls" ? "" : ` --workload ${workload}`;
   const workloadAndMemberFlags = members === "mixed" ? workloadFlag : `${workloadFlag} --members ${members}`;
   const detectorsFlag = detectors === "none" ? "" : ` --detectors ${detectors}`;
+  const networkFlag = network === undefined ? "" : ` --network ${network}`;
   const faultFlag = fault === undefined ? "" : ` --fault ${fault}`;
-  return `npm run sim -- --seed ${seed} --servers ${servers} --run-size ${runSize}${workloadAndMemberFlags}${detectorsFlag}${faultFlag} --trace`;
+  return `npm run sim -- --seed ${seed} --servers ${servers} --run-size ${runSize}${workloadAndMemberFlags}${detectorsFlag}${networkFlag}${faultFlag} --trace`;
 }
 
 function isRelevant({ kind, source, message }: TraceLine, about: readonly string[]): boolean {

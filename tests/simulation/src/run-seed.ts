@@ -23,13 +23,16 @@ import {
   zooCfg,
 } from "./ensemble/zoo-cfg.ts";
 import { WALL_START_MS } from "./environment/machine-clock.ts";
+import { applyProfile } from "./environment/network-choice.ts";
 import type { Files } from "./environment/offline-disk.ts";
 import { Simulation } from "./environment/simulation.ts";
 import { Timeline, ViolationError } from "./environment/timeline.ts";
+import type { Replay } from "./failure-report.ts";
 import { Detectors } from "./faults/detectors.ts";
 import { checkLiveness } from "./faults/liveness.ts";
 import { Nemesis } from "./faults/nemesis.ts";
-import { describeSwarm, drawSwarm, type SwarmOptions, withSingleFault } from "./faults/swarm.ts";
+import { describeSwarm, drawSwarm, type SwarmOptions, withRoundTrip, withSingleFault } from "./faults/swarm.ts";
+import { runLoad } from "./load/run-load.ts";
 import { type BackupSet, Backups } from "./operations/backups.ts";
 import { beginEnsemble } from "./operations/beginnings.ts";
 import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/disaster-recovery.ts";
@@ -79,17 +82,18 @@ const HEAL_MS = 60_000;
  * 5. Check the history, then stop all servers cleanly.
  *
  * After the power failure and after the clean stop, each member is recovered from a copy of its files, without help
- * from its peers. Most recipe runs check the history after phase 2 and end there. The `reconnects` workload has
- * its own phases; see {@link runReconnects}.
+ * from its peers. Most recipe runs check the history after phase 2 and end there. The `reconnects` and `load` workloads
+ * have their own phases; see {@link runReconnects} and {@link runLoad}.
  */
 export async function runSeed(options: SeedOptions): Promise<SeedReport> {
   if (options.workload === "reconnects") return runReconnects(options);
+  if (options.workload?.startsWith("load")) return runLoad(options);
   const run = new SeedRun(options);
   return run.run();
 }
 
 class SeedRun {
-  readonly #options: Pick<SeedReport, "seed" | "servers" | "runSize" | "workload" | "members" | "detectors" | "fault">;
+  readonly #options: Replay;
   readonly #config: readonly string[];
   readonly #sim: Simulation;
   /** The committed history of the current ensemble. */
@@ -118,16 +122,21 @@ class SeedRun {
       detectors = "none",
       forcedFaults = [],
       fault,
+      network,
       config = [],
       print,
     } = options;
-    this.#options = { seed, servers, runSize, workload, members, detectors, ...(fault && { fault }) };
+    this.#options = { seed, servers, runSize, workload, members, detectors, network, ...(fault && { fault }) };
     this.#sim = new Simulation(seed, print);
     this.#config = workload === "calls" ? config : [...recipeServerConfig(this.#sim), ...config];
     this.#timeline = new Timeline(this.#sim, MAX_EVENTS);
-    const swarm = drawSwarm(this.#sim, { servers, runSize, forcedFaults, members, workload });
+    const roundTripMs = network === undefined ? 0 : applyProfile(this.#sim, network).roundTripMs;
+    const swarm = withRoundTrip(
+      roundTripMs,
+      drawSwarm(this.#sim, { servers, runSize, forcedFaults, members, workload }),
+    );
     this.#swarm = fault === undefined ? swarm : withSingleFault(fault, swarm);
-    this.#detectors = new Detectors(this.#sim, detectors, this.#swarm);
+    this.#detectors = new Detectors(this.#sim, detectors, this.#swarm, roundTripMs);
     this.#sim.loop.onError = (error, owner) => {
       if (error instanceof ViolationError) throw error;
       this.#onUncaughtError(error, owner?.name ?? "the simulator");

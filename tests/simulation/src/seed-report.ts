@@ -1,5 +1,6 @@
 /** The input and the result of one simulation run. */
 import type { Violation } from "./checkers/violation.ts";
+import type { NetworkChoice } from "./environment/network-choice.ts";
 import type { TraceLine } from "./environment/trace.ts";
 import type { DetectorsChoice } from "./faults/detectors.ts";
 import type { FaultKind, ProgramFault } from "./faults/faults.ts";
@@ -20,6 +21,8 @@ export interface SeedOptions {
   members?: MembersChoice;
   /** The failure detectors that servers and clients use. Default: "none". */
   detectors?: DetectorsChoice;
+  /** The network profile. Default: "mixed" for the `load` workload, otherwise the same latency between all machines. */
+  network?: NetworkChoice | undefined;
   /** Program faults to enable regardless of the seed. */
   forcedFaults?: readonly ProgramFault[];
   /** Injects only this kind of fault. */
@@ -39,6 +42,7 @@ export interface SeedReport {
   readonly members: MembersChoice;
   readonly fault?: FaultKind;
   readonly detectors: DetectorsChoice;
+  readonly network?: NetworkChoice | undefined;
   /** The first violation, or null if the run passed. */
   readonly violation: Violation | null;
   /** The stack trace if simulated code threw, otherwise empty. */

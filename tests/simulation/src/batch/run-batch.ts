@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
+import type { NetworkChoice } from "../environment/network-choice.ts";
 import { type Replay, replayCommand } from "../failure-report.ts";
 import type { DetectorsChoice } from "../faults/detectors.ts";
 import type { MembersChoice, RunSizeChoice } from "../faults/swarm.ts";
@@ -20,6 +21,8 @@ export interface BatchOptions {
   members?: MembersChoice;
   /** The failure detectors that servers and clients use. Default: "none". */
   detectors?: DetectorsChoice;
+  /** The network profile. Default: "mixed" for the `load` workload, otherwise the same latency between all machines. */
+  network?: NetworkChoice | undefined;
   /** The number of worker processes. Default: one per core. */
   workers?: number;
   /** The time limit of the batch. No more seeds are started after it. */
@@ -80,14 +83,22 @@ export async function runBatch(options: BatchOptions): Promise<Tally> {
 }
 
 function createJob(
-  { firstSeed, servers, runSize = "mixed", workload = "calls", members = "mixed", detectors = "none" }: BatchOptions,
+  {
+    firstSeed,
+    servers,
+    runSize = "mixed",
+    workload = "calls",
+    members = "mixed",
+    detectors = "none",
+    network,
+  }: BatchOptions,
   from: number,
   to: number,
 ): Job {
   const seeds = [];
   for (let at = from; at < to; at++) {
     const seed = firstSeed + at;
-    seeds.push({ seed, servers: servers[seed % servers.length] ?? 1, runSize, workload, members, detectors });
+    seeds.push({ seed, servers: servers[seed % servers.length] ?? 1, runSize, workload, members, detectors, network });
   }
   return { seeds };
 }

@@ -42,11 +42,23 @@ export function emptyTally(): Tally {
 
 export function tallyOf(report: SeedReport): Tally {
   const { simulatedMs, events, operations, acknowledged, committed, faults, violation } = report;
-  const { seed, servers, runSize, workload, members, detectors, observers } = report;
+  const { seed, servers, runSize, workload, members, detectors, network, observers } = report;
   const failures =
     violation === null
       ? []
-      : [{ seed, servers, runSize, workload, members, detectors, rule: violation.rule, story: failureReport(report) }];
+      : [
+          {
+            seed,
+            servers,
+            runSize,
+            workload,
+            members,
+            detectors,
+            network,
+            rule: violation.rule,
+            story: failureReport(report),
+          },
+        ];
   return {
     seeds: 1,
     sizes: { [servers]: 1 },

@@ -24,6 +24,10 @@ export function readerAddress(number: number): string {
   return `10.0.2.${number}`;
 }
 
+export function writerAddress(number: number): string {
+  return `10.0.9.${number}`;
+}
+
 export function longestSessionMs({ tickTimeMs, longestSession }: SwarmOptions): number {
   return Math.max(tickTimeMs * longestSession, 400);
 }

@@ -14,6 +14,7 @@ export type StreamName =
   | "swarm"
   | "inner"
   | "network"
+  | "profile"
   | "disk"
   | "crash"
   | "workload"

@@ -26,10 +26,16 @@ export class Detectors {
   readonly #pingMs: number;
   readonly #writeMs: number;
 
-  constructor(sim: Simulation, choice: DetectorsChoice, { latencyMs, syncMs, flushDelayMs }: SwarmOptions) {
+  /** @param roundTripMs The longest round trip that the network profile adds. */
+  constructor(
+    sim: Simulation,
+    choice: DetectorsChoice,
+    { latencyMs, syncMs, flushDelayMs }: Pick<SwarmOptions, "latencyMs" | "syncMs" | "flushDelayMs">,
+    roundTripMs = 0,
+  ) {
     this.#sim = sim;
     this.#choice = choice;
-    this.#pingMs = 2 * latencyMs.toMs + TIMERS_MS;
+    this.#pingMs = roundTripMs + 2 * latencyMs.toMs + TIMERS_MS;
     this.#writeMs = 3 * this.#pingMs + 2 * syncMs.toMs + flushDelayMs;
   }
 

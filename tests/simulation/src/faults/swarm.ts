@@ -256,6 +256,20 @@ function drawEnding(rng: Rng, servers: number, faults: SwarmOptions["faults"]): 
   return possible.length > 0 && rng.chance(ENDING_SHARE) ? rng.pick(possible) : "plain";
 }
 
+/** Lengthens the tick to at least three round trips, as an operator would, and the sessions and the run with it. */
+export function withRoundTrip(roundTripMs: number, swarm: SwarmOptions): SwarmOptions {
+  const scale = Math.ceil((3 * roundTripMs) / swarm.tickTimeMs);
+  if (scale <= 1) return swarm;
+  return {
+    ...swarm,
+    tickTimeMs: scale * swarm.tickTimeMs,
+    sessionTimeoutMs: scale * swarm.sessionTimeoutMs,
+    chaosMs: scale * swarm.chaosMs,
+    pace: Math.min(1, scale * swarm.pace),
+    faults: Object.fromEntries(Object.entries(swarm.faults).map(([kind, meanMs]) => [kind, scale * meanMs])),
+  };
+}
+
 /** Restricts a configuration to one kind of fault, made rare and long so that its effects are easy to follow. */
 export function withSingleFault(fault: FaultKind, swarm: SwarmOptions): SwarmOptions {
   const faults = { [fault]: swarm.chaosMs };

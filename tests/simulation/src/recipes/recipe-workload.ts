@@ -1,3 +1,4 @@
+import { RECIPE_LOADS } from "@vivarium/test-support/load";
 import { violation } from "../checkers/violation.ts";
 import type { Simulation } from "../environment/simulation.ts";
 import type {
@@ -33,7 +34,8 @@ export function recipeServerConfig(sim: Simulation): string[] {
 }
 
 export function isWorkload(text: string): text is WorkloadChoice {
-  if (text === "calls" || text === "reconnects" || text === "recipes") return true;
+  if (text === "calls" || text === "reconnects" || text === "recipes" || text === "load") return true;
+  if (text.startsWith("load:")) return namesIn(text as WorkloadChoice)?.every((name) => name in RECIPE_LOADS) === true;
   return text.startsWith("recipes:") && namesIn(text as WorkloadChoice)?.every((name) => name in RECIPE_TESTS) === true;
 }
 

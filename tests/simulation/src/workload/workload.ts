@@ -8,7 +8,7 @@ import type { SwarmOptions } from "../faults/swarm.ts";
  * Plain calls, calls and watches across connection losses, recipes chosen by the seed, or named recipes such as
  * "recipes:mutex,semaphore".
  */
-export type WorkloadChoice = "calls" | "reconnects" | "recipes" | `recipes:${string}`;
+export type WorkloadChoice = "calls" | "load" | `load:${string}` | "reconnects" | "recipes" | `recipes:${string}`;
 
 /** A client machine and its program. */
 export interface WorkloadClient {
