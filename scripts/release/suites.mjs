@@ -23,6 +23,16 @@ const shortCrashRuns = [
 const ensembleAbuse = "npm run abuse -- --seconds 25 --deadline-seconds 60 --ensemble";
 const withIoThread = (command) => `TEST_IO_THREADS=1 ${command}`;
 
+/** Runs 2,500 seeds on the network profiles: most under steady load, and the others with faults. */
+function profileRuns(firstSeed, detectors) {
+  const sim = `npm run sim -- --network mixed --servers 3,3,3,5 --detectors ${detectors} --keep-going`;
+  return [
+    `${sim} --workload load --seed ${firstSeed} --count 2000`,
+    `${sim} --workload recipes --seed ${firstSeed + 2000} --count 400`,
+    `${sim} --workload calls --seed ${firstSeed + 2400} --count 100`,
+  ];
+}
+
 /** @type {Suite[]} */
 export const suites = [
   { name: "ci", commands: [".ci/run"] },
@@ -90,6 +100,7 @@ export const suites = [
       "OPERATOR_SEEDS=1,20 npm test -- kubernetes/operator",
     ],
   },
+  { name: "sim-profiles", commands: [...profileRuns(1, "none"), ...profileRuns(2501, "fastFailover")] },
   ...[0, 1, 2, 3].map((part) => ({
     name: `sim-${part + 1}`,
     commands: [

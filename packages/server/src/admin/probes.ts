@@ -14,10 +14,10 @@ export type CheckResults = Readonly<Record<string, string | null>>;
  */
 export class Probes {
   readonly #server: RunningServer;
-  readonly #disk: DiskCheck;
+  readonly #disk: Pick<DiskCheck, "problem">;
   #hasStopped = false;
 
-  constructor(server: RunningServer, disk: DiskCheck) {
+  constructor(server: RunningServer, disk: Pick<DiskCheck, "problem">) {
     this.#server = server;
     this.#disk = disk;
     const ended = () => {

@@ -1,6 +1,5 @@
 import { ZooKeeper } from "@vivarium/client";
 import { errorMessage, errorStack } from "@vivarium/core/base";
-import { Mutex } from "@vivarium/recipes";
 import { type Load, LoadRun, RECIPE_LOADS, SITES } from "@vivarium/test-support/load";
 import { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
@@ -13,6 +12,7 @@ import { Timeline, ViolationError } from "../environment/timeline.ts";
 import { Detectors } from "../faults/detectors.ts";
 import { createServers } from "../scenarios/topology.ts";
 import type { SeedOptions, SeedReport } from "../seed-report.ts";
+import { MemberReader, READ_MS } from "./member-reader.ts";
 
 const MAX_EVENTS = 2_000_000;
 /** The time limit of a phase. The checks within a phase have much shorter limits. */
@@ -21,15 +21,16 @@ const PHASE_MS = 600_000;
 const SETTINGS = ["tickTime=2000", "initLimit=10", "syncLimit=5", "extendedTypesEnabled=true"];
 const JITTER = { fromMs: 0, toMs: 0.25 };
 const FSYNC = { fromMs: 0.5, toMs: 2 };
-/** How far a burst of writes puts a member behind. It stays well below `syncLimit`, so the member stays connected. */
-const BACKLOG = { fromMs: 2000, toMs: 5000 };
+/** How far a burst of writes puts a member behind. It stays below `syncLimit`, so the member stays connected. */
+const BACKLOG = { fromMs: 3000, toMs: 7000 };
 const BURST_WRITE_BYTES = 32 * 1024;
-/** The interval between reads from each member, and the time within which it must answer a client in its own site. */
-const READ_MS = 500;
+/** The time for members that have caught up to renew their leases, and for their clients to reconnect. */
+const LEASE_RECOVERY_MS = 2000;
 
 /**
  * Runs one seed of the `load` workload, which injects no faults. Three clients keep one recipe busy, and their work must
- * complete in time. If the network has a narrow link, a burst of writes then fills it. Every member must serve throughout.
+ * complete in time. If the network has a narrow link, a burst of writes then fills it.
+ * A {@link MemberReader} checks each member throughout.
  */
 export function runLoad(options: SeedOptions): Promise<SeedReport> {
   return new LoadSeed(options).run();
@@ -41,6 +42,7 @@ class LoadSeed {
   readonly #timeline: Timeline;
   readonly #history = new CommittedHistory((found) => this.#timeline.report(found));
   readonly #servers: readonly ServerNode[];
+  readonly #readers: MemberReader[] = [];
   #completed = 0;
   #stack = "";
 
@@ -86,7 +88,7 @@ class LoadSeed {
       await this.#timeline.waitFor("a client creates the tree", writer.create("/app"));
       await this.#timeline.waitFor(
         "the readers start",
-        Promise.all(this.#servers.map((server) => this.#keepReading(server))),
+        Promise.all(this.#servers.map((server) => this.#startReader(server))),
       );
       await this.#runRecipe(leader, writer);
       await this.#fillNarrowLink(leader, writer);
@@ -111,25 +113,12 @@ class LoadSeed {
     });
   }
 
-  /** Starts a client beside a server. For the rest of the run, it must keep a lock and get prompt answers to its reads. */
-  async #keepReading(server: ServerNode): Promise<void> {
+  #startReader(server: ServerNode): Promise<void> {
     const machine = this.#boot(`r${server.id}`, readerAddress(server.id));
     const zk = this.#connect(machine, server);
-    const fail = (problem: string): void =>
-      this.#timeline.report(violation("a connected member keeps serving", `${server.name}: ${problem}`, server.name));
-    const lock = await new Mutex(zk, `/${machine.name}`, { holder: machine.name }).acquire();
-    lock.signal.addEventListener("abort", () => fail("its client has lost a lock"));
-    const read = (): void => {
-      let isAnswered = false;
-      zk.exists("/").then(
-        () => {
-          isAnswered = true;
-        },
-        (error) => fail(errorMessage(error)),
-      );
-      machine.clock.setTimer(READ_MS, () => (isAnswered ? read() : fail(`no reply to a read within ${READ_MS} ms`)));
-    };
-    read();
+    const reader = new MemberReader({ server, zk, clock: machine.clock, report: this.#history.report });
+    this.#readers.push(reader);
+    return reader.start();
   }
 
   async #runRecipe(leader: ServerNode, writer: ZooKeeper): Promise<void> {
@@ -181,6 +170,8 @@ class LoadSeed {
     if (bytesPerMs === undefined) return;
     const backlogMs = this.#sim.rng("workload").ms(BACKLOG.fromMs, BACKLOG.toMs);
     trace.add("-", "phase", `a burst of writes fills the narrow link for ${backlogMs} ms`);
+    const hasLeases = this.#servers.some(({ config }) => config.fastFailover);
+    for (const reader of this.#readers) reader.mayLackLease = hasLeases;
     const data = "x".repeat(BURST_WRITE_BYTES);
     const writes = Array.from({ length: (backlogMs * bytesPerMs) / data.length }, () => writer.setData("/app", data));
     await this.#timeline.waitFor("a client writes a burst", Promise.all(writes));
@@ -188,6 +179,8 @@ class LoadSeed {
     await this.#timeline.until("every member catches up", 2 * backlogMs, () =>
       this.#servers.every(({ highestZxid }) => highestZxid >= zxid),
     );
+    if (hasLeases) await this.#timeline.advance(LEASE_RECOVERY_MS);
+    for (const reader of this.#readers) reader.mayLackLease = false;
     await this.#timeline.advance(2 * READ_MS);
   }
 

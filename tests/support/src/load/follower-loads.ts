@@ -16,7 +16,7 @@ import type { Load, LoadRun } from "./load-run.ts";
 const codec = json<number>();
 const BUSY_CHILDREN = Array.from({ length: 30 }, (_, index) => `busy-${index}`);
 const QUIET_CHILD = "quiet";
-const WRITES_PER_MULTI = 4;
+const WRITES_PER_MULTI = 6;
 /** The time between two writes whose arrival is checked, in round trips. */
 const QUIET_PAUSE = 3;
 
@@ -58,7 +58,7 @@ function busyChildren(follow: Follow, encode: (version: number, child: string) =
       const { writer, path, random } = run;
       let version = 0;
       const setup = writer.multi();
-      setup.create(path, "0");
+      setup.create(path, encode(0, "parent"));
       for (const child of [QUIET_CHILD, ...BUSY_CHILDREN]) setup.create(`${path}/${child}`, encode(0, child));
       await setup.commit();
       const writeBusyChildren = (): Promise<unknown> => {

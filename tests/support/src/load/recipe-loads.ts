@@ -84,7 +84,7 @@ function jobs<Recipe extends Pick<Queue<number>, "run">>(
   put: (queue: Recipe, item: number) => Promise<unknown>,
 ): Load {
   return {
-    roundTrips: 40,
+    roundTrips: 30,
     start(run) {
       const deliveries: (() => void)[] = [];
       for (const contender of contendersOf(run)) {

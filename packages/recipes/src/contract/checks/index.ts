@@ -5,12 +5,11 @@ import type { AnyEntry } from "../entry.ts";
 import { type Check, runCheck } from "../scenario.ts";
 import { argumentChecks } from "./arguments.ts";
 import { methodChecks } from "./methods.ts";
-import { PROGRESS_CHECKS } from "./progress.ts";
 import { TYPICAL_USE_CHECKS } from "./typical-use.ts";
 
-/** Returns all checks of an entry, except the slow leak check. */
+/** Returns all checks of an entry, except those for leaks and progress. */
 export function checksOf(entry: AnyEntry): Check[] {
-  const checks = [...TYPICAL_USE_CHECKS, ...argumentChecks(entry), ...methodChecks(entry), ...PROGRESS_CHECKS];
+  const checks = [...TYPICAL_USE_CHECKS, ...argumentChecks(entry), ...methodChecks(entry)];
   for (const id of Object.keys(entry.notApplicable ?? {})) {
     assert.ok(
       checks.some((check) => check.id === id),

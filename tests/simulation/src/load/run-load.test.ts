@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NETWORKS } from "../environment/network-choice.ts";
+import { failureReport, replayCommand } from "../failure-report.ts";
+import { runSeed } from "../run-seed.ts";
+
+for (const network of NETWORKS) {
+  test(`a load on the network "${network}" completes work, and can be replayed`, async () => {
+    const options = { seed: 1, servers: 3, workload: "load:Mutex", network } as const;
+    const report = await runSeed(options);
+    assert.equal(report.violation, null, failureReport(report));
+    assert.ok(report.acknowledged > 0);
+    assert.ok(replayCommand(report).includes(`--workload load:Mutex --network ${network} `));
+    assert.equal((await runSeed(options)).hash, report.hash);
+  });
+}
+
+const DEFECTS = [
+  ["flushDelay=1000", "recipes make progress under load"],
+  ["syncLimit=1", "a connected member keeps serving"],
+] as const;
+
+for (const [setting, rule] of DEFECTS) {
+  test(`${setting} on a narrow link violates the rule "${rule}"`, async () => {
+    const report = await runSeed({ seed: 1, servers: 3, workload: "load:Mutex", network: "narrow", config: [setting] });
+    assert.equal(report.violation?.rule, rule);
+  });
+}
