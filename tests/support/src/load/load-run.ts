@@ -85,7 +85,7 @@ export class LoadRun {
     if (this.slowest <= roundTrips) return;
     const limit = `${roundTrips} round trips of ${this.roundTripMs} ms`;
     const counts = `${this.completed} completed, ${this.#pending.size} waiting`;
-    this.#controller.abort(new Error(`${what} did not complete within ${limit} (${counts})`));
+    this.fail(new Error(`${what} did not complete within ${limit} (${counts})`));
   }
 
   /** Starts the time limit of a piece of work. Returns the function that marks it as complete. */
@@ -136,7 +136,12 @@ export class LoadRun {
 
   /** Fails the run if `activity` rejects before the run ends. */
   background(activity: Promise<unknown>): void {
-    activity.catch((error) => this.#controller.abort(error));
+    activity.catch((error) => this.fail(error));
+  }
+
+  /** Fails the run, unless it has ended. */
+  fail(error: unknown): void {
+    this.#controller.abort(error);
   }
 
   async until(condition: () => boolean): Promise<void> {

@@ -80,7 +80,7 @@ function loops(roundTrips: number, loop: (contender: Contender, worked: () => vo
 
 /** Each client produces and consumes items. The limit applies from the call of `put` to the start of the job. */
 function jobs<Recipe extends Pick<Queue<number>, "run">>(
-  create: (contender: Contender) => Recipe,
+  create: (zk: ZooKeeper, path: string, options: { codec: typeof codec; onError(error: unknown): void }) => Recipe,
   put: (queue: Recipe, item: number) => Promise<unknown>,
 ): Load {
   return {
@@ -88,7 +88,7 @@ function jobs<Recipe extends Pick<Queue<number>, "run">>(
     start(run) {
       const deliveries: (() => void)[] = [];
       for (const contender of contendersOf(run)) {
-        const queue = create(contender);
+        const queue = create(contender.zk, run.path, { codec, onError: (error) => run.fail(error) });
         const produce = (): Promise<unknown> => {
           deliveries.push(run.begin(`the delivery of an item of ${contender.holder}`));
           return put(queue, deliveries.length - 1);
@@ -190,19 +190,19 @@ export const RECIPE_LOADS: Readonly<Record<string, Load>> = {
         }),
   ),
   Queue: jobs(
-    ({ zk, path }) => new Queue(zk, path, { codec }),
+    (zk, path, options) => new Queue(zk, path, options),
     (queue, item) => queue.put(item),
   ),
   PriorityQueue: jobs(
-    ({ zk, path }) => new PriorityQueue(zk, path, { codec, format: "kazoo" }),
+    (zk, path, options) => new PriorityQueue(zk, path, { ...options, format: "kazoo" }),
     (queue, item) => queue.put(item, { priority: 1 }),
   ),
   DelayQueue: jobs(
-    ({ zk, path }) => new DelayQueue(zk, path, { codec }),
+    (zk, path, options) => new DelayQueue(zk, path, options),
     (queue, item) => queue.put(item, { delayMs: 0 }),
   ),
   ShardedQueue: jobs(
-    ({ zk, path }) => new ShardedQueue(zk, path, { codec }),
+    (zk, path, options) => new ShardedQueue(zk, path, options),
     (queue, item) => queue.put(item),
   ),
   Barrier: calls("repeat", 12, ({ zk, path, holder, run }) => async () => {
@@ -231,7 +231,8 @@ export const RECIPE_LOADS: Readonly<Record<string, Load>> = {
       });
     },
   },
-  PersistentNode: calls("stream", 12, ({ zk, path, holder }) => {
+  // `set` writes one value at a time, so its page tells callers to await each call.
+  PersistentNode: calls("repeat", 12, ({ zk, path, holder }) => {
     const node = new PersistentNode(zk, `${path}-${holder}`, "0");
     let version = 0;
     return () => node.set(String(++version));
