@@ -100,8 +100,8 @@ function jobs<Recipe extends Pick<Queue<number>, "run">>(
   };
 }
 
-/** The limit for recipes that retry after a conflict. It is the highest, because chance decides each conflict. */
-const OPTIMISTIC = 60;
+/** The limit for recipes that retry after a conflict. */
+const OPTIMISTIC = 30;
 
 /** The load of each recipe, by the name of its export. The limits are for three contenders, and include the first use. */
 export const RECIPE_LOADS: Readonly<Record<string, Load>> = {
