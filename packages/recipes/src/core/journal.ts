@@ -235,11 +235,6 @@ export class JournalAttempt {
     return this.#marker !== undefined || this.#markerError !== undefined;
   }
 
-  /** Whether the client was allowed to create a marker. */
-  get hasMarker(): boolean {
-    return this.#marker !== undefined;
-  }
-
   #use(marker: Marker | RequestError): void {
     if (marker instanceof RequestError) this.#markerError = marker;
     else this.#marker = marker;

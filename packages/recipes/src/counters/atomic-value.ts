@@ -30,7 +30,7 @@ import {
 import { parentOf, withParent } from "../core/parents.ts";
 import { type WatchingReader, watchResults } from "../core/until.ts";
 import { Contention } from "../transactions/contention.ts";
-import { ReadSet, type WrittenNode } from "../transactions/read-set.ts";
+import { ReadSet } from "../transactions/read-set.ts";
 import { TransactionAttempt } from "../transactions/transaction-attempt.ts";
 
 /** Options for {@link AtomicValue}. */
@@ -60,8 +60,7 @@ interface PendingUpdate<T> {
  * A value that many processes can update concurrently. Each update is applied exactly once, even if a response is lost.
  *
  * Concurrent updates through one instance are batched into one transaction, which is retried after a conflict. Processes
- * that contend for the value write in FIFO order. Without contention, an update that directly follows another reuses the
- * written value and version, and so takes one round trip.
+ * that contend for the value write in FIFO order. Without contention, an update takes two round trips.
  *
  * @example
  * const tags = new AtomicValue(zk, "/tags", { codec: json<string[]>(), initial: [] });
@@ -79,7 +78,6 @@ export class AtomicValue<T> {
   /** Cancels the requests of the write loop when the last caller gives up. It is replaced after that. */
   #cancellation: { readonly controller: AbortController; readonly deadline: Deadline } | undefined;
   #isWriting = false;
-  #written: WrittenNode | undefined;
 
   /**
    * Sends no request. The node is created by the first update.
@@ -109,7 +107,7 @@ export class AtomicValue<T> {
   get(options: WaitOptions = {}): Promise<T> {
     const { path } = this;
     return withDeadline(this.#zk, options, { op: "get", path }, async (deadline) => {
-      const node = await new ReadSet(this.#zk, deadline, undefined).get(path);
+      const node = await new ReadSet(this.#zk, deadline).get(path);
       return deadline.wait(this.#decode(node));
     });
   }
@@ -167,8 +165,7 @@ export class AtomicValue<T> {
     for (let failedAttempts = 0; this.#pending.size > 0; ) {
       const deadline = this.#writeDeadline();
       try {
-        const isRetry = failedAttempts > 0;
-        if (isRetry) {
+        if (failedAttempts > 0) {
           const [oldest] = this.#pending;
           await oldest?.context.run(() => this.#contention.waitToRetry(deadline, failedAttempts, MAX_BACKOFF_MS));
         }
@@ -176,7 +173,7 @@ export class AtomicValue<T> {
           await deadline.untilConnected();
           // The call that started this loop may have ended, so each attempt runs in the context of its oldest update.
           const [oldest] = this.#pending;
-          const attempt = () => withParent(this.#zk, parentOf(this.path), {}, () => this.#tryWrite(deadline, isRetry));
+          const attempt = () => withParent(this.#zk, parentOf(this.path), {}, () => this.#tryWrite(deadline));
           return oldest?.context.run(attempt) ?? true;
         };
         const writing = retry(this.#zk, write, { deadline, ...JOURNAL_RETRIES });
@@ -202,14 +199,13 @@ export class AtomicValue<T> {
   }
 
   /** Applies all pending updates in one transaction. Returns false if nothing was written and they are still pending. */
-  async #tryWrite(deadline: Deadline, isRetry: boolean): Promise<boolean> {
+  async #tryWrite(deadline: Deadline): Promise<boolean> {
     const { path } = this;
     deadline.check();
-    const written = this.#written?.freshness.isFresh === true ? this.#written : undefined;
-    this.#written = undefined;
-    const tx = new TransactionAttempt(this.#source, this.#options, deadline, this.#contention, written);
+    const tx = new TransactionAttempt(this.#source, this.#options, deadline, this.#contention);
     try {
       tx.reserveMarker(this.#journal);
+      // Reusing the last written value would save this read, but leave other writers no time to commit.
       const node = await tx.get(path);
       const current = await deadline.wait(this.#decode(node));
       const batch = [...this.#pending];
@@ -221,8 +217,6 @@ export class AtomicValue<T> {
       // The change of a caller that has given up in the meantime must not be applied.
       if (batch.some((update) => !this.#pending.has(update))) return false;
       if (!(await this.#commit(tx, batch))) return false;
-      // After a retry, the next writer may already be reading. A write without a read would overtake it.
-      if (!isRetry) this.#written = tx.written;
       for (const update of batch) this.#pending.delete(update);
       for (const settle of settlements) settle();
       return true;

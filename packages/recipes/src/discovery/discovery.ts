@@ -5,6 +5,7 @@ import type { BackgroundOptions } from "../core/background-errors.ts";
 import { cleanUpInBackground } from "../core/clean-up.ts";
 import { withBoundDecode } from "../core/codec.ts";
 import { nullIfMissing } from "../core/errors.ts";
+import { isMarker } from "../core/markers.ts";
 import { checkChroot } from "../core/parents.ts";
 import { checkNodeOptions } from "../groups/node-options.ts";
 import { PersistentNode } from "../groups/persistent-node.ts";
@@ -126,7 +127,7 @@ export class ServiceDiscovery<T = unknown> {
       deadline.retry(async (limits) => {
         const result = await zk.getChildren(this.path, limits).catch(nullIfMissing);
         if (result === null) await checkChroot(zk);
-        return result?.children.sort() ?? [];
+        return result?.children.filter((name) => !isMarker(name)).sort() ?? [];
       }),
     );
   }

@@ -1,8 +1,17 @@
 import assert from "node:assert/strict";
-import { json, type Network, Perms, worldACL, type ZooKeeper } from "@vivarium/client";
+import { BadVersionError, json, type Network, Perms, type Stat, worldACL, type ZooKeeper } from "@vivarium/client";
+import { ignoring } from "@vivarium/client/internal";
 import type { TestServer } from "@vivarium/testkit";
 import { pause } from "../core/abort.ts";
-import { AtomicLong, Configuration, IdBlocks, type OptimisticTransaction, RateLimiter, transact } from "../index.ts";
+import {
+  AtomicLong,
+  Configuration,
+  IdBlocks,
+  type OptimisticTransaction,
+  RateLimiter,
+  ServiceDiscovery,
+  transact,
+} from "../index.ts";
 import { recipeTest, type TestContext } from "../testing/recipe-test.ts";
 
 const PATH = "/app/value";
@@ -136,4 +145,57 @@ recipeTest("a callback that hangs at the head of the queue does not block other 
   controller.abort();
   await assert.rejects(hanging, { name: "AbortError" });
   assert.deepEqual(queueNodes(server), []);
+});
+
+recipeTest("a busy counter does not starve a client that ignores the queue", async (context) => {
+  const { server, zk } = context;
+  await zk.create(PATH, Buffer.alloc(8), { makeParents: true });
+  const [busy, plain] = [await connectAt(context, 20), await connectAt(context, 20)];
+  const counter = new AtomicLong(busy, PATH);
+  let isBusy = true;
+  const keepCounting = async (): Promise<void> => {
+    while (isBusy) await counter.increment();
+  };
+  const loop = keepCounting();
+  await server.advance(200);
+  let written: Stat | null = null;
+  for (let attempts = 0; written === null && attempts < 10; attempts++) {
+    await server.advance(7);
+    const { data, stat } = await server.advanceUntil(plain.getData(PATH));
+    const writing = plain.setData(PATH, data, { version: stat.version });
+    written = await server.advanceUntil(writing.catch(ignoring(BadVersionError)));
+  }
+  isBusy = false;
+  await server.advanceUntil(loop);
+  await server.advanceUntil(Promise.all([busy.close(), plain.close()]));
+  assert.notEqual(written, null);
+});
+
+/** Leaves an empty queue in /app, by closing the session of its only waiter. */
+async function abandonQueue({ server, zk, connect }: TestContext): Promise<void> {
+  await zk.create(PATH, "0", { makeParents: true });
+  const waiter = await connect();
+  const closing = transact(waiter, async (tx) => {
+    if (queueNodes(server).length > 0) await waiter.close();
+    await increment(tx);
+    await zk.setData(PATH, "0");
+  });
+  await assert.rejects(server.advanceUntil(closing));
+  assert.equal(queueNodes(server).length, 1);
+}
+
+recipeTest("an abandoned queue does not block a transaction that deletes its parent", async (context) => {
+  const { server, zk } = context;
+  await abandonQueue(context);
+  const deleteAll = (tx: OptimisticTransaction): void => {
+    tx.delete(PATH);
+    tx.delete("/app");
+  };
+  await server.advanceUntil(transact(zk, deleteAll, { maxAttempts: 2 }));
+  assert.equal(await zk.exists("/app"), null);
+});
+
+recipeTest("service discovery does not list a queue as a service", async (context) => {
+  await abandonQueue(context);
+  assert.deepEqual(await new ServiceDiscovery(context.zk, "/app").names(), ["value"]);
 });

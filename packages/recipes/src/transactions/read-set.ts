@@ -12,7 +12,7 @@ const MAX_ROUND_TRIP_MS = 1000;
  * Tells whether a response has only just arrived: in the current turn of the event loop. Reading a node again would then
  * give no newer information about it. Create it when the response arrives.
  */
-export class Freshness {
+class Freshness {
   readonly #clock: Clock;
   #untilMs: number;
 
@@ -30,13 +30,6 @@ export class Freshness {
   }
 }
 
-/** The state in which a transaction left a node. The next transaction can use it instead of a read while it is fresh. */
-export interface WrittenNode {
-  readonly path: string;
-  readonly node: GetDataResult;
-  readonly freshness: Freshness;
-}
-
 /** The nodes that one attempt of a transaction has read. */
 export class ReadSet {
   /** The result of each finished read. Null means that the node was missing. */
@@ -46,18 +39,12 @@ export class ReadSet {
   readonly #zk: ZooKeeper;
   readonly #deadline: Deadline;
   readonly #reads = new Map<string, Promise<GetDataResult | null>>();
-  readonly #isRemembered: boolean;
   /** The freshness of the oldest response. */
   #freshness: Freshness | undefined;
 
-  constructor(zk: ZooKeeper, deadline: Deadline, written: WrittenNode | undefined) {
+  constructor(zk: ZooKeeper, deadline: Deadline) {
     this.#zk = zk;
     this.#deadline = deadline;
-    this.#isRemembered = written !== undefined;
-    if (written === undefined) return;
-    this.nodes.set(written.path, written.node);
-    this.#reads.set(written.path, Promise.resolve(written.node));
-    this.#freshness = written.freshness;
   }
 
   /** Whether all nodes were read or validated only just now. */
@@ -94,7 +81,7 @@ export class ReadSet {
   /** Whether there was a time during this attempt at which all reads were true together. */
   async isConsistent(): Promise<boolean> {
     await this.finish();
-    return (this.nodes.size === 1 && this.isFresh && !this.#isRemembered) || this.validate();
+    return (this.nodes.size === 1 && this.isFresh) || this.validate();
   }
 
   /**

@@ -14,7 +14,7 @@ import {
   type Stat,
   type Transaction,
 } from "@vivarium/client";
-import { checkOptions, type Deadline, pathProblem } from "@vivarium/client/internal";
+import { checkOptions, type Deadline, ignoring, pathProblem, SEND_ONCE } from "@vivarium/client/internal";
 import { checkAcl, checkCodec, describeValue } from "../core/arguments.ts";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
@@ -23,7 +23,8 @@ import { isMarker, Journal, type JournalAttempt, type JournalOptions, NOT_APPLIE
 import { aclOption, parentOf } from "../core/parents.ts";
 import type { Contention } from "./contention.ts";
 import type { OptimisticTransaction } from "./optimistic-transaction.ts";
-import { Freshness, ReadSet, type WrittenNode } from "./read-set.ts";
+import { ReadSet } from "./read-set.ts";
+import { QUEUE_SUFFIX } from "./writer-queue.ts";
 
 type Write = { readonly path: string } & (
   | { readonly type: "create" | "createSequential"; readonly data: Buffer | null; options: MultiCreateOptions }
@@ -37,7 +38,7 @@ interface Operation {
   /** The errors of this operation that mean that a node has changed since it was read. */
   readonly conflicts: readonly (typeof RequestError)[];
   /** Set if the operation replaces the data of a node that was read. */
-  readonly replaces?: { readonly path: string; readonly data: Buffer | null; readonly stat: Stat };
+  readonly replaces?: { readonly path: string; readonly stat: Stat };
 }
 
 interface CodecOption {
@@ -75,8 +76,6 @@ const UNCOMMITTED_STAT: Stat = {
  * child that pins the node, which would make other clients' deletes fail.
  */
 export class TransactionAttempt implements OptimisticTransaction {
-  /** After a commit, the state of the node whose data it replaced last, if the response arrived. */
-  written: WrittenNode | undefined;
   readonly #source: ErrorSource;
   readonly #options: JournalOptions;
   readonly #deadline: Deadline;
@@ -87,19 +86,13 @@ export class TransactionAttempt implements OptimisticTransaction {
   #journalAttempt: JournalAttempt | undefined;
   #isOpen = true;
 
-  constructor(
-    source: ErrorSource,
-    options: JournalOptions,
-    deadline: Deadline,
-    contention: Contention,
-    written?: WrittenNode,
-  ) {
+  constructor(source: ErrorSource, options: JournalOptions, deadline: Deadline, contention: Contention) {
     contention.startAttempt();
     this.#contention = contention;
     this.#source = source;
     this.#options = options;
     this.#deadline = deadline;
-    this.#reads = new ReadSet(source.zk, deadline, written);
+    this.#reads = new ReadSet(source.zk, deadline);
   }
 
   /** The chroot that the paths are relative to. */
@@ -283,7 +276,7 @@ export class TransactionAttempt implements OptimisticTransaction {
       const set: Operation = { add: (tx) => tx.setData(path, data, expected), conflicts };
       // A write at version -2 would produce -1, which means "any version". Write twice to skip to 0.
       if (read?.stat.version === -2) return [set, { add: (tx) => tx.setData(path, data), conflicts: [] }];
-      return [read ? { ...set, replaces: { path, data, stat: read.stat } } : set];
+      return [read ? { ...set, replaces: { path, stat: read.stat } } : set];
     });
   }
 
@@ -299,8 +292,6 @@ export class TransactionAttempt implements OptimisticTransaction {
   async commit(): Promise<boolean> {
     const operations = this.#operations;
     if (this.#journalAttempt === undefined || operations.length === 0) return true;
-    const { clock } = this.#source.zk.environment;
-    const sentAtMs = clock.monotonicMs();
     const build = (tx: Transaction): Transaction => {
       for (const { add } of operations) add(tx);
       return tx;
@@ -312,7 +303,7 @@ export class TransactionAttempt implements OptimisticTransaction {
       this.#contention.leaveQueues();
       const results = await committing;
       if (results === NOT_APPLIED) return false;
-      if (results !== null) this.#noteResults(results, sentAtMs);
+      if (results !== null) this.#reportOverwrites(results);
       return true;
     } catch (error) {
       if (!(error instanceof RequestError) || error.index === undefined) throw error;
@@ -324,19 +315,15 @@ export class TransactionAttempt implements OptimisticTransaction {
     }
   }
 
-  #noteResults(results: readonly unknown[], sentAtMs: number): void {
+  #reportOverwrites(results: readonly unknown[]): void {
     for (const [index, { replaces }] of this.#operations.entries()) {
       if (replaces === undefined) continue;
-      const { path, data } = replaces;
+      const { path } = replaces;
       const stat = results[index] as Stat;
       if (stat.czxid !== replaces.stat.czxid) {
         const error = new RecipeError(path, `${path} was deleted and re-created while the commit was in flight`);
         reportError(this.#source, "the commit overwrote a new node", error);
       }
-      // A client that cannot create nodes cannot queue either, so skipping its next read would starve its peers.
-      if (this.#journalAttempt?.hasMarker !== true) continue;
-      const freshness = new Freshness(this.#source.zk.environment.clock, sentAtMs);
-      this.written = { path, node: { data, stat }, freshness };
     }
   }
 
@@ -351,7 +338,7 @@ export class TransactionAttempt implements OptimisticTransaction {
     return false;
   }
 
-  /** Whether a delete failed only because the node held short-lived markers of other transactions. */
+  /** Whether a delete failed only because the node held markers or queues. If so, it deletes the empty queues. */
   async #isBlockedByMarkers(error: RequestError): Promise<boolean> {
     const { path } = error;
     if (!(error instanceof NotEmptyError) || path === undefined) return false;
@@ -362,7 +349,13 @@ export class TransactionAttempt implements OptimisticTransaction {
     if (childWrites.some((write) => write.type.startsWith("create") && parentOf(write.path) === path)) return false;
     const deletedPaths = new Set(childWrites.flatMap((write) => (write.type === "delete" ? [write.path] : [])));
     const node = await this.#deadline.retry((limits) => this.#source.zk.getChildren(path, limits).catch(nullIfMissing));
-    return (node?.children ?? []).every((name) => isMarker(name) || deletedPaths.has(childPath(path, name)));
+    const children = (node?.children ?? []).map((name) => childPath(path, name));
+    if (!children.every((child) => isMarker(child) || deletedPaths.has(child))) return false;
+    // If the last waiter's session has ended, its queue remains until the server's next check of containers.
+    for (const queue of children.filter((child) => isMarker(child) && child.endsWith(QUEUE_SUFFIX))) {
+      await this.#deadline.wait(this.#source.zk.delete(queue, SEND_ONCE).catch(ignoring(RequestError)));
+    }
+    return true;
   }
 
   /** Releases the marker, leaves the queues, and rejects any further use. */

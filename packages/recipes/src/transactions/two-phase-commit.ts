@@ -191,7 +191,7 @@ export class TwoPhaseCommit<T = unknown> {
         const expected = 'a name without "/", as in vote("billing")';
         throw new TypeError(`vote: site is ${describeValue(site)}; expected ${expected}`);
       }
-      const node = await new ReadSet(this.#zk, deadline, undefined).get(path);
+      const node = await new ReadSet(this.#zk, deadline).get(path);
       const sites = node === null ? undefined : (await this.#parse(node)).sites;
       if (sites?.includes(site) !== true) {
         const problem =

@@ -25,13 +25,16 @@ import { type Deadline, ignoring, isTransient, NO_TIMEOUT, retry, SEND_ONCE } fr
 import { aclOption, parentOf } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
 
+export const QUEUE_SUFFIX = ".waiters";
+
 /** Waiters further back check less often whether the head has stalled, by up to this factor. */
 const MAX_CHECK_FACTOR = 5;
 
 /** Returns the path below `parent` of the queue for the node at `path`. It is the same node for every chroot. */
 export function writerQueuePath({ chrootPath }: ZooKeeper, parent: string, path: string): string {
   const serverPath = `${chrootPath}${path}`.split("/").filter(Boolean).join("/");
-  return childPath(parent, `_vivarium-${createHash("sha256").update(serverPath).digest("hex").slice(0, 32)}.waiters`);
+  const hash = createHash("sha256").update(serverPath).digest("hex").slice(0, 32);
+  return childPath(parent, `_vivarium-${hash}${QUEUE_SUFFIX}`);
 }
 
 /** Lets all identities that may write under the recipe's ACL use a queue. */
