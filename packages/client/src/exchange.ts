@@ -103,7 +103,8 @@ export class Exchange {
   readonly #reader = new Reader(new Uint8Array(0));
   #frames: FrameBuffer;
   #xid = 0;
-  #pingSentMs: number | undefined;
+  /** When each unanswered ping was sent, oldest first. */
+  #pingsSentMs: number[] = [];
   #isReadOnly = false;
   #serverAcceptsTraces = false;
 
@@ -155,7 +156,7 @@ export class Exchange {
     this.output.reset();
     this.blocked = false;
     this.#frames = new FrameBuffer(this.#options.maxReplyBytes, "maxReplyBytes");
-    this.#pingSentMs = undefined;
+    this.#pingsSentMs = [];
     this.credentials.connectionLost();
     this.#restorer.connectionLost();
     this.resolver.connectionLost(this.queue.connectionLost(), { server, cause: error }, nowMs);
@@ -283,8 +284,7 @@ export class Exchange {
     writer.int(8);
     writer.int(SpecialXid.ping);
     writer.int(OpCode.ping);
-    // Keep the send time of an earlier pending ping, because the next ping response may belong to it.
-    this.#pingSentMs ??= nowMs;
+    this.#pingsSentMs.push(nowMs);
     this.counters.pings++;
   }
 
@@ -292,7 +292,7 @@ export class Exchange {
 
   /** Whether a request or ping is waiting for its response. */
   get expectsResponse(): boolean {
-    return this.queue.inFlight > 0 || this.#pingSentMs !== undefined;
+    return this.queue.inFlight > 0 || this.#pingsSentMs.length > 0;
   }
 
   append(chunk: Uint8Array): void {
@@ -390,10 +390,10 @@ export class Exchange {
   }
 
   #handlePingResponse(nowMs: number): void {
-    if (this.#pingSentMs === undefined) return;
-    this.counters.lastPingMs = nowMs - this.#pingSentMs;
-    this.#owner.acknowledged(this.#pingSentMs);
-    this.#pingSentMs = undefined;
+    const sentMs = this.#pingsSentMs.shift();
+    if (sentMs === undefined) return;
+    this.counters.lastPingMs = nowMs - sentMs;
+    this.#owner.acknowledged(sentMs);
   }
 
   #handleAuthResponse(err: number): void {

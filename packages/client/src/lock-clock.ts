@@ -26,25 +26,22 @@ export class LockClock {
   /** The number of locks that the client holds. */
   locks = 0;
   #timeoutMs = 0;
-  /** When the last answered request was sent, and when its response arrived. */
+  /** When the last answered request was sent. */
   #sentMs = 0;
-  #answeredMs = 0;
   /** When the last request was sent that the leader must know of. */
   #reportedMs = 0;
   /** The answered requests since then, oldest first. */
   #unreported: { readonly sentMs: number; readonly answeredMs: number }[] = [];
 
   /** A handshake counts at once, because the leader itself creates or validates the session. */
-  recordHandshake(timeoutMs: number, sentMs: number, answeredMs: number): void {
+  recordHandshake(timeoutMs: number, sentMs: number): void {
     this.#timeoutMs = timeoutMs;
     this.#sentMs = sentMs;
-    this.#answeredMs = answeredMs;
     this.#reportedMs = sentMs;
     this.#unreported = [];
   }
 
   recordAck(sentMs: number, answeredMs: number): void {
-    this.#answeredMs = answeredMs;
     if (sentMs <= this.#sentMs) return;
     this.#sentMs = sentMs;
     const unreported = this.#unreported;
@@ -67,6 +64,6 @@ export class LockClock {
 
   /** When a holder that expects no response must ping. Infinity without a lock. */
   get pingAtMs(): number {
-    return this.locks > 0 ? this.#answeredMs + PING_INTERVAL * this.#timeoutMs : Number.POSITIVE_INFINITY;
+    return this.locks > 0 ? this.#sentMs + PING_INTERVAL * this.#timeoutMs : Number.POSITIVE_INFINITY;
   }
 }

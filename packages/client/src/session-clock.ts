@@ -50,7 +50,7 @@ export class SessionClock {
   recordHandshake(timeoutMs: number, sentMs: number, nowMs: number): void {
     this.#timeoutMs = timeoutMs;
     this.#monitor = this.#detector && new LivenessMonitor(this.#detector, timeoutMs / 3);
-    this.lockClock.recordHandshake(timeoutMs, sentMs, nowMs);
+    this.lockClock.recordHandshake(timeoutMs, sentMs);
     this.#acknowledgedMs = sentMs;
     this.#sentMs = nowMs;
     this.#receivedMs = nowMs;

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { EventType, SpecialXid } from "@vivarium/core/protocol";
 import { MemoryNetwork, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import {
   AbortError,
@@ -42,6 +43,21 @@ test("a session that sends requests regularly sends no pings", async () => {
     await Promise.all([zk.exists("/"), run(1)]);
   }
   assert.equal(server.pings, 0);
+});
+
+test("a late response to a ping does not count for a later ping", async () => {
+  const { server, run, zk } = await startHarness();
+  server.respondsToPings = false;
+  await run(3000);
+  server.last.notify(EventType.NodeDeleted, "/keeps-the-connection-open");
+  await run(1500);
+  server.last.reply(SpecialXid.ping);
+  await run(2000);
+  assert.equal(server.pings, 3);
+  server.last.reply(SpecialXid.ping);
+  await run(1);
+  // The second ping was sent 2.5 s ago.
+  assert.equal(Math.round(zk.sessionRemainingMs / 100), 35);
 });
 
 test("the client reconnects after two thirds of the timeout without a response and resumes the session", async () => {

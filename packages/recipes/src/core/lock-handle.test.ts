@@ -200,6 +200,20 @@ for (const [name, hold] of Object.entries(HOLDERS)) {
   }
 }
 
+recipeTest("a holder pings at once after a slow response, which has used up part of its time", async (context) => {
+  const { server, advance } = context;
+  const { zk } = await setUp(context, { sessionTimeoutMs: 30_000 });
+  const lock = await new Mutex(zk, "/lock").acquire();
+  server.pause();
+  const reading = zk.exists("/");
+  await advance(9000);
+  server.resume();
+  await advance(100);
+  await reading;
+  assert.equal(zk.counters.pings, 1);
+  await lock.release();
+});
+
 for (const [sessionTimeoutMs, pingsWhileHeld, pingsAfterRelease] of [
   [30_000, 20, 2],
   [15_000, 4, 4],
