@@ -802,8 +802,8 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /** @internal */
-  countLocks(change: 1 | -1): void {
-    this.#core.driver.countLocks(change);
+  get lockCounter(): { countLocks(change: 1 | -1): void } {
+    return this.#core.driver;
   }
 
   /** @internal */
@@ -989,7 +989,7 @@ export function lockRemainingMs(zk: ZooKeeper): number {
 
 /** Counts the start or the end of a lock that depends on `lockRemainingMs`. A client with such locks pings more often. */
 export function countLocks(zk: ZooKeeper, change: 1 | -1): void {
-  zk.countLocks(change);
+  zk.lockCounter.countLocks(change);
 }
 
 /** Whether the next write would be sent on the current connection without being queued. */
