@@ -294,7 +294,7 @@ class SeedRun {
     for (const client of this.#clients) client.finish();
     const healMs = this.#options.servers === 1 ? HEAL_MS : ELECTION_MS + HEAL_MS;
     await this.#timeline.until("every server serves", healMs, () => this.#servers.every((server) => server.isServing));
-    await this.#timeline.until("every client gets its replies", HEAL_MS, () =>
+    await this.#timeline.until("every client gets its replies", HEAL_MS + (this.#swarm.backlogMs ?? 0), () =>
       this.#clients.every((client) => client.finished),
     );
     if (apacheMember !== null) {

@@ -51,6 +51,8 @@ export type Beginning = "empty" | "standaloneFirst" | "growth";
 export type ApacheRole = "none" | "follower" | "observer" | "relayedObserver";
 
 export interface SwarmOptions {
+  /** The additional time in which recipes must work off their backlog after the faults, because of a slow network. */
+  readonly backlogMs?: number;
   readonly size: RunSize;
   /** A scale factor for the duration of temporary faults, such as network partitions and the delay before a restart. */
   readonly pace: number;
@@ -256,12 +258,17 @@ function drawEnding(rng: Rng, servers: number, faults: SwarmOptions["faults"]): 
   return possible.length > 0 && rng.chance(ENDING_SHARE) ? rng.pick(possible) : "plain";
 }
 
+/** Enough for one worker to make a hundred attempts at queue items, at about ten round trips each. */
+const BACKLOG_ROUND_TRIPS = 1000;
+
 /** Lengthens the tick to at least three round trips, as an operator would, and the sessions and the run with it. */
 export function withRoundTrip(roundTripMs: number, swarm: SwarmOptions): SwarmOptions {
   const scale = Math.ceil((3 * roundTripMs) / swarm.tickTimeMs);
-  if (scale <= 1) return swarm;
+  const backlogMs = BACKLOG_ROUND_TRIPS * roundTripMs;
+  if (scale <= 1) return { ...swarm, backlogMs };
   return {
     ...swarm,
+    backlogMs,
     tickTimeMs: scale * swarm.tickTimeMs,
     sessionTimeoutMs: scale * swarm.sessionTimeoutMs,
     chaosMs: scale * swarm.chaosMs,

@@ -143,6 +143,7 @@ export class RecipeClient implements WorkloadClient {
       name: this.name,
       rng: sim.rng("workload"),
       committedHistory,
+      backlogMs: swarm.backlogMs ?? 0,
       doClocksJump: swarm.faults.wallJump !== undefined,
       sleep: (ms) => this.#sleep(ms),
       maybeStall: () => this.#maybeStall(zk),

@@ -25,6 +25,8 @@ export interface RecipeTestContext {
    * caller's next step is late: it may run in a later session, after another client has taken over.
    */
   readonly maybeStall: () => Promise<void>;
+  /** See `SwarmOptions.backlogMs`. */
+  readonly backlogMs: number;
   /** Resolves when the fault phase has ended. */
   readonly untilHealed: () => Promise<void>;
   /** Deletes an ephemeral node on purpose, as an operator would. The ownership check then allows that deletion. */

@@ -47,11 +47,12 @@ export async function withinDeadline<T>(
  * @param what The condition in words, such as "the queue is empty".
  */
 export async function eventually(
-  { zk, sleep, fail }: RecipeTestContext,
+  { zk, sleep, fail, backlogMs }: RecipeTestContext,
   what: string,
   condition: () => boolean | Promise<boolean>,
 ): Promise<void> {
-  for (let connectedMs = 0; connectedMs < PROGRESS_MS; connectedMs += zk.state === "connected" ? POLL_MS : 0) {
+  const limitMs = PROGRESS_MS + backlogMs;
+  for (let connectedMs = 0; connectedMs < limitMs; connectedMs += zk.state === "connected" ? POLL_MS : 0) {
     try {
       if (await condition()) return;
     } catch (error) {
