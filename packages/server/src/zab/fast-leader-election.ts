@@ -441,11 +441,14 @@ export class FastLeaderElection {
     }
   }
 
-  /** Whether a reachable or starting voter has not yet agreed with this server's vote. */
+  /**
+   * Whether a reachable or starting voter has not yet agreed with this server's vote. That includes the voters of a
+   * peer's proposed membership, because that peer may still switch its vote to one of them.
+   */
   #mayReceiveBetterVote(): boolean {
     const { id, membership, isReachable = () => true } = this.#options;
     const ownVote = this.#ownVote();
-    return membership.voters.some((voter) => {
+    return membership.allKnownVoters.some((voter) => {
       const vote = this.#receivedVotes.get(voter);
       const agrees = vote !== undefined && supports(ownVote, vote);
       return voter !== id && !agrees && (isReachable(voter) || this.#startingVoters.has(voter));
