@@ -105,7 +105,9 @@ export async function recoverFromOne(options: PhaseOptions): Promise<Survivors> 
     if (config.file === undefined && self !== undefined) {
       survivor.configText = withOnlyServer(survivor.configText, { ...self, role: Role.participant });
     }
-    return recoverMember({ config, logger, environment, keepSessions });
+    // Wrong digests can look like a gap, which the command refuses until the operator accepts the data.
+    const digestOnMismatch = survivor.alarmCauses.has("wrong digest") ? "log" : config.digestOnMismatch;
+    return recoverMember({ config: { ...config, digestOnMismatch }, logger, environment, keepSessions });
   };
   const { baseZxid, isFuzzy } = await time.waitFor(`${survivor.name} is recovered`, survivor.withDisk(recover));
   survivor.powerOff();
