@@ -37,7 +37,7 @@ interface SubtreeCopy<T> {
   since: number;
 }
 
-const MAX_READS = 500;
+const MAX_READS = 800;
 
 /**
  * Maintains an in-memory copy of a subtree. The copy is consistent as of one zxid, unless waiting for that would
