@@ -12,7 +12,7 @@ export interface CacheOptions<T> extends BackgroundOptions {
    */
   keepLast?: boolean | undefined;
   /**
-   * The maximum number of concurrent reads, 1 or more. Default 800, which leaves room for other calls within the
+   * The maximum number of concurrent reads, 1 or more. Default 800, which leaves capacity for other calls within the
    * client's default limit of 1,000 requests in flight.
    */
   maxReads?: number | undefined;
