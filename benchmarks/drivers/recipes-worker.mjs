@@ -42,8 +42,10 @@ const steps = {
     return [concurrency, () => Promise.all(waiters.map((waiter) => waiter()))];
   },
   async queue() {
+    // An earlier run exits before its last items are acknowledged.
+    const path = `/recipes/queue-${process.pid}`;
     const [producer, consumer] = await times(2, async () => {
-      return new Queue(await connect(address), "/recipes/queue", { codec: text });
+      return new Queue(await connect(address), path, { codec: text });
     });
     let remaining = 0;
     let resolveDone;

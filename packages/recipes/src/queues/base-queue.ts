@@ -48,6 +48,8 @@ const MAX_BATCH_BYTES = 256 * 1024;
 const MAX_BATCH_ENTRIES = 500;
 /** The number of entries taken from one listing. It bounds how long a released entry can be overlooked. */
 const MAX_CANDIDATES = 100;
+/** Raises that number for many concurrent jobs, which all wait two round trips for each listing. */
+const CANDIDATES_PER_JOB = 10;
 /**
  * When another consumer took an entry first, a consumer picks at random among up to this many entries, which reduces
  * contention.
@@ -69,6 +71,8 @@ export abstract class BaseQueue<T> {
   readonly #puts: WriteBatcher<NewEntry, undefined>;
   /** The entries that were available in the last listing, in order. */
   #candidates: Candidate<T>[] = [];
+  /** The total `concurrency` of the running workers. */
+  #concurrency = 0;
   /**
    * Lists the entries once for all waiting consumers. Otherwise each of them would list all entries after every change.
    */
@@ -215,7 +219,18 @@ export abstract class BaseQueue<T> {
     work: (value: T, item: QueueItem<T>, stop: AbortSignal) => unknown,
     options: QueueRunOptions = {},
   ): Promise<void> {
-    await new Worker(this.settings, (deadline, onDenied) => this.#claimNext(deadline, onDenied), work, options).run();
+    const worker = new Worker(
+      this.settings,
+      (deadline, onDenied) => this.#claimNext(deadline, onDenied),
+      work,
+      options,
+    );
+    this.#concurrency += worker.concurrency;
+    try {
+      await worker.run();
+    } finally {
+      this.#concurrency -= worker.concurrency;
+    }
   }
 
   /**
@@ -391,6 +406,7 @@ export abstract class BaseQueue<T> {
     const { skipped } = this.settings;
     const vanished = new Set(skipped.paths());
     const candidates: Candidate<T>[] = [];
+    const maxCandidates = Math.max(MAX_CANDIDATES, CANDIDATES_PER_JOB * this.#concurrency);
     let waitMs = Number.POSITIVE_INFINITY;
     for (const store of stores) {
       const { children, entries } = await store.list(reader);
@@ -403,7 +419,7 @@ export abstract class BaseQueue<T> {
         const skippedMs = skipped.size > 0 ? skipped.remainingMs(store.pathOf(entry)) : 0;
         if (skippedMs > 0) waitMs = Math.min(waitMs, skippedMs);
         else if (entry.dueMs > nowMs) waitMs = Math.min(waitMs, entry.dueMs - nowMs, MAX_WAIT_MS);
-        else if (candidates.length < MAX_CANDIDATES) candidates.push({ store, entry });
+        else if (candidates.length < maxCandidates) candidates.push({ store, entry });
       }
       if (candidates.length > 0) break;
     }

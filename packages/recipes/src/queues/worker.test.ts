@@ -278,3 +278,20 @@ recipeTest("onError receives the item of a failed job", async ({ zk, advance }) 
   await worker.stop();
   assert.deepEqual(failures, [["a", 1]]);
 });
+
+for (const { concurrency, listed } of [
+  { concurrency: 1, listed: 100 },
+  { concurrency: 20, listed: 200 },
+]) {
+  recipeTest(`at concurrency ${concurrency}, a released item waits for ${listed} others`, async ({ server, zk }) => {
+    const queue = new Queue(zk, PATH, { codec });
+    await queue.put("released");
+    const held = await queue.take();
+    await server.advanceUntil(Promise.all(Array.from({ length: 250 }, () => queue.put("other"))));
+    const delivered = new AbortController();
+    const work = (value: string) => (value === "released" ? delivered.abort() : held.release());
+    const { jobs, stop } = startWorker(queue, work, { concurrency });
+    await server.advanceUntil(untilAborted(delivered.signal).then(stop));
+    assert.equal(jobs.indexOf("released 1"), listed);
+  });
+}

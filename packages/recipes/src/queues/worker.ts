@@ -57,6 +57,7 @@ const RUN_OPTIONS: OptionNames<QueueRunOptions> = {
 
 /** One call of a queue's `run`: `concurrency` loops that each take an item, run the job and record its outcome. */
 export class Worker<T> {
+  readonly concurrency: number;
   readonly #settings: QueueSettings<T>;
   readonly #take: Take<T>;
   readonly #work: Work<T>;
@@ -76,6 +77,7 @@ export class Worker<T> {
     checkValue("run: concurrency", concurrency, isCount, "an integer of 1 or more, as in { concurrency: 4 }");
     const isDuration = typeof drainTimeoutMs === "number" && drainTimeoutMs >= 0;
     checkValue("run: drainTimeoutMs", drainTimeoutMs, isDuration, "0 or more milliseconds");
+    this.concurrency = concurrency;
     this.#settings = settings;
     this.#take = take;
     this.#work = work;
@@ -84,10 +86,10 @@ export class Worker<T> {
 
   async run(): Promise<void> {
     const { zk, path } = this.#settings;
-    const { signal, timeoutMs, concurrency = 1 } = this.#options;
+    const { signal, timeoutMs } = this.#options;
     const timeout = new Deadline(zk, { timeoutMs }, { op: "run", path });
     const stop = linkedAbortController([signal]);
-    const loops = Promise.all(Array.from({ length: concurrency }, () => this.#loop(stop)));
+    const loops = Promise.all(Array.from({ length: this.concurrency }, () => this.#loop(stop)));
     try {
       await timeout.wait(untilAborted(stop.signal));
       await this.#drain(loops, timeout);

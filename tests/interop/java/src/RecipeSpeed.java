@@ -146,7 +146,9 @@ public final class RecipeSpeed {
                 return new String(bytes);
             }
         };
-        return QueueBuilder.builder(connect(), consumer, text, "/recipes/queue").lockPath("/recipes/queue-locks");
+        // An earlier run exits before its last items are acknowledged.
+        String path = "/recipes/queue-" + ProcessHandle.current().pid();
+        return QueueBuilder.builder(connect(), consumer, text, path).lockPath(path + "-locks");
     }
 
     private static long live() throws InterruptedException {
