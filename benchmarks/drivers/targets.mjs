@@ -16,6 +16,7 @@ import { cached, cliPackageIn } from "../../tests/interop/lib/paths.mjs";
 import { ServerProcess } from "../../tests/interop/lib/server-process.mjs";
 import { startVivarium } from "../../tests/interop/lib/vivarium.mjs";
 import { zkShellProgram } from "../../tests/interop/shell/zk-shell.mjs";
+import { untilServing } from "../dist/comparison/server-probes.js";
 
 // All targets use the same zoo.cfg. The per-address connection limit is off because all load comes from one address.
 const config = { maxClientCnxns: 0, tickTime: 2000 };
@@ -211,6 +212,15 @@ export const apache = () =>
     shell: apacheShells,
   });
 
+async function startBare(stallReader, dataDir, memberArgs = []) {
+  const port = await freePort();
+  const main = join(root, "benchmarks", "dist", "comparison", "bare-main.js");
+  const reader = stallReader(join(dataDir, "stall"));
+  const args = [...reader.nodeFlags, main, String(port), join(dataDir, "log"), String(VALUE_BYTES), ...memberArgs];
+  const env = { ...process.env, ...reader.env };
+  return withStalls(new ServerProcess({ name: "bare", port, dataDir, command: process.execPath, args, env }), reader);
+}
+
 /**
  * The target for the bare server, which implements only ZooKeeper's message framing and shows the upper bound for
  * Node.js. See benchmarks/src/comparison/bare-server.ts.
@@ -220,16 +230,19 @@ export const bare = ({ stallReader }) => ({
   name: "bare Node.js",
   role: "bare",
   remove,
-  async start(dataDir = makeDirectory()) {
-    const port = await freePort();
-    const main = join(root, "benchmarks", "dist", "comparison", "bare-main.js");
-    const reader = stallReader(join(dataDir, "stall"));
-    const args = [...reader.nodeFlags, main, String(port), join(dataDir, "log"), String(VALUE_BYTES)];
-    const env = { ...process.env, ...reader.env };
-    return withStalls(new ServerProcess({ name: "bare", port, dataDir, command: process.execPath, args, env }), reader);
-  },
+  start: (dataDir = makeDirectory()) => startBare(stallReader, dataDir),
   async startEnsemble() {
-    throw new Error("the bare server cannot form an ensemble");
+    const quorumPort = String(await freePort());
+    const servers = [];
+    for (const role of ["leader", "follower", "follower"]) {
+      servers.push(await startBare(stallReader, makeDirectory(), [role, quorumPort]));
+      await untilServing(servers.at(-1).port);
+    }
+    return {
+      servers,
+      leader: async () => servers[0],
+      end: () => Promise.all(servers.map((server) => server.kill().then(() => remove(server.dataDir)))),
+    };
   },
   async runRecipe() {
     throw new Error("the bare server has no recipes");

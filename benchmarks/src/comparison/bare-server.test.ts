@@ -13,13 +13,15 @@ import {
   openSessions,
   readsAndWrites,
 } from "../../../packages/cli/dist/load-generator/index.js";
+import { FileLog } from "./bare-log.ts";
 import { BareServer } from "./bare-server.ts";
 
 const network = new NodeNetwork();
 
 async function withBareServer(work: (port: number, disk: MemoryDisk) => Promise<void>): Promise<void> {
   const disk = new MemoryDisk({ clock: new NodeClock(), random: new SeededRandom(1) });
-  const server = await BareServer.start({ network, disk, file: "/log", port: 0, valueBytes: 100 });
+  const log = new FileLog(await disk.open("/log", OpenMode.create));
+  const server = await BareServer.start({ network, log, port: 0, valueBytes: 100 });
   try {
     await work(server.port, disk);
   } finally {

@@ -1,13 +1,7 @@
 import { FrameBuffer, Writer } from "@vivarium/core/jute";
 import { OpCode, SpecialXid, STAT_BYTES } from "@vivarium/core/protocol";
-import {
-  type Connection,
-  type Disk,
-  type DiskFile,
-  type Listener,
-  type Network,
-  OpenMode,
-} from "@vivarium/core/runtime";
+import type { Connection, Listener, Network } from "@vivarium/core/runtime";
+import type { BareLog } from "./bare-log.ts";
 
 const MAX_FRAME_BYTES = 1 << 21;
 const SESSION_TIMEOUT_MS = 30_000;
@@ -17,8 +11,7 @@ const MIN_REQUEST_BYTES = 8;
 
 export interface BareServerOptions {
   readonly network: Network;
-  readonly disk: Disk;
-  readonly file: string;
+  readonly log: BareLog;
   readonly port: number;
   /** Size of the value that every read returns. */
   readonly valueBytes: number;
@@ -58,20 +51,19 @@ const WRITES: ReadonlySet<number> = new Set([OpCode.create, OpCode.setData, OpCo
 export class BareServer {
   readonly #replies: Map<number, Uint8Array>;
   readonly #defaultReply = replyTemplate(nothing);
-  readonly #log: Log;
+  readonly #groups: GroupCommit;
   readonly #listener: Listener;
 
-  static async start({ network, disk, file, port, valueBytes }: BareServerOptions): Promise<BareServer> {
-    const log = new Log(await disk.open(file, OpenMode.create));
+  static async start({ network, log, port, valueBytes }: BareServerOptions): Promise<BareServer> {
     let server: BareServer | undefined;
     const at = { host: "127.0.0.1", port, zeroCopyReads: true };
     const listener = await network.listen(at, (connection) => server?.accept(connection));
-    server = new BareServer(log, listener, valueBytes);
+    server = new BareServer(new GroupCommit(log), listener, valueBytes);
     return server;
   }
 
-  private constructor(log: Log, listener: Listener, valueBytes: number) {
-    this.#log = log;
+  private constructor(groups: GroupCommit, listener: Listener, valueBytes: number) {
+    this.#groups = groups;
     this.#listener = listener;
     this.#replies = new Map([
       [OpCode.getData, replyTemplate(value(valueBytes))],
@@ -85,12 +77,12 @@ export class BareServer {
   }
 
   accept(connection: Connection): void {
-    new Client(connection, this.#log, (type) => this.#replies.get(type) ?? this.#defaultReply);
+    new Client(connection, this.#groups, (type) => this.#replies.get(type) ?? this.#defaultReply);
   }
 
   async stop(): Promise<void> {
     await this.#listener.close();
-    await this.#log.close();
+    await this.#groups.close();
   }
 }
 
@@ -103,7 +95,7 @@ function flushPending(): void {
 
 class Client {
   readonly #connection: Connection;
-  readonly #log: Log;
+  readonly #groups: GroupCommit;
   readonly #replyTo: (type: number) => Uint8Array;
   readonly #frames = new FrameBuffer(MAX_FRAME_BYTES);
   #out = new Writer(1 << 12);
@@ -112,9 +104,9 @@ class Client {
   /** Number of requests waiting for a group commit. */
   pendingRequests = 0;
 
-  constructor(connection: Connection, log: Log, replyTo: (type: number) => Uint8Array) {
+  constructor(connection: Connection, groups: GroupCommit, replyTo: (type: number) => Uint8Array) {
     this.#connection = connection;
-    this.#log = log;
+    this.#groups = groups;
     this.#replyTo = replyTo;
     connection.onData = (chunk) => this.#receive(chunk);
     connection.onEnd = () => connection.end();
@@ -147,8 +139,8 @@ class Client {
   #request(bytes: Uint8Array, start: number, end: number): void {
     const xid = intAt(bytes, start);
     const type = intAt(bytes, start + 4);
-    if (WRITES.has(type)) this.#log.append(this, xid, type, bytes.subarray(start - 4, end));
-    else if (this.pendingRequests > 0 && xid !== SpecialXid.ping) this.#log.queueReply(this, xid, type);
+    if (WRITES.has(type)) this.#groups.append(this, xid, type, bytes.subarray(start - 4, end));
+    else if (this.pendingRequests > 0 && xid !== SpecialXid.ping) this.#groups.queueReply(this, xid, type);
     else this.writeReply(xid, type);
     if (type === OpCode.closeSession) {
       this.flush();
@@ -176,12 +168,6 @@ function intAt(b: Uint8Array, i: number): number {
   return ((b[i] as number) << 24) | ((b[i + 1] as number) << 16) | ((b[i + 2] as number) << 8) | (b[i + 3] as number);
 }
 
-/**
- * The log file is preallocated in steps of this size, because every change of the file size requires an extra metadata
- * sync.
- */
-const STEP_BYTES = 64 << 20;
-
 /** The records of one group commit, and the requests waiting for it. */
 class Group {
   readonly records = new Writer(1 << 20);
@@ -202,17 +188,15 @@ class Group {
   }
 }
 
-/** A log with group commit: requests that arrive during a sync form the next group. */
-class Log {
-  readonly #file: DiskFile;
+/** Requests that arrive during a sync form the next group. */
+class GroupCommit {
+  readonly #log: BareLog;
   #group = new Group();
   #spare = new Group();
-  #length = 0;
-  #size = 0;
   #syncing: Promise<void> | null = null;
 
-  constructor(file: DiskFile) {
-    this.#file = file;
+  constructor(log: BareLog) {
+    this.#log = log;
   }
 
   append(client: Client, xid: number, type: number, record: Uint8Array): void {
@@ -236,23 +220,13 @@ class Log {
       const group = this.#group;
       this.#group = this.#spare;
       this.#spare = group;
-      const { length } = group.records;
-      await this.#preallocate(this.#length + length);
-      if (length > 0) await this.#file.writeDurably(group.records.written(), this.#length);
-      this.#length += length;
+      if (group.records.length > 0) await this.#log.append(group.records.written());
       group.sendReplies();
     }
     this.#syncing = null;
   }
 
-  async #preallocate(needed: number): Promise<void> {
-    if (needed <= this.#size) return;
-    this.#size = needed + STEP_BYTES;
-    await this.#file.truncate(this.#size);
-  }
-
   async close(): Promise<void> {
     await this.#syncing;
-    await this.#file.close();
   }
 }
