@@ -4,6 +4,7 @@ import type { Zxid } from "@vivarium/core/protocol";
 import { readTxnLog, TxnLogWriter, type TxnLogWriterOptions } from "./index.ts";
 import { createTestEnvironment } from "./testing/memory-storage.ts";
 import { createEntry } from "./testing/test-state.ts";
+import { RECORD_END } from "./txn-log-format.ts";
 
 function makeWriter(options: Partial<TxnLogWriterOptions> = {}) {
   const env = createTestEnvironment();
@@ -128,6 +129,40 @@ test("space is preallocated once the header is durable, and released on close", 
     16 + 2 * 13 + createEntry(1).length + createEntry(2).length,
   );
 });
+
+const KIB = 1024;
+
+for (const { name, options, groupEntries = 1, zeroedKib } of [
+  { name: "small groups", options: { preAllocBytes: 1024 * KIB }, zeroedKib: 256 },
+  { name: "a small preAllocSize", options: { preAllocBytes: 8 * KIB }, zeroedKib: 8 },
+  { name: "large groups", options: { preAllocBytes: 1024 * KIB }, groupEntries: 100, zeroedKib: 0 },
+  { name: "no preallocation", options: { preAllocBytes: 0 }, zeroedKib: 0 },
+  { name: "forceSync=no", options: { preAllocBytes: 1024 * KIB, forceSync: false }, zeroedKib: 0 },
+]) {
+  test(`with ${name}, the second write to each file is followed by ${zeroedKib} KiB of zeros`, async () => {
+    const { writer, append, settle, disk, readBack } = makeWriter(options);
+    const zerosPerWrite: number[] = [];
+    const open = disk.open.bind(disk);
+    disk.open = async (path, mode) => {
+      const file = await open(path, mode);
+      const write = file.write.bind(file);
+      file.write = (bytes, position) => {
+        zerosPerWrite.push(Math.round((bytes.length - bytes.lastIndexOf(RECORD_END)) / KIB));
+        return write(bytes, position);
+      };
+      return file;
+    };
+    const zxids = Array.from({ length: 6 * groupEntries }, (_, index) => index + 1);
+    for (let group = 0; group < 6; group++) {
+      if (group === 3) writer.roll();
+      append(...zxids.slice(group * groupEntries, (group + 1) * groupEntries));
+      await settle(writer.drained());
+    }
+    assert.deepEqual(zerosPerWrite, [0, zeroedKib, 0, 0, zeroedKib, 0]);
+    disk.open = open;
+    assert.deepEqual(await readBack(), zxids);
+  });
+}
 
 test("flushDelay delays a group until the time elapses or maxBatchSize is reached", async () => {
   const { append, flushed, clock } = makeWriter({ flushDelayMs: 20, maxBatchSize: 3 });

@@ -64,6 +64,10 @@ interface Group {
 
 /** More space is preallocated when fewer than this many bytes are left, as in Apache's FilePadding. */
 const PADDING_MARGIN_BYTES = 4096;
+/** A group up to this size may be followed by zeros. Under heavy load, zeros would double the bytes written. */
+const SMALL_GROUP_BYTES = 4096;
+/** The size of such a group together with its zeros. */
+const ZEROED_BYTES = 256 * 1024;
 /** A buffer that has grown beyond this size is not reused. */
 const KEPT_BUFFER_BYTES = MAX_GROUP_BYTES;
 /** The number of buffers kept for reuse: one is filled while the other is written. */
@@ -96,6 +100,8 @@ export class TxnLogWriter {
   #retiring: Promise<void> = Promise.resolve();
   #position = 0;
   #reserved = 0;
+  /** The offset up to which zeros have been written after the records. */
+  #zeroedTo = 0;
   #lastAppended: Zxid = -1;
   #lastFlushed: Zxid = -1;
   #lastDurable: Zxid = -1;
@@ -272,7 +278,9 @@ export class TxnLogWriter {
     const bytes = group.bytes.written();
     const before = clock.monotonicMs();
     if (group.startsFile && bytes.length > MAX_GROUP_BYTES) await writeHeaderFirst(file, bytes);
-    await (forceSync ? file.writeDurably(bytes, this.#position) : file.write(bytes, this.#position));
+    await (forceSync
+      ? file.writeDurably(this.#withZerosAhead(bytes), this.#position)
+      : file.write(bytes, this.#position));
     if (!group.startsFile) this.#options.index?.add(group.firstZxid, file.path, this.#position);
     this.#position += bytes.length;
     if (forceSync) {
@@ -289,6 +297,20 @@ export class TxnLogWriter {
       }
     }
     if (sizeLimitBytes > 0 && this.#position > sizeLimitBytes) this.#rollNow();
+  }
+
+  /**
+   * Returns the bytes to write for a group. Preallocated space is a hole in the file, so the first write to each block
+   * also waits for the file system to sync its metadata. A small group that reaches the hole therefore fills the next
+   * part of it with zeros, and the following groups sync only their data. The content of the file is the same.
+   */
+  #withZerosAhead(records: Uint8Array): Uint8Array {
+    const end = this.#position + records.length;
+    if (records.length > SMALL_GROUP_BYTES || end <= this.#zeroedTo || end >= this.#reserved) return records;
+    this.#zeroedTo = Math.min(this.#position + ZEROED_BYTES, this.#reserved);
+    const padded = new Uint8Array(this.#zeroedTo - this.#position);
+    padded.set(records);
+    return padded;
   }
 
   /** Returns the open file if the group can be written to it without rolling or preallocating. */
@@ -316,6 +338,7 @@ export class TxnLogWriter {
     if (!forceSync) this.#unsyncedPath = file.path;
     this.#file = file;
     this.#position = 0;
+    this.#zeroedTo = 0;
     this.#reserved = LOG_HEADER_BYTES;
     return file;
   }
