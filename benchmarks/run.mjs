@@ -41,11 +41,10 @@ Compares Vivarium with Apache ZooKeeper 3.9.6 on this machine. Takes about 80 mi
   --ephemerals N     Number of ephemeral nodes in the "transactions" and "stability" suites
   --minutes N        Duration of the "stability" suite, which runs only if --only names it
   --warm-up S        Longest warm-up of a server; it ends sooner when the throughput is stable
-  --targets ROLE,... Run only these targets: candidate (this checkout), baseline (Apache), earlier, bare (Node.js), etcd
-  --earlier COMMIT   The earlier commit to which some goals are relative (default 0f07563), or a built checkout of it
+  --targets ROLE,... Run only these targets: candidate (this checkout), baseline (Apache), bare (Node.js), etcd
   --compare COMMIT   Compare this checkout with another commit, or a built checkout, instead of Apache ZooKeeper
   --profile DIR      Write a CPU profile of each server of this checkout to DIR; this slows the servers down
-  --write-docs       Write the tables, plots and raw results to docs/ and benchmarks/results.md
+  --write-docs       Write the tables, plots and raw results to README.md, docs/ and benchmarks/results.md
   --from FILE,...    Use these raw results instead of measuring; a suite in a later file replaces the earlier results
 
 Suites:
@@ -53,7 +52,8 @@ ${suites.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}
 
 usage: npm run bench -- --paired [--earlier COMMIT] [--rounds 5]
 
-Compares this checkout with an earlier commit in short alternating loads, which shows small differences on a noisy machine.
+Compares this checkout with Apache ZooKeeper, or with an earlier commit, in short alternating loads.
+That shows small differences on a noisy machine.
 
 usage: npm run bench -- --clients [--rounds 3] [--ops 20000] [--server vivarium|apache] [--write-docs]
 

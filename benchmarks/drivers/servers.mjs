@@ -12,7 +12,6 @@ import {
   comparePaired,
   describeRuns,
   drawPlot,
-  EARLIER_COMMIT,
   goalRows,
   headlineRuns,
   headlineTable,
@@ -21,6 +20,7 @@ import {
   plots,
   projectionTable,
   ResultsCollector,
+  readmeTable,
   replaceBetweenMarks,
   resultsText,
   rowsOfRuns,
@@ -52,6 +52,7 @@ function exitWithUsageError(message) {
 
 /** @param {import("../run.mjs").Options} values The options of benchmarks/run.mjs. */
 export async function benchServers(values) {
+  if (values.earlier !== undefined) exitWithUsageError("--earlier needs --paired. Otherwise, use --compare.");
   const runs =
     values.from === undefined ? [await measure(values)] : combineRuns(values.from.split(",").flatMap(readRuns));
   const isComparison = runs.some(({ names }) => names.baseline !== undefined && !names.baseline.startsWith("Apache "));
@@ -66,10 +67,10 @@ export async function benchServers(values) {
   writeDocs(runs);
 }
 
-/** @param {{ earlier?: string, rounds?: string }} values The options of benchmarks/run.mjs. */
-export async function benchPaired({ earlier, rounds = "5" }) {
+/** @param {{ earlier?: string, compare?: string, rounds?: string }} values The options of benchmarks/run.mjs. */
+export async function benchPaired({ earlier, compare, rounds = "5" }) {
   if (!/^[1-9]\d*$/.test(rounds)) exitWithUsageError(`--rounds must be a positive integer, not ${rounds}.`);
-  const targets = await selectTargets([{ roles: ["candidate", "earlier"] }], { earlier });
+  const targets = await selectTargets([{ roles: ["candidate", "baseline"] }], { compare: earlier ?? compare });
   const zkload = await buildZkload(cache);
   console.log(`\n${await comparePaired({ targets, rounds: Number(rounds), zkload, onProgress: console.log })}`);
 }
@@ -88,21 +89,19 @@ function readRuns(file) {
  * If etcd cannot be built, it is left out and `onEtcdMissing` gets the error, unless the command line asks for etcd.
  */
 async function selectTargets(selectedSuites, values, onEtcdMissing) {
-  const { targets: only, compare, earlier = EARLIER_COMMIT, profile } = values;
+  const { targets: only, compare, profile } = values;
   const requiresEtcd = only?.split(",").includes("etcd") || selectedSuites.some(({ name }) => name === "etcd");
   const nodeFlags = profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${resolve(profile)}`];
   const candidate = () => vivarium({ stallReader, nodeFlags });
-  const otherVersion = (role, source) => () => vivarium({ stallReader, role, ...checkoutOf(source) });
   const factories =
     compare === undefined
       ? {
           candidate,
           baseline: apache,
-          earlier: otherVersion("earlier", earlier),
           bare: () => bare({ stallReader }),
           etcd: () => (requiresEtcd ? etcd(cache) : etcd(cache).catch(onEtcdMissing)),
         }
-      : { candidate, baseline: otherVersion("baseline", compare) };
+      : { candidate, baseline: () => vivarium({ stallReader, role: "baseline", ...checkoutOf(compare) }) };
   const roles = Object.keys(factories);
   const chosen = only?.split(",") ?? roles;
   const unknown = chosen.filter((role) => !roles.includes(role));
@@ -250,10 +249,11 @@ function etcdTable(rows) {
 
 function writeDocs(runs) {
   mkdirSync(join(docs, "bench"), { recursive: true });
-  // The stalls of individual suites are diagnostics. The page shows only the longest, and latest.json has them all.
-  const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !/^(stall|turn)\./.test(key));
+  // The CPU times of the longest turns are diagnostics, which only latest.json has.
+  const others = rowsOfRuns(runs, otherRows).filter(({ key }) => !key.startsWith("turn."));
   const isEtcd = (row) => row.peer?.role === "etcd";
   const mainRuns = headlineRuns(runs);
+  writeSections(join(root, "README.md"), { headline: readmeTable(runs) });
   writeSections(join(docs, "reference", "performance.md"), {
     headline: `${headlineTable(mainRuns)}\n\n${describeRuns(mainRuns)}`,
     plots: [...writePlots(mainRuns), remarks(mainRuns)].join("\n\n").trim(),

@@ -137,15 +137,17 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
     dumpLog,
     backUp,
     shell,
-    async start(dataDir = makeDirectory(), settings = {}, { heapMegabytes } = {}) {
+    async start(dataDir = makeDirectory(), settings = {}, { heapMegabytes, measuresStalls = true } = {}) {
       const heap = kind === "apache" ? { jvm: jvmWith(heapMegabytes) } : {};
-      const reader = readerOf(dataDir);
+      const reader = measuresStalls ? readerOf(dataDir) : undefined;
       const lines = { ...config, ...settings };
       return withStalls(await start({ config: lines, wait: false, dataDir, ...options(reader), ...heap }), reader);
     },
-    async startEnsemble(settings = {}, { observers = 0, nodeFlags } = {}) {
+    async startEnsemble(settings = {}, { observers = 0, nodeFlags, measuresStalls = true } = {}) {
       const dir = makeDirectory();
-      const readers = Array.from({ length: 3 + observers }, (_, index) => readerOf(dir, `stall-${index + 1}`));
+      const readers = Array.from({ length: 3 + observers }, (_, index) =>
+        measuresStalls ? readerOf(dir, `stall-${index + 1}`) : undefined,
+      );
       const vivarium = (sid) => (kind === "vivarium" ? options(readers[sid - 1], nodeFlags) : {});
       const ensemble = await startEnsemble({
         kind: () => kind,
@@ -212,12 +214,18 @@ export const apache = () =>
     shell: apacheShells,
   });
 
-async function startBare(stallReader, dataDir, memberArgs = []) {
+async function startBare(dataDir, reader, memberArgs = []) {
   const port = await freePort();
   const main = join(root, "benchmarks", "dist", "comparison", "bare-main.js");
-  const reader = stallReader(join(dataDir, "stall"));
-  const args = [...reader.nodeFlags, main, String(port), join(dataDir, "log"), String(VALUE_BYTES), ...memberArgs];
-  const env = { ...process.env, ...reader.env };
+  const args = [
+    ...(reader?.nodeFlags ?? []),
+    main,
+    String(port),
+    join(dataDir, "log"),
+    String(VALUE_BYTES),
+    ...memberArgs,
+  ];
+  const env = { ...process.env, ...reader?.env };
   return withStalls(new ServerProcess({ name: "bare", port, dataDir, command: process.execPath, args, env }), reader);
 }
 
@@ -230,12 +238,13 @@ export const bare = ({ stallReader }) => ({
   name: "bare Node.js",
   role: "bare",
   remove,
-  start: (dataDir = makeDirectory()) => startBare(stallReader, dataDir),
+  start: (dataDir = makeDirectory(), _settings, { measuresStalls = true } = {}) =>
+    startBare(dataDir, measuresStalls ? stallReader(join(dataDir, "stall")) : undefined),
   async startEnsemble() {
     const quorumPort = String(await freePort());
     const servers = [];
     for (const role of ["leader", "follower", "follower"]) {
-      servers.push(await startBare(stallReader, makeDirectory(), [role, quorumPort]));
+      servers.push(await startBare(makeDirectory(), undefined, [role, quorumPort]));
       await untilServing(servers.at(-1).port);
     }
     return {
@@ -293,7 +302,7 @@ function hashOf(commit) {
     return git(root, "rev-parse", "--verify", "--quiet", "--short=12", `${commit}^{commit}`);
   } catch {
     throw new Error(
-      `${commit} is neither a built checkout nor a commit of this repository. In a shallow clone, run \`git fetch --unshallow\`, or leave that target out with --targets.`,
+      `${commit} is neither a built checkout nor a commit of this repository. In a shallow clone, run \`git fetch --unshallow\`.`,
     );
   }
 }

@@ -123,6 +123,7 @@ export const suites = [
 
 /** The files that the suites rewrite with `--write-docs`. A change to them does not make a result out of date. */
 export const publishedResults = [
+  "README.md",
   "benchmarks/results.md",
   "docs/bench",
   "docs/reference/performance.md",

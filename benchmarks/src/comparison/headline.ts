@@ -1,11 +1,22 @@
-/** The table of main results in docs/reference/performance.md, and the projection to more cores in benchmarks/results.md. */
+/** The tables of main results, and the projection to more cores. */
 import type { Results } from "./results.ts";
 import { columnNames, rowsOfRuns } from "./runs.ts";
 import { comparedRow, plainRow, type Row } from "./summary.ts";
 import { amount, markdownTable } from "./table.ts";
 
-/** The metrics of the main table. A metric without a title here keeps its own. */
-const HEADLINES: readonly (readonly [key: string, title?: string])[] = [
+/** The metrics of a table. A metric without a title here keeps its own. */
+type Headlines = readonly (readonly [key: string, title?: string])[];
+
+const HEADLINES: Headlines = [
+  ["sequential.leader", "Three servers, one write at a time through the leader"],
+  ["sequential.follower", "The same through a follower"],
+  ["failover.killed", "Three servers, pause in writes after the leader is killed"],
+  ["failover.hung", "The same after the leader hangs, with `fastFailover`"],
+  ["ensemble.500.reads", "Three servers, reads: 500 × 1"],
+  ["ensemble.500.writes", "Three servers, writes: 500 × 1"],
+  ["ensemble.writes", "Three servers, pipelined writes: 30 × 20"],
+  ["fixed.read.p99", "Three servers, p99 read latency at half of Apache's maximum rate"],
+  ["fixed.write.p99", "Three servers, p99 write latency at the same rate"],
   ["connections.500.reads", "Reads: 500 connections × 1 in flight"],
   ["connections.500.writes", "Writes: 500 × 1"],
   ["connections.5000.reads", "Reads: 5,000 × 1"],
@@ -14,20 +25,24 @@ const HEADLINES: readonly (readonly [key: string, title?: string])[] = [
   ["connections.500.writes.cpu", "CPU time per write: 500 × 1"],
   ["reads", "Pipelined reads: 50 × 20"],
   ["writes", "Pipelined writes: 50 × 20"],
-  ["ensemble.500.reads", "Three servers, reads: 500 × 1"],
-  ["ensemble.500.writes", "Three servers, writes: 500 × 1"],
-  ["ensemble.writes", "Three servers, pipelined writes: 30 × 20"],
-  ["fixed.read.p99", "Three servers, p99 read latency at half of Apache's maximum rate"],
-  ["fixed.write.p99", "Three servers, p99 write latency at the same rate"],
   ["sequential.read", "Median read latency: 1 × 1"],
   ["sequential.write", "Median write latency: 1 × 1"],
-  ["failover.killed", "Three servers, pause in writes after the leader is killed"],
-  ["failover.hung", "The same after the leader hangs, with `fastFailover`"],
   ["storm"],
   ["memory.peak"],
   ["restart", "Restart with those znodes"],
   ["large.memory"],
   ["large.restart"],
+];
+const README_HEADLINES: Headlines = [
+  ["sequential.leader", "One write at a time, through the leader"],
+  ["sequential.follower", "One write at a time, through a follower"],
+  ["failover.killed", "Pause in writes after the leader is killed, with `fastFailover`"],
+  ["failover.hung", "The same after the leader hangs"],
+  ["ensemble.500.reads", "Reads: 500 connections, one request in flight each"],
+  ["ensemble.500.writes", "Writes: the same connections"],
+  ["ensemble.reads", "Pipelined reads: 30 connections, 20 requests in flight each"],
+  ["ensemble.writes", "Pipelined writes: the same connections"],
+  ["ensemble.memory", "Memory of each server after that load"],
 ];
 const PROJECTED_CORES = 8;
 
@@ -42,15 +57,15 @@ const findRow = (runs: readonly Results[], rowOf: (results: Results) => Row | un
 const ownRow = (runs: readonly Results[], key: string): Row | undefined =>
   findRow(runs, (results) => plainRow(results, key));
 const againstBaseline = (runs: readonly Results[], key: string): Row | undefined =>
-  findRow(runs, (results) => comparedRow(results, key, { role: "baseline" }));
+  findRow(runs, (results) => comparedRow(results, key, "baseline"));
 
 /** Returns the runs that contribute a main result or a plot. */
 export const headlineRuns = (runs: readonly Results[]): Results[] =>
   runs.filter(({ metrics, lines }) => lines.length > 0 || HEADLINES.some(([key]) => key in metrics));
 
-/** Formats the medians of the main results. It leaves out the metrics that were not measured on Vivarium. */
-export function headlineTable(runs: readonly Results[]): string {
-  const body = HEADLINES.flatMap(([key, title]) => {
+/** Returns the cells of the medians. It leaves out the metrics that were not measured on Vivarium. */
+function cellsOf(runs: readonly Results[], headlines: Headlines): string[][] {
+  return headlines.flatMap(([key, title]) => {
     const row = againstBaseline(runs, key) ?? ownRow(runs, key);
     if (row === undefined) return [];
     const { candidate, peer, ratio, unit, run = "" } = row;
@@ -60,8 +75,18 @@ export function headlineTable(runs: readonly Results[]): string {
         : [withUnit(peer.spread.median, unit), `${amount(ratio.median)}×`];
     return [[title ?? capitalized(row.title), withUnit(candidate.median, unit), ...comparison, run]];
   });
+}
+
+/** Formats the main results. */
+export function headlineTable(runs: readonly Results[]): string {
   const { candidate, baseline } = columnNames(runs);
-  return markdownTable(["Workload", candidate, baseline, "Ratio", ...runColumn(runs)], body);
+  return markdownTable(["Workload", candidate, baseline, "Ratio", ...runColumn(runs)], cellsOf(runs, HEADLINES));
+}
+
+/** Formats the results for three servers that the README shows. */
+export function readmeTable(runs: readonly Results[]): string {
+  const { candidate, baseline } = columnNames(runs);
+  return markdownTable(["Three servers", candidate, baseline, "Ratio"], cellsOf(runs, README_HEADLINES));
 }
 
 /** A number of cores, and the CPU time per request of the work that is spread over them. */

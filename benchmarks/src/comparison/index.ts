@@ -1,7 +1,6 @@
 // The comparison with Apache ZooKeeper: benchmark suites, result tables and plots.
 
-export { EARLIER_COMMIT } from "./goals.ts";
-export { headlineRuns, headlineTable, projectionTable } from "./headline.ts";
+export { headlineRuns, headlineTable, projectionTable, readmeTable } from "./headline.ts";
 export { replaceBetweenMarks } from "./page.ts";
 export { comparePaired } from "./paired.ts";
 export { drawCurves, drawPlot, plots } from "./plots.ts";

@@ -1,22 +1,27 @@
 /**
- * Compares two versions of Vivarium closely enough to show a difference of a few percent on a noisy machine.
+ * Compares two targets closely enough to show a difference of a few percent on a noisy machine.
  *
- * Two kinds of noise hide such a difference. The machine's speed drifts within seconds, so both versions run at the same
+ * Two kinds of noise hide such a difference. The machine's speed drifts within seconds, so both targets run at the same
  * time and receive short loads in turn. Two processes of the same version can differ by 10%, so each round starts new ones.
  */
 import { untilServing } from "./server-probes.ts";
 import { summarize } from "./spread.ts";
 import { inOrderOfRound } from "./suite.ts";
+import { leaderFirst, ONE_WRITE, WITHOUT_PROBE } from "./suites/sequential.ts";
 import { markdownTable } from "./table.ts";
 import type { Target } from "./target.ts";
 import { type Load, type LoadedServer, type LoadResult, runLoad } from "./zkload.ts";
 
 const PAIRS_PER_ROUND = 8;
 const SHORT_LOAD = { sizeBytes: 1024, seconds: 0.3, leadInSeconds: 0.1 };
-/** Each version first runs each load for this long per server. */
+/** Each target first runs each load for this long per server. */
 const WARM_UP_SECONDS = 1.5;
+const JVM_WARM_UP_SECONDS = 6;
 
-type Workload = { readonly title: string } & Pick<Load, "connections" | "window" | "readPercent">;
+type Workload = { readonly title: string; readonly usesFollower?: boolean } & Pick<
+  Load,
+  "connections" | "window" | "readPercent"
+>;
 type Measured = Pick<LoadResult, "ops_s" | "cpu_us">;
 
 interface Deployment {
@@ -35,13 +40,17 @@ const SETUPS: readonly { start(target: Target): Promise<Deployment>; readonly wo
     ],
   },
   {
-    start: (target) => target.startEnsemble(),
-    workloads: [{ title: "Three servers, pipelined writes: 30 × 20", connections: 30, window: 20, readPercent: 0 }],
+    start: startThreeServers,
+    workloads: [
+      { title: "Three servers, pipelined writes: 30 × 20", connections: 30, window: 20, readPercent: 0 },
+      { title: "Three servers, one write at a time through the leader", ...ONE_WRITE },
+      { title: "Three servers, one write at a time through a follower", ...ONE_WRITE, usesFollower: true },
+    ],
   },
 ];
 
 export interface PairedOptions {
-  /** This checkout, and the version to compare it with. */
+  /** This checkout, and the target to compare it with. */
   readonly targets: readonly [Target, Target];
   readonly rounds: number;
   /** Path of the zkload executable. */
@@ -57,11 +66,16 @@ export async function comparePaired({ targets, rounds, zkload, onProgress }: Pai
       const deployments = new Map<Target, Deployment>();
       try {
         for (const target of inOrderOfRound(round, targets)) deployments.set(target, await start(target));
-        for (const { title, ...workload } of workloads) {
+        for (const { title, usesFollower, ...workload } of workloads) {
           const load = (target: Target, isWarmUp = false) => {
             const { servers } = deployments.get(target) as Deployment;
-            const seconds = isWarmUp ? WARM_UP_SECONDS * servers.length : SHORT_LOAD.seconds;
-            return runLoad(zkload, servers, { ...workload, ...SHORT_LOAD, seconds });
+            const warmUpSeconds = target.isJvm ? JVM_WARM_UP_SECONDS : WARM_UP_SECONDS;
+            const seconds = isWarmUp ? warmUpSeconds * servers.length : SHORT_LOAD.seconds;
+            return runLoad(zkload, usesFollower ? servers.toReversed() : servers, {
+              ...workload,
+              ...SHORT_LOAD,
+              seconds,
+            });
           };
           for (const target of deployments.keys()) await load(target, true);
           const ratio = await pairedRatio(targets, load);
@@ -100,7 +114,12 @@ function rangeOf(ratios: readonly Measured[], key: keyof Measured): string {
 }
 
 async function startOneServer(target: Target): Promise<Deployment> {
-  const server = await target.start();
+  const server = await target.start(undefined, {}, WITHOUT_PROBE);
   await untilServing(server.port);
   return { servers: [server], end: () => server.stop().then(() => target.remove(server.dataDir)) };
+}
+
+async function startThreeServers(target: Target): Promise<Deployment> {
+  const ensemble = await target.startEnsemble({}, WITHOUT_PROBE);
+  return { servers: await leaderFirst(ensemble), end: ensemble.end };
 }

@@ -63,7 +63,6 @@ export const plots: readonly Plot[] = [
 const colours: Readonly<Record<Role, string>> = {
   candidate: "#1b6ca8",
   baseline: "#c4572e",
-  earlier: "#7fb2d6",
   bare: "#6b6b6b",
   etcd: "#3d8b5f",
 };

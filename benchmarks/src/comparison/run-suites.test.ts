@@ -50,7 +50,7 @@ async function orderOf(...suites: Suite[]) {
 test("each suite runs the available targets in its own order, and reverses that order in every second round", async () => {
   const { order, failures } = await orderOf(
     suite("a", {}),
-    suite("b", { rounds: oneRound, roles: ["baseline", "earlier", "candidate", "bare"] }),
+    suite("b", { rounds: oneRound, roles: ["baseline", "etcd", "candidate", "bare"] }),
   );
   assert.deepEqual(order, [
     "a 1 candidate",

@@ -44,8 +44,8 @@ const newer = runOf("new", ["speed", "candidate", "reads", 900], ["speed", "base
 test("a suite of a later run replaces the earlier results, and each row names its run", () => {
   const runs = combineRuns([older, newer]);
   assert.deepEqual(cellsOf(headlineTable(runs)), [
-    ["Pipelined reads: 50 × 20", "900 µs", "300 µs", "3.00×", "B"],
     ["Three servers, pipelined writes: 30 × 20", "12,300 µs", "10,000 µs", "1.23×", "A"],
+    ["Pipelined reads: 50 × 20", "900 µs", "300 µs", "3.00×", "B"],
   ]);
   assert.match(
     describeRuns(runs),
@@ -98,20 +98,20 @@ test("a ratio never compares values from different runs", () => {
     rows.filter(({ key }) => key === "reads").map(({ run, ratio }) => [run, ratio]),
     [["B", undefined]],
   );
-  assert.deepEqual(cellsOf(headlineTable(runs))[0], ["Pipelined reads: 50 × 20", "900 µs", "Not measured", "", "B"]);
+  assert.deepEqual(cellsOf(headlineTable(runs))[1], ["Pipelined reads: 50 × 20", "900 µs", "Not measured", "", "B"]);
 });
 
 test("a metric has one row for each target with which it is compared", () => {
   const results = runOf(
     "new",
-    ["speed", "candidate", "mixed", 600],
-    ["speed", "baseline", "mixed", 100],
-    ["speed", "earlier", "mixed", 300],
+    ["speed", "candidate", "reads", 600],
+    ["speed", "baseline", "reads", 100],
+    ["speed", "etcd", "reads", 300],
   );
   const ratios = [goalRows(results), otherRows(results)].map((rows) =>
     rows.map(({ peer, ratio }) => [peer?.role, ratio?.median]),
   );
-  assert.deepEqual(ratios, [[["baseline", 6]], [["earlier", 2]]]);
+  assert.deepEqual(ratios, [[["baseline", 6]], [["etcd", 2]]]);
 });
 
 test("the projection divides the cores by the CPU time per read, and takes the slowest stage", () => {

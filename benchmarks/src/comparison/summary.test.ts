@@ -18,30 +18,16 @@ test("a goal is checked against the ratio of the medians if the metric and its r
   assert.deepEqual(rows, [
     { title: "reads", peer: 100, ratio: [5, 4, 10], goal: "at least 5×", isReached: true },
     { title: "reads, 99th percentile", peer: 100, ratio: [0.6, 0.6, 0.6], goal: "at most 0.5×", isReached: false },
-    // Slower than the baseline, but within the absolute limit.
-    { title: "longest time without a write", peer: 9, ratio: [11, 11, 11.2222], goal: "at most 100", isReached: true },
-    {
-      title: "getChildren of 100,000 children",
-      peer: "getChildren of 10,000 children",
-      ratio: [1.2, 1.2, 1.2],
-      goal: "at most 1.3×",
-      isReached: true,
-    },
     { title: "reads", peer: "bare Node.js", ratio: [0.5, 0.5, 0.6], goal: "at least 0.6×", isReached: false },
-    {
-      title: "longest event-loop stall in any run",
-      peer: undefined,
-      ratio: [undefined, undefined, undefined],
-      goal: "at most 20",
-      isReached: false,
-    },
   ]);
 });
 
 test("a metric without a goal gets a row, even if only the candidate has it", () => {
-  const rows = otherRows(results).map(({ title, candidate, ratio }) => [title, candidate.median, ratio]);
+  const rows = otherRows(results).map(({ title, candidate, ratio }) => [title, candidate.median, ratio?.median]);
   assert.deepEqual(rows, [
     ["getChildren of 10,000 children", 10, undefined],
+    ["getChildren of 100,000 children", 120, undefined],
+    ["longest time without a write", 99, 11],
     ["multis of 10 setData", 5, undefined],
     ["longest stall: speed", 17.5, undefined],
     ["longest stall: memory", 7, undefined],
@@ -50,7 +36,7 @@ test("a metric without a goal gets a row, even if only the candidate has it", ()
 
 test("a table has two header lines and one line per row, all of equal length", () => {
   const lines = table(goalRows(results), names, { goals: true }).split("\n");
-  assert.equal(lines.length, 2 + 6);
+  assert.equal(lines.length, 2 + 3);
   assert.equal(new Set(lines.map((line) => line.length)).size, 1);
   const cells = (at: number) =>
     lines[at]
@@ -67,6 +53,6 @@ test("a table has two header lines and one line per row, all of equal length", (
     "at least 5×",
     "yes",
   ]);
-  assert.equal(cells(6)?.[3], "bare Node.js: 1,000");
+  assert.equal(cells(4)?.[3], "bare Node.js: 1,000");
   assert.equal(table(otherRows(results), names).split("\n")[0]?.includes("goal"), false);
 });

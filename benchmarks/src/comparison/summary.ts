@@ -1,5 +1,5 @@
 import type { Unit } from "../../../packages/cli/dist/load-generator/index.js";
-import { type Goal, goalsOf, type Reference } from "./goals.ts";
+import { type Goal, goals } from "./goals.ts";
 import type { Results } from "./results.ts";
 import { type SummaryStats, summarize } from "./spread.ts";
 import type { Role } from "./target.ts";
@@ -40,20 +40,18 @@ function byRound({ measurements }: Results, role: Role, key: string): Map<number
 }
 
 /** Returns the ratio of the medians, with the range of the per-round ratios. */
-function ratioOf(candidate: Map<number, number>, baseline: Map<number, number>, per = 1): SummaryStats {
-  const median = summarize([...candidate.values()]).median / summarize([...baseline.values()]).median / per;
+function ratioOf(candidate: Map<number, number>, baseline: Map<number, number>): SummaryStats {
+  const median = summarize([...candidate.values()]).median / summarize([...baseline.values()]).median;
   const roundRatios = [...candidate].flatMap(([round, value]) => {
     const other = baseline.get(round);
-    return other === undefined ? [] : [value / other / per];
+    return other === undefined ? [] : [value / other];
   });
   const { min, max } = summarize([...roundRatios, median]);
   return { median, min, max };
 }
 
-function goalText({ atLeast, atMost, relativeTo, appliesTo }: Goal): string {
-  const sign = relativeTo === "none" || appliesTo === "median" ? "" : "×";
-  return atLeast === undefined ? `at most ${atMost}${sign}` : `at least ${atLeast}${sign}`;
-}
+const goalText = ({ atLeast, atMost }: Goal): string =>
+  atLeast === undefined ? `at most ${atMost}×` : `at least ${atLeast}×`;
 
 const meetsGoal = ({ atLeast = Number.NEGATIVE_INFINITY, atMost = Number.POSITIVE_INFINITY }: Goal, value: number) =>
   value >= atLeast && value <= atMost;
@@ -66,58 +64,23 @@ export function plainRow(results: Results, key: string): Row | undefined {
   return { key, title: info.title, unit: info.unit, candidate: summarize(values) };
 }
 
-/** Returns the row that compares a metric with a reference value, or undefined unless both were measured. */
-export function comparedRow(results: Results, key: string, reference: Exclude<Reference, "none">): Row | undefined {
+/** Returns the row that compares a metric with a peer's, or undefined unless both were measured. */
+export function comparedRow(results: Results, key: string, role: Role): Row | undefined {
   const row = plainRow(results, key);
-  const peerValues =
-    "role" in reference
-      ? byRound(results, reference.role, key)
-      : byRound(results, reference.of ?? "candidate", reference.key);
+  const peerValues = byRound(results, role, key);
   if (row === undefined || peerValues.size === 0) return undefined;
-  const ratio = ratioOf(byRound(results, "candidate", key), peerValues, "per" in reference ? reference.per : 1);
-  return { ...row, peer: { ...peerOf(results, reference), spread: summarize([...peerValues.values()]) }, ratio };
+  const name = role === "baseline" ? {} : { name: results.names[role] ?? role };
+  const peer = { role, ...name, spread: summarize([...peerValues.values()]) };
+  return { ...row, peer, ratio: ratioOf(byRound(results, "candidate", key), peerValues) };
 }
 
-function peerOf({ names, metrics }: Results, reference: Exclude<Reference, "none">): { role?: Role; name?: string } {
-  if ("key" in reference) {
-    const title = metrics[reference.key]?.title ?? reference.key;
-    return { name: reference.of === undefined ? title : `${names[reference.of]}, ${title}` };
-  }
-  const { role } = reference;
-  return role === "baseline" ? { role } : { role, name: names[role] ?? role };
-}
-
-function goalRow(results: Results, goal: Goal): Row[] {
-  const { key, relativeTo, appliesTo } = goal;
-  if (relativeTo === "none" && appliesTo !== "median") return worstRow(results, goal);
-  const row = relativeTo === "none" ? plainRow(results, key) : comparedRow(results, key, relativeTo);
-  if (row === undefined) return [];
-  const checkedSpread = appliesTo === "median" || row.ratio === undefined ? row.candidate : row.ratio;
-  return [{ ...row, goal: goalText(goal), isReached: meetsGoal(goal, checkedSpread.median) }];
-}
-
-/** Returns a row that checks the worst value of all metrics whose key starts with the goal's key. */
-function worstRow({ metrics, measurements }: Results, goal: Goal): Row[] {
-  const values = measurements.filter(({ role, key }) => role === "candidate" && key.startsWith(goal.key));
-  const info = Object.entries(metrics).find(([key]) => key.startsWith(goal.key))?.[1];
-  if (info === undefined || values.length === 0) return [];
-  const candidate = summarize(values.map(({ value }) => value));
-  const title = goal.key === STALL ? "longest event-loop stall in any run" : info.title;
-  return [
-    {
-      key: goal.key,
-      title,
-      unit: info.unit,
-      candidate,
-      goal: goalText(goal),
-      isReached: meetsGoal(goal, candidate.max),
-    },
-  ];
-}
-
-/** Returns a row for each goal whose metric and reference value were both measured. */
+/** Returns a row for each goal whose metric was measured on both the candidate and the peer. */
 export function goalRows(results: Results): Row[] {
-  return goalsOf(results.scale).flatMap((goal) => goalRow(results, goal));
+  return goals.flatMap((goal) => {
+    const row = comparedRow(results, goal.key, goal.peer);
+    if (row?.ratio === undefined) return [];
+    return { ...row, goal: goalText(goal), isReached: meetsGoal(goal, row.ratio.median) };
+  });
 }
 
 /**
@@ -128,8 +91,8 @@ export function otherRows(results: Results, { except = goalRows(results) } = {})
   const peerRoles = (Object.keys(results.names) as Role[]).filter((role) => role !== "candidate");
   return Object.keys(results.metrics).flatMap((key) => {
     const shown = except.filter((row) => row.key === key);
-    const compared = peerRoles.flatMap((role) => comparedRow(results, key, { role }) ?? []);
+    const compared = peerRoles.flatMap((role) => comparedRow(results, key, role) ?? []);
     if (compared.length > 0) return compared.filter(({ peer }) => !shown.some((row) => row.peer?.role === peer?.role));
-    return shown.length > 0 ? [] : (plainRow(results, key) ?? []);
+    return plainRow(results, key) ?? [];
   });
 }

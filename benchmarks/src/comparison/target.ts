@@ -46,11 +46,10 @@ export interface EtcdCluster extends LoadedCluster {
 
 /**
  * The role of a target in a comparison. `candidate` is the system being evaluated, and `baseline` is the system it is
- * compared with. `earlier` is an earlier commit of Vivarium, for the goals that are relative to it. `bare` is a server
- * that implements only the message framing and shows the upper bound for Node.js. `etcd` implements only
- * `startEtcd`.
+ * compared with. `bare` is a server that implements only the message framing and shows the upper bound for Node.js.
+ * `etcd` implements only `startEtcd`.
  */
-export type Role = "candidate" | "baseline" | "earlier" | "bare" | "etcd";
+export type Role = "candidate" | "baseline" | "bare" | "etcd";
 
 /** The recipe benchmarks. See suites/recipes.ts. */
 export type RecipeTask = "lock" | "passedLock" | "queue" | "count" | "countAtOnce" | "sharedCount" | "cache";
@@ -77,6 +76,11 @@ export interface ShellPrograms {
   copy(task: { from: string; to: string; file: string }): Program[];
 }
 
+interface ProbeOptions {
+  /** Whether Node.js servers run the probe behind `longestStall`. Default: true. */
+  readonly measuresStalls?: boolean;
+}
+
 /** A system under test. Each run starts a new process in an empty directory, and targets never run concurrently. */
 export interface Target {
   readonly name: string;
@@ -87,14 +91,18 @@ export interface Target {
    * Starts a server process without waiting until it is ready. Uses a new empty directory by default.
    * `heapMegabytes` raises the heap limit of a JVM.
    */
-  start(dataDir?: string, settings?: Settings, more?: { readonly heapMegabytes?: number }): Promise<RunningServer>;
+  start(
+    dataDir?: string,
+    settings?: Settings,
+    more?: ProbeOptions & { readonly heapMegabytes?: number },
+  ): Promise<RunningServer>;
   /**
    * Starts a three-server ensemble with these additional settings, and waits until it serves clients. `nodeFlags` are
    * passed to the Node.js processes of Vivarium.
    */
   startEnsemble(
     settings?: Settings,
-    more?: { readonly observers?: number; readonly nodeFlags?: readonly string[] },
+    more?: ProbeOptions & { readonly observers?: number; readonly nodeFlags?: readonly string[] },
   ): Promise<RunningEnsemble>;
   /** Starts an etcd cluster of this size, and waits until it serves clients. etcd only. */
   startEtcd?(size: number): Promise<EtcdCluster>;

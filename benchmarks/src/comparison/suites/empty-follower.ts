@@ -44,7 +44,7 @@ export async function measureJoin(context: RunContext, dataDir: string): Promise
     await runJoin(context, dataDir, title);
     failedPercent = 0;
   } finally {
-    // Record a failure too, so that the table shows the goal as missed instead of leaving it out.
+    // Record a failure too, so that the table shows it instead of leaving it out.
     context.record(
       percent("join.failed", `${title}, runs with an election, a lost session or another failure`, failedPercent),
     );

@@ -11,7 +11,7 @@ const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + 
 export const ensemble: Suite = {
   name: "ensemble",
   about: "three servers: reads, writes and 2:1 with 30 connections × 20 in flight, and memory per server",
-  roles: ["candidate", "earlier", "baseline"],
+  roles: ["candidate", "baseline"],
   rounds: allRounds,
   async run(context) {
     const { record } = context;
@@ -26,8 +26,6 @@ export const ensemble: Suite = {
       const writes = await load("writes", 0);
       record(opsPerSecond("ensemble.writes", "three servers: writes", writes.ops_s));
       record(microseconds("ensemble.writes.p99", "three servers: writes, 99th percentile", writes.write_p99_us));
-      // Only the pipelined writes have a goal that is relative to the earlier commit.
-      if (context.target.role === "earlier") return;
       record(opsPerSecond("ensemble.mixed", "three servers: 2 reads : 1 write", (await load("2:1", 67)).ops_s));
       await settle();
       const resident = mean(servers.map(({ pid }) => residentMegabytes(pid)));

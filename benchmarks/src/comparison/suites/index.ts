@@ -17,6 +17,7 @@ import { metrics } from "./metrics.ts";
 import { observers } from "./observers.ts";
 import { opening } from "./opening.ts";
 import { recipes } from "./recipes.ts";
+import { sequential } from "./sequential.ts";
 import { shellSuites } from "./shell.ts";
 import { snapshots } from "./snapshots.ts";
 import { speed } from "./speed.ts";
@@ -26,6 +27,7 @@ import { handshakes, tls } from "./tls.ts";
 import { workloadSuites } from "./workloads.ts";
 
 export const suites: readonly Suite[] = [
+  sequential,
   speed,
   connections,
   ioThreads,

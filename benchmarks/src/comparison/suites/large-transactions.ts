@@ -28,7 +28,7 @@ const PAUSE_MS = 1;
 export const largeTransactions: Suite = {
   name: "transactions",
   about: "closing a session with 600,000 ephemeral nodes, and a multi of 100,000 creates: other clients' latency",
-  roles: ["candidate", "earlier"],
+  roles: ["candidate"],
   rounds: oneRound,
   async run(context) {
     const { target } = context;

@@ -68,7 +68,7 @@ interface Stage {
 export const largeTree: Suite = {
   name: "large",
   about: "10,000,000 znodes of 100 B: creates, memory, disk writes, restart after SIGKILL, an empty follower joins",
-  roles: ["candidate", "earlier", "baseline"],
+  roles: ["candidate", "baseline"],
   isOptIn: true,
   rounds: oneRound,
   async run(context) {

@@ -11,7 +11,7 @@ const sequential = { connections: 1, window: 1, sizeBytes: 1024 };
 export const speed: Suite = {
   name: "speed",
   about: "one server: reads, writes and 2:1 with 50 connections × 20 in flight, and one request at a time",
-  roles: ["candidate", "earlier", "baseline", "bare"],
+  roles: ["candidate", "baseline", "bare"],
   rounds: allRounds,
   run: (context) =>
     withServer(context, async (server) => {
@@ -25,8 +25,6 @@ export const speed: Suite = {
       const writes = await load("writes", { ...pipelined, readPercent: 0 });
       record(opsPerSecond("writes", "writes", writes.ops_s));
       record(microseconds("writes.p99", "writes, 99th percentile", writes.write_p99_us));
-      // Only the pipelined writes have a goal that is relative to the earlier commit.
-      if (context.target.role === "earlier") return;
       const mixed = await load("2:1", { ...pipelined, readPercent: 67 });
       record(opsPerSecond("mixed", "2 reads : 1 write", mixed.ops_s));
       record(microseconds("mixed.read.p99", "2:1, 99th percentile of a read", mixed.read_p99_us));

@@ -24,7 +24,7 @@ import { secureNetwork, withSecureServer } from "./tls.ts";
 /** Workloads that other suites measure with zkload. */
 const measuredByZkload = ["reads", "writes", "mixed", "sequential"];
 
-/** The number of rounds of the workloads that have a goal. The others run once. */
+/** The number of rounds of the main workloads. The others run once. */
 const roundsByWorkload: Record<string, Suite["rounds"]> = {
   children: halfTheRounds,
   expiry: halfTheRounds,
