@@ -355,6 +355,11 @@ export abstract class BaseQueue<T> {
   async #claimCandidate(deadline: Deadline, onDenied?: DenialListener): Promise<Claim<T> | null> {
     for (let misses = 0; this.#candidates.length > 0; misses++) {
       deadline.check();
+      // Other consumers have probably taken the rest too, and each miss costs a round trip.
+      if (misses === MAX_CANDIDATES) {
+        this.#candidates = [];
+        break;
+      }
       const spread = this.#isStrict ? 1 : Math.min(misses + 1, SPREAD, this.#candidates.length);
       const [candidate] = this.#candidates.splice(this.settings.zk.environment.random.int(spread), 1);
       const claim = candidate === undefined ? null : await this.#claim(candidate, deadline, onDenied);

@@ -295,3 +295,14 @@ for (const { concurrency, listed } of [
     assert.equal(jobs.indexOf("released 1"), listed);
   });
 }
+
+recipeTest("a consumer does not try every entry of a long listing that is out of date", async ({ server, zk }) => {
+  const queue = new Queue(zk, PATH, { codec });
+  await server.advanceUntil(Promise.all(Array.from({ length: 300 }, () => queue.put("job"))));
+  const started = new AbortController();
+  await server.advanceUntil(queue.run(() => started.abort(), { concurrency: 30, signal: started.signal }));
+  await zk.deleteSubtree(PATH);
+  const before = zk.counters.requests;
+  assert.equal(await server.advanceUntil(queue.tryTake()), null);
+  assert.ok(zk.counters.requests - before < 110, `${zk.counters.requests - before} requests`);
+});
