@@ -9,12 +9,16 @@ export interface BareLog {
 
 /** The file grows in steps of this size, because every change of its size requires an extra metadata sync. */
 const STEP_BYTES = 64 << 20;
+/** As in the real log, a small write fills the blocks ahead of it with zeros, which saves further metadata syncs. */
+const SMALL_WRITE_BYTES = 4096;
+const ZEROED_BYTES = 256 << 10;
 
 /** The log of one server: a durable write for each append, one at a time. */
 export class FileLog implements BareLog {
   readonly #file: DiskFile;
   #length = 0;
   #size = 0;
+  #zeroedTo = 0;
   #lastWrite = Promise.resolve();
 
   constructor(file: DiskFile) {
@@ -33,7 +37,9 @@ export class FileLog implements BareLog {
       this.#size = this.#length + STEP_BYTES;
       await this.#file.truncate(this.#size);
     }
-    await this.#file.writeDurably(records, position);
+    const addsZeros = records.length <= SMALL_WRITE_BYTES && this.#length > this.#zeroedTo;
+    if (addsZeros) this.#zeroedTo = position + ZEROED_BYTES;
+    await this.#file.writeDurably(addsZeros ? Buffer.concat([records], ZEROED_BYTES) : records, position);
   }
 }
 

@@ -10,8 +10,8 @@ type Headlines = readonly (readonly [key: string, title?: string])[];
 const HEADLINES: Headlines = [
   ["sequential.leader", "Three servers, one write at a time through the leader"],
   ["sequential.follower", "The same through a follower"],
-  ["failover.killed", "Three servers, pause in writes after the leader is killed"],
-  ["failover.hung", "The same after the leader hangs, with `fastFailover`"],
+  ["failover.killed", "Three servers, pause in writes after the leader is killed, with `fastFailover`"],
+  ["failover.hung", "The same after the leader hangs"],
   ["ensemble.500.reads", "Three servers, reads: 500 × 1"],
   ["ensemble.500.writes", "Three servers, writes: 500 × 1"],
   ["ensemble.writes", "Three servers, pipelined writes: 30 × 20"],
