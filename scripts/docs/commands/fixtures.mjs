@@ -148,7 +148,10 @@ export const fixtures = {
   },
   "docs/reference/performance.md": {
     given: nodes("/team"),
-    rules: [{ when: /^npx vivarium bench.*/, as: "$& --seconds 0.1 --only reads,mixed --connections 2" }],
+    rules: [
+      { when: /--seconds 10/, as: "--seconds 0.1 --connections 2" },
+      { when: /^npx vivarium bench.*/, as: "$& --seconds 0.1 --only reads,mixed --connections 2" },
+    ],
   },
   "docs/internals/releasing.md": {
     given:
