@@ -1,6 +1,7 @@
 /**
- * Checks each detector against the results in its paper, on similar traces. docs/operations/failure-detection.md gives the source
- * of each number.
+ * Checks each detector against the results in its paper, on similar traces. docs/operations/failure-detection.md lists the papers.
+ * The claims come from quotations and abstracts. Chen's theorem 5 and its network are from memory, Bertier's β and φ are the defaults
+ * of other implementations, and the histogram's claim is derived from its definition.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
