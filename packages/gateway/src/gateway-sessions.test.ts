@@ -42,9 +42,16 @@ test("sessions beyond the limit are rejected, and an expired session frees its s
 });
 
 test("a gateway with its own credentials warns that all callers share that identity", async (t) => {
-  for (const auth of [[], [{ scheme: "digest", auth: "gateway:pass" }]]) {
+  for (const [client, expected] of [
+    [{ auth: [] }, 0],
+    [{ auth: [{ scheme: "digest", auth: "gateway:pass" }] }, 1],
+    [{ tls: { caFile: "ca.pem" } }, 0],
+    [{ tls: { certFile: "gateway.pem", keyFile: "gateway.pem" } }, 1],
+    [{ tls: { configure: async () => ({}) } }, 1],
+  ] as const) {
     const { logger, records } = collectLogs();
-    await startGateway(t, { logger, client: { auth } });
-    assert.equal(records.filter(({ message }) => message.includes("every HTTP caller has")).length, auth.length);
+    await startGateway(t, { logger, client });
+    const warnings = records.filter(({ message }) => message.includes("every HTTP caller has"));
+    assert.equal(warnings.length, expected, JSON.stringify(client));
   }
 });

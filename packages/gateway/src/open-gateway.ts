@@ -146,7 +146,9 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     maxSessions,
     maxSessionsPerClient: options.maxSessionsPerClient ?? defaultSessionsPerClient,
   });
-  if (client.sasl !== undefined || client.tls?.cert !== undefined || (client.auth ?? []).length > 0) {
+  // Java key stores are loaded by `configure`, so it counts as a certificate.
+  const certificate = client.tls?.cert ?? client.tls?.certFile ?? client.tls?.configure;
+  if (client.sasl !== undefined || certificate !== undefined || (client.auth ?? []).length > 0) {
     logger.warn(SHARED_IDENTITY_WARNING);
   }
   const accounts = new Accounts({
