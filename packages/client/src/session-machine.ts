@@ -537,7 +537,7 @@ export class SessionMachine implements ExchangeOwner {
 
   #handshakeClosedMessage(): string {
     const zxid = zxidHex(this.#exchange.lastZxid);
-    return `the server closed the connection before granting a session: it may have no quorum, have too many connections (maxClientCnxns), reject the client certificate, or be behind zxid 0x${zxid}, which this session has seen`;
+    return `the server closed the connection before granting a session: it may have no quorum, have too many connections (maxClientCnxns), require TLS, reject the client certificate, or be behind zxid 0x${zxid}, which this session has seen`;
   }
 
   // --- time

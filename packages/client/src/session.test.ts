@@ -185,7 +185,7 @@ test("a session is resumed with its id, password and last zxid", async () => {
 });
 
 const badServers = [
-  { greets: "closes", expected: /closed the connection before granting a session: .* zxid 0x/ },
+  { greets: "closes", expected: /closed the connection before granting a session: .*require TLS.* zxid 0x/ },
   { greets: "hangs", expected: /no session granted within 2000 ms \(hostTimeoutMs\)/ },
   { greets: "garbage", expected: /frame of \d+ bytes; the limit \(maxReplyBytes\)/ },
 ] as const;
