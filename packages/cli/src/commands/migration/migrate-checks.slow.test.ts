@@ -29,7 +29,7 @@ const RESPONSES: Readonly<Record<string, string>> = {
 };
 
 interface Members {
-  /** One key of `RESPONSES` for each member. The first is the local one. */
+  /** One key of `RESPONSES` for each member, or "x" if its line has no client port. The first is the local one. */
   readonly members: string;
   /** More lines for zoo.cfg. */
   readonly lines?: string;
@@ -66,7 +66,10 @@ async function start(t: TestContext) {
   await writeFile(join(dataDir, "myid"), "1");
   const arrange = async ({ members, lines = "" }: Members) => {
     current = members;
-    const servers = [...members].map((_, i) => `server.${i + 1}=127.0.0.1:288${i}:388${i}:participant;${hosts[i]}\n`);
+    const servers = [...members].map((key, i) => {
+      const client = key === "x" ? "" : `;${hosts[i]}`;
+      return `server.${i + 1}=127.0.0.1:288${i}:388${i}:participant${client}\n`;
+    });
     const groups = lines.match(/^(group|weight)\..*\n/gm) ?? [];
     await zk.setData("/zookeeper/config", `${[...servers, ...groups].join("")}version=0`);
     await writeFile(
@@ -98,6 +101,10 @@ const cases: readonly (Members & { readonly options?: string; readonly refusal?:
   { members: "-AA", options: "--yes", refusal: /Server 1 is not serving.*version.*--ignore members/s },
   { members: "AAAA-", options: "--yes", refusal: /Server 5 is not serving.*version.*--ignore members/s },
   { members: "AAAA-", options: ignoring("members") },
+  { members: "Axx", refusal: /Server 2 was not found.* server\.2 line.*Nothing was changed\.\n$/s },
+  { members: "Vxx", options: `--back ${ignoring(ALL_CHECKS)}`, refusal: /Server 3 was not found/ },
+  { members: "AAAAx", refusal: /Server 5 was not found.*--ignore members/s },
+  { members: "AAAAx", options: ignoring("members") },
   { members: "AAA", lines: HARMLESS },
   { members: "VVV", lines: HARMLESS, options: "--back" },
   { members: "VV-", lines: HARMLESS, options: "--back --yes", refusal: NO_QUORUM },

@@ -56,7 +56,8 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
     return formatHostAndPort(memberClientAddress(member) ?? guess);
   });
   const transport = { tls: identity.tls, timeoutMs };
-  const queryOptions = { hosts: hosts.join(), ...transport, ...(await secureHostsOf(config, transport)) };
+  const secureHosts = await secureHostsOf(config, transport);
+  const queryOptions = { hosts: hosts.join(), ...transport, ...secureHosts };
   const differences = warnings.filter(({ isSameOnApache }) => !isSameOnApache);
   const blockers = blockersOf("settings", differences.map(formatProblem));
   let { membership } = config;
@@ -74,7 +75,11 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
   const views = await viewMembers(members, queryOptions);
   const self = views.find(({ id }) => id === localMember.id) as ServerView;
   const others = views.filter((server) => server !== self);
-  blockers.push(...views.flatMap(blockersFromMember), ...blockersFromQuorum(membership, self, others));
+  blockers.push(
+    ...[self, ...others.filter(({ client }) => client !== null)].flatMap(blockersFromMember),
+    ...blockersFromUnknownPorts(others, secureHosts !== undefined),
+    ...blockersFromQuorum(membership, self, others),
+  );
   const files = await checkData(config, self.zxid ?? Number.POSITIVE_INFINITY);
   for (const { where, cause, evidence, remedy } of files.findings) {
     blockers.push({ check: "data", message: `${where}: ${[cause, ...evidence, remedy].join(" ")}` });
@@ -129,6 +134,26 @@ function blockersFromMember({ id, state, isServing, problem, version }: ServerVi
   if (isServing) return problem === null ? [] : [{ check: "members", message: `Server ${id}: ${problem}.` }];
   const unchecked = unsafe === undefined ? "" : " Its version, which must be 3.9 or later, could not be read.";
   return [{ check: "members", message: `Server ${id} is not serving: ${problem ?? state}.${unchecked}` }];
+}
+
+/**
+ * Reports the members whose client port is unknown, as when they share a host. This cannot be ignored if no other member
+ * is seen serving: without the leader's zxid, both the switch and its rollback would time out.
+ */
+function blockersFromUnknownPorts(others: readonly ServerView[], isTls: boolean): Blocker[] {
+  const check = others.some(({ isServing }) => isServing) ? "members" : null;
+  return others
+    .filter(({ client }) => client === null)
+    .map(({ id }) => {
+      // The port in a server line is a plaintext port.
+      const remedy = isTls
+        ? "migrate manually; see docs/operations/migrate.md"
+        : `append ";PORT" to the server.${id} line in this server's configuration, which needs no restart`;
+      return {
+        check,
+        message: `Server ${id} was not found, because its client port is unknown. If it is running, ${remedy}.`,
+      };
+    });
 }
 
 /** Checks that the others are a quorum. A standalone server has no others, and its downtime is confirmed with --yes. */
