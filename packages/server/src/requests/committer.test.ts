@@ -2,19 +2,22 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, TxnHeader } from "@vivarium/core/protocol";
+import { trackStop } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const QUEUED = 100;
+
+function queuedTxn(zxid: number) {
+  const header = { clientId: 1n, cxid: zxid, zxid, time: 0, type: OpCode.error };
+  const txn = { header, body: { type: OpCode.error, err: ErrorCode.NONODE }, digest: null };
+  return { txn, entry: encode(TxnHeader, header), hints: undefined, connection: null, request: null };
+}
 
 /** Returns the committer of a server without time to spare, with transactions 1 to `QUEUED` added and not committed. */
 async function start() {
   const bed = await TestBed.start();
   const { committer, tree } = bed.server;
-  for (let zxid = 1; zxid <= QUEUED; zxid++) {
-    const header = { clientId: 1n, cxid: zxid, zxid, time: 0, type: OpCode.error };
-    const txn = { header, body: { type: OpCode.error, err: ErrorCode.NONODE }, digest: null };
-    committer.add({ txn, entry: encode(TxnHeader, header), hints: undefined, connection: null, request: null });
-  }
+  for (let zxid = 1; zxid <= QUEUED; zxid++) committer.add(queuedTxn(zxid));
   bed.slowDown(5);
   return { bed, committer, tree };
 }
@@ -73,5 +76,23 @@ test("a stopped committer applies nothing more", async () => {
   await bed.clock.run(1);
   committer.flush();
   assert.equal(tree.lastProcessedZxid, applied);
+  bed.kill();
+});
+
+test("an assertion fails if the last commit goes back, or covers a transaction that is queued later", async () => {
+  const { bed, committer } = await start();
+  committer.commit(QUEUED + 1);
+  assert.throws(() => committer.commit(QUEUED), /the last committed zxid never goes back/);
+  assert.throws(() => committer.add(queuedTxn(QUEUED + 1)), /is queued before it is committed/);
+  bed.kill();
+});
+
+test("an assertion stops a standalone server that has applied a transaction before its flush", async () => {
+  const bed = await TestBed.start();
+  const stopResult = trackStop(bed.running);
+  bed.server.tree.apply(queuedTxn(1).txn);
+  await (await bed.connect()).handshake({});
+  await bed.clock.run(100);
+  assert.match(`${stopResult.error}`, /applies a transaction only after its flush/);
   bed.kill();
 });

@@ -118,13 +118,15 @@ export class Committer {
 
   /** Queues a transaction, whose zxid must be the highest so far. */
   add(queued: QueuedTxn): void {
+    invariant(queued.txn.header.zxid > this.#committedZxid, "a transaction is queued before it is committed");
     this.#queue.push(queued);
     this.#queuedBytes += queued.entry.length;
   }
 
   /** Marks the transactions up to this zxid as committed. Call `applyCommitted` after a batch of commits. */
   commit(zxid: Zxid): void {
-    if (zxid > this.#committedZxid) this.#committedZxid = zxid;
+    invariant(zxid >= this.#committedZxid, "the last committed zxid never goes back");
+    this.#committedZxid = zxid;
   }
 
   /** Applies the committed transactions as far as the time budget allows, and the rest in later turns. */
@@ -206,6 +208,7 @@ export class Committer {
     this.#queue.shift();
     this.#queuedBytes -= entry.length;
     invariant(zxid > tree.lastProcessedZxid, "transactions are applied once, in the order of their zxids");
+    invariant(zxid <= this.#committedZxid, "a transaction is committed before it is applied");
     assertEntryZxid(entry, zxid, "that is applied");
     const { connection, request } = this.findRequester?.(txn) ?? queued;
     if (this.#laterCommits.length > 0) this.#advanceCommitTime(zxid);

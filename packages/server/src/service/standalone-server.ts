@@ -1,3 +1,4 @@
+import { invariant } from "@vivarium/core/base";
 import { type ClusterId, firstSessionId, type Zxid } from "@vivarium/core/protocol";
 import { buildAuth, openAudit, type ServerAuth } from "../auth/index.ts";
 import { FencedPath } from "../extensions/index.ts";
@@ -87,8 +88,11 @@ export class StandaloneServer extends BaseServer implements RunningServer {
 
   /** Commits the transactions up to this zxid, which are now on disk. */
   #commit(zxid: Zxid): void {
-    this.#server?.committer.commit(zxid);
-    this.#server?.committer.applyCommitted();
+    if (this.#server === null) return;
+    const { committer, tree } = this.#server;
+    invariant(tree.lastProcessedZxid < zxid, "a standalone server applies a transaction only after its flush");
+    committer.commit(zxid);
+    committer.applyCommitted();
   }
 
   /** Starts serving clients from the database's current tree. */

@@ -105,11 +105,22 @@ export class EpochFiles {
   }
 
   async setCurrentEpoch(epoch: number): Promise<void> {
+    invariant(epoch >= this.#currentEpoch, "currentEpoch never goes back");
     this.#currentEpoch = await this.#write("currentEpoch", epoch);
   }
 
   async setAcceptedEpoch(epoch: number): Promise<void> {
+    invariant(epoch >= this.#acceptedEpoch, "acceptedEpoch never goes back");
     this.#acceptedEpoch = await this.#write("acceptedEpoch", epoch);
+  }
+
+  /**
+   * Sets currentEpoch, and lowers acceptedEpoch to it. Only a repair may do so, and only with epochs from a fork or from
+   * damaged files, which were never acknowledged to this ensemble.
+   */
+  async resetTo(leaderEpoch: number): Promise<void> {
+    this.#currentEpoch = await this.#write("currentEpoch", leaderEpoch);
+    if (this.#acceptedEpoch > leaderEpoch) this.#acceptedEpoch = await this.#write("acceptedEpoch", leaderEpoch);
   }
 
   /**

@@ -430,3 +430,13 @@ test("an epoch that could not be written does not take effect", async () => {
   await assert.rejects(env.settle(epochs.setAcceptedEpoch(1)), /acceptedEpoch: writing failed/);
   assert.equal(epochs.acceptedEpoch, 0);
 });
+
+test("an assertion fails if an epoch goes back, except in a repair", async () => {
+  const env = createTestEnvironment();
+  const epochs = new EpochFiles(env.disk, "/");
+  await env.settle(Promise.all([epochs.setAcceptedEpoch(5), epochs.setCurrentEpoch(5)]));
+  await assert.rejects(env.settle(epochs.setAcceptedEpoch(4)), /acceptedEpoch never goes back/);
+  await assert.rejects(env.settle(epochs.setCurrentEpoch(4)), /currentEpoch never goes back/);
+  await env.settle(epochs.resetTo(4));
+  assert.deepEqual([epochs.acceptedEpoch, epochs.currentEpoch], [4, 4]);
+});

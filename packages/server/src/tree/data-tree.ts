@@ -333,7 +333,7 @@ export class DataTree {
    * @param version the configuration's version, a zxid
    */
   setConfig(data: Uint8Array, version: Zxid, timeMs: number): void {
-    if (this.nodes.findPath(CONFIG_PATH) === NONE) this.#addConfigNode();
+    this.#addConfigNode();
     const body: SetDataTxn = { type: OpCode.reconfig, path: CONFIG_PATH, data, version: -1 };
     // This is no transaction, and its zxid would be out of order among the recorded changes.
     const { changeRecorder } = this;
@@ -391,7 +391,7 @@ export class DataTree {
    */
   finishLoading(digest: ZxidDigest | undefined): void {
     this.#znodes.finishLoading();
-    if (this.nodes.findPath(PROC_PATH) !== NONE && this.nodes.findPath(CONFIG_PATH) === NONE) this.#addConfigNode();
+    this.#addConfigNode();
     if (digest === undefined) this.digests.markInconsistent();
     else if (this.digestEnabled) this.digests.expect(digest, this.lastProcessedZxid);
   }
@@ -403,7 +403,9 @@ export class DataTree {
     this.#znodes.flushRestored();
   }
 
+  /** Adds /zookeeper/config if it is missing and its parent exists. */
   #addConfigNode(): void {
+    if (this.nodes.findPath(PROC_PATH) === NONE || this.nodes.findPath(CONFIG_PATH) !== NONE) return;
     const aclId = this.acls.acquire(READ_ACL_UNSAFE);
     this.#addInitial(CONFIG_PATH, aclId, { ...ZERO_STAT, aversion: -1 });
     this.acls.release(aclId);

@@ -325,6 +325,7 @@ export class Leader {
     if (this.#phase === LeaderPhase.discovery && this.#epoch === 0 && this.#discovery.epoch !== null) {
       if (this.#discovery.epoch > MAX_EPOCH) return this.#stepDown(`no epoch can follow the limit of ${MAX_EPOCH}`);
       this.#epoch = this.#discovery.epoch;
+      invariant(this.#epoch > this.#options.acceptedEpoch, "a leader starts a new epoch");
       this.#agreement?.propose(this.#epoch);
       this.#lastProposed = makeZxid(this.#epoch, this.#options.initialCounter ?? 0);
       this.#outputs.push({ type: "storeAcceptedEpoch", epoch: this.#epoch });

@@ -1,4 +1,4 @@
-import { isProgrammingError } from "@vivarium/core/base";
+import { invariant, isProgrammingError } from "@vivarium/core/base";
 import {
   type ClusterId,
   type QuorumExtension,
@@ -54,6 +54,11 @@ export class MemberIdentity {
   #commitPoint: TxnMark | null = null;
   /** Records the commit point periodically while this member serves. */
   #timer: Timer | null = null;
+  /**
+   * The commit point of the current term; -1 if there is none. A later term may start lower, after a repair or with a
+   * leader that the oracle has chosen.
+   */
+  #termCommitZxid: Zxid = -1;
   #isWritingCommitPoint = false;
   /** The chain of pending file writes, which run one at a time in the order of the calls. */
   #pendingWrites: Promise<unknown> = Promise.resolve();
@@ -264,10 +269,13 @@ export class MemberIdentity {
     this.#timer.cancel();
     this.#timer = null;
     this.#recordCommitPoint();
+    this.#termCommitZxid = -1;
   }
 
   #recordCommitPoint(): void {
     const { database, environment, log } = this.#options;
+    invariant(database.lastSafe >= this.#termCommitZxid, "the commit point never goes back within a term");
+    this.#termCommitZxid = database.lastSafe;
     const mark = recentMark(this.#options.committedLog(), database.lastSafe);
     if (mark === null || mark.zxid === this.#commitPoint?.zxid) return;
     this.#commitPoint = mark;

@@ -239,9 +239,8 @@ export class MemberRepair {
     const { environment, logger, database } = this.#options;
     const { epochs, directories } = database.storage;
     const { cause } = this.#storedState ?? unreachable("only a repair that has begun can finish");
-    await epochs.setCurrentEpoch(epoch);
-    // Epochs from a fork or from damaged files were never acknowledged to this ensemble, so they may be lowered.
-    if (!this.#trustsEpochs && epochs.acceptedEpoch > epoch) await epochs.setAcceptedEpoch(epoch);
+    if (this.#trustsEpochs) await epochs.setCurrentEpoch(epoch);
+    else await epochs.resetTo(epoch);
     await removeRepairState(environment.disk, directories);
     this.#storedState = null;
     this.#quarantineLogFields = {};

@@ -1,4 +1,4 @@
-import { internalSizes } from "@vivarium/core/base";
+import { internalSizes, invariant } from "@vivarium/core/base";
 import { type BorrowedBytes, BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
@@ -265,6 +265,7 @@ export class LeaderTerm implements Term {
   }
 
   flushed(zxid: Zxid): void {
+    invariant(zxid <= this.#peer.database.storage.lastFlushed, "a proposal is durable before its leader counts it");
     this.#flushTimes.flushed(zxid, this.#peer.environment.clock.wallMs());
     this.#times.acked(this.#peer.membership.id, zxid, this.#turnMs);
     this.#driver.input({ type: "flushed", zxid });

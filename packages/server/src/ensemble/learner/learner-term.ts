@@ -1,4 +1,4 @@
-import { Fifo, unreachable } from "@vivarium/core/base";
+import { Fifo, invariant, unreachable } from "@vivarium/core/base";
 import { encode, ProtocolError, Reader, vector } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
@@ -36,6 +36,7 @@ import { NOTHING_REUSABLE, reusableThroughZxid } from "../term/reusable-through-
 import type { Term, TermOptions } from "../term/term.ts";
 import { TermWork } from "../term/term-work.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
+import { checkTxnBody } from "./leader-content.ts";
 import { LearnerFlow } from "./learner-flow.ts";
 import { ServingLearner } from "./serving-learner.ts";
 import { type Repair, SyncingLearner } from "./syncing-learner.ts";
@@ -336,6 +337,8 @@ export class LearnerTerm implements Term {
       this.#syncing?.progress.onTxnStep();
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
+      // During a shutdown, `endTerm` does not stop the later entries.
+      this.#driver.stop();
       this.#peer.endTerm({ reason: error.message, reload: this.#syncing?.hasUnstoredSnapshot ?? false });
     }
   }
@@ -356,6 +359,10 @@ export class LearnerTerm implements Term {
     stats.commitsReceived++;
     this.#connected.flow.committed(entry.length);
     const logged = this.#uncommittedTxns.peek()?.header.zxid === zxid ? this.#uncommittedTxns.shift() : undefined;
+    invariant(
+      logged !== undefined || this.#syncing?.hasUnstoredSnapshot === true,
+      "a learner applies only what its log or the snapshot of its sync will store",
+    );
     const txn = logged ?? this.#txnOf(zxid, entry);
     if (phase.name === "serving") phase.commit(txn, committed);
     else if (phase.name === "copying") database.tree.apply(txn);
@@ -430,7 +437,7 @@ export class LearnerTerm implements Term {
 
   /**
    * Decodes a log entry from the leader, and records a proposed reconfig. @throws ProtocolError if the entry is
-   * malformed or has a different zxid
+   * invalid or has the wrong zxid
    */
   #txnOf(zxid: Zxid, entry: Uint8Array): Txn {
     this.#reader.resetTo(entry);
@@ -440,6 +447,11 @@ export class LearnerTerm implements Term {
         `the leader sent a transaction with zxid ${zxidHex(txn.header.zxid)} in a packet with zxid ${zxidHex(zxid)}`,
       );
     }
+    // A member under repair reports no history, but its tree may hold the copy of an earlier term.
+    if (zxid <= this.#peer.database.tree.lastProcessedZxid) {
+      throw new ProtocolError(`the leader sent transaction ${zxidHex(zxid)}, which this server has already applied`);
+    }
+    checkTxnBody(txn.body);
     const membership = proposedMembership(txn);
     if (membership !== null) {
       this.#peer.membership.propose(membership);

@@ -8,6 +8,7 @@ import type { MemberRepair } from "../integrity/member-repair.ts";
 import { IncomingSync, type IncomingSyncOptions } from "../sync/incoming-sync.ts";
 import type { TermOptions } from "../term/term.ts";
 import type { TermWork } from "../term/term-work.ts";
+import { withCheckedPaths } from "./leader-content.ts";
 
 export type Repair = Pick<MemberRepair, "isWaiting" | "minLeaderEpoch" | "isLeaderCurrent" | "verifyCluster">;
 
@@ -91,7 +92,7 @@ export class SyncingLearner {
     const { database, stream, work, input } = this.#options;
     database.discardTree();
     const loader = database.loader(zxid);
-    const received = stream.receiveSnapshot(loader).then(() => loader.finish());
+    const received = stream.receiveSnapshot(withCheckedPaths(loader)).then(() => loader.finish());
     work.track(received, {
       done: (tree) => {
         database.tree = tree;

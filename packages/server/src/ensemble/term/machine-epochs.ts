@@ -2,6 +2,7 @@
  * Code shared by leader and learner terms: the initial options of their state machines, and the persistence of epochs.
  */
 
+import { invariant } from "@vivarium/core/base";
 import { type ClusterId, ownCapabilities } from "@vivarium/core/protocol";
 import type { TermOptions } from "./term.ts";
 import type { TermWork } from "./term-work.ts";
@@ -76,6 +77,7 @@ export function storeEpoch({ type, epoch }: EpochToStore, owners: EpochFileOwner
   const { database, identity, membershipApplier } = owners;
   const { epochs } = database.storage;
   const isAccepted = type === "storeAcceptedEpoch";
+  invariant(isAccepted || epoch <= epochs.acceptedEpoch, "an epoch is accepted before it becomes current");
   const votersStored = database.storage.recordMembership(owners.membership);
   const idStored = isAccepted || clusterId === null ? null : identity.storeClusterId(clusterId, epoch);
   const secretStored = isAccepted ? null : owners.sessionSecret.adopt(sessionSecret, epoch);

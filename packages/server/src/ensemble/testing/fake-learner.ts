@@ -36,6 +36,8 @@ export class FakeLearner {
     connection.onData = (chunk) => {
       this.#reader.append(chunk);
       for (let packet = this.#reader.next(); packet !== undefined; packet = this.#reader.next()) {
+        // This learner cannot read a snapshot.
+        if (packet.type === QuorumPacketType.SNAP) return connection.destroy();
         if (this.isActive) options.onPacket?.(packet);
         else if (packet.type === QuorumPacketType.LEADERINFO) {
           this.send(quorumPacket(QuorumPacketType.ACKEPOCH, lastZxid, encodeInt(currentEpoch)));

@@ -6,13 +6,13 @@ import type { Connection, ConnectOptions, Listener, ListenOptions, Network } fro
  */
 export class KillableNetwork implements Network {
   readonly #network: Network;
-  readonly #resolve: (host: string) => string;
+  readonly #resolve: (host: string, port: number) => string;
   readonly #listeners = new Set<Listener>();
   readonly #connections = new Set<Connection>();
   #isKilled = false;
 
   /** @param resolve returns the IP address of a host name, and any other host unchanged */
-  constructor(network: Network, resolve = (host: string) => host) {
+  constructor(network: Network, resolve = (host: string, _port: number) => host) {
     this.#resolve = resolve;
     this.#network = network;
   }
@@ -27,7 +27,7 @@ export class KillableNetwork implements Network {
   }
 
   connect(options: ConnectOptions): Connection {
-    const connection = this.#network.connect({ ...options, host: this.#resolve(options.host) });
+    const connection = this.#network.connect({ ...options, host: this.#resolve(options.host, options.port) });
     if (this.#isKilled) connection.destroy();
     this.#connections.add(connection);
     return connection;

@@ -87,6 +87,8 @@ export class Member {
   host: string;
   /** This member's DNS cache: the IP address of each host name. */
   readonly dns = new Map<string, string>();
+  /** If set, the member reaches this host whichever leader it dials. */
+  leaderHost: string | null = null;
   /** Called for every transaction that this member applies to its tree. */
   onApplied: (txn: Txn) => void = () => {};
   readonly #options: MemberOptions;
@@ -168,7 +170,7 @@ export class Member {
       clock: new KillableClock(clock),
       network: new KillableNetwork(
         hidesExtension ? withoutLearnerExtension(host) : host,
-        (host) => this.dns.get(host) ?? host,
+        (host, port) => (port === QUORUM_PORT ? this.leaderHost : null) ?? this.dns.get(host) ?? host,
       ),
     };
     const random = new SeededRandom(1000 * this.id + this.#startCount++);

@@ -235,14 +235,19 @@ export class ChangeRecords {
   }
 
   /** Marks a node as deleted. */
-  remove(node: ChangeRecord, parent: ChangeRecord, zxid: Zxid): void {
+  remove(node: ChangeRecord, parent: ChangeRecord | undefined, zxid: Zxid): void {
     this.#removeChildren(parent, 1, zxid);
     this.changing(node, zxid);
     node.exists = false;
     this.changed(node);
   }
 
-  #removeChildren(parent: ChangeRecord, count: number, zxid: Zxid): void {
+  /**
+   * @param parent undefined if it is an ephemeral node of a closing session. No client can give such a node a child, but
+   *   a fuzzy snapshot or an earlier leader can.
+   */
+  #removeChildren(parent: ChangeRecord | undefined, count: number, zxid: Zxid): void {
+    if (parent === undefined) return;
     this.changing(parent, zxid);
     parent.numChildren -= count;
     // As in the tree, a delete never lowers pzxid. It can be ahead after a restore from a fuzzy snapshot without its log.
@@ -261,7 +266,7 @@ export class ChangeRecords {
     for (const record of [...(this.#owned.get(sessionId)?.records.keys() ?? [])]) {
       this.#tree.whileBusy(count++);
       writer.ustring(record.path);
-      this.remove(record, this.parentOf(record.path) ?? unreachable("a node that will exist has a parent"), zxid);
+      this.remove(record, this.parentOf(record.path), zxid);
     }
     return count;
   }
@@ -275,7 +280,7 @@ export class ChangeRecords {
     for (const [parent, { count: childCount }] of removedChildCounts) {
       this.#tree.whileBusy(parentCount++);
       count += childCount;
-      const record = this.find(nodes.path(parent)) ?? unreachable("a node that will exist has a parent");
+      const record = this.find(nodes.path(parent));
       this.#removeChildren(record, childCount, zxid);
     }
     if (count > 0) this.#ended.set(sessionId, zxid);
