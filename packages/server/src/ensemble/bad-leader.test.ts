@@ -83,27 +83,29 @@ function reasonsOf(member: Member): string {
   return member.logs.records.map(({ fields }) => fields["reason"] ?? "").join("\n");
 }
 
-test("a joining member disconnects from a leader that resends its unfinished copy as a DIFF", async () => {
-  const ensemble = await Ensemble.start();
-  await (await ensemble.client(ensemble.leader)).call(create("/n"));
-  const member = ensemble.followers[0] as Member;
-  await member.kill();
-  member.wipe();
-  member.settings = { joinExistingCluster: true };
-  const first = await FakeLeader.accept(ensemble, member);
-  await first.announceEpoch(1);
-  first.sendSnapshot(makeZxid(1, 2), [{ path: "" }]);
-  await first.finishSync();
-  const second = await FakeLeader.accept(ensemble, member, async () => first.close());
-  await second.announceEpoch(1);
-  await syncByDiff(second);
-  second.inform(createTxn("/a"));
-  await ensemble.settle();
-  assert.deepEqual(member.logged("error"), []);
-  assert.ok(second.isClosed);
-  await ensemble.assertConverged();
-  await ensemble.end();
-});
+for (const paths of [[], ["/a", "/b"]]) {
+  test(`a joining member with an unfinished copy rejects a DIFF of ${paths.length} transactions`, async () => {
+    const ensemble = await Ensemble.start();
+    await (await ensemble.client(ensemble.leader)).call(create("/n"));
+    const member = ensemble.followers[0] as Member;
+    await member.kill();
+    member.wipe();
+    member.settings = { joinExistingCluster: true };
+    const first = await FakeLeader.accept(ensemble, member);
+    await first.announceEpoch(1);
+    first.sendSnapshot(makeZxid(1, 2), [{ path: "" }]);
+    await first.finishSync();
+    const second = await FakeLeader.accept(ensemble, member, async () => first.close());
+    await second.announceEpoch(1);
+    second.send("DIFF", -1);
+    for (const path of paths) second.inform(createTxn(path));
+    await second.finishSync();
+    assert.deepEqual(member.logged("error"), []);
+    assert.ok(second.isClosed);
+    await ensemble.assertConverged();
+    await ensemble.end();
+  });
+}
 
 test("a learner that is shutting down logs nothing after a malformed transaction", async () => {
   const ensemble = await Ensemble.start();

@@ -295,6 +295,9 @@ export class LearnerTerm implements Term {
         return this.#handleEntry(output);
       case "storeAcceptedEpoch":
       case "storeCurrentEpoch":
+        if (output.type === "storeCurrentEpoch" && this.#hasUnfinishedCopy) {
+          return this.abandon("the leader's sync has not replaced this server's unfinished copy of the data");
+        }
         return storeEpoch(output, peer, {
           work: this.#work,
           isRepair: peer.repair !== null,
@@ -324,6 +327,12 @@ export class LearnerTerm implements Term {
       default:
         return (this.#syncing ?? unreachable(`only a syncing learner performs ${output.type}`)).perform(output);
     }
+  }
+
+  /** Whether the tree holds more than this server has reported or received, as after an interrupted repair. */
+  get #hasUnfinishedCopy(): boolean {
+    const { database, memberLog } = this.#peer;
+    return memberLog.committed.last < 0 && database.tree.lastProcessedZxid > 0;
   }
 
   /**
