@@ -176,7 +176,7 @@ export const scenarios: readonly Scenario[] = [
         file: "tree/prepare/prepare.ts",
         from: "const header = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
         to: "const header = { clientId, cxid, zxid: this.#tree.lastProcessedZxid, time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
-        fails: /proposes consecutive zxids/,
+        fails: /a transaction is queued before it is committed/,
       },
     ],
   },
