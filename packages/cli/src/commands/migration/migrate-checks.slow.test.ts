@@ -29,7 +29,10 @@ const RESPONSES: Readonly<Record<string, string>> = {
 };
 
 interface Members {
-  /** One key of `RESPONSES` for each member, or "x" if its line has no client port. The first is the local one. */
+  /**
+   * One key of `RESPONSES` for each member. The first is the local one. "x" is a voter and "o" an observer whose line has
+   * no client port.
+   */
   readonly members: string;
   /** More lines for zoo.cfg. */
   readonly lines?: string;
@@ -67,8 +70,9 @@ async function start(t: TestContext) {
   const arrange = async ({ members, lines = "" }: Members) => {
     current = members;
     const servers = [...members].map((key, i) => {
-      const client = key === "x" ? "" : `;${hosts[i]}`;
-      return `server.${i + 1}=127.0.0.1:288${i}:388${i}:participant${client}\n`;
+      const role = key === "o" ? "observer" : "participant";
+      const client = key in RESPONSES ? `;${hosts[i]}` : "";
+      return `server.${i + 1}=127.0.0.1:288${i}:388${i}:${role}${client}\n`;
     });
     const groups = lines.match(/^(group|weight)\..*\n/gm) ?? [];
     await zk.setData("/zookeeper/config", `${[...servers, ...groups].join("")}version=0`);
@@ -105,6 +109,8 @@ const cases: readonly (Members & { readonly options?: string; readonly refusal?:
   { members: "Vxx", options: `--back ${ignoring(ALL_CHECKS)}`, refusal: /Server 3 was not found/ },
   { members: "AAAAx", refusal: /Server 5 was not found.*--ignore members/s },
   { members: "AAAAx", options: ignoring("members") },
+  { members: "Ao", lines: "standaloneEnabled=false\n", options: ignoring("quorum members") },
+  { members: "Axo", options: ignoring(ALL_CHECKS), refusal: /Server 2 was not found/ },
   { members: "AAA", lines: HARMLESS },
   { members: "VVV", lines: HARMLESS, options: "--back" },
   { members: "VV-", lines: HARMLESS, options: "--back --yes", refusal: NO_QUORUM },

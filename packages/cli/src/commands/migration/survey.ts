@@ -137,11 +137,12 @@ function blockersFromMember({ id, state, isServing, problem, version }: ServerVi
 }
 
 /**
- * Reports the members whose client port is unknown, as when they share a host. This cannot be ignored if no other member
- * is seen serving: without the leader's zxid, both the switch and its rollback would time out.
+ * Reports the members whose client port is unknown, as when they share a host. This cannot be ignored if another member
+ * may lead and none is seen serving: without the leader's zxid, both the switch and its rollback would time out.
  */
 function blockersFromUnknownPorts(others: readonly ServerView[], isTls: boolean): Blocker[] {
-  const check = others.some(({ isServing }) => isServing) ? "members" : null;
+  const isOnlyVoter = others.every(({ role }) => role === Role.observer);
+  const check = isOnlyVoter || others.some(({ isServing }) => isServing) ? "members" : null;
   return others
     .filter(({ client }) => client === null)
     .map(({ id }) => {
