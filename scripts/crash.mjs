@@ -5,8 +5,12 @@
 //   --ensemble             kills a random member of a three-server ensemble
 //   --ensemble --reconfig  kills servers during dynamic reconfiguration
 //   --resolution           kills the leader, and checks the outcomes that the client reports for interrupted writes
+//   --power-loss ext4|xfs  cuts the power of the disks too, of one server or with --ensemble of three; needs root
+//   --control              with --power-loss: sets forceSync=no, and passes only if acknowledged writes are lost
+import { existsSync } from "node:fs";
 import process from "node:process";
 import { parseArgs } from "node:util";
+import { aptInstall, which } from "../tests/interop/lib/command.mjs";
 import { setup } from "./setup.mjs";
 
 const { values } = parseArgs({
@@ -15,22 +19,48 @@ const { values } = parseArgs({
     ensemble: { type: "boolean" },
     reconfig: { type: "boolean" },
     resolution: { type: "boolean" },
+    "power-loss": { type: "string" },
+    control: { type: "boolean" },
     rounds: { type: "string" },
     seed: { type: "string", default: String(Date.now() % 1_000_000) },
     "seconds-per-round": { type: "string", default: "0.4" },
     help: { type: "boolean" },
   },
 });
-if (values.help || (values.reconfig && !values.ensemble)) {
+/** The Debian package that formats each file system. */
+const MKFS_PACKAGES = { ext4: "e2fsprogs", xfs: "xfsprogs" };
+const fileSystem = values["power-loss"];
+const isInvalid =
+  fileSystem === undefined
+    ? values.control || (values.reconfig && !values.ensemble)
+    : !(fileSystem in MKFS_PACKAGES) || values.backup || values.reconfig || values.resolution;
+if (values.help || isInvalid) {
   console.log(
     "usage: npm run crash -- [--backup | --ensemble [--reconfig] | --resolution] [--rounds 200] [--seed S] [--seconds-per-round 0.4]",
   );
+  console.log("       npm run crash -- --power-loss ext4|xfs [--ensemble] [--control] [--rounds 200] [--seed S]");
   process.exit(values.help ? 0 : 2);
 }
 
+if (fileSystem !== undefined) {
+  if (process.getuid?.() !== 0 || !["/dev/fuse", "/dev/loop-control"].every(existsSync)) {
+    console.error(
+      "crash: --power-loss needs root on Linux, /dev/fuse and loop devices; a container must be privileged",
+    );
+    process.exit(1);
+  }
+  if (which(`mkfs.${fileSystem}`) === undefined) await aptInstall([MKFS_PACKAGES[fileSystem]]);
+}
+
 setup();
-const { runBackupCrashTest, runCrashTest, runEnsembleCrashTest, runLeaderKillTest, runReconfigCrashTest } =
-  await import("../tests/fault-injection/dist/index.js");
+const {
+  runBackupCrashTest,
+  runCrashTest,
+  runEnsembleCrashTest,
+  runLeaderKillTest,
+  runPowerLossTest,
+  runReconfigCrashTest,
+} = await import("../tests/fault-injection/dist/index.js");
 
 const rounds = Number(values.rounds ?? (values.ensemble || values.backup || values.resolution ? 100 : 200));
 const seed = Number(values.seed);
@@ -94,14 +124,36 @@ const resolutionSummary = (report) => [
   `failed                 ${report.notApplied} rejected (the load includes conflicting creates) or not resent, ${report.unknown} unknown`,
 ];
 
+const cutCounts = (cuts) => `${Object.values(cuts).reduce((sum, count) => sum + count, 0)}: ${counts(cuts)}`;
+/** @param {Awaited<ReturnType<typeof runPowerLossTest>>} report */
+const powerLossSummary = ({ cuts, caches, ...report }) => [
+  ...commonSummary(report),
+  `cuts of all servers    ${cutCounts(cuts.all)}`,
+  ...(values.ensemble ? [`cuts of one member     ${cutCounts(cuts.one)}`] : []),
+  `unflushed sectors      all lost ${caches.dropped} times, partly lost (torn) ${caches.torn} times`,
+];
+const controlSummary = ({ lostWrite }) => [`forceSync=no lost acknowledged writes, as it must: ${lostWrite}`];
+
 const TESTS = {
+  "power-loss": {
+    title: `${values.ensemble ? "three servers" : "one server"}, power loss on ${fileSystem}`,
+    run: (options) =>
+      runPowerLossTest({
+        ...options,
+        fileSystem,
+        isEnsemble: values.ensemble === true,
+        isControl: values.control === true,
+      }),
+    summary: values.control ? controlSummary : powerLossSummary,
+  },
   resolution: { title: "three servers, leader kills", run: runLeaderKillTest, summary: resolutionSummary },
   backup: { title: "one server and its backups", run: runBackupCrashTest, summary: backupSummary },
   one: { title: "one server", run: runCrashTest, summary },
   ensemble: { title: "three servers", run: runEnsembleCrashTest, summary: ensembleSummary },
   reconfig: { title: "five servers with membership changes", run: runReconfigCrashTest, summary: reconfigSummary },
 };
-const selectedTest = TESTS[["backup", "resolution", "reconfig", "ensemble"].find((name) => values[name]) ?? "one"];
+const selectedTest =
+  TESTS[["power-loss", "backup", "resolution", "reconfig", "ensemble"].find((name) => values[name]) ?? "one"];
 console.log(`crash: ${rounds} rounds, seed ${seed}, ${selectedTest.title}`);
 try {
   const report = await selectedTest.run({
@@ -116,6 +168,8 @@ try {
   console.log(selectedTest.summary(report).join("\n"));
   if (selectedTest === TESTS.resolution && resolvedShare(report) < MIN_RESOLVED_SHARE)
     throw new Error(`fewer than ${100 * MIN_RESOLVED_SHARE}% of the interrupted writes were resolved`);
+  // The control ends in the middle of a round, whose timers are still pending.
+  if (values.control) process.exit(0);
 } catch (error) {
   console.error(`crash: FAILED\n${error.message}`);
   process.exit(1);

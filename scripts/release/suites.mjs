@@ -59,6 +59,15 @@ export const suites = [
       "npm run crash -- --resolution",
     ],
   },
+  {
+    name: "power-loss",
+    // At least 202 cuts, of which 110 are of three servers at once.
+    commands: ["ext4", "xfs"].flatMap((fileSystem) =>
+      ["--control", "--ensemble --control", "--rounds 24", "--ensemble --rounds 77"].map(
+        (options) => `npm run crash -- --power-loss ${fileSystem} ${options}`,
+      ),
+    ),
+  },
   // The long deadline keeps the speed of the machine out of the result.
   { name: "abuse", commands: [ensembleAbuse, "npm run abuse -- --seconds 600 --deadline-seconds 60"] },
   {

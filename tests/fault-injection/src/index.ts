@@ -5,6 +5,7 @@ export { runEnsembleCrashTest } from "./crash/ensemble-crash.ts";
 export { createWriters } from "./crash/harness.ts";
 export { runLeaderKillTest } from "./crash/leader-kills.ts";
 export { observe } from "./crash/observation.ts";
+export { runPowerLossTest } from "./crash/power-loss/power-loss-crash.ts";
 export { runReconfigCrashTest } from "./crash/reconfig-crash.ts";
 export { runCrashTest } from "./crash/standalone-crash.ts";
 export { runFuzzTest, SUBJECTS } from "./fuzz/run-fuzz-test.ts";

@@ -8,7 +8,7 @@ import {
   StatResponse,
 } from "@vivarium/core/protocol";
 import { CheckingClient, ConnectionLost, type Session } from "@vivarium/test-support/processes";
-import { InvariantViolation } from "../crash/reconcile.ts";
+import { InvariantViolation, LostWrite } from "../crash/reconcile.ts";
 
 const PATH = "/pulse";
 const SESSION_TIMEOUT_MS = 40_000;
@@ -39,13 +39,13 @@ export class AvailabilityProbe {
    *
    * @throws InvariantViolation
    */
-  async run(): Promise<void> {
+  async run(retryMs = RETRY_MS): Promise<void> {
     while (!this.#stopped) {
       try {
         await this.#writeUntilDisconnected();
       } catch (error) {
         if (!(error instanceof ConnectionLost)) throw error;
-        await delay(RETRY_MS);
+        await delay(retryMs);
       }
     }
   }
@@ -88,7 +88,7 @@ export class AvailabilityProbe {
     const reply = await client.request(OpCode.setData, SetDataRequest, body);
     if (reply.err !== ErrorCode.OK) throw new InvariantViolation(`setting ${PATH}: error ${reply.err}`);
     const { version } = decode(StatResponse, reply.body).stat;
-    if (version <= this.#version) throw new InvariantViolation(`${PATH} has version ${version} after ${this.#version}`);
+    if (version <= this.#version) throw new LostWrite(`${PATH} has version ${version} after ${this.#version}`);
     this.#version = version;
     this.lastAckMs = performance.now();
     for (const resolve of this.#ackWaiters.splice(0)) resolve(this.lastAckMs);

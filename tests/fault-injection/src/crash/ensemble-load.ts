@@ -52,14 +52,18 @@ export class EnsembleLoad {
   /**
    * Writes until `drain` or `end` is called.
    *
+   * @param retryMs The pause before a client reconnects. The default is short enough to measure outages.
    * @throws InvariantViolation
    */
-  async run(): Promise<void> {
-    await Promise.all([this.#probe.run(), ...this.#writers.map((writer, index) => this.#keepWriting(writer, index))]);
+  async run(retryMs?: number): Promise<void> {
+    await Promise.all([
+      this.#probe.run(retryMs),
+      ...this.#writers.map((writer, index) => this.#keepWriting(writer, index, retryMs)),
+    ]);
   }
 
   /** Writes to each server in rotation, resolving the in-doubt operations after every reconnect. */
-  async #keepWriting(writer: Writer, index: number): Promise<void> {
+  async #keepWriting(writer: Writer, index: number, retryMs = RETRY_MS): Promise<void> {
     for (let iteration = index; !this.#isDone; iteration++) {
       const ports = this.#ports();
       const port = ports[iteration % ports.length] ?? 0;
@@ -69,7 +73,7 @@ export class EnsembleLoad {
       } catch (error) {
         if (!(error instanceof ConnectionLost)) throw error;
       }
-      await delay(RETRY_MS);
+      await delay(retryMs);
     }
   }
 
@@ -99,12 +103,38 @@ export class EnsembleLoad {
    */
   async drain(): Promise<void> {
     for (const writer of this.#writers) writer.drain();
+    await this.#waitUntilIdle();
+    this.end();
+  }
+
+  async #waitUntilIdle(): Promise<void> {
     const deadline = performance.now() + GAP_DEADLINE_MS;
     while (!this.#writers.every((writer) => writer.isIdle)) {
       if (performance.now() > deadline) throw new InvariantViolation("some requests never received a reply");
       await delay(RETRY_MS);
     }
-    this.end();
+  }
+
+  /** Stops the pipelined writers from sending. The availability probe continues. */
+  pauseWriters(): void {
+    for (const writer of this.#writers) writer.allow(0);
+  }
+
+  resumeWriters(): void {
+    for (const writer of this.#writers) writer.allow(Number.POSITIVE_INFINITY);
+  }
+
+  /**
+   * Checks that all servers serve the acknowledged history. The writers must be paused.
+   *
+   * @throws InvariantViolation, or ConnectionLost if a server is unavailable.
+   */
+  async check(servers: readonly ServerToVerify[]): Promise<void> {
+    await this.#waitUntilIdle();
+    const trees = await Promise.all(servers.map(({ port }) => this.#treeAt(port)));
+    // The probe is still writing, and checks its znode itself.
+    for (const tree of trees) tree.delete("/pulse");
+    this.#compare(servers, trees);
   }
 
   end(): void {
@@ -125,19 +155,24 @@ export class EnsembleLoad {
    * @throws InvariantViolation
    */
   async finish(servers: readonly ServerToVerify[]): Promise<number> {
-    const trees = await Promise.all(servers.map(({ port }) => this.#treeAt(port)));
-    const [expected = new Map<string, ObservedNode>()] = trees;
-    for (const writer of this.#writers) {
-      writer.reconcile(new Map([...expected].filter(([path]) => `${path}/`.startsWith(`${writer.root}/`))));
-    }
-    this.flood.check(expected);
-    for (const [index, { id }] of servers.entries()) checkSame(`server ${id}`, trees[index], expected);
+    const expected = this.#compare(servers, await Promise.all(servers.map(({ port }) => this.#treeAt(port))));
     await Promise.all(servers.map(({ id, process }) => stopCleanly(`server ${id}`, process)));
     for (const { id, dataDir } of servers) {
       const compare = async (port: number) => checkSame("the recovered tree", await this.#treeAt(port), expected);
       await checkStandaloneRecovery({ name: `server ${id}`, dataDir, compare });
     }
     return expected.size;
+  }
+
+  /** Compares the trees with the history and with each other, and returns one of them. */
+  #compare(servers: readonly ServerToVerify[], trees: readonly Observation[]): Observation {
+    const [expected = new Map<string, ObservedNode>()] = trees;
+    for (const writer of this.#writers) {
+      writer.reconcile(new Map([...expected].filter(([path]) => `${path}/`.startsWith(`${writer.root}/`))));
+    }
+    this.flood.check(expected);
+    for (const [index, { id }] of servers.entries()) checkSame(`server ${id}`, trees[index], expected);
+    return expected;
   }
 
   async #treeAt(port: number) {

@@ -9,13 +9,17 @@ import {
 } from "@vivarium/core/protocol";
 import { type CheckingClient, ConnectionLost } from "@vivarium/test-support/processes";
 import type { Observation } from "../crash/observation.ts";
-import { InvariantViolation } from "../crash/reconcile.ts";
+import { InvariantViolation, LostWrite } from "../crash/reconcile.ts";
 
 /** The znode that the full-speed writer updates. */
 export const FLOOD_PATH = "/flood";
-/** The number of writes kept in flight. */
-const WINDOW = 1000;
-const WRITE = { path: FLOOD_PATH, data: new Uint8Array(200).fill(0x66), version: -1 };
+
+export interface FloodShape {
+  /** The number of writes kept in flight. */
+  readonly window: number;
+  readonly sizeBytes: number;
+}
+const PIPELINED: FloodShape = { window: 1000, sizeBytes: 200 };
 
 /**
  * Sends pipelined writes to one znode at full speed. Its version counts the writes, so a lost acknowledged write
@@ -37,10 +41,11 @@ export class Flood {
    *
    * @throws InvariantViolation
    */
-  async write(client: CheckingClient, isDone: () => boolean): Promise<void> {
+  async write(client: CheckingClient, isDone: () => boolean, { window, sizeBytes } = PIPELINED): Promise<void> {
+    const request = { path: FLOOD_PATH, data: new Uint8Array(sizeBytes).fill(0x66), version: -1 };
     const slot = async (): Promise<void> => {
       do {
-        const { err, body } = await client.request(OpCode.setData, SetDataRequest, WRITE);
+        const { err, body } = await client.request(OpCode.setData, SetDataRequest, request);
         if (err !== ErrorCode.OK) throw new InvariantViolation(`setting ${FLOOD_PATH} failed with error ${err}`);
         const { version } = decode(StatResponse, body).stat;
         if (version <= this.#version) throw this.#lost(version);
@@ -48,7 +53,7 @@ export class Flood {
         this.acknowledged++;
       } while (!isDone());
     };
-    for (const result of await Promise.allSettled(Array.from({ length: WINDOW }, slot))) {
+    for (const result of await Promise.allSettled(Array.from({ length: window }, slot))) {
       if (result.status === "rejected" && !(result.reason instanceof ConnectionLost)) throw result.reason;
     }
   }
@@ -59,9 +64,7 @@ export class Flood {
     if (version < this.#version) throw this.#lost(version);
   }
 
-  #lost(version: number): InvariantViolation {
-    return new InvariantViolation(
-      `${FLOOD_PATH} has version ${version}, but version ${this.#version} was acknowledged`,
-    );
+  #lost(version: number): LostWrite {
+    return new LostWrite(`${FLOOD_PATH} has version ${version}, but version ${this.#version} was acknowledged`);
   }
 }

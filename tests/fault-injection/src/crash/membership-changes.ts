@@ -37,7 +37,8 @@ const request = (part: Partial<ReconfigRequest>): ReconfigRequest => ({
 });
 /** Removes a server that does not exist. The members stay the same, but every server persists a new config version. */
 export const NO_CHANGE = request({ leavingServers: "99" });
-const joining = (member: Member) => request({ joiningServers: `server.${member.id}=${formatServerLine(member)}` });
+export const joining = (member: Member) =>
+  request({ joiningServers: `server.${member.id}=${formatServerLine(member)}` });
 
 const votersOf = ({ membership }: EnsembleState) => membership.members.filter(({ role }) => role === Role.participant);
 const observersOf = ({ membership }: EnsembleState) => membership.members.filter(({ role }) => role === Role.observer);

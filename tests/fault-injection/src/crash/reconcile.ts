@@ -7,6 +7,9 @@ export class InvariantViolation extends Error {
   override readonly name = "BrokenPromise";
 }
 
+/** A server lacks a write that was acknowledged. */
+export class LostWrite extends InvariantViolation {}
+
 /**
  * Determines which in-doubt operations (sent but not acknowledged before a crash) were applied. A session's writes are
  * applied atomically and in order, so the tree must reflect the acknowledged operations plus a prefix of `inDoubt`.

@@ -332,7 +332,7 @@ async function isLeader(member: EnsembleMember): Promise<boolean> {
 }
 
 /** Reads the membership from a server, after a sync. */
-async function readMembership(member: EnsembleMember): Promise<VersionedMembership> {
+export async function readMembership(member: EnsembleMember): Promise<VersionedMembership> {
   const { client } = await connect(member);
   try {
     await client.request(OpCode.sync, PathRequest, { path: "/" });
@@ -342,7 +342,7 @@ async function readMembership(member: EnsembleMember): Promise<VersionedMembersh
   }
 }
 
-function membershipOf(reply: Reply): VersionedMembership {
+export function membershipOf(reply: Reply): VersionedMembership {
   const membership = parseMembership(Buffer.from(decode(GetDataResponse, reply.body).data ?? []).toString());
   if ("problem" in membership) throw new InvariantViolation(`${CONFIG_PATH} is invalid: ${membership.problem}`);
   return membership;
