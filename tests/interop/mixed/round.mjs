@@ -1,6 +1,6 @@
 // One round: starts the planned ensemble, runs the workload with the planned faults, and compares the members.
 
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SeededRandom } from "../differential/random.mjs";
@@ -35,6 +35,8 @@ export class Round {
   #stage = "";
   /** Every process that was started, with the name of its log file. */
   #processes = [];
+  /** The epochs in which an Apache server led the workload. */
+  #apacheEpochs = new Set();
   #isOver = false;
 
   /**
@@ -162,6 +164,7 @@ export class Round {
     await workload.progress(2);
     workload.phase = "steady";
     const leader = await this.leader();
+    if (leader.kind === "apache") this.#apacheEpochs.add((await leader.zxid()) >> 32n);
     const mismatches = () => this.#metricOfMembers("digest_mismatches_count");
     const before = await mismatches();
     await Promise.all([workload.progress(STEADY_STEPS), action(leader)]);
@@ -198,11 +201,24 @@ export class Round {
     // `steadily` checks the mismatches that are not Apache's.
     const { "digest mismatches": _mismatches, ...differences } = problems;
     const alarms = await this.#metricOfMembers("digest_alarm");
+    const leader = await this.leader();
+    const alarmed = this.ensemble.members.filter((member, at) => alarms[at] && !this.#mayKeepAlarm(member, leader));
     return [
       ...Object.values(differences).flat(),
       ...this.workload.problemsIn(tree),
-      ...alarms.flatMap((isOpen, at) => (isOpen ? [`member ${at + 1} has an open digest alarm`] : [])),
+      ...alarmed.map(({ sid }) => `member ${sid} has an open digest alarm`),
     ];
+  }
+
+  /**
+   * An alarm for a wrong digest of an Apache leader closes within a tick. It stays open if the member becomes the leader
+   * or takes part in a snapshot sync before that (docs/operations/digests.md).
+   */
+  #mayKeepAlarm(member, leader) {
+    const record = readFileSync(join(member.dataDir, "version-2", "digestAlarm"), "utf8");
+    const zxid = /^state=mismatch\nzxid=(\w+)/.exec(record)?.[1];
+    if (zxid === undefined || !this.#apacheEpochs.has(BigInt(zxid) >> 32n)) return false;
+    return member === leader || record.includes("cause=copied");
   }
 
   async #compare() {
