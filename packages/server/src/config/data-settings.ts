@@ -27,7 +27,7 @@ export const storageSettings = {
     form: "property",
     kind: flag,
     default: "true",
-    doc: "Creates a new database when the data directory is empty. If false, this requires a file named initialize in dataLogDir.",
+    doc: "Creates a new database when the data directory is empty. If false, an ensemble member with an empty directory does not vote, unless dataLogDir has a file named initialize.",
   }),
   preAllocBytes: withDefault("preAllocSize", {
     form: "property",

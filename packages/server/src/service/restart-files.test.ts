@@ -9,8 +9,9 @@ const VERSION_2 = "/data/version-2";
 const PATHS = ["/a", "/b", "/c", "/d", "/e", "/f"];
 
 /** A stopped server that has created each of {@link PATHS} in a run of its own. */
-async function afterRestarts(): Promise<TestBed> {
+async function afterRestarts(settings: TestBed["settings"] = {}): Promise<TestBed> {
   const bed = new TestBed();
+  bed.settings = settings;
   for (const path of PATHS) {
     await bed.start();
     assert.equal(await (await bed.client()).outcome(create(path)), "OK");
@@ -42,3 +43,11 @@ test("a server purges before its first write, so it starts on a full disk", asyn
   await bed.start();
   await assertServesAll(bed);
 });
+
+for (const autocreate of [true, false]) {
+  test(`a server that began with an empty directory and db.autocreate=${autocreate} restarts with its data`, async () => {
+    const bed = await afterRestarts({ "db.autocreate": autocreate });
+    await bed.start();
+    await assertServesAll(bed);
+  });
+}

@@ -65,7 +65,7 @@ test("without files, the state is empty at zxid 0, or at -1 if db.autocreate is 
   const trusted = await recoverServer(createTestEnvironment());
   assert.deepEqual([trusted.last, trusted.recovered.needsSnapshot], [0, true]);
   const distrusted = await recoverServer(createTestEnvironment(), { dbAutoCreate: false });
-  assert.deepEqual([distrusted.last, distrusted.recovered.needsSnapshot], [-1, false]);
+  assert.deepEqual([distrusted.last, distrusted.recovered.needsSnapshot], [-1, true]);
 });
 
 test("the file `initialize` makes an empty state trusted, once", async () => {

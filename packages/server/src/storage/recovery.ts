@@ -91,7 +91,7 @@ export interface Recovered<State> {
   replayedBytes: number;
   /** The number of log files that they came from. */
   replayedLogs: number;
-  /** True if the state is trusted but no snapshot exists on disk. The caller must take one first. */
+  /** True if no snapshot exists on disk. The caller must take or receive one before it logs a transaction. */
   needsSnapshot: boolean;
   /**
    * The epoch boundaries that the replay crossed without evidence that nothing is missing there, as in a log written by
@@ -228,7 +228,7 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
     replayed,
     replayedBytes,
     replayedLogs,
-    needsSnapshot: snapshot === null && lastProcessedZxid >= 0,
+    needsSnapshot: snapshot === null,
     unprovenBoundaries,
     damagedSnapshots,
     tornTail: ending.tails[0] ?? null,
