@@ -237,7 +237,7 @@ async function takeFrom(
     if (!taken.isCurrent) {
       const unconfirmed = new BackupError(
         `No running server confirmed that ${origin.name} is up to date, so the backup covers only the time up to its last transaction`,
-        "To cover the present, name the zoo.cfg or the admin server of a member that is in sync.",
+        "To cover the present, name the zoo.cfg or the admin server of a member that is in sync. If members share a host, the server lines in that zoo.cfg must have their client ports.",
       );
       if (plan.isVerified) throw unconfirmed;
       progress.note(unconfirmed.message);
