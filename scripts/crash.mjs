@@ -33,8 +33,10 @@ const fileSystem = values["power-loss"];
 const isInvalid =
   fileSystem === undefined
     ? values.control || (values.reconfig && !values.ensemble)
-    : !(fileSystem in MKFS_PACKAGES) || values.backup || values.reconfig || values.resolution;
-if (values.help || isInvalid) {
+    : !Object.hasOwn(MKFS_PACKAGES, fileSystem) || values.backup || values.reconfig || values.resolution;
+const hasValidNumbers =
+  /^[1-9]\d*$/.test(values.rounds ?? "1") && /^\d+$/.test(values.seed) && Number(values["seconds-per-round"]) > 0;
+if (values.help || isInvalid || !hasValidNumbers) {
   console.log(
     "usage: npm run crash -- [--backup | --ensemble [--reconfig] | --resolution] [--rounds 200] [--seed S] [--seconds-per-round 0.4]",
   );

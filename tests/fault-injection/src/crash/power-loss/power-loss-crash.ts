@@ -3,7 +3,7 @@ import process from "node:process";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { type EnsembleMember, ProcessEnsemble } from "@vivarium/test-support/processes";
 import { type BaseReport, type CrashOptions, type CrashTest, pickOne, runInTempDirectory } from "../harness.ts";
-import { LostWrite } from "../reconcile.ts";
+import { InvariantViolation, LostWrite } from "../reconcile.ts";
 import { Cluster, hasServed, syncFileSystem } from "./cluster.ts";
 import { Disk } from "./disk.ts";
 import { ENSEMBLE_SITUATIONS, type Situation, STANDALONE_SITUATIONS } from "./situations.ts";
@@ -74,6 +74,7 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
   readonly #failure = new AbortController();
   readonly #onSignal = (signal: string) => this.#failure.abort(new Error(`interrupted by ${signal}`));
   #description = "startup";
+  #hasCutPower = false;
   readonly report: PowerLossReport = {
     rounds: 0,
     acknowledged: 0,
@@ -103,7 +104,7 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
       await Promise.race([this.#runUnderLoad(), once(signal, "abort")]);
       signal.throwIfAborted();
     } catch (error) {
-      if (!this.#options.isControl || !(error instanceof LostWrite)) throw error;
+      if (!this.#options.isControl || !this.#hasCutPower || !(error instanceof LostWrite)) throw error;
       this.report.lostWrite = error.message;
     }
   }
@@ -204,6 +205,9 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
   }
 
   async #cutAndRecover(victims: readonly EnsembleMember[], target: EnsembleMember): Promise<void> {
+    const exited = this.#ensemble.members.find((member) => member.process?.ended);
+    if (exited !== undefined) throw new InvariantViolation(`server ${exited.id} exited before the power was cut`);
+    this.#hasCutPower = true;
     const cluster = this.#cluster;
     const disks = victims.map((victim) => this.#diskOf(victim));
     for (const { kept, dropped } of await Promise.all(disks.map((disk) => disk.call("cut")))) {
