@@ -2,8 +2,9 @@
 
 import assert from "node:assert/strict";
 import { superUser } from "../lib/dump-tree.mjs";
-import { freePort } from "../lib/net.mjs";
+import { freePort, until } from "../lib/net.mjs";
 import { rollback } from "./remedies.mjs";
+import { DEADLINE } from "./site.mjs";
 import { apacheTool, logsOf } from "./tools.mjs";
 
 /**
@@ -26,6 +27,14 @@ const saveAndRestore = ({ save, restore, refusal, ...drill }) => ({
     await site.start({ refusal });
   },
 });
+
+/**
+ * Runs a script that copies the directory of a running server. Shortly after a write, Vivarium replaces its watermark
+ * and commit point, which can fail the copy. It is then repeated, as docs/operations/files.md advises.
+ * @param {import("./host.mjs").Host} host
+ */
+const copyFromRunningServer = (host, script) =>
+  until(`"${script}" to succeed`, async () => (await host.trySh(script)).code === 0, DEADLINE);
 
 const filesPutBack = {
   save: "mkdir backup; cp $SNAPSHOTS/snapshot.* $LOGS/log.* backup",
@@ -66,7 +75,7 @@ export const backupDrills = [
     async run(site) {
       await site.start();
       await site.write(5);
-      await site.sh("mkdir older; cp -a $LOGS older");
+      await copyFromRunningServer(site.hosts[0], "mkdir -p older; cp -a $LOGS older");
       await site.write(5);
       await site.stop();
       await site.sh("rm -r logs; mv older logs");
@@ -129,7 +138,7 @@ export const backupDrills = [
       await site.stop(hosts);
       await site.write(5);
       const leader = await site.find("leader");
-      await site.sh(`cp ${leader.dataDir}/version-2/* $SNAPSHOTS`, hosts);
+      await copyFromRunningServer(hosts[0], `cp ${leader.dataDir}/version-2/* $SNAPSHOTS`);
       await site.start({ hosts });
     },
   },
