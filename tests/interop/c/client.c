@@ -355,12 +355,17 @@ static void resume(void) {
     clientid_t id = *zoo_client_id(first);
     struct Stat stat;
     same(ZOK, zoo_create(first, ROOT "/carried", "", 0, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL, NULL, 0));
-    zhandle_t *again = open_session(address, 8000, &id, &again_events);
+    /* The first handle must not reconnect, because it would take the session back. */
+    proxy("down");
+    await_state(&session, ZOO_CONNECTING_STATE);
+    zhandle_t *again = open_session(direct_address, 8000, &id, &again_events);
     same(id.client_id, zoo_client_id(again)->client_id);
     same(ZOK, zoo_exists(again, ROOT "/carried", 0, &stat));
     same(id.client_id, stat.ephemeralOwner);
     zookeeper_close(again);
     zookeeper_close(first);
+    proxy("up");
+    await_state(&session, ZOO_CONNECTED_STATE);
     same(ZNONODE, zoo_exists(zk, ROOT "/carried", 0, NULL));
 }
 

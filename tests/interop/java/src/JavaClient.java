@@ -384,6 +384,8 @@ public final class JavaClient {
             Checks.Events events = new Checks.Events();
             ZooKeeper first = connect(events);
             first.create(ROOT + "/carried", null, OPEN_ACL_UNSAFE, CreateMode.EPHEMERAL);
+            // Stop the first handle without closing its session. Otherwise it would reconnect and take the session back.
+            first.getTestable().injectSessionExpiration();
             Checks.Events again = new Checks.Events();
             ZooKeeper second = new ZooKeeper(address, 8000, again, first.getSessionId(), first.getSessionPasswd());
             again.await(KeeperState.SyncConnected);
