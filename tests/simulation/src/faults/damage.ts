@@ -78,7 +78,7 @@ export function drawDamage(rng: Rng, files: Files): FileDamage | null {
 /**
  * Whether the damage affects a log record beyond the watermark, the zxid up to which the server has recorded that its
  * log is durable. After an unclean stop, recovery cannot distinguish such damage from a torn write. This is the only
- * case in which a member may lose acknowledged transactions.
+ * case in which a member's log may lose acknowledged transactions.
  *
  * @param files The files before the damage.
  */
@@ -98,6 +98,19 @@ export async function isBeyondWatermark({ path, content }: FileDamage, files: Fi
     return !isBeyond;
   });
   return isBeyond;
+}
+
+/**
+ * Whether the damage turns an epoch file into another number that the watermark does not contradict.
+ *
+ * @param files The files before the damage.
+ */
+export async function leavesPlausibleEpoch({ path, content }: FileDamage, files: Files): Promise<boolean> {
+  const name = basename(path);
+  if (name !== "currentEpoch" && name !== "acceptedEpoch") return false;
+  const text = Buffer.from(content ?? []).toString("latin1");
+  const { watermark } = await readWatermark(offlineDisk(files), { logs: dirname(path), snapshots: dirname(path) });
+  return /^\d+$/.test(text) && Number(text) >= (watermark?.[name] ?? 0);
 }
 
 /** The paths of the log files, newest first. */

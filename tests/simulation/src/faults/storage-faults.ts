@@ -1,19 +1,13 @@
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/server/internal/storage";
-import { text } from "../checkers/committed-txn.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Files } from "../environment/offline-disk.ts";
 import type { Rng } from "../environment/rng.ts";
 import type { Simulation } from "../environment/simulation.ts";
-import { drawDamage, type FileDamage, isBeyondWatermark, logsOf, usedPart } from "./damage.ts";
+import { drawDamage, type FileDamage, isBeyondWatermark, leavesPlausibleEpoch, logsOf, usedPart } from "./damage.ts";
 
 interface InjectedDamage extends FileDamage {
   readonly original: Uint8Array;
-}
-
-function raisesEpoch({ path, content }: FileDamage, files: Files): boolean {
-  return path.endsWith("Epoch") && Number(text(content)) > Number(text(files.get(path) ?? null));
 }
 
 /**
@@ -25,8 +19,8 @@ function raisesEpoch({ path, content }: FileDamage, files: Files): boolean {
  * - Damage to log records beyond the watermark (the zxid up to which the log is recorded as durable) looks like a write
  *   torn by a power failure, and is truncated.
  * - Damage to the watermark file is harmless alone, but hides any other damage.
- * - An epoch file that turns into a higher number looks like one that Apache ZooKeeper wrote. The format has no
- *   checksum.
+ * - An epoch file that turns into a higher number looks like one that Apache ZooKeeper wrote. One that falls back
+ *   before the watermark has recorded its new value looks like an interrupted update. The format has no checksum.
  */
 export class StorageFaults {
   readonly #sim: Simulation;
@@ -61,7 +55,7 @@ export class StorageFaults {
     const files = disk.contents();
     const damage = drawDamage(this.#rng, files);
     if (damage === null || (await isBeyondWatermark(damage, files))) return null;
-    if (raisesEpoch(damage, files)) return null;
+    if (await leavesPlausibleEpoch(damage, files)) return null;
     const paths = [...injected, damage].map(({ path }) => basename(path));
     if (paths.length > 1 && paths.includes(WATERMARK_FILE)) return null;
     // Make the current watermark file durable. The check above relied on it, so a power failure must not bring back an
