@@ -78,7 +78,8 @@ export const volumeDrills = [
     name: `restart ${where} on a full disk, with autopurge`,
     servers,
     skip: withoutMounts,
-    config: { snapCount: 10, "autopurge.purgeInterval": 1 },
+    // The purge frees less space than the log preallocates.
+    config: { snapCount: 10, "autopurge.purgeInterval": 1, preAllocSize: 1024 },
     async run(site) {
       for (const host of site.hosts) await mountSmallDisk(site, host, join(host.dataDir, "version-2"));
       await site.start();

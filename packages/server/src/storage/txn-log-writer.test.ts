@@ -132,15 +132,17 @@ test("space is preallocated once the header is durable, and released on close", 
 
 const KIB = 1024;
 
-for (const { name, options, groupEntries = 1, zeroedKib } of [
+for (const { name, options, groupEntries = 1, capacityBytes = Number.POSITIVE_INFINITY, zeroedKib } of [
   { name: "small groups", options: { preAllocBytes: 1024 * KIB }, zeroedKib: 256 },
   { name: "a small preAllocSize", options: { preAllocBytes: 8 * KIB }, zeroedKib: 8 },
   { name: "large groups", options: { preAllocBytes: 1024 * KIB }, groupEntries: 100, zeroedKib: 0 },
+  { name: "a nearly full disk", options: { preAllocBytes: 1024 * KIB }, capacityBytes: 4096 * KIB, zeroedKib: 0 },
   { name: "no preallocation", options: { preAllocBytes: 0 }, zeroedKib: 0 },
   { name: "forceSync=no", options: { preAllocBytes: 1024 * KIB, forceSync: false }, zeroedKib: 0 },
 ]) {
   test(`with ${name}, the second write to each file is followed by ${zeroedKib} KiB of zeros`, async () => {
     const { writer, append, settle, disk, readBack } = makeWriter(options);
+    disk.capacityBytes = capacityBytes;
     const zerosPerWrite: number[] = [];
     const open = disk.open.bind(disk);
     disk.open = async (path, mode) => {

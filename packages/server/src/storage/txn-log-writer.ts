@@ -68,6 +68,8 @@ const PADDING_MARGIN_BYTES = 4096;
 const SMALL_GROUP_BYTES = 4096;
 /** The size of such a group together with its zeros. */
 const ZEROED_BYTES = 256 * 1024;
+/** Zeros are written only if the disk has this much space besides what is preallocated. */
+const SPARE_DISK_BYTES = 16 * 1024 * 1024;
 /** A buffer that has grown beyond this size is not reused. */
 const KEPT_BUFFER_BYTES = MAX_GROUP_BYTES;
 /** The number of buffers kept for reuse: one is filled while the other is written. */
@@ -102,6 +104,8 @@ export class TxnLogWriter {
   #reserved = 0;
   /** The offset up to which zeros have been written after the records. */
   #zeroedTo = 0;
+  /** Whether the disk had space to spare at the last preallocation. */
+  #mayWriteZeros = false;
   #lastAppended: Zxid = -1;
   #lastFlushed: Zxid = -1;
   #lastDurable: Zxid = -1;
@@ -305,6 +309,7 @@ export class TxnLogWriter {
    * part of it with zeros, and the following groups sync only their data. The content of the file is the same.
    */
   #withZerosAhead(records: Uint8Array): Uint8Array {
+    if (!this.#mayWriteZeros) return records;
     const end = this.#position + records.length;
     if (records.length > SMALL_GROUP_BYTES || end <= this.#zeroedTo || end >= this.#reserved) return records;
     this.#zeroedTo = Math.min(this.#position + ZEROED_BYTES, this.#reserved);
@@ -348,8 +353,11 @@ export class TxnLogWriter {
    * synced, because a power failure must not leave a file of only zeros.
    */
   async #preallocate(file: DiskFile): Promise<void> {
-    while (this.#needsPreallocation) this.#reserved += this.#options.preAllocBytes;
+    const { disk, directory, preAllocBytes } = this.#options;
+    while (this.#needsPreallocation) this.#reserved += preAllocBytes;
     await file.truncate(this.#reserved);
+    // Zeros occupy space, unlike a hole. They must not stop a server whose records still fit on the disk.
+    this.#mayWriteZeros = (await disk.freeBytes(directory)) >= preAllocBytes + SPARE_DISK_BYTES;
   }
 
   /** Rolls the log so that entries already waiting also go to the new file. */
