@@ -104,7 +104,8 @@ const CHANGES = {
     return { id: member.id, request: joining({ ...member, client: { ...member.client, port: unused.client.client } }) };
   },
   moveServerPorts(state, pick) {
-    const member = pick(state.membership.members);
+    // A server that is down while the only voter moves has no address left at which to learn the new one.
+    const member = pick(votersOf(state).length > 1 ? state.membership.members : observersOf(state));
     const unused = member && unusedPorts(state, member);
     const [address] = member?.addresses ?? [];
     if (!member || !unused || !address) return null;
