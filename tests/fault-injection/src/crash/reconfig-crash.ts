@@ -253,6 +253,8 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
     if (membership.version < Math.max(before.version, acknowledged ?? 0)) {
       throw new InvariantViolation(`the membership was rolled back to version ${membership.version.toString(16)}`);
     }
+    // A removed server may be the only one whose address a restarted server knows, so it must not be wiped too early.
+    await this.#waitUntilServing();
     const isMember = (id: number, { members }: VersionedMembership) => members.some((member) => member.id === id);
     for (const member of this.ensemble.members) {
       if (!isMember(member.id, before) || isMember(member.id, membership)) continue;
