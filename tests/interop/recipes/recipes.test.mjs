@@ -166,6 +166,9 @@ for (const [format, { prepare, command }] of Object.entries(recipePartners)) {
       const partner = new Partner(await command(server.hostPort));
       const zk = await connect(server.hostPort, { sessionTimeoutMs: 8000, renewSession: false });
       try {
+        // The common ancestor is persistent. Curator's LeaderLatch waits forever if an ancestor is reaped while it
+        // creates its parents, also on Apache ZooKeeper.
+        await zk.create(`/${format}`);
         for (const run of [testGroups, testExclusion, testQueues, testCounters]) await run(t, { format, partner, zk });
       } finally {
         await partner.stop();
