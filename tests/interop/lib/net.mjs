@@ -1,13 +1,8 @@
 // Small network helpers: free ports and four-letter words.
 
 import { connect } from "node:net";
-import { freePorts } from "../../support/dist/processes/free-ports.js";
 
-/** Returns a free TCP port on 127.0.0.1. No other socket gets it, even if its server binds it much later. */
-export async function freePort() {
-  const [port] = await freePorts(1);
-  return port;
-}
+export { freePort } from "../../support/dist/processes/free-ports.js";
 
 /**
  * Returns the TCP port of a listening server.

@@ -4,16 +4,14 @@ import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { freePort } from "../../support/dist/processes/free-ports.js";
 import { must, needPrograms } from "../lib/command.mjs";
-import { until } from "../lib/net.mjs";
+import { freePort, until } from "../lib/net.mjs";
 
 export const REALM = "VIVARIUM.TEST";
 
 /** @returns {Promise<{env: NodeJS.ProcessEnv, config: string, keyTab: (principal: string, name?: string) => Promise<string>, freeze: () => void, stop: () => void}>} */
 export async function startKdc(dir, { lifetime = "1h" } = {}) {
   await needPrograms(["krb5kdc", "kdb5_util", "kadmin.local", "kinit"], ["krb5-kdc", "krb5-admin-server", "krb5-user"]);
-  // Not a reserved port, because the KDC also binds the UDP port, which holds the reservation.
   const port = await freePort();
   const config = join(dir, "krb5.conf");
   writeFileSync(
@@ -33,10 +31,11 @@ export async function startKdc(dir, { lifetime = "1h" } = {}) {
 `,
   );
   const profile = join(dir, "kdc.conf");
+  // The clients use TCP. The UDP listener gets another address, because `freePort` holds that port on 127.0.0.1.
   writeFileSync(
     profile,
     `[kdcdefaults]
- kdc_listen = 127.0.0.1:${port}
+ kdc_listen = 127.0.0.2:${port}
  kdc_tcp_listen = 127.0.0.1:${port}
 [realms]
  ${REALM} = {
