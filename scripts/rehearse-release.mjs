@@ -2,9 +2,7 @@
 // empty folders as a new user would. Other packages come from npm's configured registry. Nothing is published there.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
@@ -66,19 +64,11 @@ function installVerdaccio() {
   return program;
 }
 
-async function freePort() {
-  const server = createServer();
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
-  await once(server.close(), "close");
-  return port;
-}
-
 /** Starts the registry. Returns an environment in which npm uses only that registry, without the user's credentials. */
-async function startRegistry() {
+async function startRegistry(port) {
   const program = installVerdaccio();
   const uplink = (await start(["npm", "config", "get", "registry"], { cwd: root })).trim();
-  const address = `127.0.0.1:${await freePort()}`;
+  const address = `127.0.0.1:${port}`;
   const own = { access: "$all", publish: "$all" };
   const config = {
     storage: join(scratch, "storage"),
@@ -113,7 +103,9 @@ const application = `
   await server?.stop();`;
 
 setup();
-const env = await startRegistry();
+const { freePorts } = await import("../tests/support/dist/processes/index.js");
+const [registryPort, port, httpPort] = await freePorts(3);
+const env = await startRegistry(registryPort);
 const [serverFolder, appFolder] = ["server-", "app-"].map((name) => mkdtempSync(join(scratch, name)));
 const { version } = JSON.parse(readFileSync(join(root, "packages", "cli", "package.json"), "utf8"));
 
@@ -125,7 +117,6 @@ async function step(cwd, command, until) {
 
 await step(root, "npm publish --workspaces --access public --tag latest");
 assert.ok((await step(serverFolder, "npx --yes vivarium --version")).includes(version));
-const [port, httpPort] = [await freePort(), await freePort()];
 await step(
   serverFolder,
   `npx vivarium server --port ${port} --http ${httpPort} --set gateway.console=read`,
