@@ -71,6 +71,18 @@ class Bookies {
     this.#deployment.start(`bookie${port}`, jvm.command(this.#deployment, mainArgs));
   }
 
+  /**
+   * A bookie with a new session waits one session timeout for its old node to be deleted, and then exits. A restarted
+   * server keeps the old session for up to one tick longer than that (docs/reference/powered-by.md).
+   */
+  #restartUnregisteredBookies() {
+    for (const port of this.#ports) {
+      if (!this.#deployment.hasExitedWith(`bookie${port}`, "ZK exception checking and wait ephemeral znode")) continue;
+      console.log(`  restarting bookie${port}, which exited before its old session expired`);
+      this.#start(port);
+    }
+  }
+
   async #assertAvailable(ports) {
     const expected = [...ports.map((port) => `127.0.0.1:${port}`).sort(), "readonly"];
     assert.deepEqual(await this.#deployment.zookeeper.children(this.presence), expected);
@@ -89,6 +101,7 @@ class Bookies {
   }
 
   assertHealthy() {
+    this.#restartUnregisteredBookies();
     return this.#assertAvailable(this.#ports);
   }
 
@@ -99,6 +112,7 @@ class Bookies {
   }
 
   async write(round) {
+    this.#restartUnregisteredBookies();
     this.#ledgers[round] = await this.#openLedger();
     await this.#call("close");
   }

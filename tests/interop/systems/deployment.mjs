@@ -94,6 +94,11 @@ export class Deployment {
     return this.#latest(name)?.hasExited === false;
   }
 
+  /** Returns whether the process has exited, and its output contains `message`. */
+  hasExitedWith(name, message) {
+    return !this.isRunning(name) && this.#latest(name).output.includes(message);
+  }
+
   kill(name) {
     return this.#latest(name).kill();
   }
