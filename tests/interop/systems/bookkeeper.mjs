@@ -54,6 +54,8 @@ class Bookies {
   #call;
   /** Ledger IDs by round. */
   #ledgers = [];
+  /** The ports of the bookies that were restarted after an exit of their own. A second exit fails the test. */
+  #restarted = new Set();
 
   /**
    * @param {import("./deployment.mjs").Deployment} deployment
@@ -77,7 +79,9 @@ class Bookies {
    */
   #restartUnregisteredBookies() {
     for (const port of this.#ports) {
-      if (!this.#deployment.hasExitedWith(`bookie${port}`, "ZK exception checking and wait ephemeral znode")) continue;
+      const message = `NodeExists for ${this.presence}/127.0.0.1:${port}`;
+      if (this.#restarted.has(port) || !this.#deployment.hasExitedWith(`bookie${port}`, message)) continue;
+      this.#restarted.add(port);
       console.log(`  restarting bookie${port}, which exited before its old session expired`);
       this.#start(port);
     }
