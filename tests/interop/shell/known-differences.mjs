@@ -11,6 +11,10 @@ export const knownDifferences = [
   { title: "`whoami` with an option", matches: ({ own }) => refused(own, /^whoami: unknown option/) },
   { title: "`addWatch` with a repeated `-m`", matches: ({ own }) => refused(own, /^addWatch: .* more than once/) },
   {
+    title: "`addWatch` with text directly after a closing quote",
+    matches: ({ name, own }) => name === "addWatch" && refused(own, /^Quotes must enclose/),
+  },
+  {
     title: "An invalid option value",
     matches: ({ own }) => refused(own, /is not an integer|exceeds the maximum|^Invalid value/),
   },

@@ -21,6 +21,8 @@ import { randomLine } from "./random-lines.mjs";
 
 const LINE_COUNT = long ? 10_000 : 500;
 const seed = Number(process.env.SEED ?? randomInt(2 ** 31));
+/** Cases that most runs would not generate. */
+const RARE_LINES = [{ words: ["addWatch", "-m", "PERSISTENT", "/a"], input: "addWatch -m 'PERSISTENT'/a", chroot: "" }];
 
 const everyone = (perms) => [{ perms, scheme: "world", id: "anyone" }];
 const [READ, ALL] = [1, 31];
@@ -125,8 +127,8 @@ test(`${LINE_COUNT} random command lines have the same effect as in zkCli (SEED=
   const random = new SeededRandom(seed);
   const problems = [];
   const counts = new Map();
-  for (let count = 0; count < LINE_COUNT; count++) {
-    const line = randomLine(random);
+  const randomLines = Array.from({ length: LINE_COUNT }, () => randomLine(random));
+  for (const line of [...RARE_LINES, ...randomLines]) {
     const [apache, own] = await Promise.all([runOnFirst(zkCli, line), runOnSecond(runShellWith, line)]);
     const isEqual = apache.succeeded === own.succeeded && isDeepStrictEqual(apache.changes, own.changes);
     const changesMore = own.changes.some((change) => !apache.changes.includes(change));
