@@ -4,6 +4,9 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
 
+/** With a lower share of answered connections, a run has hardly tested the later steps of the handshakes. */
+const MIN_ANSWERED_SHARE = 0.05;
+
 const { values } = parseArgs({
   options: {
     connections: { type: "string", default: "200000" },
@@ -34,6 +37,8 @@ for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
     });
     const { clients, peers, quorumSasl, ioThreads } = configuration;
     const answered = [...ports.values()].reduce((sum, port) => sum + port.answered, 0);
+    if (answered < MIN_ANSWERED_SHARE * connectionsPerRun)
+      throw new Error(`only ${answered} of ${connectionsPerRun} connections were answered. Is the machine idle?`);
     const seconds = ((performance.now() - startMs) / 1000).toFixed(0);
     console.log(
       `ok seed ${seed}: clients ${clients}, peers ${peers}, quorum SASL ${quorumSasl}, ${ioThreads} I/O threads (${seconds} s)`,
