@@ -30,3 +30,14 @@ test("results are serialized as JSON with one measurement per line", () => {
   });
   assert.ok(text.includes('\n    {"role":"candidate","round":1,"key":"reads","value":123457},\n'));
 });
+
+test("a key that belongs to another suite is rejected, so that their values are never mixed", () => {
+  const collector = new ResultsCollector({ date: "2026-01-02", machine: "m", commit: "c", scale: scales.quick }, []);
+  const result = { key: "multi", title: "a multi", unit: "ms", better: "less", value: 1 } as const;
+  collector.record({ suite: "transactions", role: "candidate", round: 1 }, result);
+  assert.throws(
+    () => collector.record({ suite: "speed", role: "candidate", round: 1 }, result),
+    /the suites transactions and speed both use the key "multi"/,
+  );
+  assert.deepEqual(collector.recorded("candidate", "multi"), [1]);
+});

@@ -55,6 +55,7 @@ export class ResultsCollector {
     this.results = { ...about, names, metrics: {}, measurements: [], lines: [], remarks: [] };
   }
 
+  /** @throws Error if another suite has recorded a result with the same key. */
   record(
     where: { suite: string; role: Role; round: number },
     { key, title, unit, better, value }: BenchmarkResult,
@@ -62,6 +63,10 @@ export class ResultsCollector {
     const { suite, role, round } = where;
     const { metrics, measurements } = this.results;
     metrics[key] ??= { title, unit, better, suite };
+    if (metrics[key].suite !== suite)
+      throw new Error(
+        `the suites ${metrics[key].suite} and ${suite} both use the key "${key}". Rename one of the keys.`,
+      );
     measurements.push({ role, round, key, value: rounded(value) });
   }
 

@@ -104,7 +104,7 @@ async function prepareMulti(context: RunContext, session: LoadSession): Promise<
   );
   const title = `a multi of ${creates.toLocaleString("en-US")} creates`;
   const send = () => session.call(OpCode.multi, (writer) => writer.raw(body), "multi");
-  return { key: "multi", title, parent, children: { before: 0, after: creates }, send };
+  return { key: "large-multi", title, parent, children: { before: 0, after: creates }, send };
 }
 
 /**
