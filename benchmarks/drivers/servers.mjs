@@ -229,6 +229,7 @@ const comparison = (results) =>
   table(otherRows(results, { except: [] }), { candidate: results.commit, baseline: results.names.baseline });
 
 const remarks = (runs) => runs.flatMap((results) => results.remarks.map(({ text }) => `- ${text}`)).join("\n");
+const runsWithCaveats = (runs) => [describeRuns(runs), remarks(runs)].filter(Boolean).join("\n\nCaveats:\n\n");
 
 /** Draws each plot from the last run that has data for it, and returns the Markdown that shows the plots. */
 function writePlots(runs) {
@@ -255,11 +256,11 @@ function writeDocs(runs) {
   const mainRuns = headlineRuns(runs);
   writeSections(join(root, "README.md"), { headline: readmeTable(runs) });
   writeSections(join(docs, "reference", "performance.md"), {
-    headline: `${headlineTable(mainRuns)}\n\n${describeRuns(mainRuns)}`,
-    plots: [...writePlots(mainRuns), remarks(mainRuns)].join("\n\n").trim(),
+    headline: `${headlineTable(mainRuns)}\n\n${runsWithCaveats(mainRuns)}`,
+    plots: writePlots(mainRuns).join("\n\n"),
   });
   writeSections(join(root, "benchmarks", "results.md"), {
-    runs: [describeRuns(runs), remarks(runs)].filter(Boolean).join("\n\nCaveats:\n\n"),
+    runs: runsWithCaveats(runs),
     projection: projectionTable(runs),
     goals: goalsTable(runs),
     etcd: etcdTable(others.filter(isEtcd)),
