@@ -32,6 +32,11 @@ import {
  */
 const FOLLOWER_STALL_MS = 15_000;
 const FOLLOWER_RUN_MS = 5000;
+/**
+ * The age at which the server treats a connection as long-lived. It may shed a younger one that reads a large node
+ * from the address of an attacker, because it cannot tell the two apart.
+ */
+const ESTABLISHED_MS = 10_000;
 const FILL_BYTES = 100_000;
 /**
  * The highest acceptable logging rate. The log throttle allows ten lines of each kind per ten seconds. Without it,
@@ -138,7 +143,7 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
   const finished = new AbortController();
   setMaxListeners(0, finished.signal);
   try {
-    const treeBytes = await fillTree(client, limitBytes);
+    const [treeBytes] = await Promise.all([fillTree(client, limitBytes), sleep(ESTABLISHED_MS)]);
     onProgress?.(
       `the tree is full at ${megabytes(treeBytes)}; the server uses ${megabytes(server.residentBytes ?? 0)}`,
     );
