@@ -33,8 +33,8 @@ import {
 const FOLLOWER_STALL_MS = 15_000;
 const FOLLOWER_RUN_MS = 5000;
 /**
- * The age at which the server treats a connection as long-lived. It may shed a younger one that reads a large node
- * from the address of an attacker, because it cannot tell the two apart.
+ * The age at which the server treats a connection as established; see `connection-memory.ts`. It may shed a younger
+ * connection that shares an attacker's address and reads a large node, because it cannot tell the two apart.
  */
 const ESTABLISHED_MS = 10_000;
 const FILL_BYTES = 100_000;
