@@ -1,4 +1,5 @@
 /** Shared test support: a raw protocol client, request builders, and contract tests for the I/O interfaces. */
+export { stepsPerAccept } from "./accept-backlog.ts";
 export { clockContract } from "./contracts/clock-contract.ts";
 export { diskContract } from "./contracts/disk-contract.ts";
 export { networkContract } from "./contracts/network-contract.ts";

@@ -70,3 +70,11 @@ export const acceptPriority = new AcceptPriority({
   monotonicMs: () => performance.now(),
   nextTurn,
 });
+
+/**
+ * Waits for a later event-loop turn, for long work in code that has no Clock. Like `Clock.defer`, it lets waiting
+ * connections be accepted first. With `setImmediate`, each of them would wait for one step of the work.
+ */
+export function yieldToEventLoop(): Promise<void> {
+  return new Promise((resolve) => acceptPriority.defer(resolve));
+}

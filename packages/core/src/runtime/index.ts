@@ -12,6 +12,7 @@ export {
   redactUrlsIn,
   splitMemory,
 } from "../base/index.ts";
+export { yieldToEventLoop } from "./accept-priority.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
 export {
   continueHandshake,

@@ -1,5 +1,5 @@
 import { NoAuthError, NoNodeError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import type { MemoryAccount, MemoryBudget, Timer } from "@vivarium/core/runtime";
+import { type MemoryAccount, type MemoryBudget, type Timer, yieldToEventLoop } from "@vivarium/core/runtime";
 import { dataJson, statJson } from "../node-json.ts";
 import { EventBuffer } from "./event-buffer.ts";
 import type { EventBufferPool } from "./event-buffer-pool.ts";
@@ -238,6 +238,6 @@ let lastTurn: Promise<unknown> = Promise.resolve();
  * lock out new clients.
  */
 function nextFreeTurn(): Promise<unknown> {
-  lastTurn = lastTurn.then(() => new Promise(setImmediate));
+  lastTurn = lastTurn.then(yieldToEventLoop);
   return lastTurn;
 }

@@ -1,4 +1,4 @@
-import { setImmediate } from "node:timers/promises";
+import { yieldToEventLoop } from "@vivarium/core/runtime";
 import { json } from "./json.ts";
 
 /** The amount serialized per event-loop turn: about a millisecond of work. */
@@ -31,7 +31,7 @@ function streamChunks(first: string, fragments: Generator<string, void, void>): 
   return new ReadableStream({
     start: (controller) => controller.enqueue(encoder.encode(first)),
     async pull(controller) {
-      await setImmediate();
+      await yieldToEventLoop();
       const { text, isLast } = nextChunk(fragments);
       if (text !== "") controller.enqueue(encoder.encode(text));
       if (isLast) controller.close();

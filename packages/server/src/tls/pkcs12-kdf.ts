@@ -1,5 +1,5 @@
 import { hash as digestOf } from "node:crypto";
-import { setImmediate as turn } from "node:timers/promises";
+import { yieldToEventLoop } from "@vivarium/core/runtime";
 
 /** The ID byte of RFC 7292, appendix B.3. */
 export const Purpose = { encryption: 1, iv: 2, mac: 3 } as const;
@@ -29,7 +29,7 @@ export async function pkcs12Key({ hash, password, salt, iterations, purpose, siz
     let digest = digestOf(hash, Buffer.concat([Buffer.alloc(blockBytes, purpose), input]), "buffer");
     for (let i = 1; i < iterations; i++) {
       digest = digestOf(hash, digest, "buffer");
-      if (i % ITERATIONS_PER_YIELD === 0) await turn();
+      if (i % ITERATIONS_PER_YIELD === 0) await yieldToEventLoop();
     }
     digests.push(digest);
     addToBlocks(input, repeatToBlockSize(digest, blockBytes).subarray(0, blockBytes));

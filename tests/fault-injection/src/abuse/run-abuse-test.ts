@@ -1,7 +1,9 @@
-import { setMaxListeners } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { get, type IncomingMessage } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { auth, create, getData, type Request, setData } from "@vivarium/test-support";
@@ -261,8 +263,28 @@ function wellBehavedClients(
         }
       },
     },
-    { name: "/livez", round: () => expectHttpOk(`http://127.0.0.1:${adminPort}/livez`, {}) },
-    { name: "gateway login", round: () => expectHttpOk(`http://127.0.0.1:${gatewayPort}/v1/nodes/good`, login) },
+    ...httpClients("/livez", `http://127.0.0.1:${adminPort}/livez`, {}),
+    ...httpClients("gateway login", `http://127.0.0.1:${gatewayPort}/v1/nodes/good`, login),
+  ];
+}
+
+/** One client reuses its connection. The other passes through the port's accept queue each time, as a probe does. */
+function httpClients(name: string, url: string, headers: Record<string, string>): WellBehavedClient[] {
+  return [
+    {
+      name,
+      async round() {
+        const response = await fetch(url, { headers });
+        expectHttpOk(response.status, await response.text());
+      },
+    },
+    {
+      name: `${name} on a new connection`,
+      async round() {
+        const [response] = (await once(get(url, { headers, agent: false }), "response")) as [IncomingMessage];
+        expectHttpOk(response.statusCode, await text(response));
+      },
+    },
   ];
 }
 
@@ -271,10 +293,8 @@ async function expectOk(client: CheckingClient, request: Request): Promise<void>
   if (err !== ErrorCode.OK) throw new Error(`a request with op code ${request.type} failed with error ${err}`);
 }
 
-async function expectHttpOk(url: string, headers: Record<string, string>): Promise<void> {
-  const response = await fetch(url, { headers });
-  const text = await response.text();
-  if (!response.ok) throw new Error(`status ${response.status}: ${text}`);
+function expectHttpOk(status: number | undefined, body: string): void {
+  if (status !== 200) throw new Error(`status ${status}: ${body}`);
 }
 
 async function runClientRound(
