@@ -211,13 +211,17 @@ export class Feed {
   }
 }
 
-/** Reads the Stat and data that an event carries. */
+/**
+ * Reads the Stat and data that an event carries.
+ * @throws if the read fails, or if `account` is closed while large data waits to be encoded
+ */
 export async function nodeStateOf(zk: ZooKeeper, path: string, account: MemoryAccount): Promise<object> {
   try {
     const { data, stat } = await zk.getData(path);
     if (stat.dataLength > LARGE_DATA_BYTES && stat.dataLength <= MAX_DATA_BYTES) {
       account.charge(stat.dataLength);
-      await nextFreeTurn();
+      await nextFreeTurn(account);
+      if (!account.isOpen) throw new Error("the event is no longer needed");
       account.release(stat.dataLength);
     }
     return { stat: statJson(stat), ...(stat.dataLength > MAX_DATA_BYTES ? {} : dataJson(data)) };
@@ -230,14 +234,30 @@ export async function nodeStateOf(zk: ZooKeeper, path: string, account: MemoryAc
 
 /** Data above this size is encoded in a separate event-loop turn. */
 const LARGE_DATA_BYTES = 4096;
-let lastTurn: Promise<unknown> = Promise.resolve();
+const waitingForTurn = new Set<{ readonly account: MemoryAccount; resume(): void }>();
 
 /**
  * Waits for an event-loop turn that no other caller of this function uses, in FIFO order. One write can reach hundreds
  * of feeds, and Node.js accepts only one connection per event-loop turn, so encoding all their events at once would
  * lock out new clients.
+ *
+ * The wait ends early if `account` is closed, because the memory budget then no longer counts the caller's data.
  */
-function nextFreeTurn(): Promise<unknown> {
-  lastTurn = lastTurn.then(yieldToEventLoop);
-  return lastTurn;
+function nextFreeTurn(account: MemoryAccount): Promise<void> {
+  return new Promise((resume) => {
+    waitingForTurn.add({ account, resume });
+    if (waitingForTurn.size === 1) void grantTurns();
+  });
+}
+
+async function grantTurns(): Promise<void> {
+  while (waitingForTurn.size > 0) {
+    await yieldToEventLoop();
+    const [first] = waitingForTurn;
+    for (const waiter of waitingForTurn) {
+      if (waiter !== first && waiter.account.isOpen) continue;
+      waitingForTurn.delete(waiter);
+      waiter.resume();
+    }
+  }
 }
