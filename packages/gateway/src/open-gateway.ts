@@ -191,6 +191,8 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     logger,
     handle: (request, response) => (request.httpVersion === "1.0" ? handleHttp10 : handleHttp11)(request, response),
     tls: https,
+    budget,
+    memoryKind: "gateway",
     maxConnections: MAX_CONNECTIONS,
     // A proxy's connections are shared by its clients, so the per-client limit does not apply.
     maxConnectionsOf: (peer) =>

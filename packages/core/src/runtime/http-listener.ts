@@ -7,6 +7,7 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from "n
 import type { AddressInfo, Socket } from "node:net";
 import { hostname } from "node:os";
 import type { Duplex } from "node:stream";
+import type { MemoryAccount, MemoryBudget, MemoryKind } from "../base/index.ts";
 import { acceptPriority } from "./accept-priority.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
 import { clientKeyOf } from "./http-client-key.ts";
@@ -48,6 +49,9 @@ export interface HttpListenOptions
   readonly changesState?: ((request: IncomingMessage) => boolean) | undefined;
   /** Whether the client used HTTPS to reach a trusted proxy. Default false. */
   readonly isForwardedHttps?: ((request: IncomingMessage) => boolean) | undefined;
+  /** Pipelined requests are charged to this budget, as `memoryKind`, while they wait. */
+  readonly budget: MemoryBudget;
+  readonly memoryKind: MemoryKind;
   readonly logger: Logger;
 }
 
@@ -62,6 +66,8 @@ const HEADERS_TIMEOUT_MS = 10_000;
 const TIMEOUT_CHECK_INTERVAL_MS = 2000;
 /** The maximum number of requests per connection that wait for the responses to earlier ones. */
 const MAX_PIPELINED = 128;
+/** Estimated memory of a waiting request: headers of the largest size, each of their strings, and the start of a body. */
+const WAITING_BYTES = { request: 32 << 10, headerString: 64, body: 64 << 10 };
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 
 const unknownHostRequests = new WeakSet<IncomingMessage>();
@@ -93,13 +99,16 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
   const problemOf = ({ status, detail }: HttpRefusal) =>
     JSON.stringify({ title: STATUS_CODES[status], status, detail });
 
-  const serve: RequestListener = (request, response) => {
-    connections.track(request, response);
+  const respond = deferLaterRequests((request, response) => {
     for (const [name, value] of DEFENSIVE_HEADERS) response.setHeader(name, value);
     const refusal = refusalOf(request, policy, options);
     if (refusal === undefined) return options.handle(request, response);
     response.writeHead(refusal.status, { "content-type": "application/problem+json", "cache-control": "no-store" });
     response.end(problemOf(refusal));
+  });
+  const serve: RequestListener = (request, response) => {
+    connections.track(request, response);
+    respond(request, response);
   };
   const server = createServer(
     {
@@ -109,7 +118,7 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
       connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS,
       requireHostHeader: false,
     },
-    serializePipelined(serve),
+    serializePipelined(serve, options),
   );
   server.on("clientError", ({ code = "", message }: NodeJS.ErrnoException, socket: Duplex) => {
     const refusal = PARSE_ERRORS[code] ?? { status: 400, detail: `This is not HTTP/1.1. ${message}.` };
@@ -171,18 +180,60 @@ function refusalOf(
  * Serializes pipelined requests. Node.js starts them all at once, so a thousand reads of a large node would make a
  * thousand copies of it.
  */
-function serializePipelined(listener: RequestListener): RequestListener {
-  const waiting = new WeakMap<Socket, number>();
+function serializePipelined(listener: RequestListener, { budget, memoryKind }: HttpListenOptions): RequestListener {
+  const pipelines = new WeakMap<Socket, { length: number; readonly account: MemoryAccount }>();
+  const openPipeline = (socket: Socket) => {
+    const owner = clientKeyOf(socket.remoteAddress ?? "");
+    const account = budget.open({ kind: memoryKind, owner, shed: () => socket.destroy() });
+    socket.once("close", () => account.close());
+    const pipeline = { length: 0, account };
+    pipelines.set(socket, pipeline);
+    return pipeline;
+  };
   return (request, response) => {
     if (response.socket !== null) return listener(request, response);
     const { socket } = request;
-    const waitingCount = waiting.get(socket) ?? 0;
-    if (waitingCount === MAX_PIPELINED) return void socket.destroy();
-    waiting.set(socket, waitingCount + 1);
+    if (socket.destroyed) return;
+    const pipeline = pipelines.get(socket) ?? openPipeline(socket);
+    if (pipeline.length === MAX_PIPELINED) return void socket.destroy();
+    const bytes = waitingBytesOf(request);
+    pipeline.length++;
+    pipeline.account.charge(bytes);
     response.once("socket", () => {
-      waiting.set(socket, (waiting.get(socket) ?? 1) - 1);
+      pipeline.length--;
+      pipeline.account.release(bytes);
       // Wait for a microtask, because Node.js has not yet finished assigning the socket to this response.
       queueMicrotask(() => listener(request, response));
+    });
+  };
+}
+
+function waitingBytesOf(request: IncomingMessage): number {
+  const headerBytes = WAITING_BYTES.headerString * request.rawHeaders.length;
+  return WAITING_BYTES.request + headerBytes + (announcesBody(request) ? WAITING_BYTES.body : 0);
+}
+
+function announcesBody({ headers }: IncomingMessage): boolean {
+  const { "content-length": length = "0", "transfer-encoding": encoding } = headers;
+  return length !== "0" || encoding !== undefined;
+}
+
+/**
+ * Lets waiting connections be accepted before any request but the first of its connection. Otherwise, each of them would
+ * wait for one request of every busy connection, or for all pipelined ones. The first request starts at once, because a
+ * script may half-close after it, and Node.js then sends no response.
+ */
+function deferLaterRequests(listener: RequestListener): RequestListener {
+  const usedSockets = new WeakSet<Socket>();
+  return (request, response) => {
+    const { socket } = request;
+    if (!usedSockets.has(socket)) {
+      usedSockets.add(socket);
+      return listener(request, response);
+    }
+    acceptPriority.defer(() => {
+      // A handler releases its resources at the "close" event, which may have passed.
+      if (!socket.destroyed) listener(request, response);
     });
   };
 }
@@ -250,8 +301,7 @@ class Connections {
       this.#pool.mark(connection, state);
       if (state === "idle") connection.response = undefined;
     };
-    const { "content-length": length = "0", "transfer-encoding": encoding } = request.headers;
-    const hasBody = length !== "0" || encoding !== undefined;
+    const hasBody = announcesBody(request);
     this.#pool.mark(connection, hasBody ? "idle" : "busy");
     connection.response = response;
     if (hasBody) request.on("end", () => mark("busy"));

@@ -1,5 +1,5 @@
 import type { HttpBindings } from "@hono/node-server";
-import type { MemoryBudget } from "@vivarium/core/runtime";
+import { clientKeyOf, type MemoryBudget } from "@vivarium/core/runtime";
 import type { MiddlewareHandler } from "hono";
 
 /** Estimated memory of one request, with headers of the largest size that Node.js accepts. */
@@ -18,7 +18,8 @@ export function chargeResponses(budget: MemoryBudget): MiddlewareHandler<{ Bindi
   return async ({ env: { incoming, outgoing } }, next) => {
     const { socket } = incoming;
     if (socket.destroyed) return next();
-    const account = budget.open({ kind: "admin", owner: socket.remoteAddress, shed: () => socket.destroy() });
+    const owner = clientKeyOf(socket.remoteAddress ?? "");
+    const account = budget.open({ kind: "admin", owner, shed: () => socket.destroy() });
     // The body is held twice: as the response's text, and encoded in the socket's queue.
     const measure = () => account.set(REQUEST_BYTES + 2 * outgoing.writableLength);
     const timer = setInterval(measure, MEASURE_MS).unref();

@@ -16,7 +16,8 @@ const MAX_CONNECTIONS = 256;
 /** The limit for one IPv4 address or IPv6 /64 network. At the limit, a new connection replaces an older one. */
 export const MAX_CONNECTIONS_PER_CLIENT = 128;
 
-export interface HttpPortOptions extends Pick<HttpListenOptions, "changesState" | "healthCheckPaths" | "logger"> {
+export interface HttpPortOptions
+  extends Pick<HttpListenOptions, "budget" | "changesState" | "healthCheckPaths" | "logger"> {
   readonly host: string;
   /** The port to listen on, or 0 for any free port. */
   readonly port: number;
@@ -38,6 +39,7 @@ export async function openHttpPort({ config, router, https, ...options }: HttpPo
       // `hostname` stands in for a missing Host header, as in the HTTP/1.0 checks of load balancers.
       handle: getRequestListener(router.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
       tls: https,
+      memoryKind: "admin",
       maxConnections: MAX_CONNECTIONS,
       maxConnectionsOf: () => MAX_CONNECTIONS_PER_CLIENT,
       alwaysAdmits: true,

@@ -34,7 +34,7 @@ export interface Admin {
  * @param traffic the request sampler; without it, the `top` command and tracing are unavailable
  */
 export async function openAdmin(server: RunningServer, logger: Logger, traffic?: Traffic): Promise<Admin> {
-  const { config } = server.status();
+  const { config, budget } = server.status();
   const exporter = lazyExporter(server);
   // Prometheus will scrape this server, so load the library now. Loading it on the first scrape would stall clients.
   if (config.metricsProvider === "prometheus") await exporter();
@@ -45,6 +45,7 @@ export async function openAdmin(server: RunningServer, logger: Logger, traffic?:
       host: config.adminHost,
       port: config.adminPort,
       config,
+      budget,
       healthCheckPaths: ["/livez", "/readyz"],
       changesState: ({ url = "" }) => changesState(url, config.adminCommandUrl),
       router: withMetrics(adminRouter(server, commands), exporter),
@@ -56,10 +57,11 @@ export async function openAdmin(server: RunningServer, logger: Logger, traffic?:
       host: config.metricsHost,
       port: config.metricsPort,
       config,
+      budget,
       router: withMetrics(
         new Hono<{ Bindings: HttpBindings }>()
           .options("*", allowedMethods("GET, HEAD, OPTIONS"))
-          .use(chargeResponses(server.status().budget), throttleRequests()),
+          .use(chargeResponses(budget), throttleRequests()),
         exporter,
       ),
     }));
