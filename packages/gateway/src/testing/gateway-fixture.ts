@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { TestContext } from "node:test";
-import { collectLogs } from "@vivarium/core/runtime";
+import { collectLogs, yieldToEventLoop } from "@vivarium/core/runtime";
 import { TestServer, type TestServerOptions } from "@vivarium/testkit";
 import { type Gateway, type GatewayOptions, openGateway } from "../index.ts";
 
@@ -39,6 +39,8 @@ export async function startGateway(
     send: (method, address, init) => fetch(`http://127.0.0.1:${gateway.port}${address}`, { method, ...init }),
     async advanceDuring(ms, response) {
       await nextHttpRequest();
+      // On a reused connection, the handler starts in a later turn.
+      await yieldToEventLoop();
       await server.advance(ms);
       return response;
     },
