@@ -37,7 +37,7 @@ async function connectTo(t: TestContext, handle: RequestListener, budget = new M
 }
 
 for (const inFlight of [1, 100]) {
-  test(`a client with ${inFlight} requests in flight lets waiting connections be accepted first`, {
+  test(`a client with a pipeline depth of ${inFlight} lets waiting connections be accepted first`, {
     skip: process.platform !== "linux",
   }, async (t) => {
     const handler = new EventEmitter();
@@ -68,12 +68,35 @@ test("a request is not started after its connection has closed", async (t) => {
   assert.equal(started, 1);
 });
 
-test("a connection is closed if its pipelined requests exhaust the memory budget", { timeout: 30_000 }, async (t) => {
+const CHUNKED_HEAD = "PUT / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
+const TINY_CHUNKS = `${CHUNKED_HEAD}${"1\r\nx\r\n".repeat(5000)}0\r\n\r\n`;
+
+for (const [name, input] of [
+  ["pipelined requests", REQUEST.repeat(100)],
+  ["the tiny chunks of a pipelined request", REQUEST + TINY_CHUNKS],
+  ["tiny chunks that the handler does not read", TINY_CHUNKS],
+] as const) {
+  test(`a connection is closed if ${name} exhaust the memory budget`, { timeout: 30_000 }, async (t) => {
+    const budget = new MemoryBudget(1 << 20);
+    const socket = await connectTo(t, () => {}, budget);
+    // The server resets the connection if it has unread input.
+    socket.on("error", () => {});
+    socket.resume().write(input);
+    await new Promise((resolve) => socket.once("close", resolve));
+    assert.deepEqual([budget.shedCountOf("admin"), budget.usedBytes], [1, 0]);
+  });
+}
+
+test("a body that the handler reads may be larger than the memory budget", { timeout: 30_000 }, async (t) => {
   const budget = new MemoryBudget(1 << 20);
-  const socket = await connectTo(t, () => {}, budget);
-  socket.resume().write(REQUEST.repeat(100));
-  await once(socket, "close");
-  assert.deepEqual([budget.shedCountOf("admin"), budget.usedBytes], [1, 0]);
+  const countBytes: RequestListener = async (request, response) => {
+    response.end(`${Buffer.concat(await request.toArray()).length}`);
+  };
+  const socket = await connectTo(t, countBytes, budget);
+  const chunk = `400\r\n${"x".repeat(1024)}\r\n`;
+  socket.write(`${CHUNKED_HEAD}${chunk.repeat(8000)}0\r\n\r\n`);
+  assert.match(String(await once(socket, "data")), /\r\n8192000$/);
+  assert.equal(budget.usedBytes, 0);
 });
 
 test("a pipelined request is charged until it starts or its connection closes", async (t) => {

@@ -7,7 +7,7 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from "n
 import type { AddressInfo, Socket } from "node:net";
 import { hostname } from "node:os";
 import type { Duplex } from "node:stream";
-import type { MemoryAccount, MemoryBudget, MemoryKind } from "../base/index.ts";
+import type { MemoryBudget, MemoryKind } from "../base/index.ts";
 import { acceptPriority } from "./accept-priority.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
 import { clientKeyOf } from "./http-client-key.ts";
@@ -22,6 +22,7 @@ import {
   refuseUnknownHost,
   refuseUnknownOrigin,
 } from "./http-csrf-protection.ts";
+import { HttpInputMemory } from "./http-input-memory.ts";
 import { type Logger, LogThrottle } from "./log/index.ts";
 import type { ListenOptions } from "./network.ts";
 import { NodeClock } from "./node-clock.ts";
@@ -49,7 +50,7 @@ export interface HttpListenOptions
   readonly changesState?: ((request: IncomingMessage) => boolean) | undefined;
   /** Whether the client used HTTPS to reach a trusted proxy. Default false. */
   readonly isForwardedHttps?: ((request: IncomingMessage) => boolean) | undefined;
-  /** Pipelined requests are charged to this budget, as `memoryKind`, while they wait. */
+  /** Pipelined requests and unread bodies are charged to this budget, as `memoryKind`. */
   readonly budget: MemoryBudget;
   readonly memoryKind: MemoryKind;
   readonly logger: Logger;
@@ -66,8 +67,6 @@ const HEADERS_TIMEOUT_MS = 10_000;
 const TIMEOUT_CHECK_INTERVAL_MS = 2000;
 /** The maximum number of requests per connection that wait for the responses to earlier ones. */
 const MAX_PIPELINED = 128;
-/** Estimated memory of a waiting request: headers of the largest size, each of their strings, and the start of a body. */
-const WAITING_BYTES = { request: 32 << 10, headerString: 64, body: 64 << 10 };
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 
 const unknownHostRequests = new WeakSet<IncomingMessage>();
@@ -118,7 +117,7 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
       connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS,
       requireHostHeader: false,
     },
-    serializePipelined(serve, options),
+    serializePipelined(serve, new HttpInputMemory(options.budget, options.memoryKind)),
   );
   server.on("clientError", ({ code = "", message }: NodeJS.ErrnoException, socket: Duplex) => {
     const refusal = PARSE_ERRORS[code] ?? { status: 400, detail: `This is not HTTP/1.1. ${message}.` };
@@ -180,37 +179,23 @@ function refusalOf(
  * Serializes pipelined requests. Node.js starts them all at once, so a thousand reads of a large node would make a
  * thousand copies of it.
  */
-function serializePipelined(listener: RequestListener, { budget, memoryKind }: HttpListenOptions): RequestListener {
-  const pipelines = new WeakMap<Socket, { length: number; readonly account: MemoryAccount }>();
-  const openPipeline = (socket: Socket) => {
-    const owner = clientKeyOf(socket.remoteAddress ?? "");
-    const account = budget.open({ kind: memoryKind, owner, shed: () => socket.destroy() });
-    socket.once("close", () => account.close());
-    const pipeline = { length: 0, account };
-    pipelines.set(socket, pipeline);
-    return pipeline;
-  };
+function serializePipelined(listener: RequestListener, memory: HttpInputMemory): RequestListener {
+  const waiting = new WeakMap<Socket, number>();
   return (request, response) => {
+    if (announcesBody(request)) memory.chargeBody(request);
     if (response.socket !== null) return listener(request, response);
     const { socket } = request;
-    if (socket.destroyed) return;
-    const pipeline = pipelines.get(socket) ?? openPipeline(socket);
-    if (pipeline.length === MAX_PIPELINED) return void socket.destroy();
-    const bytes = waitingBytesOf(request);
-    pipeline.length++;
-    pipeline.account.charge(bytes);
+    const waitingCount = waiting.get(socket) ?? 0;
+    if (waitingCount === MAX_PIPELINED) return void socket.destroy();
+    waiting.set(socket, waitingCount + 1);
+    const releaseHead = memory.chargeHead(request);
     response.once("socket", () => {
-      pipeline.length--;
-      pipeline.account.release(bytes);
+      waiting.set(socket, (waiting.get(socket) ?? 1) - 1);
+      releaseHead();
       // Wait for a microtask, because Node.js has not yet finished assigning the socket to this response.
       queueMicrotask(() => listener(request, response));
     });
   };
-}
-
-function waitingBytesOf(request: IncomingMessage): number {
-  const headerBytes = WAITING_BYTES.headerString * request.rawHeaders.length;
-  return WAITING_BYTES.request + headerBytes + (announcesBody(request) ? WAITING_BYTES.body : 0);
 }
 
 function announcesBody({ headers }: IncomingMessage): boolean {
@@ -219,9 +204,8 @@ function announcesBody({ headers }: IncomingMessage): boolean {
 }
 
 /**
- * Lets waiting connections be accepted before any request but the first of its connection. Otherwise, each of them would
- * wait for one request of every busy connection, or for all pipelined ones. The first request starts at once, because a
- * script may half-close after it, and Node.js then sends no response.
+ * Defers the requests on a reused connection, so that busy clients cannot keep new connections from being accepted.
+ * A connection's first request starts at once: a script may half-close after it, and Node.js then ends the connection.
  */
 function deferLaterRequests(listener: RequestListener): RequestListener {
   const usedSockets = new WeakSet<Socket>();

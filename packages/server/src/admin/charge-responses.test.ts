@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http";
-import { type AddressInfo, connect } from "node:net";
+import { createServer, IncomingMessage, ServerResponse } from "node:http";
+import { type AddressInfo, connect, Socket } from "node:net";
 import { test } from "node:test";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { MemoryBudget } from "@vivarium/core/runtime";
@@ -36,4 +36,16 @@ test("admin commands are charged to the server's budget, and probes are answered
   await assert.rejects(fixture.request("/commands/ruok"));
   assert.equal(fixture.server.status().budget.shedCountOf("admin"), 1);
   assert.equal((await fixture.request("/livez")).status, 200);
+});
+
+test("callers in one IPv6 /64 network count as one owner", async () => {
+  const budget = new MemoryBudget(1);
+  const owners: unknown[] = [];
+  budget.onShed = ({ owner }) => owners.push(owner);
+  const router = new Hono<{ Bindings: HttpBindings }>().use(chargeResponses(budget));
+  for (const value of ["2001:db8:1:2::a", "2001:db8:1:2::b"]) {
+    const incoming = new IncomingMessage(Object.defineProperty(new Socket(), "remoteAddress", { value }));
+    await router.request("/", {}, { incoming, outgoing: new ServerResponse(incoming) });
+  }
+  assert.deepEqual(owners, ["2001:db8:1:2::", "2001:db8:1:2::"]);
 });
