@@ -28,7 +28,7 @@ import {
 } from "./conversations.ts";
 
 export interface LifeCycleOptions {
-  /** The number of fuzzed connections, without those of bursts. */
+  /** The number of fuzzed connections, without those of bursts. More are added if too few are answered. */
   readonly connections: number;
   /** Selects the configuration and the faults. The timing of the processes differs between runs. */
   readonly seed: number;
@@ -44,7 +44,10 @@ export interface LifeCycleReport {
   readonly heapGrowthBytes: number;
 }
 
-const CONCURRENT_CONNECTIONS = 48;
+const HIGH_CONCURRENCY = 48;
+const LOW_CONCURRENCY = 4;
+/** With a lower share of answered connections, a run has hardly tested the later steps of the handshakes. */
+const MIN_ANSWERED_SHARE = 0.05;
 /** More than the largest limit on the concurrent logins of peers. */
 const BURST_CONNECTIONS = 1500;
 /** More than the admin and metrics ports allow, and more than the gateway allows with 512 file descriptors. */
@@ -67,8 +70,8 @@ const RESOURCES =
  * The life-cycle fuzzer. It starts an ensemble with small limits, and interrupts valid handshakes on all of its ports.
  * It needs Linux, where every loopback address exists.
  *
- * @throws Error with the seed if a server ends or confines an exception, a well-behaved client is not served, or the
- *   connections and memory do not return to their starting values.
+ * @throws Error with the seed if a server ends or confines an exception, a well-behaved client is not served, too few
+ *   connections are answered, or the connections and memory do not return to their starting values.
  */
 export async function runLifeCycleTest(options: LifeCycleOptions): Promise<LifeCycleReport> {
   const random = new SeededRandom(options.seed);
@@ -182,18 +185,7 @@ class LifeCycleRun {
 
   async #attack(ports: readonly Port[], connections: number): Promise<void> {
     const { random, configuration } = this.#options;
-    let remaining = connections;
-    const fuzzSome = async (random: SeededRandom): Promise<void> => {
-      while (remaining-- > 0 && !this.#isClosed) {
-        this.#checkRunning();
-        const port = pick(random, ports);
-        const isAnswered = await this.#fuzzer.fuzz(port, random);
-        const counts = this.#counts.get(port.name) ?? { connections: 0, answered: 0 };
-        this.#counts.set(port.name, { connections: counts.connections + 1, answered: counts.answered + +isAnswered });
-      }
-    };
-    const fork = (_: unknown, index: number) => random.fork(`${connections} connections, fuzzer ${index}`);
-    await Promise.all(Array.from({ length: CONCURRENT_CONNECTIONS }, fork).map(fuzzSome));
+    await this.#fuzzHandshakes(ports, connections);
 
     const pickPort = (name: string): Port => {
       const candidates = ports.filter((port) => port.name === name);
@@ -209,6 +201,37 @@ class LifeCycleRun {
     };
     await this.#fuzzer.burst(pickPort("election"), { count: BURST_CONNECTIONS, random, bytes });
     this.#checkRunning();
+  }
+
+  async #fuzzHandshakes(ports: readonly Port[], connections: number): Promise<void> {
+    let opened = 0;
+    let answered = 0;
+    const fuzzWhile = async (concurrency: number, condition: () => boolean): Promise<void> => {
+      const fuzzSome = async (random: SeededRandom): Promise<void> => {
+        while (condition() && !this.#isClosed) {
+          opened++;
+          if (await this.#fuzzConnection(pick(random, ports), random)) answered++;
+        }
+      };
+      const fork = (_: unknown, index: number) =>
+        this.#options.random.fork(`${connections} connections, fuzzer ${index} of ${concurrency}`);
+      await Promise.all(Array.from({ length: concurrency }, fork).map(fuzzSome));
+    };
+    await fuzzWhile(HIGH_CONCURRENCY, () => opened < connections);
+
+    // On a slow machine, that overloads the servers, and most handshakes time out in their first step.
+    const needsAnswers = () => answered < MIN_ANSWERED_SHARE * connections;
+    await fuzzWhile(LOW_CONCURRENCY, () => needsAnswers() && opened < 2 * connections);
+    if (needsAnswers()) throw new Error(`only ${answered} of ${opened} connections were answered`);
+  }
+
+  /** Runs and counts one connection. Returns whether the server answered. */
+  async #fuzzConnection(port: Port, random: SeededRandom): Promise<boolean> {
+    this.#checkRunning();
+    const isAnswered = await this.#fuzzer.fuzz(port, random);
+    const counts = this.#counts.get(port.name) ?? { connections: 0, answered: 0 };
+    this.#counts.set(port.name, { connections: counts.connections + 1, answered: counts.answered + +isAnswered });
+    return isAnswered;
   }
 
   #checkRunning(): void {
