@@ -9,7 +9,6 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import process from "node:process";
 import { nodeBinary, nodeVersions } from "./node-versions.mjs";
-import { tryCommand, trySingleFile } from "./packages/command.mjs";
 import { tryThirdPartyFiles } from "./packages/third-party.mjs";
 import { spawnable } from "./platform.mjs";
 import { root, setup } from "./setup.mjs";
@@ -99,7 +98,8 @@ async function step(name, work) {
 }
 
 setup();
-// These modules are imported late, because they need installed packages.
+// These modules are imported late, because they need installed packages or compiled code.
+const { tryCommand, trySingleFile } = await import("./packages/command.mjs");
 const { tryFirstUse } = await import("./packages/first-use.mjs");
 const { lintTarball } = await import("./packages/lint.mjs");
 const files = pack();

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { freeEnsemblePort, freePort } from "../../tests/support/dist/processes/index.js";
 
 class Command {
   output = "";
@@ -39,9 +40,6 @@ class Command {
 /** An I/O thread has its own entry module, which each distribution must include. */
 const IO_THREAD = ["--set", "ioThreads=1"];
 
-/** Returns a random base port for an ensemble, below the operating system's ephemeral port range. */
-const randomPort = () => 20_000 + Math.floor(Math.random() * 9_000);
-
 async function smokeTest(folder, node) {
   // Remove data from an earlier run, because that ensemble's configuration has fixed ports.
   rmSync(join(folder, "data"), { recursive: true, force: true });
@@ -49,7 +47,13 @@ async function smokeTest(folder, node) {
   await server.printed(/serves +127\.0\.0\.1:\d+\n/);
   const problems = [];
   if ((await server.end("SIGTERM")) !== 0) problems.push(`server: ${server.output}`);
-  const ensemble = new Command(folder, node, ["ensemble", "--servers", "3", "--port", String(randomPort())]);
+  const ensemble = new Command(folder, node, [
+    "ensemble",
+    "--servers",
+    "3",
+    "--port",
+    String(await freeEnsemblePort()),
+  ]);
   const [, hosts] = await ensemble.printed(/connect +zkCli\.sh -server (\S+)\n/);
   await ensemble.printed(/ready/);
   const bench = new Command(folder, node, ["bench", hosts, "--only", "reads,mixed", "--seconds", "0.2"]);
@@ -77,7 +81,7 @@ export async function tryCommand(folder, nodes) {
  * @returns {Promise<string[]>} The problems found.
  */
 export async function trySingleFile(folder, nodes) {
-  const port = String(randomPort());
+  const port = String(await freePort());
   const instanceArgs = ["--port", port, "--data-dir", "data/single"];
   /** @type {[args: string[], expected: RegExp][]} */
   const steps = [

@@ -1,5 +1,6 @@
 // The preconditions of each documentation page, and how its commands are adapted for testing. A page without an entry
 // only needs a running server.
+import { freeEnsemblePort } from "../../../tests/support/dist/processes/index.js";
 
 /**
  * @typedef {object} Rule How to run a command. The first matching rule applies: the page's rules, then `commonRules`.
@@ -165,10 +166,7 @@ export const fixtures = {
     rules: [{ when: /^npm audit/, skip: "needs npm's advisory service; npm run packages runs it against a local one" }],
   },
   "docs/operations/tools.md": {
-    // An ensemble needs three ranges of ports, so pick one below the ephemeral port range.
-    rules: [
-      { when: /^vivarium ensemble$/, as: `$& --port ${20_000 + Math.floor(Math.random() * 9000)}`, until: /^ready: /m },
-    ],
+    rules: [{ when: /^vivarium ensemble$/, as: `$& --port ${await freeEnsemblePort()}`, until: /^ready: /m }],
   },
   "docs/operations/repair.md": { testedBy: "tests/integration/src/cli/repair-command.test.ts" },
   "docs/operations/shell.md": {

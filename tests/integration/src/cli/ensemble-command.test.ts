@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { freeEnsemblePort } from "@vivarium/test-support/processes";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
 import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
@@ -57,8 +58,7 @@ test("servers can be added and removed while the ensemble runs, and a restart ke
   const directory = await mkdtemp(join(tmpdir(), "vivarium-ensemble-"));
   removeAtExit(directory);
   const dataDirArgs = ["--data-dir", directory];
-  // Pick a random port below the ephemeral port range.
-  const port = 20_000 + Math.floor(Math.random() * 9_000);
+  const port = await freeEnsemblePort();
   const notRunning = await runCommand("add", ...dataDirArgs);
   assert.match(
     notRunning.err,
@@ -87,13 +87,7 @@ test("the console has metrics, history and leadership transfer after a server is
 }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-ensemble-"));
   removeAtExit(directory);
-  const ensemble = await startEnsemble(
-    t,
-    "--data-dir",
-    directory,
-    "--port",
-    `${20_000 + Math.floor(Math.random() * 9_000)}`,
-  );
+  const ensemble = await startEnsemble(t, "--data-dir", directory, "--port", `${await freeEnsemblePort()}`);
   const url = /console +(\S+)/.exec(ensemble.output())?.[1];
   const send = (method: string, path: string, body?: object, headers = {}) =>
     fetch(`${url}v1/${path}`, { method, headers, body: body === undefined ? null : JSON.stringify(body) });

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { freeEnsemblePort } from "@vivarium/test-support/processes";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
@@ -149,11 +150,8 @@ test("a configuration file is read, and JSON logging writes only JSON to both st
   assert.match(lines[0].message, /zoo\.cfg:4: tikTime: .*Did you mean tickTime\?/);
 });
 
-/** A random first port for an ensemble, below the ephemeral port range. */
-const randomPort = (): number => 20_000 + Math.floor(Math.random() * 9_000);
-
 test("an ensemble prints its ports, PIDs and readiness, and its servers do not outlive it", async (t) => {
-  const port = randomPort();
+  const port = await freeEnsemblePort();
   const args = ["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory()];
   const ensemble = new CommandProcess(args);
   t.after(() => ensemble.child.kill("SIGKILL"));
@@ -179,7 +177,7 @@ test("an ensemble prints its ports, PIDs and readiness, and its servers do not o
 });
 
 test("if a server cannot start, the ensemble exits with that server's message and exit code", async (t) => {
-  const port = randomPort();
+  const port = await freeEnsemblePort();
   const other = createServer().listen(port + 1, "127.0.0.1");
   t.after(() => other.close());
   const ensemble = new CommandProcess(["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory()]);

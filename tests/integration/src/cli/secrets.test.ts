@@ -5,7 +5,6 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, readFile, writeFile } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -13,6 +12,7 @@ import { fileURLToPath } from "node:url";
 import { type ClientOptions, CREATOR_ALL_ACL, connect, fourLetterWord } from "@vivarium/client";
 import { digestId } from "@vivarium/client/internal";
 import { fourLetterWords } from "@vivarium/server/internal/config";
+import { freePort } from "@vivarium/test-support/processes";
 import { removeAtExit } from "../../../../packages/cli/dist/testing/remove-at-exit.js";
 
 const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
@@ -45,15 +45,6 @@ QuorumLearner { org.apache.zookeeper.server.auth.DigestLoginModule required user
 `;
 const plugIn = `export const createAuthProvider = () => ({ scheme: "mine", isAuthenticated: true,
   authenticate() { throw new Error("it cannot be read"); }, isValid: () => true, matches: () => false, userName: (id) => id });`;
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const address = server.address();
-  server.close();
-  await once(server, "close");
-  return typeof address === "object" && address !== null ? address.port : 0;
-}
 
 async function setUp(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-secrets-"));

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { freePorts } from "@vivarium/test-support/processes";
+import { freeEnsemblePort } from "@vivarium/test-support/processes";
 import { serverPidFor } from "../../../../packages/cli/dist/commands/service/server-process.js";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
 import { noPseudoTerminal, PseudoTerminal } from "../../../../packages/cli/dist/testing/pseudo-terminal.js";
@@ -45,7 +45,7 @@ const cases = [
 
 for (const { name, args, ready, report = /diagnostic report/ } of cases) {
   test(`vivarium ${name} survives ${SIGNALS.join(", ")}, and reports no secrets`, options, async (t) => {
-    const [port = 0] = await freePorts(1);
+    const port = await freeEnsemblePort();
     const child = spawn(process.execPath, [bin, ...args(await directoryFor(t), port)], {
       env: { ...process.env, VIVARIUM_PASSWORD: SECRET },
       stdio: ["ignore", "pipe", "pipe"],
