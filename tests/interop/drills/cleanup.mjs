@@ -139,8 +139,12 @@ export const cleanupDrills = [
       await site.restart();
       await site.write(1);
       await site.restart();
+      const [leader, follower] = [await site.find("leader"), await site.find("follower")];
       await site.stop();
       await site.sh("rm $LOGS/log.*");
+      // On Apache, the leader may be the only member whose snapshot has the last write. If the others form a quorum
+      // first, it is told to truncate a log that it no longer has, and exits.
+      await site.start({ hosts: [leader, follower] });
       await site.start();
       await site.write(1);
       await site.restart();
