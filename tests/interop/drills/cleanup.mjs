@@ -76,7 +76,8 @@ export const cleanupDrills = [
       await site.write(5);
       await site.sh(LET_TEN_DAYS_PASS);
       for (const host of site.hosts) await writeUntilSnapshots(site, host, snapshotsOf(host).length + 3);
-      await site.sh("find $SNAPSHOTS -type f -mtime +7 -delete");
+      // A temporary file can vanish while `find` runs, which makes it exit with 1. See docs/operations/files.md.
+      await site.sh("find $SNAPSHOTS ! -name '*.tmp' -type f -mtime +7 -delete");
       await site.restart();
     },
   },
@@ -142,8 +143,8 @@ export const cleanupDrills = [
       const [leader, follower] = [await site.find("leader"), await site.find("follower")];
       await site.stop();
       await site.sh("rm $LOGS/log.*");
-      // On Apache, the leader may be the only member whose snapshot has the last write. If the others form a quorum
-      // first, it is told to truncate a log that it no longer has, and exits.
+      // Apache's result depends on the start order. If the followers form a quorum first, they can lose the last write,
+      // and the former leader can exit when it is told to truncate a log that it no longer has.
       await site.start({ hosts: [leader, follower] });
       await site.start();
       await site.write(1);
