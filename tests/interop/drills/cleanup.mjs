@@ -10,7 +10,9 @@ import { apacheTool, snapshotsOf, writeUntilSnapshots } from "./tools.mjs";
 
 const keepNewest = (count) =>
   `for kind in log snapshot; do ls -t $SNAPSHOTS/$kind.* | tail -n +${count + 1} | xargs -r rm; done`;
-const LET_TEN_DAYS_PASS = "touch -d '10 days ago' $SNAPSHOTS/*";
+const LET_TEN_DAYS_PASS = "touch -c -d '10 days ago' $SNAPSHOTS/*";
+/** Skips temporary files, as docs/operations/files.md advises: `find` exits with 1 if one vanishes while it runs. */
+const deleteWeekOld = (filter) => `find $SNAPSHOTS ! -name '*.tmp' ${filter} -mtime +7 -delete`;
 
 const purgeTxnLog = ({ config }) => apacheTool("PurgeTxnLog", [config.dataLogDir, config.dataDir, "-n", "3"]);
 
@@ -62,7 +64,7 @@ export const cleanupDrills = [
       await site.start();
       await site.write(5);
       await site.restart();
-      await site.sh("find $SNAPSHOTS \\( -name 'log.*' -o -name 'snapshot.*' \\) -mtime +7 -delete");
+      await site.sh(deleteWeekOld("\\( -name 'log.*' -o -name 'snapshot.*' \\)"));
       await site.kill();
       await site.start();
     },
@@ -76,8 +78,7 @@ export const cleanupDrills = [
       await site.write(5);
       await site.sh(LET_TEN_DAYS_PASS);
       for (const host of site.hosts) await writeUntilSnapshots(site, host, snapshotsOf(host).length + 3);
-      // A temporary file can vanish while `find` runs, which makes it exit with 1. See docs/operations/files.md.
-      await site.sh("find $SNAPSHOTS ! -name '*.tmp' -type f -mtime +7 -delete");
+      await site.sh(deleteWeekOld("-type f"));
       await site.restart();
     },
   },
@@ -145,7 +146,7 @@ export const cleanupDrills = [
       await site.sh("rm $LOGS/log.*");
       // Apache's result depends on the start order. If the followers form a quorum first, they can lose the last write,
       // and the former leader can exit when it is told to truncate a log that it no longer has.
-      await site.start({ hosts: [leader, follower] });
+      if (leader.kind === "apache") await site.start({ hosts: [leader, follower] });
       await site.start();
       await site.write(1);
       await site.restart();
