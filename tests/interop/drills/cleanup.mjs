@@ -146,7 +146,7 @@ export const cleanupDrills = [
       await site.sh("rm $LOGS/log.*");
       // Apache's result depends on the start order. If the followers form a quorum first, they can lose the last write,
       // and the former leader can exit when it is told to truncate a log that it no longer has.
-      if (leader.kind === "apache") await site.start({ hosts: [leader, follower] });
+      await site.start({ hosts: [leader, follower] });
       await site.start();
       await site.write(1);
       await site.restart();
