@@ -1,6 +1,7 @@
 import { isSpecialPath, Perms } from "@vivarium/core/protocol";
 import { absolutePath, type Entry, hasMaskedHash, parentOf, sameAcl, sameData, withParents } from "./entry.ts";
 import type { LiveEntry, LiveTree } from "./live-tree.ts";
+import { preserveRoot, type RootOptions } from "./preserve-root.ts";
 import { impliedSequence, nextSequenceOf } from "./sequences.ts";
 import { TreeSyncError } from "./tree-store.ts";
 
@@ -28,8 +29,14 @@ export const byPath = (a: Change, b: Change): number => Number(a.path > b.path) 
 /**
  * Returns all changes that make `live` match `source`, including the creation of missing parents. With `prune`, nodes
  * that are not in the source are deleted. Pass the changes to {@link checkChanges} before showing or applying them.
+ *
+ * @throws TreeSyncError see {@link preserveRoot}
  */
-export function planChanges(source: Source, live: LiveTree, { prune }: { readonly prune: boolean }): Change[] {
+export function planChanges(
+  source: Source,
+  live: LiveTree,
+  { prune, ...options }: RootOptions & { readonly prune: boolean },
+): Change[] {
   const desired = withParents(source.entries, live.entries);
   const changes: Change[] = [];
   const counters = new Map<string, Counter>();
@@ -49,7 +56,7 @@ export function planChanges(source: Source, live: LiveTree, { prune }: { readonl
     if (before === undefined) changes.push({ what: "create", path, after });
     else if (source.entries.has(key)) changes.push(...updatesOf(path, before, after));
   }
-  const extraneous = prune ? deletesOf(live, (key) => key !== "" && !desired.has(key)) : [];
+  const extraneous = prune ? deletesOf(live, (key) => key !== "" && !desired.has(key), options) : [];
   return [...changes.sort(byPath), ...sequenceChanges(counters, live.ancestorSequence), ...extraneous];
 }
 
@@ -61,8 +68,17 @@ function updatesOf(path: string, before: LiveEntry, after: Entry): Change[] {
   return before.acl?.some(({ perms }) => (perms & Perms.WRITE) !== 0) ? updates : updates.reverse();
 }
 
-/** Returns the changes that delete the selected entries, children first. */
-export function deletesOf({ root, entries }: LiveTree, isSelected: (key: string) => boolean): NodeChange[] {
+/**
+ * Returns the changes that delete the selected entries, children first. Every planned delete comes from here.
+ *
+ * @throws TreeSyncError see {@link preserveRoot}
+ */
+export function deletesOf(
+  { root, entries }: LiveTree,
+  isSelected: (key: string) => boolean,
+  options: RootOptions = {},
+): NodeChange[] {
+  preserveRoot(root, options);
   return [...entries]
     .filter(([key]) => isSelected(key))
     .map(([key, before]): NodeChange => ({ what: "delete", path: absolutePath(root, key), before }))

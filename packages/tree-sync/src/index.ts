@@ -19,6 +19,7 @@ export {
 } from "./entry.ts";
 export { collectTree, type LiveTree, readTree } from "./live-tree.ts";
 export { copyTree, moveTree } from "./move-tree.ts";
+export { preserveRoot, type RootOptions } from "./preserve-root.ts";
 export { DEFAULT_MAX_SEQUENCE_STEPS, impliedSequence, mayBeSequential } from "./sequences.ts";
 export { entriesOf, exportedEntry, isYaml, parseTreeFile, toBase64, writeEntries } from "./tree-file.ts";
 export { type NodeStat, type StoredNode, type TreeStore, TreeSyncError, type Write } from "./tree-store.ts";

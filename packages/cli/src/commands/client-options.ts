@@ -59,9 +59,11 @@ export function identityArguments(line: CommandLine): string[] {
   });
 }
 
-/** Returns `--max-sequence-steps`, if it was passed, as arguments for the shell's `apply`. */
-export const sequenceArguments = (line: CommandLine): string[] =>
-  line.values("max-sequence-steps").flatMap((steps) => ["--max-sequence-steps", steps]);
+/** Returns `--max-sequence-steps` and `--no-preserve-root`, if they were passed, as arguments for the shell's `apply`. */
+export const applyArguments = (line: CommandLine): string[] => [
+  ...line.values("max-sequence-steps").flatMap((steps) => ["--max-sequence-steps", steps]),
+  ...(line.has("no-preserve-root") ? ["--no-preserve-root"] : []),
+];
 
 /**
  * Reads digest credentials (`USER:PASSWORD`) from the first line of `file`, or else from VIVARIUM_AUTH. They are not

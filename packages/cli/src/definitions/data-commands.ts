@@ -6,6 +6,7 @@ import {
   identityOptions,
   newHistoryOptions,
   partialOption,
+  rootOption,
   SERVER_FLAGS,
   sequenceOption,
 } from "./shared-options.ts";
@@ -146,6 +147,7 @@ function defineRestoreCommand(root: LazyCommand): void {
         new Option("--into, --server <hosts>", "Ensemble to restore into: host:port,host:port (required)"),
         new Option("--prune", "Also delete znodes in the subtree that are not in the backup"),
         new Option("--yes", "Apply the changes; without this option, only show them"),
+        rootOption(),
         partialOption(),
         sequenceOption(),
         authFileOption("a user who may write the subtree"),
@@ -277,7 +279,8 @@ function defineLogCommand(root: LazyCommand): void {
     .requiredOption("--to <point>", `Point to revert to: ${POINT} (required)`)
     .option(SERVER_FLAGS, "Apply the changes to this ensemble; without this option, print the old subtree as JSON")
     .option("--yes", "Do not ask for confirmation")
-    .addOptions(partialOption(), sequenceOption(), logDirOption(), ...identityOptions());
+    .option("--another-ensemble", "Allow logs that were written by a different ensemble")
+    .addOptions(rootOption(), partialOption(), sequenceOption(), logDirOption(), ...identityOptions());
 }
 
 function defineSnapshotCommand(root: LazyCommand): void {

@@ -27,6 +27,9 @@ export const ignoreOption = (checks: readonly string[]) =>
 export const partialOption = () =>
   new Option("--allow-partial", "Accept a point in the middle of a recursive delete, which lacks part of the subtree");
 
+/** The `--no-preserve-root` option, for commands that run the shell's `apply`. */
+export const rootOption = () => new Option("--no-preserve-root", "Allow deleting znodes if the subtree is /");
+
 /**
  * The `--auth-file` option.
  * @param user describes in the help text who must authenticate, such as "the superuser"

@@ -21,9 +21,7 @@ const refusals: (readonly [script: string, message: RegExp])[] = [
   ...["!!", "Q", "QQ=", "a-_b", "QQ==QQ=="].map((data) => [`set -b /q ${data}`, /not valid Base64/] as const),
   ["cd /none\nls", /last cd failed/],
   ["cd /a\ncd /none\ncd -", /no previous node/],
-  ["deleteall /", /--yes/],
-  ["rmr /q /", /--yes/],
-  ["cd /a\ndeleteall ..", /--yes/],
+  ["cp /q backup.json", /Invalid path/],
   ["cd /a\nimport file.json --under -n", /--under needs a value/],
   ["diff /none /missing", /Neither/],
   ["rmr /q /none", /does not exist/],
@@ -55,7 +53,7 @@ for (const [lines, out] of [
   [["cd /none", "cd /a", "cd ../q", "cd -", "get ./b/c"], "old\n"],
   [["deleteall /a /q", "ls /"], "[q, zookeeper]\n"],
   [["rmr /a/b /a /q", "ls /"], "[zookeeper]\n"],
-  [["deleteall / --yes", "ls /"], "[zookeeper]\n"],
+  [["deleteall / --no-preserve-root", "ls /"], "[zookeeper]\n"],
   [["setAcl /a world:anyone:r", "deleteall /a", "ls /a/b"], "[c]\n"],
   [["setAcl /a world:anyone:r true", "getAcls /a/b"], "/a/b: ['WORLD_ALL']\n"],
   [["set /q $'\\xc3\\xa9'", "get /q"], "é\n"],
@@ -65,12 +63,24 @@ for (const [lines, out] of [
   });
 }
 
-test("deleteall / in a chroot needs --yes, and then also deletes a child named zookeeper", async (t) => {
+test("deleteall / in a chroot needs --no-preserve-root, and then also deletes a child named zookeeper", async (t) => {
   const server = await startWithTree(t);
-  const script = "deleteall /\nls /\ndeleteall / --yes\nls /\n";
+  const script = "deleteall /\nls /\ndeleteall / --no-preserve-root\nls /\n";
   const { out } = await runShellWith([`${server.connectString}/a`], script, server.clientOptions);
   assert.equal(out, "[b, zookeeper]\n[]\n");
 });
+
+for (const name of ["x.json", "x.yaml", "x.yml", "json:x"]) {
+  test(`the relative location ${name} is a node, and not a file`, async (t) => {
+    const server = await startWithTree(t);
+    const run = (line: string) => runShellScript(server, ["cd /a/b", line, `get /a/b/${name}`]);
+    await runShellScript(server, [`create /a/b/${name} broken`]);
+    assert.equal((await run(`cp c ${name}`)).out, "broken\n");
+    assert.match((await run(`cp -o c ${name}`)).out, /\nold\n$/);
+    assert.match((await run(`diff ${name} c`)).out, /^Branches are equal/);
+    assert.match((await run(`mirror /q ${name} --yes`)).out, /\nnull\n$/);
+  });
+}
 
 test("mirror in a chroot does not delete its own source through a URL", async (t) => {
   const server = await startWithTree(t);

@@ -31,14 +31,9 @@ export interface OldNode {
 
 /**
  * Reads and verifies a complete snapshot, and collects the values that the manifest needs.
- * @param isEligible selects the nodes that may be listed in `oldest`
  * @throws ProtocolError or a zlib error if the snapshot is damaged
  */
-export async function surveySnapshot(
-  disk: Disk,
-  file: SnapshotFile,
-  isEligible = (_path: string) => true,
-): Promise<SnapshotSummary> {
+export async function surveySnapshot(disk: Disk, file: SnapshotFile): Promise<SnapshotSummary> {
   const oldest = new OldestNodes();
   let digestZxid = 0;
   let lastChangeMs = 0;
@@ -52,7 +47,7 @@ export async function surveySnapshot(
       const { view, statAt } = node;
       const mtime = view.getInt32(statAt + MTIME_AT) * TWO_POW_32 + view.getUint32(statAt + MTIME_AT + 4);
       lastChangeMs = Math.max(lastChangeMs, mtime);
-      oldest.add(node, isEligible);
+      oldest.add(node);
     },
   });
   const wholeFrom =
@@ -95,14 +90,13 @@ class OldestNodes {
    * Keeps a node if it is among the oldest. Called for millions of nodes, so it rejects most of them without
    * allocating.
    */
-  add(node: SnapshotNode, isEligible: (path: string) => boolean): void {
+  add(node: SnapshotNode): void {
     const { view, statAt } = node;
     const czxid = view.getInt32(statAt) * TWO_POW_32 + view.getUint32(statAt + 4);
     if (czxid >= this.#youngest || czxid === 0) return;
     const { ctime, ephemeralOwner } = node.stat;
-    const path = Buffer.from(node.path).toString();
-    if (ephemeralOwner !== 0n || !isEligible(path)) return;
-    this.nodes.push({ path, czxid, ctime });
+    if (ephemeralOwner !== 0n) return;
+    this.nodes.push({ path: Buffer.from(node.path).toString(), czxid, ctime });
     if (this.nodes.length <= OLDEST_NODE_COUNT) return;
     this.nodes.sort((a, b) => a.czxid - b.czxid).pop();
     this.#youngest = this.nodes.at(-1)?.czxid ?? this.#youngest;

@@ -107,17 +107,21 @@ export class PastTree {
 
   /** The nodes at and below `top`, by their paths; parents come first. */
   subtree(top: string): Map<string, NodeEntry> {
-    const { nodes, acls } = this.#tree;
     const result = new Map<string, NodeEntry>();
+    for (const node of this.entries(top)) result.set(node.path, node);
+    return result;
+  }
+
+  /** Like {@link subtree}, but without holding all nodes in memory. */
+  *entries(top: string): Generator<NodeEntry, void, undefined> {
+    const { nodes, acls } = this.#tree;
     const topId = nodes.findPath(top);
     for (let id = topId; id !== NONE; id = nodes.nextInSubtree(id, topId)) {
       const bytes = new Uint8Array(STAT_PERSISTED_BYTES);
       nodes.copyPersistedStat(id, new DataView(bytes.buffer), 0);
       const stat = StatPersisted.read(new Reader(bytes));
-      const path = nodes.path(id);
-      result.set(path, withKind({ path, data: nodes.data(id), acl: acls.get(nodes.aclId(id)), stat }));
+      yield withKind({ path: nodes.path(id), data: nodes.data(id), acl: acls.get(nodes.aclId(id)), stat });
     }
-    return result;
   }
 }
 

@@ -18,7 +18,7 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import type { Terminal } from "../../terminal.ts";
-import { identityArguments, readAuth, rejectChroot, sequenceArguments } from "../client-options.ts";
+import { applyArguments, identityArguments, readAuth, rejectChroot } from "../client-options.ts";
 import { reportDeletes } from "../files/partial-restore.ts";
 import { describeNewHistory, readNewHistorySettings } from "../new-history-options.ts";
 import { reportError } from "./backup-command.ts";
@@ -201,7 +201,8 @@ function readTarget(line: CommandLine): string | SubtreeTarget {
   if (subtree === undefined && hosts === undefined) {
     if (to === undefined) throw new UsageError("no destination. Pass --to DIR, or --subtree PATH --server HOSTS.");
     if (isUrl(to)) throw new UsageError("--to must be a data directory or a zoo.cfg, not a URL.");
-    if (line.has("prune")) throw new UsageError("--prune applies only to --subtree, not to --to.");
+    const misplaced = ["prune", "no-preserve-root"].find((name) => line.has(name));
+    if (misplaced !== undefined) throw new UsageError(`--${misplaced} applies only to --subtree, not to --to.`);
     return to;
   }
   if (subtree === undefined || hosts === undefined || to !== undefined) {
@@ -218,7 +219,7 @@ function readTarget(line: CommandLine): string | SubtreeTarget {
     isPruned: line.has("prune"),
     isConfirmed: line.has("yes"),
     auth: readAuth(line.value("auth-file")),
-    applyArguments: sequenceArguments(line),
+    applyArguments: applyArguments(line),
     identity: identityArguments(line),
   };
 }

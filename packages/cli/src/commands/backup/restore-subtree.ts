@@ -3,13 +3,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
 import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
-import { BackupError, surveySnapshot, writePlainSnapshot } from "@vivarium/server/internal/backup";
-import { isBelow, readEntries } from "@vivarium/server/internal/data-files";
-import { Compression } from "@vivarium/server/internal/storage";
+import { BackupError, writePlainSnapshot } from "@vivarium/server/internal/backup";
+import { readEntries } from "@vivarium/server/internal/data-files";
 import type { DataTree } from "@vivarium/server/internal/tree";
-import type { Source } from "@vivarium/tree-sync";
 import { ExitCode } from "../../exit-code.ts";
-import { quoted, restoreCommands, runShell, storedSource } from "../../shell/index.ts";
+import {
+  quoted,
+  type RestoreSource,
+  requireSameEnsemble,
+  restoreCommands,
+  runShell,
+  storedSource,
+} from "../../shell/index.ts";
 import type { Terminal } from "../../terminal.ts";
 
 export interface RestoreSubtreeOptions {
@@ -49,13 +54,18 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
   try {
     const [disk, clock] = [new NodeDisk(), new NodeClock()];
     const { path: snapshot } = await writePlainSnapshot(tree.snapshotSource(), { disk, clock, directory });
-    if (!allowsOtherEnsemble) await requireSameEnsemble(options, snapshot);
     const source = await storedSource((top) => readEntries(disk, snapshot, top), subtree);
     if (source.entries.size === 0)
       throw new BackupError(`The backup has no node ${subtree} at that restore point`, "Nothing was changed.");
     const change = isConfirmed ? ["apply", ...options.applyArguments].join(" ") : "plan";
     const line = `${change} "the backup" --under ${quoted(subtree)}${isPruned ? " --prune" : ""}`;
-    const outcome = await runInShell(options, [line], source);
+    const checkEnsemble: RestoreSource["checkEnsemble"] = allowsOtherEnsemble
+      ? undefined
+      : (shell) => {
+          const trees = [readEntries(disk, snapshot, "/")];
+          return requireSameEnsemble(shell, { name: "The backup", subtree, zxid: tree.lastProcessedZxid, trees });
+        };
+    const outcome = await runInShell(options, line, { ...source, checkEnsemble });
     terminal.print(outcome.printed);
     if (outcome.errorText !== "") terminal.printError(outcome.errorText);
     if (outcome.exitCode !== 0) return ExitCode.unexpected;
@@ -66,52 +76,22 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
   }
 }
 
-/**
- * Checks that the backup is from this ensemble: one of its oldest nodes must still exist with the same czxid and ctime.
- */
-async function requireSameEnsemble(options: RestoreSubtreeOptions, snapshot: string): Promise<void> {
-  const file = { path: snapshot, zxid: 0, compression: Compression.none };
-  // The oldest nodes may all be in the subtree, which may have been deleted, so also check nodes outside it.
-  const outsideSubtree = await surveySnapshot(new NodeDisk(), file, (path) => !isBelow(path, options.subtree));
-  const oldest = [...outsideSubtree.oldest, ...(await surveySnapshot(new NodeDisk(), file)).oldest];
-  if (oldest.length === 0) return;
-  const { printed, exitCode, errorText } = await runInShell(options, [
-    "stat /",
-    ...oldest.map(({ path }) => `stat ${quoted(path)}`),
-  ]);
-  const creations = printed
-    .split("\n")
-    .flatMap((line) => (line.startsWith('{"path"') ? [creationOf(JSON.parse(line))] : []));
-  // Even `stat /` failed, so no server is reachable.
-  if (creations.length === 0) {
-    throw new BackupError(errorText.split("\n", 1)[0] || `exit code ${exitCode}`, "Nothing was changed.");
-  }
-  if (oldest.some((node) => creations.includes(creationOf({ path: node.path, stat: node })))) return;
-  throw new BackupError(
-    `The backup appears to be from a different ensemble: none of its oldest nodes exists on ${options.hosts} with the same creation zxid and time`,
-    "Nothing was changed. If this is intended, or those nodes were all deleted, add --another-ensemble.",
-  );
-}
-
-const creationOf = ({ path, stat }: { path: string; stat: { czxid: number; ctime: number } }) =>
-  `${path} ${stat.czxid} ${stat.ctime}`;
-
-/** Runs shell commands with the operator's credentials. */
+/** Runs a shell command with the operator's credentials. */
 async function runInShell(
   { hosts, auth, identity, terminal }: RestoreSubtreeOptions,
-  lines: readonly string[],
-  source?: Source,
+  line: string,
+  source: RestoreSource,
 ) {
   const [output, errors] = [new Collector(), new Collector()];
-  const needsJson = lines[0]?.startsWith("stat ") === true;
   const login = auth === undefined ? [] : [`addauth digest ${quoted(auth)}`];
   const exitCode = await runShell({
-    args: [hosts, "--yes", ...(needsJson ? ["--json"] : []), ...identity],
-    input: Readable.from([...login, ...lines].map((line) => `${line}\n`)),
+    args: [hosts, "--yes", ...identity],
+    input: Readable.from([...login, line].map((text) => `${text}\n`)),
     output,
     errors,
+    overrides: restoreCommands(source),
     // An interrupted `apply` reports how many changes it has made.
-    ...(source && { overrides: restoreCommands(source), onStopSignal: terminal.onStopSignal.bind(terminal) }),
+    onStopSignal: terminal.onStopSignal.bind(terminal),
   });
   return { exitCode, printed: output.text, errorText: errors.text };
 }

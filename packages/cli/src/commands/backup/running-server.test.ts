@@ -252,3 +252,85 @@ test("log undo and restore --subtree refuse a chroot", async (t) => {
     assert.match(err, /chroot/);
   }
 });
+
+type Fixture = Awaited<ReturnType<typeof start>>;
+
+/** The commands that make a subtree of `hosts` match the present state of a server, which they read from its files. */
+const restorers = {
+  async "restore --subtree"({ dataDir, folder }: Fixture) {
+    await run(backupCommand, dataDir, "--to", folder);
+    return (path: string, hosts: string, ...options: string[]) =>
+      run(restoreCommand, folder, "--subtree", path, "--prune", "--server", hosts, "--yes", ...options);
+  },
+  async "log undo"({ zk, dataDir }: Fixture) {
+    const to = `0x${zk.session.lastZxid?.toString(16)}`;
+    return (path: string, hosts: string, ...options: string[]) =>
+      run(logCommand, "undo", path, dataDir, "--to", to, "--server", hosts, "--yes", ...options);
+  },
+};
+
+for (const [tool, prepare] of Object.entries(restorers)) {
+  test(`${tool} prunes the root only with --no-preserve-root`, async (t) => {
+    const fixture = await start(t);
+    const { zk, hosts } = fixture;
+    const restore = await prepare(fixture);
+    await zk.create("/kafka");
+    const { code, err } = await restore("/", hosts);
+    assert.deepEqual([code, (await zk.exists("/kafka")) !== null], [1, true]);
+    assert.match(err, /--no-preserve-root/);
+    assert.deepEqual([(await restore("/", hosts, "--no-preserve-root")).code, await zk.exists("/kafka")], [0, null]);
+  });
+
+  for (const { source, path, deleted } of [
+    { source: "the same paths and zxids", path: "/log", deleted: [] },
+    { source: "no nodes", path: "/", deleted: ["/log", "/other"] },
+  ]) {
+    test(`${tool} refuses the files of another ensemble that has ${source}`, async (t) => {
+      const [staging, { zk, hosts, append }] = [await start(t), await start(t)];
+      for (const subtree of deleted) await staging.zk.deleteSubtree(subtree);
+      const restore = await prepare(staging);
+      // This also takes the zxid past that of the other ensemble.
+      const [newest] = [await append(), await append(), await append()];
+      const options = ["--no-preserve-root", "--allow-partial"];
+      const { code, err } = await restore(path, hosts, ...options);
+      assert.deepEqual([code, (await zk.exists(newest)) !== null], [1, true]);
+      assert.match(err, /different ensemble.*--another-ensemble/s);
+      const forced = await restore(path, hosts, ...options, "--another-ensemble");
+      assert.deepEqual([forced.code, await zk.exists(newest)], [0, null]);
+    });
+  }
+
+  test(`${tool} refuses the files of an ensemble that was restored from this one`, async (t) => {
+    const original = await start(t);
+    const [dataDir, folder] = [`${original.dataDir}-clone`, `${original.folder}-clone`];
+    await run(backupCommand, original.dataDir, "--to", original.folder);
+    await run(restoreCommand, original.folder, "--to", dataDir);
+    const clone = await startServer({
+      config: { ...original.config, dataDir, dataLogDir: dataDir },
+      logger: silentLogger,
+    });
+    const zk = await connect(`127.0.0.1:${clone.address.port}`);
+    try {
+      await zk.create("/log/fixture");
+      const { code, err } = await (await prepare({ ...original, zk, dataDir, folder }))("/log", original.hosts);
+      assert.deepEqual([code, await original.zk.exists("/log/fixture")], [1, null]);
+      assert.match(err, /different ensemble/);
+    } finally {
+      await zk.close();
+      await clone.stop();
+    }
+  });
+}
+
+for (const created of [[], ["/new"]]) {
+  test(`log undo recognizes its ensemble after all nodes were deleted, and ${created.length} created`, async (t) => {
+    const fixture = await start(t);
+    const { zk, hosts, entries } = fixture;
+    const undo = await restorers["log undo"](fixture);
+    for (const path of ["/log", "/other"]) await zk.deleteSubtree(path);
+    for (const path of created) await zk.create(path);
+    const { code, err } = await undo("/log", hosts);
+    assert.equal(code, 0, err);
+    assert.equal(await zk.getAllChildrenNumber("/log"), entries.length);
+  });
+}

@@ -137,7 +137,11 @@ async function examineServerOf({ file, config }: NamedConfig, plan: Plan): Promi
   const response = await fourLetterWord(hosts, "srvr", queryOptions).catch((error: Error) => error);
   if (typeof response === "string" && response !== "")
     return diagnosisOf([files, await checkEnsemble({ ...plan, hosts })]);
-  if ((await probePort(address)) === "open") {
+  const port = await probePort(address);
+  // Only a refused connection shows that the server is stopped.
+  if (port === "unreachable")
+    return diagnosisOf([files, couldNotCheck(`${file}: ${hosts} is unreachable, so its server was not checked.`)]);
+  if (port === "open") {
     const reason = response instanceof Error ? response.message : "it closed the connection";
     const advice = secure === undefined ? "" : ` ${TLS_ADVICE}`;
     return diagnosisOf([

@@ -9,7 +9,7 @@ import {
   ZooKeeper,
 } from "@vivarium/client";
 import { parseConnectString, viewMembers } from "@vivarium/client/internal";
-import { adviceFor } from "@vivarium/core/base";
+import { adviceFor, escapeControls } from "@vivarium/core/base";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { ForeignNodeError, inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
@@ -195,8 +195,8 @@ function noQuorum(hosts: string, problems: readonly string[]): Finding {
 async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
   const survey = new TreeSurvey();
   const parents = new Set<string>();
-  let deniedCount = 0;
-  const walk = walkTree(zk, { limit, onDenied: () => deniedCount++ });
+  const denied: string[] = [];
+  const walk = walkTree(zk, { limit, onDenied: (path) => denied.push(path) });
   let next = await walk.next();
   for (; next.done !== true; next = await walk.next()) {
     for (const { path, stat, children } of next.value) {
@@ -208,13 +208,18 @@ async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
   const notes = next.value
     ? []
     : [`Only the first ${limit.toLocaleString("en-US")} nodes were scanned. Use --nodes to scan more.`];
-  if (deniedCount > 0) {
-    notes.push(
-      `ACLs deny access to ${plural(deniedCount, "subtree")}. Authenticate as a user who may read them to scan more.`,
-    );
-  }
+  const unchecked =
+    denied.length === 0
+      ? []
+      : [
+          `ACLs deny access to ${plural(denied.length, "subtree")}, such as ${escapeControls(denied[0] ?? "")}. Authenticate as a user who may read the whole tree, or add a readable subtree to the address as a chroot.`,
+        ];
   const atVirtualPaths = zk.chrootPath === "/" ? await examineVirtualPaths(zk) : [];
-  return { findings: [...survey.findings(), ...atVirtualPaths, ...(await deadlocks(zk, [...parents]))], notes };
+  return {
+    findings: [...survey.findings(), ...atVirtualPaths, ...(await deadlocks(zk, [...parents]))],
+    notes,
+    unchecked,
+  };
 }
 
 /** Returns the paths whose sequential nodes are all named like those of a lock. Applications use such nodes for other purposes too. */

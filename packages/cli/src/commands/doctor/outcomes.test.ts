@@ -6,13 +6,14 @@ import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { connect } from "@vivarium/client";
+import { connect, digestACL } from "@vivarium/client";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/startup";
 import { writeDigestAlarm, writeRefusal } from "@vivarium/server/internal/storage";
 import { ExitCode } from "../../exit-code.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { startLiveServer } from "../../testing/live-server.ts";
 import { removeAtExit } from "../../testing/remove-at-exit.ts";
 import { tamperWithLogDigest, tamperWithSnapshotData } from "../../testing/tampered-files.ts";
 import type { Diagnosis } from "./finding.ts";
@@ -118,6 +119,12 @@ const cases: readonly Case[] = [
     snapshots: UNCHECKED,
   },
   {
+    about: "a session secret that cannot be opened",
+    inject: (path) => symlink("sessionSecret", path("sessionSecret")),
+    doctor: ["unchecked"],
+    snapshots: HEALTHY,
+  },
+  {
     about: "an invalid epoch file",
     sample: "ensemble",
     inject: (path) => writeFile(path("acceptedEpoch"), "x"),
@@ -180,6 +187,10 @@ test("a separate log directory is not mistaken for lost logs, but its loss is de
   await writeFile(file, `${settings}clientPort=1`);
   assert.deepEqual([await doctor(file), await doctor(data), await doctor(logs)], [[], ["unchecked"], ["unchecked"]]);
   assert.equal(await verify(logCommand, data), UNCHECKED);
+  // TCP cannot connect to the broadcast address, so it is unknown whether a server runs there.
+  const unreachable = join(folder, "unreachable.cfg");
+  await writeFile(unreachable, `${settings.replace("127.0.0.1", "255.255.255.255")}clientPort=1`);
+  assert.deepEqual(await doctor(unreachable), ["unchecked"]);
   await rm(logs, { recursive: true });
   assert.deepEqual(await doctor(file), ["damaged-files"]);
   await mkdir(join(logs, "version-2"), { recursive: true });
@@ -189,6 +200,28 @@ test("a separate log directory is not mistaken for lost logs, but its loss is de
 test("unreachable servers are reported as unchecked", async () => {
   assert.deepEqual(await doctor("127.0.0.1:1", "--timeout", "100"), ["unchecked"]);
 });
+
+for (const { about, denied, chroot = "", expected } of [
+  { about: "a readable tree", expected: [] },
+  { about: "a readable chroot beside a protected subtree", denied: "/b", chroot: "/a", expected: [] },
+  { about: "a protected root", denied: "/", expected: ["unchecked"] },
+  { about: "a protected subtree", denied: "/a", expected: ["unchecked"] },
+  { about: "a protected chroot", denied: "/a", chroot: "/a", expected: ["unchecked"] },
+  { about: "a missing chroot", chroot: "/missing", expected: ["unchecked"] },
+]) {
+  test(`doctor reports whether it could read ${about}`, async (t) => {
+    const server = await startLiveServer({ "4lw.commands.whitelist": "*" });
+    t.after(() => server.stop());
+    const hosts = `127.0.0.1:${server.address.port}`;
+    const zk = await connect(hosts);
+    for (const path of ["/a", "/b"]) await zk.create(path);
+    if (denied !== undefined) await zk.setACL(denied, [digestACL("owner", "password", "cdrwa")]);
+    await zk.close();
+    // A busy test machine can cause findings such as slow-fsync.
+    const outcome = (await doctor(`${hosts}${chroot}`)).filter((kind) => kind === "unchecked");
+    assert.deepEqual(outcome, expected);
+  });
+}
 
 for (const [file, remedy] of [
   ["log.1", /do not restore a backup/],

@@ -4,7 +4,7 @@ import { NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { SESSION_PASSWORD_ADVICE } from "@vivarium/server/internal/service";
 import { listSnapshots, readEpochs, readSessionSecret } from "@vivarium/server/internal/storage";
-import type { Diagnosis, Finding } from "./finding.ts";
+import { couldNotCheck, type Diagnosis, type Finding } from "./finding.ts";
 import type { ServerInfo } from "./query-servers.ts";
 
 type SessionConfig = Pick<ServerConfig, "sessionSecretFile" | "sessionPasswords">;
@@ -37,7 +37,7 @@ export async function examineStoredPasswords(snapshots: string, config?: Session
     };
   } catch (error) {
     if ((error as Error).name !== "StorageError") throw error;
-    return { findings: [], notes: [`The session secret was not checked: ${(error as Error).message}`] };
+    return couldNotCheck(`The session secret was not checked: ${(error as Error).message}`);
   }
 }
 

@@ -10,7 +10,7 @@ export interface WalkOptions {
   /** The walk stops after about this many nodes. */
   readonly limit: number;
   /** Called for each node whose ACL denies access. */
-  readonly onDenied?: () => void;
+  readonly onDenied?: (path: string) => void;
 }
 
 /** The number of requests in flight. */
@@ -18,6 +18,8 @@ const MAX_IN_FLIGHT = 100;
 
 /**
  * Yields the readable nodes of a live tree in batches, breadth first. Returns false if it stopped at the node limit.
+ *
+ * @throws NoNodeError if the chroot does not exist
  */
 export async function* walkTree(
   zk: ZooKeeper,
@@ -39,12 +41,12 @@ export async function* walkTree(
 }
 
 /** Returns undefined if the node has been deleted or its ACL denies access. */
-async function scan(zk: ZooKeeper, path: string, onDenied?: () => void): Promise<WalkedNode | undefined> {
+async function scan(zk: ZooKeeper, path: string, onDenied?: (path: string) => void): Promise<WalkedNode | undefined> {
   try {
     return { path, ...(await zk.listChildren(path).all()) };
   } catch (error) {
-    if (error instanceof NoAuthError) onDenied?.();
-    if (error instanceof NoNodeError || error instanceof NoAuthError) return undefined;
+    if (error instanceof NoAuthError) onDenied?.(path);
+    if ((error instanceof NoNodeError && path !== "/") || error instanceof NoAuthError) return undefined;
     throw error;
   }
 }

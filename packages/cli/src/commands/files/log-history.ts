@@ -1,5 +1,6 @@
 /** `vivarium log history`, `diff` and `undo`: show past states of a node or subtree, and revert to them. */
 
+import { Writable } from "node:stream";
 import { NodeDisk } from "@vivarium/core/runtime";
 import {
   changeFields,
@@ -7,15 +8,18 @@ import {
   type DataFiles,
   findDeleteSeries,
   historyOf,
+  type NodeEntry,
   PastTree,
   versionDirectory,
   zxidAt,
   zxidText,
 } from "@vivarium/server/internal/data-files";
-import { type Source, writeEntries } from "@vivarium/tree-sync";
+import { StorageError } from "@vivarium/server/internal/storage";
+import { writeEntries } from "@vivarium/tree-sync";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { identityArguments, rejectChroot, sequenceArguments } from "../client-options.ts";
+import type { RestoreSource } from "../../shell/index.ts";
+import { applyArguments, identityArguments, rejectChroot } from "../client-options.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
 import { jsonLine, streamOutput } from "./output.ts";
 import { reportDeletes } from "./partial-restore.ts";
@@ -56,7 +60,7 @@ export async function undoChanges(invocation: Invocation): Promise<ExitCode> {
   const { path, files } = await readPathAndFiles(line);
   const server = line.value("server");
   if (server !== undefined) rejectChroot(server);
-  const { storedSource } = await import("../../shell/index.ts");
+  const { requireSameEnsemble, storedSource } = await import("../../shell/index.ts");
   const zxid = await pointOf(files, line, "to");
   const tree = await PastTree.load(files, zxid);
   const source = await storedSource((top) => [[...tree.subtree(top).values()]], path);
@@ -67,27 +71,63 @@ export async function undoChanges(invocation: Invocation): Promise<ExitCode> {
   const print = (message: string) => terminal.printError(`vivarium log undo: ${message}\n`);
   if (!reportDeletes(await findDeleteSeries(files, path, zxid), { isAllowed: line.has("allow-partial"), print }))
     return ExitCode.unexpected;
-  if (server !== undefined) return applyToEnsemble(server, path, source, invocation);
+  if (server !== undefined) {
+    const checkEnsemble: RestoreSource["checkEnsemble"] = line.has("another-ensemble")
+      ? undefined
+      : (shell) => requireSameEnsemble(shell, { name: "The log", subtree: path, zxid, trees: treesOf(files, tree) });
+    return applyToEnsemble(server, path, { ...source, checkEnsemble }, invocation);
+  }
   let text = "";
   for await (const chunk of writeEntries(source.entries, false)) text += chunk;
   terminal.print(text);
   return ExitCode.ok;
 }
 
+/** Yields the past tree, and then the latest one, because the change to undo may have deleted all the old nodes. */
+async function* treesOf(files: DataFiles, tree: PastTree) {
+  yield batchesOf(tree);
+  try {
+    await tree.advanceTo(await zxidAt(files, Number.POSITIVE_INFINITY));
+  } catch (error) {
+    // With damage after the point, the ensemble stays unrecognized.
+    if (error instanceof StorageError) return;
+    throw error;
+  }
+  yield batchesOf(tree);
+}
+
+const NODES_PER_TURN = 5000;
+
+/** Yields to the event loop between batches, so that the session stays alive while a large tree is read. */
+async function* batchesOf(tree: PastTree) {
+  const batch: NodeEntry[] = [];
+  for (const node of tree.entries("/")) {
+    if (batch.push(node) < NODES_PER_TURN) continue;
+    yield batch.splice(0);
+    await new Promise(setImmediate);
+  }
+  yield batch;
+}
+
 /** Runs the shell's `apply`, which shows the changes and asks for confirmation. */
 async function applyToEnsemble(
   server: string,
   path: string,
-  source: Source,
+  source: RestoreSource,
   { line, terminal, output = process.stdout }: Invocation,
 ): Promise<ExitCode> {
   const { restoreCommands, runShell } = await import("../../shell/index.ts");
-  const apply = ["apply", "the log", "--under", path, "--prune", ...sequenceArguments(line)];
+  const apply = ["apply", "the log", "--under", path, "--prune", ...applyArguments(line)];
   const args = ["--server", server, ...identityArguments(line), ...(line.has("yes") ? ["--yes"] : []), ...apply];
-  const { stdin, stderr } = process;
+  const errors = new Writable({
+    write(chunk: Buffer, _, done) {
+      terminal.printError(chunk.toString());
+      done();
+    },
+  });
   const onStopSignal = terminal.onStopSignal.bind(terminal);
   const overrides = restoreCommands(source);
-  return (await runShell({ args, input: stdin, output, errors: stderr, onStopSignal, overrides })) as ExitCode;
+  return (await runShell({ args, input: process.stdin, output, errors, onStopSignal, overrides })) as ExitCode;
 }
 
 async function readPathAndFiles(line: CommandLine): Promise<{ path: string; files: DataFiles }> {

@@ -5,7 +5,16 @@ import { clientStore, maxSequenceSteps } from "../tree-sync/client-store.ts";
 import { readLifetimes, type ServerFiles, serverFileFlags } from "../tree-sync/lifetimes.ts";
 import { type Location, openLocation } from "../tree-sync/location.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { type ArgumentType, booleanFlag, ignoredFlag, integer, path, required, valueFlag } from "./parameters.ts";
+import {
+  type ArgumentType,
+  booleanFlag,
+  ignoredFlag,
+  integer,
+  noPreserveRoot,
+  path,
+  required,
+  valueFlag,
+} from "./parameters.ts";
 
 /** A node path, a URL of another ensemble, or a file. `Location` describes the syntax. */
 const location: ArgumentType<string> = { label: "location", completes: "node", read: (arg) => arg };
@@ -50,7 +59,8 @@ async function readSource(from: Location, recursive: boolean, files: ServerFiles
 const cp = command({
   name: "cp",
   topic: "trees",
-  description: "Copies a node or subtree. The source and destination can also be files or other ensembles.",
+  description:
+    "Copies a node or subtree. The source and destination can also be other ensembles (zk://host:port/path), tree files (json://app.json) or data files (file://name).",
   args: { src: required(location), dst: required(location) },
   flags: {
     recursive: booleanFlag("R", "Include all descendants"),
@@ -70,7 +80,7 @@ const cp = command({
       if (recursive) await rejectNested(from, to);
       const all = await readSource(from, recursive, files);
       const entries = maxItems === 0 ? all : new Map([...all].slice(0, maxItems + 1));
-      const existing = overwrite || dst.startsWith("json:") ? "overwrite" : "refuse";
+      const existing = overwrite || dst.startsWith("json://") ? "overwrite" : "refuse";
       return to.write(entries, { existing, maxSequenceSteps });
     });
     yield copySummary(changes, startedMs, "Copying");
@@ -94,21 +104,19 @@ const mirror = command({
     async: ignoredFlag,
     verbose: ignoredFlag,
     skipPrompt: booleanFlag("", "Do not ask for confirmation"),
+    noPreserveRoot,
   },
   switches: ["async", "verbose", "skipPrompt"],
   example: "mirror /app zk://other:2181/app",
   writes: true,
   confirmationPrompt: async ({ src, dst, skipPrompt }) =>
     skipPrompt ? undefined : `Are you sure you want to replace ${dst} with ${src}?`,
-  async *run({ src, dst, maxSequenceSteps, ...files }, shell) {
-    if (/^(zks?|json):\/\/[^/]*$/.test(dst)) {
-      throw new ShellUsageError("mirror deletes nodes, so the destination URL must end in a path, such as /app.");
-    }
+  async *run({ src, dst, maxSequenceSteps, noPreserveRoot, ...files }, shell) {
     const startedMs = performance.now();
     const changes = await withLocations(shell, [src, dst], async (from, to) => {
       await rejectNested(from, to);
       await rejectNested(to, from);
-      return to.write(await readSource(from, true, files), { existing: "prune", maxSequenceSteps });
+      return to.write(await readSource(from, true, files), { existing: "prune", maxSequenceSteps, noPreserveRoot });
     });
     yield copySummary(changes, startedMs, "Mirroring");
   },

@@ -1,5 +1,6 @@
 import { NoNodeError, NotEmptyError } from "@vivarium/client";
 import { PROC_PATH } from "@vivarium/core/protocol";
+import { preserveRoot, type RootOptions } from "@vivarium/tree-sync";
 import type { Shell } from "./command.ts";
 import { walk } from "./walk.ts";
 
@@ -13,8 +14,10 @@ const MAX_BATCH_BYTES = 256 * 1024;
  * node stays whole.
  *
  * @throws NoNodeError before any change, if one of `paths` does not exist
+ * @throws TreeSyncError see {@link preserveRoot}
  */
-export async function deleteSubtrees(shell: Shell, paths: readonly string[]): Promise<void> {
+export async function deleteSubtrees(shell: Shell, paths: readonly string[], options: RootOptions): Promise<void> {
+  for (const path of paths) preserveRoot(path, options);
   const { zk, signal, progress } = shell;
   const roots = (await Promise.all(paths.map((path) => (path === "/" ? topLevelPaths(shell) : [path])))).flat();
   const found = new Set<string>();

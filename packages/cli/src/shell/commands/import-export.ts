@@ -18,10 +18,11 @@ import { notice, value } from "../results/result.ts";
 import { clientStore, maxSequenceSteps } from "../tree-sync/client-store.ts";
 import { readLifetimes, serverFileFlags } from "../tree-sync/lifetimes.ts";
 import { readTreeFile } from "../tree-sync/location.ts";
+import type { RestoreSource } from "../tree-sync/same-ensemble.ts";
 import { saveFile } from "../tree-sync/save-file.ts";
 import { showChange, showPlan } from "../tree-sync/show-change.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { booleanFlag, file, oneOf, optional, path, required, valueFlag } from "./parameters.ts";
+import { booleanFlag, file, noPreserveRoot, oneOf, optional, path, required, valueFlag } from "./parameters.ts";
 
 const exportTree = command({
   name: "export",
@@ -76,29 +77,40 @@ interface PlanInput {
   readonly file: string;
   readonly under: string | undefined;
   readonly prune: boolean;
+  readonly noPreserveRoot: boolean;
 }
 
-async function planOf({ file, under, prune }: PlanInput, shell: Shell, source: Source | undefined): Promise<Change[]> {
+async function planOf(
+  { file, under, prune, noPreserveRoot }: PlanInput,
+  shell: Shell,
+  source: RestoreSource | undefined,
+): Promise<Change[]> {
   if (prune && under === undefined)
     throw new ShellUsageError("--prune deletes nodes, so it needs an explicit destination. Add --under PATH.");
+  await source?.checkEnsemble?.(shell);
   const desired = source ?? (await readSource(file));
   const live = await collectTree(clientStore(shell.connection, shell), shell.resolve(under));
-  const changes = planChanges(desired, live, { prune });
+  const changes = planChanges(desired, live, { prune, noPreserveRoot });
   checkChanges(changes, live);
   return changes;
 }
 
-const plan = (source?: Source) =>
+const plan = (source?: RestoreSource) =>
   command({
     name: "plan",
     topic: "trees",
     description: "Shows the changes that apply would make: + create, ~ update, - delete.",
     args: { file: required(file) },
-    flags: { under, prune, exitCode: booleanFlag("", "Exit with code 1 if there are changes") },
+    flags: {
+      under,
+      prune,
+      noPreserveRoot: booleanFlag("", "Ignored, because a plan deletes nothing"),
+      exitCode: booleanFlag("", "Exit with code 1 if there are changes"),
+    },
     example: "plan app.yaml --under /app",
     async *run({ file, under, prune, exitCode }, shell) {
       const root = shell.resolve(under);
-      const changes = await planOf({ file, under, prune }, shell, source);
+      const changes = await planOf({ file, under, prune, noPreserveRoot: true }, shell, source);
       yield* showPlan(clientStore(shell.connection, shell), changes);
       if (changes.length === 0) yield notice(`No changes: ${root} matches ${file}.`);
       else if (exitCode) shell.exitCode = 1;
@@ -111,13 +123,13 @@ const plan = (source?: Source) =>
  */
 const confirmedPlans = new WeakMap<object, Change[]>();
 
-const apply = (source?: Source) =>
+const apply = (source?: RestoreSource) =>
   command({
     name: "apply",
     topic: "trees",
     description: "Updates a subtree to match a file. Shows the changes and asks for confirmation first.",
     args: { file: required(file) },
-    flags: { under, prune, maxSequenceSteps },
+    flags: { under, prune, noPreserveRoot, maxSequenceSteps },
     example: "apply app.yaml --under /app",
     writes: true,
     async confirmationPrompt(input, shell) {
@@ -179,4 +191,4 @@ const importTree = command({
 export const importExport: readonly Command[] = [exportTree, importTree, plan(), apply()];
 
 /** Returns `plan` and `apply` for a source in memory. Their file argument is only a name for messages. */
-export const restoreCommands = (source: Source): readonly Command[] => [plan(source), apply(source)];
+export const restoreCommands = (source: RestoreSource): readonly Command[] => [plan(source), apply(source)];

@@ -142,6 +142,9 @@ export const textUnlessSwitch: ArgumentType<string> = {
   accepts: (token) => !(token.includes("=") && SWITCH.test(token)),
 };
 
+/** The flag of every command that deletes recursively or prunes. */
+export const noPreserveRoot = booleanFlag("", "Allow deleting nodes if the target is /");
+
 /** A zk-shell switch that is accepted but has no effect. */
 export const ignoredFlag: Flag<boolean> = booleanFlag("", "Ignored; accepted for compatibility with zk-shell");
 

@@ -1,5 +1,6 @@
 import { type ACL, CreateMode } from "@vivarium/client";
 import { MAX_TTL_MS } from "@vivarium/core/protocol";
+import { preserveRoot, type RootOptions } from "@vivarium/tree-sync";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { deleteSubtrees } from "./delete-subtrees.ts";
@@ -9,6 +10,7 @@ import {
   ignoredFlag,
   integer,
   nodeVersion,
+  noPreserveRoot,
   oneOrMore,
   optional,
   type PathResolver,
@@ -164,15 +166,16 @@ const rm = command({
 const deleteall = command({
   name: "deleteall",
   topic: "trees",
-  description: "Deletes a node and all its descendants. In a script, deleting everything under / requires --yes.",
+  description: "Deletes a node and all its descendants. Deleting everything under / requires --no-preserve-root.",
   args: { path: required(path) },
   flags: {
     batch: valueFlag("b", integer("size", -(2 ** 31), 2 ** 31 - 1), "Ignored; accepted for compatibility with zkCli"),
+    noPreserveRoot,
   },
   example: "deleteall /app/old",
   writes: true,
-  confirmationPrompt: ({ path }, shell) => deletePrompt(shell, [path]),
-  run: ({ path }, shell) => deleteSubtrees(shell, [path]),
+  confirmationPrompt: ({ path, noPreserveRoot }, shell) => deletePrompt(shell, [path], { noPreserveRoot }),
+  run: ({ path, noPreserveRoot }, shell) => deleteSubtrees(shell, [path], { noPreserveRoot }),
 });
 
 const rmr = command({
@@ -180,18 +183,20 @@ const rmr = command({
   topic: "trees",
   description: "Like deleteall, but accepts several paths.",
   args: { paths: oneOrMore(path) },
-  flags: {},
+  flags: { noPreserveRoot },
   example: "rmr /app/old",
   writes: true,
-  confirmationPrompt: ({ paths }, shell) => deletePrompt(shell, paths),
-  run: ({ paths }, shell) => deleteSubtrees(shell, paths),
+  confirmationPrompt: ({ paths, noPreserveRoot }, shell) => deletePrompt(shell, paths, { noPreserveRoot }),
+  run: ({ paths, noPreserveRoot }, shell) => deleteSubtrees(shell, paths, { noPreserveRoot }),
 });
 
 async function deletePrompt(
   { zk, signal, isInteractive }: Shell,
   paths: readonly string[],
+  options: RootOptions,
 ): Promise<string | undefined> {
-  if (paths.includes("/")) return "Delete all nodes under /?";
+  // Do not ask about a delete that will be refused.
+  for (const path of paths) preserveRoot(path, options);
   // Scripts that were written for zkCli or zk-shell do not pass --yes.
   if (!isInteractive) return undefined;
   const counts = await Promise.all(paths.map((path) => zk.getAllChildrenNumber(path, { signal })));

@@ -287,7 +287,7 @@ test("a command that is ambiguous or cannot finish changes nothing", async () =>
   const url = `zk://${server.connectString}`;
   const refused: [line: string, message: RegExp][] = [
     [`apply ${file} --prune`, /explicit destination/],
-    [`mirror /app ${url}`, /must end in a path/],
+    [`mirror /app ${url}`, /into itself/],
     [`mirror /app ${url}/busy/`, /must not end with/],
     [`mirror /app/a ${url}/app`, /into itself/],
     [`cp /app ${url}//new`, /an empty name/],

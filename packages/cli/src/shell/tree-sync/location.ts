@@ -13,6 +13,8 @@ import {
   isYaml,
   parseTreeFile,
   planChanges,
+  preserveRoot,
+  type RootOptions,
   relativePath,
   writeEntries,
 } from "@vivarium/tree-sync";
@@ -25,8 +27,8 @@ import { saveFile } from "./save-file.ts";
 
 /**
  * The source or destination of a copy: a node of this ensemble (`/app`), a node of another ensemble
- * (`zk://host:2181/app`), a file with one node's data (`file:///etc/hosts`), or a tree file (`backup.yaml`, or
- * `json://!tmp!backup.json/app` in zk-shell's syntax).
+ * (`zk://host:2181/app`), a file with one node's data (`file:///etc/hosts`), or a tree file in zk-shell's syntax
+ * (`json://!tmp!backup.json/app`). An argument without a scheme is always a node.
  */
 export interface Location {
   /** The name to show in messages. */
@@ -45,7 +47,7 @@ export interface Location {
   close(): Promise<void>;
 }
 
-interface WriteOptions {
+interface WriteOptions extends RootOptions {
   /** What to do if the location exists. "prune" also deletes the nodes that are not in the source. */
   readonly existing: "refuse" | "overwrite" | "prune";
   readonly maxSequenceSteps?: number | undefined;
@@ -62,11 +64,8 @@ function urlPath(path: string): string {
 
 export async function openLocation(arg: string, shell: Shell): Promise<Location> {
   const [, scheme, rest = ""] = /^(\w+):\/\/(.*)$/s.exec(arg) ?? [];
-  if (scheme === undefined) {
-    return /\.(json|ya?ml)$/.test(arg) && !arg.startsWith("/")
-      ? treeFile(arg, "")
-      : nodeLocation({ zk: shell.zk, hosts: shell.connection.hosts, root: shell.resolve(arg) }, shell);
-  }
+  if (scheme === undefined)
+    return nodeLocation({ zk: shell.zk, hosts: shell.connection.hosts, root: shell.resolve(arg) }, shell);
   const slash = rest.indexOf("/") === -1 ? rest.length : rest.indexOf("/");
   if (rest === "" || (scheme !== "file" && slash === 0))
     throw new ShellUsageError(`Expected a host or a file after ${scheme}://.`);
@@ -122,12 +121,12 @@ function nodeLocation({ zk, hosts, root }: Ensemble & { root: string }, context:
       if (skipped.has(root)) throw new ShellUsageError(`${root} is ${skipped.get(root)}. Use get to read its data.`);
       return entries;
     },
-    async write(entries, { existing, maxSequenceSteps }) {
+    async write(entries, { existing, maxSequenceSteps, noPreserveRoot }) {
       const hasChildren = [...entries.keys()].some((key) => key !== "");
       const recursive = existing === "prune" || (existing === "overwrite" && hasChildren);
       const live = await collectTree(store, root, { recursive });
       if (existing === "refuse" && live.entries.size > 0) throw alreadyExists(this.name);
-      const changes = planChanges({ entries }, live, { prune: existing === "prune" });
+      const changes = planChanges({ entries }, live, { prune: existing === "prune", noPreserveRoot });
       checkChanges(changes, live);
       const advice =
         existing === "refuse" ? "Run the command again with -o to apply the remaining changes." : undefined;
@@ -176,7 +175,8 @@ function treeFile(file: string, root: string): Location {
       const selected = all.filter(([path]) => (recursive ? isInside(path, root) : path === root));
       return new Map(selected.map(([path, entry]) => [path.slice(root.length), entry]));
     },
-    async write(desired, { existing }) {
+    async write(desired, { existing, noPreserveRoot }) {
+      if (existing === "prune") preserveRoot(root || "/", { noPreserveRoot });
       const before = (await readTreeFile(file)) ?? new Map<string, Entry>();
       const outside = [...before].filter(([path]) => !isInside(path, root));
       if (existing === "refuse" && outside.length < before.size) throw alreadyExists(file);

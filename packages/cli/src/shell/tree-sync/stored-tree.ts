@@ -19,7 +19,7 @@ export interface StoredTreeOptions {
   readonly yaml?: boolean;
 }
 
-type NodeBatches = AsyncIterable<readonly NodeEntry[]> | Iterable<readonly NodeEntry[]>;
+export type NodeBatches = AsyncIterable<readonly NodeEntry[]> | Iterable<readonly NodeEntry[]>;
 
 /**
  * Formats nodes from a server's data files as a tree file for import, plan and apply. Omits ephemeral nodes and
