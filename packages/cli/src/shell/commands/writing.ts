@@ -132,11 +132,21 @@ const set = command({
   },
 });
 
+/** A server refuses to delete its root, but not the root of a chroot. zkCli refuses both. */
+const deletablePath: typeof path = {
+  ...path,
+  read(token, resolver) {
+    const resolved = path.read(token, resolver);
+    if (resolved === "/") throw new ShellUsageError("The root cannot be deleted. Specify a node below it.");
+    return resolved;
+  },
+};
+
 const remove = command({
   name: "delete",
   topic: "nodes",
   description: "Deletes a node that has no children.",
-  args: { path: required(path), expected: optional(nodeVersion) },
+  args: { path: required(deletablePath), expected: optional(nodeVersion) },
   flags: { version: valueFlag("v", nodeVersion, "Fail unless the node has this version") },
   example: "delete /app/old",
   writes: true,
@@ -151,7 +161,7 @@ const rm = command({
   name: "rm",
   topic: "nodes",
   description: "Deletes nodes that have no children.",
-  args: { paths: oneOrMore(path) },
+  args: { paths: oneOrMore(deletablePath) },
   flags: {},
   example: "rm /app/old /app/older",
   writes: true,
