@@ -37,7 +37,7 @@ const recursiveDeletes = [
   "rmr /template /",
   "cd /\ndeleteall .",
   "cd /kafka\ndeleteall ..",
-  "cd /kafka/brokers\nrmr ../..",
+  "cd /kafka/brokers\n rmr ../..",
   "apply FILE --under / --prune",
   "cd /\napply FILE --under . --prune",
   "mirror JSON /",
