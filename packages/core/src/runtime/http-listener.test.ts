@@ -1,23 +1,28 @@
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { EventEmitter, once } from "node:events";
-import type { RequestListener } from "node:http";
+import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { stepsPerAccept } from "@vivarium/test-support";
 import { MemoryBudget } from "../base/index.ts";
 import { yieldToEventLoop } from "./accept-priority.ts";
-import { listenForHttp } from "./http-listener.ts";
+import { type HttpListenOptions, listenForHttp } from "./http-listener.ts";
 import { collectLogs } from "./log/index.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n";
 
-async function connectTo(t: TestContext, handle: RequestListener, budget = new MemoryBudget()): Promise<Socket> {
+async function connectTo(
+  t: TestContext,
+  handle: RequestListener,
+  options: Partial<HttpListenOptions> = {},
+): Promise<Socket> {
   const host = "127.0.0.1";
   const listener = await listenForHttp({
     host,
     port: 0,
     handle,
-    budget,
+    budget: new MemoryBudget(),
     memoryKind: "admin",
     spareDescriptors: 0,
     maxConnections: 1,
@@ -27,8 +32,10 @@ async function connectTo(t: TestContext, handle: RequestListener, budget = new M
     requestTimeoutMs: 60_000,
     allowedHosts: [],
     logger: collectLogs().logger,
+    ...options,
   });
-  const socket = connect({ host, port: listener.port, noDelay: true });
+  // The server resets a connection that it closes with unread input.
+  const socket = connect({ host, port: listener.port, noDelay: true }).on("error", () => {});
   t.after(() => {
     socket.destroy();
     return listener.close();
@@ -36,26 +43,35 @@ async function connectTo(t: TestContext, handle: RequestListener, budget = new M
   return socket;
 }
 
-for (const inFlight of [1, 100]) {
-  test(`a client with a pipeline depth of ${inFlight} lets waiting connections be accepted first`, {
-    skip: process.platform !== "linux",
-  }, async (t) => {
-    const handler = new EventEmitter();
-    const socket: Socket = await connectTo(t, (_, response) => {
-      response.end();
-      socket.write(REQUEST);
-      handler.emit("request");
-    });
-    socket.resume().write(REQUEST.repeat(inFlight));
-    const requests = await stepsPerAccept(() => once(handler, "request"));
-    assert.ok(requests < 0.75, `${requests} requests per connection`);
-  });
-}
+const closingOf = (socket: Socket) => new Promise((resolve) => socket.once("close", resolve));
 
-test("a client that half-closes after its request gets the response", async (t) => {
+test("a busy client lets waiting connections be accepted first", { skip: process.platform !== "linux" }, async (t) => {
+  const handler = new EventEmitter();
+  const socket: Socket = await connectTo(t, (_, response) => {
+    response.end();
+    socket.write(REQUEST);
+    handler.emit("request");
+  });
+  socket.resume().write(REQUEST);
+  const requests = await stepsPerAccept(() => once(handler, "request"));
+  assert.ok(requests < 0.75, `${requests} requests per connection`);
+});
+
+test("a client that half-closes after its request gets a response that is written at once", async (t) => {
   const socket = await connectTo(t, (_, response) => response.end("done"));
   assert.match((await socket.end(REQUEST).toArray()).join(""), /^HTTP\/1.1 200 .*done$/s);
 });
+
+for (const [allowsHalfClose, expected] of [
+  [true, /^HTTP\/1.1 200 .*done$/s],
+  [false, /^$/],
+] as const) {
+  test(`with allowsHalfClose=${allowsHalfClose}, a response that follows a half-close matches ${expected}`, async (t) => {
+    const answerAfterEnd: RequestListener = ({ socket }, response) => socket.once("end", () => response.end("done"));
+    const socket = await connectTo(t, answerAfterEnd, { allowsHalfClose });
+    assert.match((await socket.end(REQUEST).toArray()).join(""), expected);
+  });
+}
 
 test("a request is not started after its connection has closed", async (t) => {
   let started = 0;
@@ -68,49 +84,132 @@ test("a request is not started after its connection has closed", async (t) => {
   assert.equal(started, 1);
 });
 
-const CHUNKED_HEAD = "PUT / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
-const TINY_CHUNKS = `${CHUNKED_HEAD}${"1\r\nx\r\n".repeat(5000)}0\r\n\r\n`;
+const head = (headers: string) => `PUT / HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n`;
+const CHUNKED = "Transfer-Encoding: chunked\r\n";
+const tinyChunks = (count: number) => `${"1\r\nx\r\n".repeat(count)}0\r\n\r\n`;
+const countBytes: RequestListener = async (request, response) => {
+  response.end(`${Buffer.concat(await request.toArray()).length}`);
+};
 
-for (const [name, input] of [
-  ["pipelined requests", REQUEST.repeat(100)],
-  ["the tiny chunks of a pipelined request", REQUEST + TINY_CHUNKS],
-  ["tiny chunks that the handler does not read", TINY_CHUNKS],
+/** Collects every request that Node.js parses, including those that it answers itself. */
+function parsedRequests(t: TestContext): IncomingMessage[] {
+  const requests: IncomingMessage[] = [];
+  const collect = (message: unknown) => requests.push((message as { request: IncomingMessage }).request);
+  subscribe("http.server.request.start", collect);
+  t.after(() => unsubscribe("http.server.request.start", collect));
+  return requests;
+}
+
+/** Hands each connection to the server after its first bytes have arrived, as a port for both HTTP and HTTPS does. */
+const afterFirstBytes = {
+  attachTo(server: Server) {
+    const listeners = server.listeners("connection");
+    server.removeAllListeners("connection").on("connection", (socket: Socket) => {
+      socket.once("data", (bytes) => {
+        socket.pause().unshift(bytes);
+        for (const listener of listeners) listener.call(server, socket);
+        socket.resume();
+      });
+    });
+  },
+};
+
+for (const [name, request, tls] of [
+  ["request", REQUEST, undefined],
+  ["request that Node.js answers itself", head("Expect: x\r\n"), undefined],
+  ["request among the first bytes", REQUEST, afterFirstBytes],
 ] as const) {
-  test(`a connection is closed if ${name} exhaust the memory budget`, { timeout: 30_000 }, async (t) => {
-    const budget = new MemoryBudget(1 << 20);
-    const socket = await connectTo(t, () => {}, budget);
-    // The server resets the connection if it has unread input.
-    socket.on("error", () => {});
-    socket.resume().write(input);
-    await new Promise((resolve) => socket.once("close", resolve));
+  test(`a third unfinished ${name} closes the connection, and stops the parser`, async (t) => {
+    const requests = parsedRequests(t);
+    const { logger, records } = collectLogs();
+    const socket = await connectTo(t, () => {}, { tls, logger });
+    socket.resume().write(REQUEST + request.repeat(2000));
+    await closingOf(socket);
+    assert.ok(requests.length >= 3 && requests.length < 64, `${requests.length} requests were parsed`);
+    assert.match(JSON.stringify(records), /closed an HTTP connection that pipelines requests/);
+  });
+}
+
+test("a second request waits for the first response, and is charged until it starts", async (t) => {
+  const budget = new MemoryBudget();
+  const handler = new EventEmitter();
+  const socket = await connectTo(t, (_, response) => handler.emit("request", response), { budget });
+  socket.resume().write(REQUEST.repeat(2));
+  const [first] = await once(handler, "request");
+  await yieldToEventLoop();
+  assert.equal(budget.usedBytes, 64 << 10);
+  first.end();
+  await once(handler, "request");
+  assert.equal(budget.usedBytes, 0);
+});
+
+for (const [count, status] of [
+  [100, 200],
+  [101, 431],
+  [1100, 431],
+] as const) {
+  test(`a request with ${count} headers gets status ${status}`, async (t) => {
+    const socket = await connectTo(t, countBytes);
+    socket.write(head("a:b\r\n".repeat(count - 2) + CHUNKED) + tinyChunks(3));
+    assert.match(String(await once(socket, "data")), new RegExp(`^HTTP/1.1 ${status} `));
+  });
+}
+
+/** Each input ends with a body of one-byte chunks that no handler reads. */
+const unreadBodies = {
+  "the first request": head(CHUNKED),
+  "a waiting request": REQUEST + head(CHUNKED),
+  "a request that waits behind another body": head(CHUNKED) + tinyChunks(17_000) + head(CHUNKED),
+  "a waiting request that Node.js answers itself": REQUEST + head(`Expect: x\r\n${CHUNKED}`),
+};
+
+for (const [name, start] of Object.entries(unreadBodies)) {
+  test(`the unread body of ${name} pauses its connection, which is charged until it closes`, async (t) => {
+    const requests = parsedRequests(t);
+    const budget = new MemoryBudget();
+    const socket = await connectTo(t, () => {}, { budget });
+    socket.write(start + tinyChunks(100_000));
+    while (requests[0]?.socket.isPaused() !== true) await yieldToEventLoop();
+    for (let turn = 0; turn < 20; turn++) await yieldToEventLoop();
+    const { socket: accepted } = requests[0];
+    assert.ok(accepted.bytesRead < 300_000, `${accepted.bytesRead} bytes were read`);
+    for (const request of requests) assert.ok(request.readableLength <= 1, "the stream holds one chunk");
+    assert.ok(budget.usedBytes >= 64 << 10 && budget.usedBytes <= 264 << 10, `${budget.usedBytes} bytes are charged`);
+    await closingOf(accepted.destroy());
+    assert.equal(budget.usedBytes, 0);
+  });
+
+  test(`a connection is closed if the unread body of ${name} exhausts the memory budget`, async (t) => {
+    const budget = new MemoryBudget(32 << 10);
+    const socket = await connectTo(t, () => {}, { budget });
+    socket.resume().write(start + tinyChunks(10));
+    await closingOf(socket);
     assert.deepEqual([budget.shedCountOf("admin"), budget.usedBytes], [1, 0]);
   });
 }
 
-test("a body that the handler reads may be larger than the memory budget", { timeout: 30_000 }, async (t) => {
-  const budget = new MemoryBudget(1 << 20);
-  const countBytes: RequestListener = async (request, response) => {
-    response.end(`${Buffer.concat(await request.toArray()).length}`);
-  };
-  const socket = await connectTo(t, countBytes, budget);
-  const chunk = `400\r\n${"x".repeat(1024)}\r\n`;
-  socket.write(`${CHUNKED_HEAD}${chunk.repeat(8000)}0\r\n\r\n`);
-  assert.match(String(await once(socket, "data")), /\r\n8192000$/);
-  assert.equal(budget.usedBytes, 0);
-});
+for (const [name, body, sizeBytes] of [
+  ["large chunks", `${`400\r\n${"x".repeat(1024)}\r\n`.repeat(8000)}0\r\n\r\n`, 8_192_000],
+  ["one-byte chunks", tinyChunks(100_000), 100_000],
+] as const) {
+  test(`a handler reads a body of ${name}, and the connection can then be reused`, async (t) => {
+    const budget = new MemoryBudget(256 << 10);
+    const socket = await connectTo(t, countBytes, { budget });
+    for (let round = 0; round < 2; round++) {
+      socket.write(head(CHUNKED) + body);
+      assert.match(String(await once(socket, "data")), new RegExp(`\r\n${sizeBytes}$`));
+      assert.equal(budget.usedBytes, 0);
+    }
+  });
+}
 
-test("a pipelined request is charged until it starts or its connection closes", async (t) => {
+test("an unread body is discarded after the response, and the connection can then be reused", async (t) => {
   const budget = new MemoryBudget();
-  const handler = new EventEmitter();
-  const socket = await connectTo(t, (_, response) => handler.emit("request", response), budget);
-  socket.resume().write(REQUEST.repeat(3));
-  const [first] = await once(handler, "request");
-  await yieldToEventLoop();
-  const bytesOfTwo = budget.usedBytes;
-  assert.ok(bytesOfTwo > 0);
-  first.end();
-  const [second] = await once(handler, "request");
-  assert.equal(budget.usedBytes, bytesOfTwo / 2);
-  await once(second.socket.destroy(), "close");
+  const answerLater: RequestListener = (_, response) => void yieldToEventLoop().then(() => response.end("done"));
+  const socket = await connectTo(t, answerLater, { budget });
+  for (const request of [head(CHUNKED) + tinyChunks(100_000), REQUEST]) {
+    socket.write(request);
+    assert.match(String(await once(socket, "data")), /done$/);
+  }
   assert.equal(budget.usedBytes, 0);
 });

@@ -1,7 +1,7 @@
 /**
  * The listener of every HTTP port: admin, metrics and gateway.
  *
- *   connection ─► file descriptors ─► connection pool ─► TLS ─► one request at a time ─► Host ─► CSRF ─► handler
+ *   connection ─► file descriptors ─► connection pool ─► TLS ─► input limits ─► one request at a time ─► Host ─► CSRF ─► handler
  */
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
@@ -22,10 +22,10 @@ import {
   refuseUnknownHost,
   refuseUnknownOrigin,
 } from "./http-csrf-protection.ts";
-import { HttpInputMemory } from "./http-input-memory.ts";
 import { type Logger, LogThrottle } from "./log/index.ts";
 import type { ListenOptions } from "./network.ts";
 import { NodeClock } from "./node-clock.ts";
+import { answerAfterHalfClose } from "./node-internals.ts";
 import { listeningAddress, refuseForLackOfDescriptors } from "./node-network.ts";
 
 export interface HttpListenOptions
@@ -50,7 +50,12 @@ export interface HttpListenOptions
   readonly changesState?: ((request: IncomingMessage) => boolean) | undefined;
   /** Whether the client used HTTPS to reach a trusted proxy. Default false. */
   readonly isForwardedHttps?: ((request: IncomingMessage) => boolean) | undefined;
-  /** Pipelined requests and unread bodies are charged to this budget, as `memoryKind`. */
+  /**
+   * Whether a client that has closed its sending side still gets its response. Default false, because a handler then cannot
+   * tell that its client has left.
+   */
+  readonly allowsHalfClose?: boolean | undefined;
+  /** Waiting requests and unread input are charged to this budget, as `memoryKind`. */
   readonly budget: MemoryBudget;
   readonly memoryKind: MemoryKind;
   readonly logger: Logger;
@@ -65,8 +70,8 @@ export interface HttpListener {
 /** How long the headers of a request may take to arrive. */
 const HEADERS_TIMEOUT_MS = 10_000;
 const TIMEOUT_CHECK_INTERVAL_MS = 2000;
-/** The maximum number of requests per connection that wait for the responses to earlier ones. */
-const MAX_PIPELINED = 128;
+/** The most headers of a request. Node.js limits their total size to 16 KiB. */
+const MAX_HEADERS = 100;
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 
 const unknownHostRequests = new WeakSet<IncomingMessage>();
@@ -85,6 +90,7 @@ export const hasUnknownHost = (request: IncomingMessage): boolean => unknownHost
 export async function listenForHttp(options: HttpListenOptions): Promise<HttpListener> {
   // Loaded on demand: clients and servers without an HTTP port import this package too.
   const { createServer, STATUS_CODES } = await import("node:http");
+  const { CountedResponse, limitInput } = await import("./http-input.ts");
   const { port, logger } = options;
   const log = new LogThrottle({ logger, clock: new NodeClock() });
   const onError = (error: Error) => log.warn("could not accept a connection for HTTP", { port, error });
@@ -116,9 +122,14 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
       keepAliveTimeout: options.idleTimeoutMs,
       connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS,
       requireHostHeader: false,
+      ServerResponse: CountedResponse,
     },
-    serializePipelined(serve, new HttpInputMemory(options.budget, options.memoryKind)),
+    oneAtATime(serve),
   );
+  // Some versions of Node.js silently drop further headers. The additional one shows that a request has too many.
+  server.maxHeadersCount = MAX_HEADERS + 1;
+  if (options.allowsHalfClose) answerAfterHalfClose(server);
+  limitInput(server, { budget: options.budget, memoryKind: options.memoryKind, log });
   server.on("clientError", ({ code = "", message }: NodeJS.ErrnoException, socket: Duplex) => {
     const refusal = PARSE_ERRORS[code] ?? { status: 400, detail: `This is not HTTP/1.1. ${message}.` };
     const body = problemOf(refusal);
@@ -151,8 +162,12 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
   };
 }
 
+const HEADERS_TOO_LARGE: HttpRefusal = {
+  status: 431,
+  detail: `The URL and headers are too large. Send at most ${MAX_HEADERS} headers and 16 KiB.`,
+};
 const PARSE_ERRORS: Readonly<Record<string, HttpRefusal>> = {
-  HPE_HEADER_OVERFLOW: { status: 431, detail: "The URL and headers are too large." },
+  HPE_HEADER_OVERFLOW: HEADERS_TOO_LARGE,
   ERR_HTTP_REQUEST_TIMEOUT: { status: 408, detail: "The request did not arrive in time. Send it without pausing." },
 };
 
@@ -162,6 +177,7 @@ function refusalOf(
   options: HttpListenOptions,
 ): HttpRefusal | undefined {
   const { headers, socket, method = "", url = "" } = request;
+  if (request.rawHeaders.length > 2 * MAX_HEADERS) return HEADERS_TOO_LARGE;
   // Over HTTPS the browser has checked the name against the certificate.
   const isHttps = "encrypted" in socket || (options.isForwardedHttps?.(request) && mayBeHttps(headers));
   const isHostSafe = isHttps || isKnownHost(headers.host, policy);
@@ -175,26 +191,12 @@ function refusalOf(
   return refuseCrossSite(headers, policy) ?? refuseUnknownOrigin(headers);
 }
 
-/**
- * Serializes pipelined requests. Node.js starts them all at once, so a thousand reads of a large node would make a
- * thousand copies of it.
- */
-function serializePipelined(listener: RequestListener, memory: HttpInputMemory): RequestListener {
-  const waiting = new WeakMap<Socket, number>();
+/** Starts a request only after the previous response on its connection has been sent. Node.js would start it at once. */
+function oneAtATime(listener: RequestListener): RequestListener {
   return (request, response) => {
-    if (announcesBody(request)) memory.chargeBody(request);
     if (response.socket !== null) return listener(request, response);
-    const { socket } = request;
-    const waitingCount = waiting.get(socket) ?? 0;
-    if (waitingCount === MAX_PIPELINED) return void socket.destroy();
-    waiting.set(socket, waitingCount + 1);
-    const releaseHead = memory.chargeHead(request);
-    response.once("socket", () => {
-      waiting.set(socket, (waiting.get(socket) ?? 1) - 1);
-      releaseHead();
-      // Wait for a microtask, because Node.js has not yet finished assigning the socket to this response.
-      queueMicrotask(() => listener(request, response));
-    });
+    // Wait for a microtask, because Node.js has not yet finished assigning the socket to this response.
+    response.once("socket", () => queueMicrotask(() => listener(request, response)));
   };
 }
 
@@ -205,7 +207,8 @@ function announcesBody({ headers }: IncomingMessage): boolean {
 
 /**
  * Defers the requests on a reused connection, so that busy clients cannot keep new connections from being accepted.
- * A connection's first request starts at once: a script may half-close after it, and Node.js then ends the connection.
+ * A connection's first request starts at once: a script may half-close after it, which ends the connection
+ * unless `allowsHalfClose` is set.
  */
 function deferLaterRequests(listener: RequestListener): RequestListener {
   const usedSockets = new WeakSet<Socket>();
@@ -280,7 +283,7 @@ class Connections {
     const connection = this.#connectionOf(request.socket);
     if (connection === undefined) return;
     const mark = (state: "idle" | "busy") => {
-      // Ignore late events of an earlier pipelined request, which can arrive after the next request has started.
+      // Ignore late events of an earlier request, which can arrive after the next request has started.
       if (connection.response !== response) return;
       this.#pool.mark(connection, state);
       if (state === "idle") connection.response = undefined;

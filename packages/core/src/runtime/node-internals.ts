@@ -1,9 +1,11 @@
 /**
- * The only module that uses undocumented Node.js APIs: `socket._handle` and the `handle` option of `net.Socket`.
+ * The only module that uses undocumented Node.js APIs: `socket._handle`, the `handle` option of `net.Socket`, and
+ * `httpAllowHalfOpen` of `http.Server`.
  *
  * Each function does nothing if the internals are disabled or this version of Node.js does not have them. Callers
  * then fall back to documented APIs, where there are any. The server setting `useNodeInternals=false` disables them.
  */
+import type { Server as HttpServer } from "node:http";
 import net from "node:net";
 import process from "node:process";
 import type { Server as TlsServer } from "node:tls";
@@ -64,4 +66,12 @@ export function preserveClientChains(server: TlsServer): void {
     const handle = handleOf(secured);
     if (handle?.getPeerCertificate) handle.getPeerX509Certificate = handle.getPeerCertificate.bind(handle, false);
   });
+}
+
+/**
+ * Makes an HTTP server answer the complete requests of a client that has closed its sending side, and then close the
+ * connection. By default, Node.js ends its own side at once, and drops the responses that have not been written yet.
+ */
+export function answerAfterHalfClose(server: HttpServer): void {
+  if (isEnabled) Object.assign(server, { httpAllowHalfOpen: true });
 }

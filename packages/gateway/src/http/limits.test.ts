@@ -39,14 +39,10 @@ test("malformed HTTP gets an error status with problem details", async (t) => {
   }
 });
 
-test("pipelined requests are handled in order", async (t) => {
+test("two requests that arrive together are handled in order", async (t) => {
   const fixture = await startGateway(t);
-  const text = `${head("PUT /v1/nodes/a", "Content-Length: 3")}one${head("HEAD /v1/events/a")}`;
-  const first = `${head("PUT /v1/nodes/b", "Content-Length: 3")}two${head("GET /v1/nodes/b")}`;
-  assert.match(
-    (await sendRaw(fixture, first + text).toArray()).join(""),
-    /^HTTP\/1.1 201 .*twoHTTP\/1.1 201 .*event-stream/s,
-  );
+  const text = `${head("PUT /v1/nodes/a", "Content-Length: 3")}one${head("GET /v1/nodes/a", "Connection: close")}`;
+  assert.match((await sendRaw(fixture, text).toArray()).join(""), /^HTTP\/1.1 201 .*HTTP\/1.1 200 .*one$/s);
 });
 
 test("the rate limit applies to each client behind a proxy separately", async (t) => {

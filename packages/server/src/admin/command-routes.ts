@@ -29,7 +29,9 @@ export function commandRoutes(commands: CommandRunner, config: ServerConfig): Ho
       name,
       method: c.req.method === "POST" ? "POST" : "GET",
       query: new URL(c.req.url).searchParams,
-      body: c.req.raw.body,
+      // `c.req.raw.body` would move the body into the queue of a web stream, which has no limit in bytes. This iterator
+      // reads only on demand, and leaves the connection open for the response if a command stops reading.
+      body: c.env.incoming.iterator({ destroyOnReturn: false }),
       caller: await callerOf(config, c),
     });
     const { status = 200, headers = {}, data, stream } = response;

@@ -9,7 +9,7 @@ export interface CommandRequest {
   readonly name: string;
   readonly method: "GET" | "POST";
   readonly query: URLSearchParams;
-  readonly body?: ReadableStream<Uint8Array> | null;
+  readonly body?: AsyncIterable<Uint8Array> | null;
   readonly caller: Caller;
 }
 

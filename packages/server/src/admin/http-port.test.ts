@@ -1,6 +1,7 @@
 // Tests the shared HTTP listener through the admin and metrics ports, over real sockets.
 
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { type IncomingMessage, request } from "node:http";
@@ -200,4 +201,34 @@ test("OPTIONS /readyz fails while the server is not ready", async (t) => {
     status = (await request("/readyz", { method: "OPTIONS" })).status;
   });
   assert.equal(status, 503);
+});
+
+test("a client that half-closes gets the responses to its requests, and then the end of the connection", async (t) => {
+  const { admin } = await startAdminFixture(t, { ...METRICS_PORT, ...SUPERUSER });
+  const cases: readonly [port: number | undefined, requests: string, statuses: string[]][] = [
+    [admin.adminPort, "GET /readyz HTTP/1.0\r\n\r\n", ["200"]],
+    [admin.adminPort, `${head("GET /commands/ruok")}\r\n${head("GET /commands/mntr")}\r\n`, ["200", "200"]],
+    [admin.adminPort, `${head("POST /commands/shed")}Content-Length: 16\r\n\r\n{"percentage":0}`, ["200"]],
+    [admin.adminPort, `${head("POST /commands/shed")}Content-Length: 17\r\n\r\n{"percentage":0}`, ["400"]],
+    [admin.adminPort, "", []],
+    [admin.metricsPort, `${head("GET /metrics")}\r\n`, ["200"]],
+  ];
+  for (const [port, requests, statuses] of cases) {
+    const responses = await text(connect(port ?? 0, "127.0.0.1").end(requests));
+    assert.deepEqual(responses.match(/(?<=HTTP\/1\.1 )\d{3}/g) ?? [], statuses, requests);
+  }
+});
+
+test("a command that does not read its body leaves it in the connection's bounded buffer", async (t) => {
+  const { admin } = await startAdminFixture(t);
+  const readers: unknown[] = [];
+  const onFinish = (message: unknown) =>
+    readers.push((message as { request: IncomingMessage }).request.readableDidRead);
+  subscribe("http.server.response.finish", onFinish);
+  t.after(() => unsubscribe("http.server.response.finish", onFinish));
+  for (const name of ["unknown", "ruok", "restore"]) {
+    const request = `POST /commands/${name} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\nx`;
+    await once(await openAndSend(t, admin.adminPort, request), "data");
+  }
+  assert.deepEqual(readers, [false, false, false]);
 });

@@ -39,6 +39,8 @@ export async function openHttpPort({ config, router, https, ...options }: HttpPo
       // `hostname` stands in for a missing Host header, as in the HTTP/1.0 checks of load balancers.
       handle: getRequestListener(router.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
       tls: https,
+      // Health checks such as `printf ... | socat` close their sending side after the request.
+      allowsHalfClose: true,
       memoryKind: "admin",
       maxConnections: MAX_CONNECTIONS,
       maxConnectionsOf: () => MAX_CONNECTIONS_PER_CLIENT,

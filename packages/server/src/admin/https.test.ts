@@ -1,11 +1,18 @@
 // Tests the admin port over TLS with node:https, using the certificates of the tls module.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { request as askPlainly } from "node:http";
 import { request as askSecurely, type RequestOptions } from "node:https";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { connect } from "node:tls";
 import { fileURLToPath } from "node:url";
+import type { HttpBindings } from "@hono/node-server";
+import { collectLogs, NodeClock } from "@vivarium/core/runtime";
+import { Hono } from "hono";
+import { Https } from "../tls/index.ts";
+import { openHttpPort } from "./http-port.ts";
 import { type AdminFixture, startAdminFixture } from "./testing/admin-fixture.ts";
 
 const certificates = new URL("../../src/tls/testdata/", import.meta.url);
@@ -108,4 +115,32 @@ test("an unusable key store disables the admin server, but the server keeps runn
     assert.match(String(problems(fixture)), problem);
     assert.match(fixture.logs.find(({ level }) => level === "error")?.message ?? "", /cannot initialize TLS/);
   }
+});
+
+const connectSecurely = (port: number | undefined) =>
+  connect({ host: "127.0.0.1", port: port ?? 0, servername: "localhost", ca: read("ca.pem") });
+const head = (line: string, headers = "") => `${line} HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n`;
+
+test("a request of several TLS records is answered if it arrives while a large response is unsent", async (t) => {
+  const { config, budget } = (await startAdminFixture(t, stores)).server.status();
+  const { logger } = collectLogs();
+  const options = { config, logger, clock: new NodeClock(), allowsPlain: false, certificateRequiredBy: null };
+  const https = await Https.open({ ...options, onPlain() {} });
+  const router = new Hono<{ Bindings: HttpBindings }>()
+    .get("/", (c) => c.body(new Uint8Array(32 << 20)))
+    .put("/", async (c) => c.text(`${(await text(c.env.incoming)).length} bytes`));
+  const port = await openHttpPort({ host: "127.0.0.1", port: 0, config, budget, logger, router, https });
+  t.after(() => port.close());
+  const socket = connectSecurely(port.port);
+  socket.write(head("GET /"));
+  await once(socket, "readable");
+  socket.write(head("PUT /", "Content-Length: 40000\r\nConnection: close\r\n") + "x".repeat(40_000));
+  assert.match((await text(socket)).slice(-1000), /HTTP\/1.1 200 .*40000 bytes$/s);
+});
+
+test("a health check that half-closes gets its response over HTTPS", async (t) => {
+  const { admin } = await startAdminFixture(t, { ...stores, "admin.forceHttps": "true" });
+  const socket = connectSecurely(admin.adminPort);
+  await once(socket, "secureConnect");
+  assert.match(await text(socket.end(head("GET /commands/mntr"))), /^HTTP\/1.1 200 .*"mntr"/s);
 });

@@ -11,7 +11,7 @@ export interface CommandContext {
   readonly traffic: Traffic | undefined;
   /** The query parameters. */
   readonly query: URLSearchParams;
-  readonly body: ReadableStream<Uint8Array> | null;
+  readonly body: AsyncIterable<Uint8Array> | null;
   /** Rate limits for the expensive commands. */
   readonly limits: { readonly snapshot: RateLimit; readonly restore: RateLimit };
 }
