@@ -25,6 +25,8 @@ export class SnapshotParser {
   readonly #sink: SnapshotSink;
   readonly #content: SnapshotContentParser;
   readonly #reader = new Reader(new Uint8Array(0));
+  /** The latest buffer of {@link #join}. The parser may write to no other. */
+  #joined: Uint8Array | undefined;
   #stage: "header" | "content" | "trailers" = "header";
   #adler = ADLER32_START;
   /** The last processed zxid at the time the snapshot was finished; null if the file does not record it. */
@@ -46,16 +48,14 @@ export class SnapshotParser {
     // Complete a record that spans chunks, copying as little of the new chunk as possible.
     for (let joinBytes = JOINED_BYTES; reader.remaining > 0 && at < chunk.length; joinBytes *= 2) {
       const pendingBytes = reader.remaining;
-      const joined = new Uint8Array(pendingBytes + Math.min(joinBytes, chunk.length - at));
-      joined.set(reader.bytes.subarray(reader.offset, reader.end));
-      joined.set(chunk.subarray(at, at + joined.length - pendingBytes), pendingBytes);
-      reader.reset(joined, 0, joined.length);
+      const part = chunk.subarray(at, at + joinBytes);
+      this.#join(part);
       this.#read();
       if (reader.offset >= pendingBytes) {
         at += reader.offset - pendingBytes;
         break;
       }
-      at += joined.length - pendingBytes;
+      at += part.length;
     }
     if (at === chunk.length) return;
     reader.reset(chunk, at, chunk.length);
@@ -63,6 +63,24 @@ export class SnapshotParser {
     // Copy the remainder, because the caller reuses the chunk's memory.
     const rest = chunk.slice(reader.offset);
     reader.reset(rest, 0, rest.length);
+  }
+
+  /**
+   * Appends to the incomplete record in the reader, which then starts at offset 0. The buffer grows geometrically, so that a
+   * large record that arrives in small chunks is not copied for each of them.
+   */
+  #join(part: Uint8Array): void {
+    const reader = this.#reader;
+    const pendingBytes = reader.remaining;
+    const totalBytes = pendingBytes + part.length;
+    let joined = reader.bytes;
+    if (joined !== this.#joined || reader.offset > 0 || totalBytes > joined.length) {
+      joined = new Uint8Array(totalBytes + (pendingBytes >> 1));
+      joined.set(reader.bytes.subarray(reader.offset, reader.end));
+      this.#joined = joined;
+    }
+    joined.set(part, pendingBytes);
+    reader.reset(joined, 0, totalBytes);
   }
 
   /** Consumes all complete records from the reader and adds them to the checksum. */
