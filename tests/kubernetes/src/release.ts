@@ -167,6 +167,12 @@ export class Release {
     return this.#delete(names.map((name) => this.pod(name)));
   }
 
+  /** Deletes the data volume of a pod, and the pod. Resolves when the old pod is gone. */
+  async deleteVolume(pod: string): Promise<void> {
+    await this.#namespace.kubectl("delete", "pvc", `data-${pod}`, "--wait=false");
+    await this.deletePods([pod]);
+  }
+
   async #delete(pods: readonly Pod[], ...options: string[]): Promise<void> {
     // kubectl itself can miss the deletion of a pod that is created again under the same name, and then waits forever.
     await this.#namespace.kubectl("delete", "pod", "--wait=false", ...options, ...pods.map(({ name }) => name));

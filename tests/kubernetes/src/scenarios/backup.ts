@@ -47,9 +47,12 @@ async function backUpAndRestore(
   { source, target, targetName }: { source: object; target: object; targetName: string },
 ): Promise<void> {
   const { namespace, agent, release } = testbed;
-  const backUp = async (job: string) => {
+  const backUp = async () => {
+    const job = `${release.name}-backup-now`;
+    await namespace.kubectl("delete", "job", job, "--ignore-not-found");
     await namespace.kubectl("create", "job", job, `--from=cronjob/${release.name}-backup`);
     await namespace.kubectl("wait", "--for=condition=Complete", `job/${job}`, "--timeout=180s");
+    return namespace.kubectl("logs", `job/${job}`);
   };
   // The old client's address outlives the release, and is pointed at the new one.
   const pointServiceAt = (name: string) =>
@@ -67,9 +70,13 @@ async function backUpAndRestore(
   await pointServiceAt(release.name);
   await testbed.install(3, source);
   await agent.call("openLongLivedSession", service, "/writes/other");
-  await testbed.underLoad({ title: "Take a full backup", voters: 3, run: () => backUp("full") });
+  await testbed.underLoad({
+    title: "Take a full backup",
+    voters: 3,
+    run: async () => assert.match(await backUp(), /full/i),
+  });
   testbed.progress("Take an incremental backup");
-  await backUp("incremental");
+  assert.match(await backUp(), /incremental/i);
   const expected = await agent.call("readTree", service, "/writes");
   const [old] = await agent.call("statuses");
 

@@ -51,6 +51,61 @@ export const quorumLost: Scenario = {
   },
 };
 
+export const noPodReady: Scenario = {
+  name: "no-pod-ready",
+  isMeasured: false,
+  async run(testbed) {
+    const { release, namespace } = testbed;
+    const memory = (limit: string) => ({ resources: { requests: { cpu: "50m" }, limits: { memory: limit } } });
+    /** The commands of "No pod is ready" in docs/operations/kubernetes.md. */
+    const replaceAllPods = async (values: object) => {
+      await release.upgrade(values, { wait: false, flags: ["--set", "maintenance.pods={all}"] });
+      const selector = `app.kubernetes.io/instance=${release.name},vivarium.io/member=true`;
+      await namespace.kubectl("delete", "pod", "--selector", selector, "--wait=false");
+      await release.upgrade({});
+      await release.waitForPods(3);
+    };
+    const failingUpgrade = (values: object) => assert.rejects(release.upgrade(values, { flags: ["--timeout=45s"] }));
+
+    testbed.progress("Install with a wrong image, and correct it");
+    await failingUpgrade({ servers: 3, minReadySeconds: 0, image: "localhost/missing:1" });
+    await replaceAllPods({ image: namespace.environment.image });
+    await testbed.underLoad({ title: "Write", voters: 3, run: async () => {} });
+
+    testbed.progress("Give all pods too little memory");
+    const [first, second, last] = [release.podName(0), release.podName(1), release.podName(2)];
+    await release.upgrade(memory("16Mi"), { wait: false, flags: ["--no-hooks"] });
+    await release.deletePods([first, second, last]);
+    await waitFor("the new pods", () => namespace.servers.length === 3);
+
+    testbed.progress("Correct the memory with an upgrade alone");
+    const before = namespace.servers;
+    await failingUpgrade(memory("1Gi"));
+    const replaced = before.filter(({ name, uid }) => release.pod(name).uid !== uid).map(({ name }) => name);
+    assert.deepEqual(replaced, [last], "the pods that the upgrade replaced");
+    assert.ok(!namespace.servers.some(({ isReady }) => isReady), "a pod is ready");
+
+    testbed.progress("Replace all pods");
+    await replaceAllPods({});
+    await testbed.underLoad({
+      title: `Delete the volume of ${second}`,
+      voters: 3,
+      isPlanned: false,
+      run: async () => {
+        const volume = await release.volumeOf(second, "data");
+        await release.deleteVolume(second);
+        await release.waitForPods(3);
+        assert.notEqual(await release.volumeOf(second, "data"), volume, `${second} kept its volume`);
+        return [second];
+      },
+    });
+    await testbed.checkAllWrites();
+    testbed.report(
+      "While no pod was ready, an upgrade replaced only the last one. Replacing all pods corrected a wrong image and too little memory.",
+    );
+  },
+};
+
 export const oldVolume: Scenario = {
   name: "old-volume",
   isMeasured: false,
@@ -80,10 +135,7 @@ export const oldVolume: Scenario = {
     await release.waitForPrepareLog(pod, /other pods may have become voters/);
     await Promise.all([
       release.endMaintenance(),
-      release.waitForPrepareLog(pod, /out of date.*delete PersistentVolumeClaim/).then(async () => {
-        await namespace.kubectl("delete", "pvc", `data-${pod}`, "--wait=false");
-        await release.deletePods([pod]);
-      }),
+      release.waitForPrepareLog(pod, /out of date.*delete PersistentVolumeClaim/).then(() => release.deleteVolume(pod)),
     ]);
     await release.waitForPods(3);
     await testbed.checkAllWrites();
