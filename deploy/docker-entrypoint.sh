@@ -69,7 +69,8 @@ generate_on_data_volume() {
 if [ ! -e "$ZOO_CONF_DIR/zoo.cfg" ]; then
   if [ -w "$ZOO_CONF_DIR" ]; then settings | create "$ZOO_CONF_DIR/zoo.cfg"; else generate_on_data_volume; fi
 fi
-[ -e "$ZOO_DATA_DIR/myid" ] || echo "${ZOO_MY_ID:-1}" | create "$ZOO_DATA_DIR/myid"
+# The server refuses Confluent's variables only after this. That attempt must not leave the ID 1 on every member's volume.
+[ -e "$ZOO_DATA_DIR/myid" ] || echo "${ZOO_MY_ID:-${ZOOKEEPER_SERVER_ID:-1}}" | create "$ZOO_DATA_DIR/myid"
 
 # New volumes belong to root, and the server does not run as root.
 case "$(id -u) ${1:-}" in

@@ -16,7 +16,8 @@ interface ImageVariable {
 const YES = /^(?:yes|true|1)$/i;
 const NO = /^(?:no|false|0)$/i;
 
-const requiresSasl = (config: ServerConfig): boolean =>
+/** Whether every client must log in with SASL. */
+export const requiresSasl = (config: ServerConfig): boolean =>
   config.saslRequired || (config.enforceAuthEnabled && config.enforceAuthSchemes.join() === "sasl");
 
 const VARIABLES: readonly ImageVariable[] = [

@@ -3,6 +3,7 @@
 
 export { type ClientConfig, parseClientConfig } from "./client-config.ts";
 export { ConfigError, type ConfigProblem, formatProblem } from "./config-error.ts";
+export { checkConfluentVariables } from "./confluent-variables.ts";
 export { dynamicFileText, withDynamicFile, withOnlyServer } from "./dynamic-file.ts";
 export { fourLetterWords } from "./four-letter-words.ts";
 export { checkImageVariables } from "./image-variables.ts";

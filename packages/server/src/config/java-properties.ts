@@ -44,6 +44,11 @@ const UNSAFE_VALUES: readonly (readonly [name: RegExp, value: RegExp])[] = [
   [/^ssl\.(?:quorum\.)?(?:clientH|h)ostnameVerification$|^digest\.enabled$/, /^(?!true$)/i],
 ];
 
+/** Whether a value of the setting `name`, without `zookeeper.`, turns off a protection. */
+export function isUnsafeValue(name: string, value: string): boolean {
+  return UNSAFE_VALUES.some(([setting, unsafe]) => setting.test(name) && unsafe.test(value));
+}
+
 /**
  * Merges zoo.cfg with the system properties, in order of increasing precedence.
  *
@@ -84,7 +89,7 @@ export function mergeSystemProperties(input: {
   const otherLines = inFile.filter(isIgnoredByApache).filter(({ name, value }) => {
     const plain = plainName(name);
     if (plain === name || isInFile(name) || properties.some((property) => property.name === name)) return true;
-    const isUnsafe = UNSAFE_VALUES.some(([setting, unsafe]) => setting.test(plain) && unsafe.test(value.value));
+    const isUnsafe = isUnsafeValue(plain, value.value);
     const message = isUnsafe
       ? `has no effect because of the prefix "${PREFIX}", as in Apache ZooKeeper`
       : `applies here, but Apache ZooKeeper ignores it because of the prefix "${PREFIX}"`;

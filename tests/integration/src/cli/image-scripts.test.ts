@@ -58,6 +58,13 @@ for (const [about, edit, expected] of [
   });
 }
 
+test("the entry point does not give a member of Confluent's image another ID", options, async (t) => {
+  const data = await directoryFor(t);
+  const env = { ZOO_CONF_DIR: data, ZOO_DATA_DIR: data, ZOO_DATA_LOG_DIR: data, ZOOKEEPER_SERVER_ID: "2" };
+  await sh([deploy("docker-entrypoint.sh"), "true"], env);
+  assert.equal(await readFile(join(data, "myid"), "utf8"), "2\n");
+});
+
 for (const [about, script, variables, expected] of [
   ["the default", "", {}, "DIR/zoo.cfg"],
   ["ZOOCFG from the environment", "", { ZOOCFG: "other.cfg" }, "DIR/other.cfg"],

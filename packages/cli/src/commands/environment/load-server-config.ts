@@ -1,5 +1,7 @@
+import { existsSync } from "node:fs";
 import {
   ConfigError,
+  checkConfluentVariables,
   checkImageVariables,
   type Override,
   type ParsedConfig,
@@ -36,7 +38,11 @@ export async function loadServerConfig(options: {
     systemProperties,
   });
   const warnings = [...scriptWarnings, ...parsed.warnings];
-  const [problem, ...others] = checkImageVariables(environment, parsed.config);
+  const appliedProperties = [...systemProperties, ...overrides].map(({ name }) => name);
+  const [problem, ...others] = [
+    ...checkImageVariables(environment, parsed.config),
+    ...checkConfluentVariables({ environment, config: parsed.config, appliedProperties, exists: existsSync }),
+  ];
   if (problem !== undefined) throw new ConfigError([problem, ...others], warnings);
 
   const kerberosVariables = kerberosVariablesOf(environment, [...systemProperties, ...overrides]);
