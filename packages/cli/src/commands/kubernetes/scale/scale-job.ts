@@ -169,7 +169,7 @@ class ScaleJob {
     const advice =
       goal.phase === "pre"
         ? "No pod has been deleted. Fix the pods above, if necessary with an upgrade that leaves servers and observers unchanged, and then run this upgrade again. A change of the client port, TLS or the superuser's password also needs an upgrade of its own."
-        : "Pods that are not members do not vote, and no data is at risk. Fix the pods above, or raise the timeout if they are still copying data, and then run the same upgrade again or roll back. If kubectl scale has deleted voters, scale back up first.";
+        : "Pods that are not members do not vote, and no data is at risk. Fix the pods above, or raise the timeout if they are still copying data, and then run the same upgrade again or roll back. If kubectl scale has deleted voters, scale back up first. If no pod is ready, Kubernetes does not replace them all: delete the pods, so that they get the new values.";
     return [`Timed out after ${timeoutMs / 1000} s. ${reason}`, ...podLines, advice].join("\n");
   }
 }
