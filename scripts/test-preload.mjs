@@ -1,7 +1,7 @@
 // For `node --import`: turns bugs that a server survives into test failures.
 import { poisonFreedMemory } from "@vivarium/core/base";
-import { failOnHandshakeExceptions } from "../tests/support/dist/handshake-exceptions.js";
+import { failOnConfinedExceptions } from "../tests/support/dist/confined-exceptions.js";
 
 // Overwrites freed buffers, which exposes a use after free. See docs/internals/memory.md.
 poisonFreedMemory(true);
-failOnHandshakeExceptions();
+failOnConfinedExceptions();

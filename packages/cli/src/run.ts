@@ -2,6 +2,7 @@ import { type Invocation, parseCommandLine } from "./command-line.ts";
 import type { StartServer } from "./commands/server/server-command.ts";
 import { createProgram } from "./definitions/program.ts";
 import { ExitCode } from "./exit-code.ts";
+import { systemErrorMessage } from "./system-error-message.ts";
 import { guardedTerminal, type Terminal } from "./terminal.ts";
 
 export interface RunOptions extends Pick<Invocation, "terminal" | "version" | "program" | "input" | "output"> {
@@ -50,7 +51,7 @@ export async function run(options: RunOptions): Promise<number> {
     return await handler({ ...options, line, terminal, args: rest, run: (other) => run({ ...options, args: other }) });
   } catch (error) {
     if (!(error instanceof Error && (EXPECTED_ERRORS.has(error.name) || "syscall" in error))) throw error;
-    guarded.printError(`vivarium ${line.command.join(" ")}: ${error.message}\n`);
+    guarded.printError(`vivarium ${line.command.join(" ")}: ${systemErrorMessage(error)}\n`);
     return USAGE_ERRORS.has(error.name) ? ExitCode.invalidInvocation : ExitCode.unexpected;
   }
 }

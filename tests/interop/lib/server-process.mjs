@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { checkServerOutput } from "../../support/dist/handshake-exceptions.js";
+import { checkServerOutput } from "../../support/dist/confined-exceptions.js";
 import { fourLetterWord, freePort, until } from "./net.mjs";
 
 /**

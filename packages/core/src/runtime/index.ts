@@ -14,6 +14,7 @@ export {
 } from "../base/index.ts";
 export { yieldToEventLoop } from "./accept-priority.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
+export { COMMAND_EXCEPTION_MESSAGE, commandExceptions } from "./confined-command.ts";
 export {
   continueHandshake,
   continueHandshakeAfter,
@@ -24,7 +25,7 @@ export {
 } from "./confined-handshake.ts";
 export { ConnectionWrapper } from "./connection-wrapper.ts";
 export { type CpuTimes, cpuLimitCores, readCpuTimes, threadBusyMs } from "./cpu-gauge.ts";
-export { currentUser } from "./current-user.ts";
+export { currentUser, homeDirectory, workingDirectory } from "./current-user.ts";
 export {
   type CreateOptions,
   DirectoryLockedError,

@@ -9,6 +9,7 @@ import type { HttpBindings } from "@hono/node-server";
 import { hasUnknownHost, type PeerCertificate } from "@vivarium/core/runtime";
 import { type Context, Hono } from "hono";
 import type { ServerConfig } from "../config/index.ts";
+import type { ServerStatus } from "../service/index.ts";
 import type { Caller } from "./authorize.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { allCommands, commandsByName } from "./commands/all-commands.ts";
@@ -17,7 +18,7 @@ import { jsonResponse } from "./json-response.ts";
 type Env = { Bindings: HttpBindings };
 
 /** The routes below `admin.commandURL`. */
-export function commandRoutes(commands: CommandRunner, config: ServerConfig): Hono<Env> {
+export function commandRoutes(commands: CommandRunner, { config, onCommandException }: ServerStatus): Hono<Env> {
   const path = config.adminCommandUrl;
   const router = new Hono<Env>();
   const links = listOfCommands(path);
@@ -35,7 +36,8 @@ export function commandRoutes(commands: CommandRunner, config: ServerConfig): Ho
     const { status = 200, headers = {}, data, stream } = response;
     if (stream !== undefined) return c.body(stream, 200, { "content-type": "application/octet-stream", ...headers });
     const { error = null, ...rest } = data ?? {};
-    return jsonResponse({ ...rest, command: name, error }, { status, headers });
+    const onLateException = (thrown: unknown) => onCommandException({ name, changesState: false }, thrown);
+    return jsonResponse({ ...rest, command: name, error }, { status, headers, onLateException });
   });
   router.all(`${path}/*`, (c) => c.body(null, 405, { allow: "GET, HEAD, POST" }));
   return router;

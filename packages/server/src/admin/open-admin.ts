@@ -1,5 +1,5 @@
 import type { HttpBindings } from "@hono/node-server";
-import { type HttpListener, type Logger, LogThrottle, NodeClock } from "@vivarium/core/runtime";
+import { type HttpListener, type Logger, NodeClock } from "@vivarium/core/runtime";
 import { Hono } from "hono";
 import { html } from "hono/html";
 import { ConfigError } from "../config/index.ts";
@@ -8,7 +8,7 @@ import type { Https } from "../tls/index.ts";
 import type { Traffic } from "../traffic/index.ts";
 import { chargeResponses } from "./charge-responses.ts";
 import { changesState, commandRoutes } from "./command-routes.ts";
-import { CommandRunner } from "./command-runner.ts";
+import { CommandRunner, INTERNAL_ERROR } from "./command-runner.ts";
 import { DiskCheck } from "./disk-check.ts";
 import { type HttpPortOptions, openHttpPort } from "./http-port.ts";
 import { jsonResponse } from "./json-response.ts";
@@ -59,7 +59,7 @@ export async function openAdmin(server: RunningServer, logger: Logger, traffic?:
       config,
       budget,
       router: withMetrics(
-        new Hono<{ Bindings: HttpBindings }>()
+        createRouter(server)
           .options("*", allowedMethods("GET, HEAD, OPTIONS"))
           .use(chargeResponses(budget), throttleRequests()),
         exporter,
@@ -91,12 +91,7 @@ async function tryOpenPort(
   logger: Logger,
   options: Omit<HttpPortOptions, "logger" | "https"> & { readonly https?: () => Promise<Https | undefined> },
 ): Promise<HttpListener | undefined> {
-  const { host, router } = options;
-  const log = new LogThrottle({ logger, clock: new NodeClock() });
-  router.onError((error, c) => {
-    log.error(`${portName}: internal error; please report it`, { path: c.req.path, error });
-    return c.text("internal error; see the server's log for details", 500);
-  });
+  const { host } = options;
   try {
     const port = await openHttpPort({ ...options, https: await options.https?.(), logger });
     logger.info(`${portName}: listening`, { host, port: port.port });
@@ -128,10 +123,19 @@ async function httpsOf(server: RunningServer, logger: Logger): Promise<Https | u
   });
 }
 
+/** Creates a router whose exceptions fail one request. `CommandRunner` handles those of commands that change state. */
+function createRouter(server: RunningServer): Router {
+  const { onCommandException } = server.status();
+  return new Hono<{ Bindings: HttpBindings }>().onError((error, c) => {
+    onCommandException({ name: c.req.path, changesState: false }, error);
+    return c.text(INTERNAL_ERROR, 500);
+  });
+}
+
 function adminRouter(server: RunningServer, commands: CommandRunner): Router {
   const { config, diskMonitor } = server.status();
   const probes = new Probes(server, new DiskCheck(config.dataLogDir, diskMonitor));
-  const router: Router = new Hono();
+  const router = createRouter(server);
   // OPTIONS is the default method of HAProxy's checks.
   router.on(["GET", "OPTIONS"], "/livez", () => healthResponse(probes.live()));
   router.on(["GET", "OPTIONS"], "/readyz", async () => {
@@ -144,7 +148,7 @@ function adminRouter(server: RunningServer, commands: CommandRunner): Router {
   router.options("*", allowedMethods("GET, HEAD, POST, OPTIONS"));
   // The health checks are registered first, so they bypass the memory budget and the throttle.
   router.use(chargeResponses(server.status().budget), throttleRequests());
-  router.route("/", commandRoutes(commands, config));
+  router.route("/", commandRoutes(commands, server.status()));
   return router.get("/", (c) => c.html(indexPage(config.adminCommandUrl)));
 }
 

@@ -5,7 +5,7 @@
 // first, then from Vivarium's installation.
 
 import { createRequire } from "node:module";
-import { isAbsolute, join, resolve } from "node:path";
+import { isAbsolute, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { errorMessage } from "@vivarium/core/base";
 import type { Id } from "@vivarium/core/protocol";
@@ -27,7 +27,7 @@ export interface AuthProviderModule {
 export async function loadAuthProviders(
   config: Pick<ServerConfig, "authProviders" | "file" | "given">,
   logger: Logger,
-  directory: string = process.cwd(),
+  directory = ".",
 ): Promise<AuthProvider[]> {
   const providers: AuthProvider[] = [];
   for (const { key, module } of config.authProviders) {
@@ -39,7 +39,7 @@ export async function loadAuthProviders(
       const reason = errorMessage(error);
       throw configError(
         `"${module}" cannot be loaded: ${reason}`,
-        `Run npm install ${module} in ${directory}, or correct the name.`,
+        `Run npm install ${module} in ${directory === "." ? "the working directory" : directory}, or correct the name.`,
       );
     });
     if (!isProviderModule(loaded)) {
@@ -69,7 +69,7 @@ export async function loadAuthProviders(
 async function importFrom(directory: string, module: string): Promise<unknown> {
   if (module.startsWith(".") || isAbsolute(module)) return await import(pathToFileURL(resolve(directory, module)).href);
   try {
-    const path = createRequire(join(directory, "zoo.cfg")).resolve(module);
+    const path = createRequire(resolve(directory, "zoo.cfg")).resolve(module);
     return await import(pathToFileURL(path).href);
   } catch (error) {
     // `require.resolve` fails for a package without a CommonJS entry. `import()` finds it if it is installed next to

@@ -32,12 +32,14 @@ interface Command {
    * commands that show session IDs or znode paths, or that change counters.
    */
   isRestricted?: boolean;
+  /** Whether the command changes the server, so that an exception in it must stop the server. */
+  changesState?: boolean;
 }
 
 const commands: Record<string, Command> = {
   conf: { answer: configuration },
   cons: { answer: connections, isRestricted: true },
-  crst: { answer: resetConnections, isRestricted: true },
+  crst: { answer: resetConnections, isRestricted: true, changesState: true },
   dirs: { answer: directories },
   dump: { answer: dump, isRestricted: true },
   envi: { answer: environment, worksWhileNotServing: true },
@@ -49,10 +51,10 @@ const commands: Record<string, Command> = {
   },
   mntr: { answer: monitor },
   ruok: { answer: () => "imok", worksWhileNotServing: true },
-  srst: { answer: resetServer, isRestricted: true },
+  srst: { answer: resetServer, isRestricted: true, changesState: true },
   srvr: { answer: (context) => serverStatus(context, { withClients: false }) },
   stat: { answer: (context) => serverStatus(context, { withClients: true }) },
-  stmk: { answer: () => String(trace.mask), worksWhileNotServing: true, isRestricted: true },
+  stmk: { answer: () => String(trace.mask), worksWhileNotServing: true, isRestricted: true, changesState: true },
   wchc: { answer: watchesBySession, isRestricted: true },
   wchp: { answer: watchesByPath, isRestricted: true },
   wchs: { answer: watchSummary },
@@ -95,14 +97,10 @@ export function answerFourLetterWord(
 }
 
 function respond(context: FourLetterWordContext, connection: ClientConnection, name: string): void {
-  const text = answer(context, name);
+  const text = confinedAnswer(context, name);
   if (typeof text === "string") finish(connection, name, text);
-  else if (text instanceof Promise) {
-    text.then(
-      (response) => finish(connection, name, response),
-      (error) => connection.close(String(error)),
-    );
-  } else if (context.server !== null) streamResponse(connection, name, text, context.server);
+  else if (text instanceof Promise) void text.then((response) => finish(connection, name, response));
+  else if (context.server !== null) streamResponse(connection, name, text, context.server);
 }
 
 /**
@@ -151,6 +149,28 @@ function sendPiece(connection: ClientConnection, name: string, chunks: Generator
 function finish(connection: ClientConnection, name: string, text: string): void {
   connection.sendBuffer.send(Buffer.from(text, "utf8"));
   connection.close(`four-letter word ${name}`);
+}
+
+/** Runs a command. If it throws, at once or later, the response ends with a line that says so. */
+function confinedAnswer(context: FourLetterWordContext, name: string): Answer {
+  const fail = (thrown: unknown): string => {
+    context.onCommandException({ name, changesState: commands[name]?.changesState ?? false }, thrown);
+    return `${name} failed because of an internal error; see the server's log.\n`;
+  };
+  function* confined(chunks: Generator<string, void, void>): Generator<string, void, void> {
+    try {
+      yield* chunks;
+    } catch (thrown) {
+      yield fail(thrown);
+    }
+  }
+  try {
+    const text = answer(context, name);
+    if (typeof text === "string") return text;
+    return text instanceof Promise ? text.catch(fail) : confined(text);
+  } catch (thrown) {
+    return fail(thrown);
+  }
 }
 
 function answer(context: FourLetterWordContext, name: string): Answer {

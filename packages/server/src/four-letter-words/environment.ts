@@ -1,6 +1,6 @@
 import os from "node:os";
 import process from "node:process";
-import { currentUser } from "@vivarium/core/runtime";
+import { currentUser, workingDirectory } from "@vivarium/core/runtime";
 import { FULL_VERSION } from "../service/index.ts";
 
 const MIB = 1024 * 1024;
@@ -33,7 +33,7 @@ export function environmentEntries(): readonly (readonly [key: string, value: st
     ["os.version", os.release()],
     ["user.name", user.username],
     ["user.home", user.homedir],
-    ["user.dir", process.cwd()],
+    ["user.dir", workingDirectory() ?? "?"],
     ["os.memory.free", `${Math.floor((memory.heapTotal - memory.heapUsed) / MIB)}MB`],
     ["os.memory.max", `${Math.floor(os.totalmem() / MIB)}MB`],
     ["os.memory.total", `${Math.floor(memory.rss / MIB)}MB`],

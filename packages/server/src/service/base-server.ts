@@ -1,4 +1,5 @@
-import { type Logger, LogThrottle } from "@vivarium/core/runtime";
+import { InvariantError, toError } from "@vivarium/core/base";
+import { COMMAND_EXCEPTION_MESSAGE, commandExceptions, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { NO_AUDIT } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import { ServerStats } from "../metrics/index.ts";
@@ -30,6 +31,7 @@ export abstract class BaseServer {
   protected openDatabase: Database | null = null;
   protected audit = NO_AUDIT;
   readonly #directorySizes: ServerStatus["directorySizes"];
+  readonly #log: LogThrottle;
   #stopping: Promise<void> | null = null;
 
   constructor(options: BaseServerOptions) {
@@ -40,6 +42,7 @@ export abstract class BaseServer {
     });
     this.termination.watch(options.environment.ioThreads);
     const environment = supervisedEnvironment(options.environment, this.termination.fault);
+    this.#log = new LogThrottle({ logger: options.logger, clock: environment.clock });
     this.diskMonitor = new DiskMonitor({ ...options, clock: environment.clock, onFault: this.termination.fault });
     this.#directorySizes = this.diskMonitor.directorySizes(() => this.openDatabase?.storage);
     this.options = { ...options, environment: { ...environment, disk: this.diskMonitor.monitored(environment.disk) } };
@@ -81,8 +84,15 @@ export abstract class BaseServer {
       diskMonitor: this.diskMonitor,
       directorySizes: this.#directorySizes,
       takeSnapshot: async () => (await this.openDatabase?.takeSnapshot()) ?? null,
+      onCommandException: this.#onCommandException,
     };
   }
+
+  readonly #onCommandException: ServerStatus["onCommandException"] = ({ name, changesState }, thrown) => {
+    if (changesState || thrown instanceof InvariantError) return this.termination.fault(toError(thrown));
+    commandExceptions.count++;
+    this.#log.error(COMMAND_EXCEPTION_MESSAGE, { command: name, error: toError(thrown) });
+  };
 
   stop(options: StopOptions = {}): Promise<void> {
     this.#stopping ??= this.termination.awaitShutdown(this.shutDown(options));

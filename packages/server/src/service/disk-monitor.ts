@@ -1,3 +1,4 @@
+import { isProgrammingError } from "@vivarium/core/base";
 import type { Clock, Disk, DiskFile, Logger, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import type { Storage } from "../storage/index.ts";
@@ -111,7 +112,7 @@ export class DiskMonitor {
   }
 
   /**
-   * Returns a function that measures the data directories, and returns its previous result once the disk is stalled.
+   * Returns a function that measures the data directories, and returns its previous result if the disk stalls or fails.
    * Concurrent callers share one measurement, because each blocked operation occupies a thread of libuv's small pool.
    *
    * @param storage returns undefined until the storage is open
@@ -120,7 +121,12 @@ export class DiskMonitor {
     let previous = { dataDirBytes: 0, dataLogDirBytes: 0 };
     let running: Promise<typeof previous> | null = null;
     const measure = async (): Promise<typeof previous> => {
-      previous = (await storage()?.sizes()) ?? previous;
+      try {
+        previous = (await storage()?.sizes()) ?? previous;
+      } catch (error) {
+        // As in Apache ZooKeeper, a directory that cannot be listed does not fail `conf` or `dirs`.
+        if (isProgrammingError(error)) throw error;
+      }
       return previous;
     };
     return () => {

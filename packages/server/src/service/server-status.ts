@@ -42,8 +42,13 @@ export interface ServerStatus {
   readonly lastSafe: Zxid;
   /** Reports whether the disk is stalled. */
   readonly diskMonitor: Pick<DiskMonitor, "stall" | "delay" | "limitMs" | "track">;
-  /** Measures the size of the snapshot and log directories. While the disk is stalled, returns the previous result. */
+  /** Measures the size of the snapshot and log directories. If the disk stalls or fails, returns the previous result. */
   directorySizes(): Promise<{ dataDirBytes: number; dataLogDirBytes: number }>;
   /** Writes a snapshot. Resolves to null if it was abandoned because the server's role changed. @throws StorageError */
   takeSnapshot(): Promise<{ readonly path: string; readonly zxid: Zxid } | null>;
+  /**
+   * Handles an exception in a four-letter word, an admin command or a monitoring endpoint. It is logged with its stack.
+   * The server stops if the command changes state or an invariant is violated. Otherwise only that request must fail.
+   */
+  onCommandException(command: { readonly name: string; readonly changesState: boolean }, thrown: unknown): void;
 }

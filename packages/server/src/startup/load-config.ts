@@ -4,9 +4,9 @@
  */
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { tmpdir, userInfo } from "node:os";
+import { tmpdir } from "node:os";
 import { delimiter, dirname, join, resolve, sep } from "node:path";
-import { type Disk, OpenMode } from "@vivarium/core/runtime";
+import { currentUser, type Disk, OpenMode, workingDirectory } from "@vivarium/core/runtime";
 import {
   ConfigError,
   jaasPath,
@@ -103,7 +103,7 @@ async function loadDynamicFile(
   disk: Disk | undefined,
 ): Promise<{ file: string; text: string }> {
   const file = resolve(dirname(configFile ?? ""), path);
-  for (const candidate of [file, resolve(path)]) {
+  for (const candidate of workingDirectory() === undefined ? [file] : [file, resolve(path)]) {
     const text = await readOptional(disk, candidate);
     if (text !== undefined) return { file: candidate, text };
   }
@@ -134,16 +134,15 @@ function namedFiles(
 
 /** Returns the system properties that a JVM defines itself and that a JAAS file may refer to. */
 export function jvmProperties(): Record<string, string> {
-  const separators = { "file.separator": sep, "path.separator": delimiter };
-  const common = { ...separators, "user.dir": process.cwd(), "java.io.tmpdir": tmpdir() };
-  try {
-    // Like Java, prefer the user database to $HOME, which is wrong after su or setpriv.
-    const user = userInfo();
-    return { ...common, "user.name": user.username, "user.home": user.homedir };
-  } catch {
-    // A container may run under a user ID that has no entry.
-    return { ...common, "user.name": "?", "user.home": process.env["HOME"] ?? "?" };
-  }
+  const user = currentUser();
+  return {
+    "file.separator": sep,
+    "path.separator": delimiter,
+    "java.io.tmpdir": tmpdir(),
+    "user.dir": workingDirectory() ?? "?",
+    "user.name": user.username,
+    "user.home": user.homedir,
+  };
 }
 
 /**

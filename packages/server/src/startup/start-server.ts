@@ -1,6 +1,6 @@
 /** Starts a server from its configuration, either standalone or as a member of an ensemble. */
 
-import { type Logger, setNodeInternalsEnabled } from "@vivarium/core/runtime";
+import { type Logger, setNodeInternalsEnabled, workingDirectory } from "@vivarium/core/runtime";
 import { buildAuth } from "../auth/index.ts";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import type * as EnsembleModule from "../ensemble/index.ts";
@@ -60,10 +60,13 @@ export async function loadEnsembleModule(): Promise<typeof EnsembleModule> {
 export async function startServer(options: StartServerOptions): Promise<RunningServer> {
   const { config, logger, environment } = options;
   if (!config.useNodeInternals) setNodeInternalsEnabled(false);
-  const baseEnvironment =
-    config.ioThreads > 0
-      ? await withIoThreads(options)
-      : await withTls(config, logger, createEnvironment(environment), environment?.handshakes);
+  // Node.js cannot start a worker thread without a working directory.
+  const usesIoThreads = config.ioThreads > 0 && workingDirectory() !== undefined;
+  if (config.ioThreads > 0 && !usesIoThreads)
+    logger.warn("running without I/O threads, because the working directory has been deleted; restart in another one");
+  const baseEnvironment = usesIoThreads
+    ? await withIoThreads(options)
+    : await withTls(config, logger, createEnvironment(environment), environment?.handshakes);
   try {
     return await startIn(baseEnvironment, options);
   } catch (error) {

@@ -1,6 +1,12 @@
 import { errorMessage } from "@vivarium/core/base";
 import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
-import { createLogger, HANDSHAKE_EXCEPTION_MESSAGE, type LogRecord, unlimitedMemory } from "@vivarium/core/runtime";
+import {
+  COMMAND_EXCEPTION_MESSAGE,
+  createLogger,
+  HANDSHAKE_EXCEPTION_MESSAGE,
+  type LogRecord,
+  unlimitedMemory,
+} from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 import type { RunningServer, ServerEvent } from "@vivarium/server/internal/service";
 import { loadConfig, loadEnsembleModule, type QuorumPeer, startServer } from "@vivarium/server/internal/startup";
@@ -396,7 +402,7 @@ export class ServerNode {
   }
 
   #explains(error: LogRecord): boolean {
-    if (error.message === HANDSHAKE_EXCEPTION_MESSAGE) return false;
+    if (error.message === HANDSHAKE_EXCEPTION_MESSAGE || error.message === COMMAND_EXCEPTION_MESSAGE) return false;
     if (this.#expectsErrors) return true;
     return this.alarmCauses.has("wrong digest") && isDigestError(error);
   }

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { checkServerOutput } from "../handshake-exceptions.ts";
+import { checkServerOutput } from "../confined-exceptions.ts";
 import { TEST_IO_THREADS } from "../io-threads.ts";
 import { CheckingClient } from "./checking-client.ts";
 

@@ -1,8 +1,8 @@
 // The system properties that Apache's scripts pass to their clients: zkCli.sh and `zkServer.sh status`.
 
 import { accessSync, constants, existsSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
+import { homeDirectory } from "@vivarium/core/runtime";
 import { formatProblem, type SystemProperty } from "@vivarium/server/internal/config";
 import { environmentFilesBeside, evaluateEnvironmentFiles } from "./environment-files.ts";
 import { type Environment, kerberosVariablesOf, systemPropertiesIn } from "./jvm-flags.ts";
@@ -34,8 +34,10 @@ export function zkCliProperties(onWarning: (message: string) => void): SystemPro
   const properties = systemPropertiesIn(environment, "zkCli");
   Object.assign(process.env, kerberosVariablesOf(environment, properties));
   // Java's default JAAS file. A later property overrides it.
-  const value = join(homedir(), ".java.login.config");
-  const defaults = existsSync(value) ? [{ name: "java.security.auth.login.config", value, source: "the JVM" }] : [];
+  const home = homeDirectory();
+  const value = home && join(home, ".java.login.config");
+  const defaults =
+    value && existsSync(value) ? [{ name: "java.security.auth.login.config", value, source: "the JVM" }] : [];
   return [...defaults, ...properties];
 }
 

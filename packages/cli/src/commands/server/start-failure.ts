@@ -3,6 +3,7 @@ import { ConfigError, formatProblem } from "@vivarium/server/internal/config";
 import { UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { platformHints } from "../../platform-hints.ts";
+import { systemErrorMessage } from "../../system-error-message.ts";
 
 export interface Failure {
   readonly exitCode: ExitCode;
@@ -35,6 +36,7 @@ export function describeFailure(error: unknown, platform = process.platform): Fa
     return expected(isDirectoryError ? ExitCode.dataDirectory : ExitCode.storage, error.message);
   }
   if (error.name === "PeerListenError") return expected(ExitCode.electionPort, error.message);
+  if ((error as NodeJS.ErrnoException).syscall === "uv_cwd") return expected(ExitCode.unexpected, systemErrorMessage(error));
   const listening = describeListenFailure(error, platform);
   if (listening !== undefined) return expected(ExitCode.unexpected, listening);
   return { exitCode: ExitCode.unexpected, lines: [error.message], expected: false };

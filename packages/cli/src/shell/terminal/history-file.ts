@@ -1,23 +1,25 @@
 import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
-import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { FileMode } from "@vivarium/core/runtime";
+import { FileMode, homeDirectory } from "@vivarium/core/runtime";
 
 const KEPT_LINES = 1000;
 
 /** Persists the command history in a file that only its owner can read. I/O errors are ignored. */
 export class HistoryFile {
-  readonly #file: string;
+  /** Undefined if the user has no home directory. The history then lasts only until the shell exits. */
+  readonly #file: string | undefined;
   /** Serializes appends, so that lines stay in order. */
   #written = Promise.resolve();
 
   constructor(environment: NodeJS.ProcessEnv = process.env) {
-    const state = environment["XDG_STATE_HOME"] ?? join(environment["HOME"] ?? homedir(), ".local", "state");
-    this.#file = join(state, "vivarium", "shell-history");
+    const home = environment["HOME"] || homeDirectory();
+    const state = environment["XDG_STATE_HOME"] || (home && join(home, ".local", "state"));
+    this.#file = state ? join(state, "vivarium", "shell-history") : undefined;
   }
 
   /** Returns the history, newest first. Trims the file when it exceeds twice the retained number of lines. */
   async read(): Promise<string[]> {
+    if (this.#file === undefined) return [];
     const text = await readFile(this.#file, "utf8").catch(() => "");
     const lines = text.split("\n").filter((line) => line !== "");
     const kept = lines.slice(-KEPT_LINES);
@@ -36,6 +38,7 @@ export class HistoryFile {
   }
 
   async #append(line: string): Promise<void> {
+    if (this.#file === undefined) return;
     try {
       await mkdir(dirname(this.#file), { recursive: true, mode: FileMode.secretDirectory });
       await appendFile(this.#file, `${line.replaceAll("\n", " ")}\n`, { mode: FileMode.secretFile });

@@ -5,9 +5,10 @@
  * The C API is defined in RFC 2744. gss_acquire_cred_from needs MIT Kerberos 1.11 or later.
  */
 import { createRequire } from "node:module";
-import { join } from "node:path";
+import { resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
 import type * as koffi from "koffi";
+import { workingDirectory } from "../../runtime/index.ts";
 
 type Koffi = typeof koffi;
 
@@ -28,13 +29,14 @@ const KRB5 = { linux: "libkrb5.so.3" } as Readonly<Record<string, string>>;
  */
 async function importKoffi(): Promise<Koffi> {
   const name = "koffi";
-  const from = join(process.cwd(), "package.json");
   try {
-    const koffiModule = await import(name).catch(() => import(pathToFileURL(createRequire(from).resolve(name)).href));
+    const koffiModule = await import(name).catch(
+      () => import(pathToFileURL(createRequire(resolvePath("package.json")).resolve(name)).href),
+    );
     return koffiModule.default as Koffi;
   } catch (error) {
     throw new KerberosMissingError(
-      `Kerberos needs the npm package koffi, which calls the system's library: run npm install koffi in ${process.cwd()}`,
+      `Kerberos needs the npm package koffi, which calls the system's library: run npm install koffi in ${workingDirectory() ?? "the working directory"}`,
       { cause: error },
     );
   }

@@ -1,6 +1,7 @@
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
+import { isProgrammingError } from "@vivarium/core/base";
 import { zxidHex } from "@vivarium/core/protocol";
 import type { ServerInService } from "../../service/index.ts";
 import { type Command, type CommandContext, type CommandResponse, errorResponse } from "./command.ts";
@@ -46,6 +47,7 @@ async function snapshot({ config, stats, logger }: ServerInService, request: Com
     return { headers: { ...headers, "content-length": String(size) }, stream };
   } catch (error) {
     stats.snapshotErrors++;
+    if (isProgrammingError(error)) throw error;
     logger.warn("the admin command snapshot failed", { problem: (error as Error).message });
     return errorResponse(500, (error as Error).message);
   }
@@ -80,10 +82,15 @@ async function restore(
 async function shed({ listener, logger }: ServerInService, { body }: CommandContext): Promise<CommandResponse> {
   if (body === null) return errorResponse(400, "Request body is required");
   let json = "";
-  for await (const chunk of body) {
-    json += Buffer.from(chunk).toString();
-    if (json.length > MAX_JSON_CHARACTERS)
-      return errorResponse(413, 'Request body is too long: send {"percentage": 10}');
+  try {
+    for await (const chunk of body) {
+      json += Buffer.from(chunk).toString();
+      if (json.length > MAX_JSON_CHARACTERS)
+        return errorResponse(413, 'Request body is too long: send {"percentage": 10}');
+    }
+  } catch {
+    // The client has disconnected. An exception in this command would stop the server.
+    return errorResponse(400, "Request body is incomplete");
   }
   const percentage = percentageIn(json);
   if (typeof percentage === "string") return errorResponse(400, percentage);

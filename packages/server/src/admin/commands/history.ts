@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { isProgrammingError } from "@vivarium/core/base";
 import type { Id } from "@vivarium/core/protocol";
 import { NodeDisk } from "@vivarium/core/runtime";
 import {
@@ -44,6 +45,7 @@ async function history(server: ServerInService, { query, caller }: CommandContex
     const { changes, problems } = await newestChanges(files, path, readerOf(server, path, caller.ids));
     return { data: { path, changes: changes.map(changeFields), problems } };
   } catch (error) {
+    if (isProgrammingError(error)) throw error;
     log.warn("the admin command history failed", { path, problem: (error as Error).message });
     return errorResponse(500, (error as Error).message);
   } finally {
