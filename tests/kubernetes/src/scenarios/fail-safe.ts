@@ -56,7 +56,9 @@ export const noPodReady: Scenario = {
   isMeasured: false,
   async run(testbed) {
     const { release, namespace } = testbed;
-    const memory = (limit: string) => ({ resources: { requests: { cpu: "50m" }, limits: { memory: limit } } });
+    const memory = (limit: string) => ({
+      resources: { requests: { cpu: "50m", memory: "16Mi" }, limits: { memory: limit } },
+    });
     /** The commands of "No pod is ready" in docs/operations/kubernetes.md. */
     const replaceAllPods = async (values: object) => {
       await release.upgrade(values, { wait: false, flags: ["--set", "maintenance.pods={all}"] });

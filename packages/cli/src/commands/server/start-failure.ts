@@ -36,7 +36,8 @@ export function describeFailure(error: unknown, platform = process.platform): Fa
     return expected(isDirectoryError ? ExitCode.dataDirectory : ExitCode.storage, error.message);
   }
   if (error.name === "PeerListenError") return expected(ExitCode.electionPort, error.message);
-  if ((error as NodeJS.ErrnoException).syscall === "uv_cwd") return expected(ExitCode.unexpected, systemErrorMessage(error));
+  if ((error as NodeJS.ErrnoException).syscall === "uv_cwd")
+    return expected(ExitCode.unexpected, systemErrorMessage(error));
   const listening = describeListenFailure(error, platform);
   if (listening !== undefined) return expected(ExitCode.unexpected, listening);
   return { exitCode: ExitCode.unexpected, lines: [error.message], expected: false };
