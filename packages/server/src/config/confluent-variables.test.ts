@@ -49,7 +49,7 @@ const REFUSED: readonly [name: string, value: string, providing: string, lacking
   ["KAFKA_OPTS", "-Xmx1g -Djava.security.auth.login.config=/secret", SASL],
   ["KAFKA_OPTS", `-Dzookeeper.authProvider.1=${PROVIDER}`, SASL],
   ["KAFKA_OPTS", "-Dzookeeper.sessionRequireClientSASLAuth=true", `${SASL}sessionRequireClientSASLAuth=true`, SASL],
-  ["EXTRA_ARGS", "-DrequireClientAuthScheme=sasl", `${SASL}sessionRequireClientSASLAuth=true`, SASL],
+  ["EXTRA_ARGS", "-Dzookeeper.requireClientAuthScheme=sasl", `${SASL}sessionRequireClientSASLAuth=true`, SASL],
 ];
 
 for (const [name, value, providing, lacking = ""] of REFUSED) {

@@ -56,22 +56,22 @@ const RULES: readonly (readonly [name: RegExp, rule: Rule])[] = [
         : 'List the members in zoo.cfg, or as in ZOO_SERVERS="server.1=zk1:2888:3888;2181 server.2=..."',
   ],
   [
-    /^serverid$/,
+    /^serverId$/i,
     (value, { id, isDistributed }) =>
       !isDistributed || Number(value) === id
         ? undefined
         : `Write ${value} to the file myid in dataDir, which has ${id}`,
   ],
   [/^groups$|^weights$/, groupsRule],
-  [/^datadir$/, directoryRule(DATA_DIRECTORIES[0])],
-  [/^datalogdir$/, directoryRule(DATA_DIRECTORIES[1])],
+  [/^dataDir$/i, directoryRule(DATA_DIRECTORIES[0])],
+  [/^dataLogDir$/i, directoryRule(DATA_DIRECTORIES[1])],
   [
-    /^requireclientauthscheme$/,
+    /^requireClientAuthScheme$/i,
     (value, config) =>
       !/^sasl$/i.test(value) || requiresSasl(config) ? undefined : set(`sessionRequireClientSASLAuth=true and ${JAAS}`),
   ],
   [
-    /^authprovider./,
+    /^authProvider./i,
     (value, config) => {
       const scheme = /^org\.apache\.zookeeper\.server\.auth\.(\w+)AuthenticationProvider$/.exec(value)?.[1];
       if (scheme === undefined)
@@ -81,11 +81,11 @@ const RULES: readonly (readonly [name: RegExp, rule: Rule])[] = [
       return isEnabled[scheme as keyof typeof isEnabled] === false ? set(`authProvider.${scheme}=${value}`) : undefined;
     },
   ],
-  [/^saslenabled$/, (value, config) => (/^true$/i.test(value) && !config.clientLogin ? set(JAAS) : undefined)],
-  [/^javasecurityauthloginconfig$/, (_, config) => (config.clientLogin || config.quorumLogin ? undefined : set(JAAS))],
+  [/^saslEnabled$/i, (value, config) => (/^true$/i.test(value) && !config.clientLogin ? set(JAAS) : undefined)],
+  [/^javaSecurityAuthLoginConfig$/i, (_, config) => (config.clientLogin || config.quorumLogin ? undefined : set(JAAS))],
   [/^superuser/, (_, config) => (config.saslSuperUsers.size > 0 ? undefined : set("superUser"))],
   [
-    /^4lwcommandswhitelist$/,
+    /^4lwCommandsWhitelist$/i,
     (value, { given }) =>
       given.get("4lw.commands.whitelist")?.includes("*") && !value.includes("*")
         ? set("4lw.commands.whitelist")
