@@ -2,4 +2,4 @@
 export const commandExceptions = { count: 0 };
 
 /** The log message for an exception in a read-only four-letter word, admin command or monitoring endpoint. */
-export const COMMAND_EXCEPTION_MESSAGE = "a read-only command failed because of an internal error; please report it";
+export const COMMAND_EXCEPTION_MESSAGE = "a command failed because of an internal error; please report it";

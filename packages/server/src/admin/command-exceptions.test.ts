@@ -1,5 +1,5 @@
-// An exception in a read-only command fails only its request. A violated invariant, or an exception in a command that
-// changes state, stops the server.
+// An exception in a command that changes at most counters fails only its request. A violated invariant, or an exception in
+// any other command, stops the server.
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
@@ -62,7 +62,7 @@ async function run(t: TestContext, command: string, damage: Damage, error: Error
   return { ...fixture, hasFailed: await hasFailed(fixture, command) };
 }
 
-const READ_ONLY: readonly [command: string, damage: Damage][] = [
+const HARMLESS: readonly [command: string, damage: Damage][] = [
   ["srvr", nodeCount],
   ["dirs", diskIsStalled],
   ["wchp", watches],
@@ -70,9 +70,11 @@ const READ_ONLY: readonly [command: string, damage: Damage][] = [
   ["/commands/wchp", watches],
   ["/metrics", breaking(({ server }) => server.tree.owned, "ephemeralCount")],
   ["/readyz", diskStall],
+  ["srst", reset],
+  ["/commands/srst", reset],
 ];
 
-for (const [command, damage] of READ_ONLY) {
+for (const [command, damage] of HARMLESS) {
   test(`an exception in ${command} fails only that request`, async (t) => {
     const error = new TypeError("a bug");
     const fixture = await run(t, command, damage, error);
@@ -92,12 +94,16 @@ for (const [command, damage] of READ_ONLY) {
   });
 }
 
-for (const command of ["srst", "/commands/srst"]) {
-  test(`an exception in ${command}, which changes state, stops the server`, async (t) => {
-    const error = new TypeError("a bug");
-    await assert.rejects((await run(t, command, reset, error)).server.stopped, error);
+test("an exception in a command that changes the service stops the server", async (t) => {
+  const { server, request } = await startAdminFixture(t, SETTINGS);
+  const error = new TypeError("a bug");
+  breaking(({ server }) => server.listener, "connections")(server, () => {
+    throw error;
   });
-}
+  const headers = { authorization: "digest super:test" };
+  await request("/commands/shed", { method: "POST", headers, body: '{"percentage":1}' });
+  await assert.rejects(server.stopped, error);
+});
 
 test("a client that disconnects during the body of a command does not stop the server", async (t) => {
   const { admin, request } = await startAdminFixture(t, SETTINGS);

@@ -40,7 +40,8 @@ export class CommandRunner {
       // The server's role may have changed during the authentication.
       const status = running.status();
       const context = { ...this.#shared, status, query, body, caller: authorization };
-      changesState = command.access.changes !== "nothing";
+      // A half-reset counter harms nothing, and any caller may reset one.
+      changesState = command.access.changes === "service" || command.access.changes === "data";
       if (command.always) return { data: await command.run(context) };
       const { server } = status;
       if (server === null) return errorResponse(200, NOT_SERVING);

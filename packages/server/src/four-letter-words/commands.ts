@@ -32,14 +32,12 @@ interface Command {
    * commands that show session IDs or znode paths, or that change counters.
    */
   isRestricted?: boolean;
-  /** Whether the command changes the server, so that an exception in it must stop the server. */
-  changesState?: boolean;
 }
 
 const commands: Record<string, Command> = {
   conf: { answer: configuration },
   cons: { answer: connections, isRestricted: true },
-  crst: { answer: resetConnections, isRestricted: true, changesState: true },
+  crst: { answer: resetConnections, isRestricted: true },
   dirs: { answer: directories },
   dump: { answer: dump, isRestricted: true },
   envi: { answer: environment, worksWhileNotServing: true },
@@ -51,10 +49,10 @@ const commands: Record<string, Command> = {
   },
   mntr: { answer: monitor },
   ruok: { answer: () => "imok", worksWhileNotServing: true },
-  srst: { answer: resetServer, isRestricted: true, changesState: true },
+  srst: { answer: resetServer, isRestricted: true },
   srvr: { answer: (context) => serverStatus(context, { withClients: false }) },
   stat: { answer: (context) => serverStatus(context, { withClients: true }) },
-  stmk: { answer: () => String(trace.mask), worksWhileNotServing: true, isRestricted: true, changesState: true },
+  stmk: { answer: () => String(trace.mask), worksWhileNotServing: true, isRestricted: true },
   wchc: { answer: watchesBySession, isRestricted: true },
   wchp: { answer: watchesByPath, isRestricted: true },
   wchs: { answer: watchSummary },
@@ -154,7 +152,7 @@ function finish(connection: ClientConnection, name: string, text: string): void 
 /** Runs a command. If it throws, at once or later, the response ends with a line that says so. */
 function confinedAnswer(context: FourLetterWordContext, name: string): Answer {
   const fail = (thrown: unknown): string => {
-    context.onCommandException({ name, changesState: commands[name]?.changesState ?? false }, thrown);
+    context.onCommandException({ name, changesState: false }, thrown);
     return `${name} failed because of an internal error; see the server's log.\n`;
   };
   function* confined(chunks: Generator<string, void, void>): Generator<string, void, void> {

@@ -48,7 +48,7 @@ export interface ServerStatus {
   takeSnapshot(): Promise<{ readonly path: string; readonly zxid: Zxid } | null>;
   /**
    * Handles an exception in a four-letter word, an admin command or a monitoring endpoint. It is logged with its stack.
-   * The server stops if the command changes state or an invariant is violated. Otherwise only that request must fail.
+   * The server stops if an invariant is violated, or the command changes more than counters. Otherwise only that request must fail.
    */
   onCommandException(command: { readonly name: string; readonly changesState: boolean }, thrown: unknown): void;
 }
