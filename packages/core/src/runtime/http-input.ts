@@ -27,8 +27,8 @@ const PARSER_CHUNK_BYTES = 1 << 10;
 /** A paused socket delivers at most the rest of one read of 64 KiB, and with TLS a record that began in the previous read. */
 const UNPARSED_LIMITS = { maxChunkBytes: PARSER_CHUNK_BYTES, pauseBytes: 1, maxBytes: 128 << 10 };
 const BODY_LIMITS = { pauseBytes: 16 << 10, maxBytes: 24 << 10 };
-/** The most that one request holds: 16 KiB each of headers and trailers, and the buffer of its unread body. */
-const REQUEST_BYTES = 64 << 10;
+/** The most that a request holds besides its unread body: 16 KiB each of headers and trailers, and their objects. */
+const WAITING_REQUEST_BYTES = 64 << 10;
 
 export interface HttpInputOptions {
   readonly budget: MemoryBudget;
@@ -75,21 +75,13 @@ class HttpInput {
     if (++this.#unfinishedCount > MAX_UNFINISHED) return this.#refusePipelining();
     response.on("finish", () => this.#unfinishedCount--);
 
-    const charge = this.#newCharge();
-    let isWaiting = this.#unfinishedCount > 1;
-    let hasUnreadBody = false;
-    const update = () => charge(isWaiting || hasUnreadBody ? REQUEST_BYTES : 0);
-    const onResize = (capacityBytes: number) => {
-      hasUnreadBody = capacityBytes > 0;
-      update();
-    };
-    UnreadInput.attachTo(request, { ...BODY_LIMITS, onResize });
-    if (!isWaiting) return;
-    update();
-    response.once("socket", () => {
-      isWaiting = false;
-      update();
-    });
+    // An unread body is charged by its buffer's capacity, not by its limit. Every upload on a reused connection is unread for an
+    // event-loop turn, and a few hundred small ones would otherwise exhaust a small budget.
+    UnreadInput.attachTo(request, { ...BODY_LIMITS, onResize: this.#newCharge() });
+    if (this.#unfinishedCount === 1) return;
+    const chargeWaiting = this.#newCharge();
+    chargeWaiting(WAITING_REQUEST_BYTES);
+    response.once("socket", () => chargeWaiting(0));
   }
 
   #refusePipelining(): void {

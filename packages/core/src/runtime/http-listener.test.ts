@@ -173,18 +173,33 @@ for (const [name, start] of Object.entries(unreadBodies)) {
     for (let turn = 0; turn < 20; turn++) await yieldToEventLoop();
     const { socket: accepted } = requests[0];
     assert.ok(accepted.bytesRead < 300_000, `${accepted.bytesRead} bytes were read`);
-    for (const request of requests) assert.ok(request.readableLength <= 1, "the stream holds one chunk");
-    assert.ok(budget.usedBytes >= 64 << 10 && budget.usedBytes <= 264 << 10, `${budget.usedBytes} bytes are charged`);
+    for (const request of requests) assert.ok(request.readableLength <= 1024, "the stream holds one chunk");
+    assert.ok(budget.usedBytes >= 16 << 10 && budget.usedBytes <= 264 << 10, `${budget.usedBytes} bytes are charged`);
     await closingOf(accepted.destroy());
     assert.equal(budget.usedBytes, 0);
   });
 
   test(`a connection is closed if the unread body of ${name} exhausts the memory budget`, async (t) => {
-    const budget = new MemoryBudget(32 << 10);
+    const budget = new MemoryBudget(8 << 10);
+    const owners: unknown[] = [];
+    budget.onShed = ({ owner }) => owners.push(owner);
     const socket = await connectTo(t, () => {}, { budget });
-    socket.resume().write(start + tinyChunks(10));
+    socket.resume().write(start + tinyChunks(10_000));
     await closingOf(socket);
-    assert.deepEqual([budget.shedCountOf("admin"), budget.usedBytes], [1, 0]);
+    assert.deepEqual([owners, budget.usedBytes], [["127.0.0.1"], 0]);
+  });
+}
+
+for (const [name, bodyBytes, minBytes, maxBytes] of [
+  ["a small unread body is charged by its size", 2000, 1, 16 << 10],
+  ["the unparsed input of a paused connection is charged too", 60_000, 40_000, 128 << 10],
+] as const) {
+  test(name, async (t) => {
+    const budget = new MemoryBudget();
+    const socket = await connectTo(t, () => {}, { budget });
+    socket.write(head(`Content-Length: ${bodyBytes}\r\n`) + "x".repeat(bodyBytes));
+    while (budget.usedBytes === 0) await yieldToEventLoop();
+    assert.ok(budget.usedBytes >= minBytes && budget.usedBytes <= maxBytes, `${budget.usedBytes} bytes are charged`);
   });
 }
 

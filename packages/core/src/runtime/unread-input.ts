@@ -73,7 +73,9 @@ export class UnreadInput {
       const chunk = this.#buffer.subarray(0, Math.min(this.#unreadBytes, maxChunkBytes));
       this.#unreadBytes -= chunk.length;
       this.#buffer = this.#unreadBytes === 0 ? EMPTY : this.#buffer.subarray(chunk.length);
-      this.#pushToStream(chunk);
+      // A view that stays in the stream would keep its whole buffer alive.
+      const mustCopy = stream.readableFlowing !== true && chunk.length < this.#capacityBytes;
+      this.#pushToStream(mustCopy ? Buffer.from(chunk) : chunk);
     }
     if (this.#unreadBytes > 0) {
       // A stream does not call `_read` again before the next push. An empty chunk counts as one.

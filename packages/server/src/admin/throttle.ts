@@ -17,7 +17,8 @@ const MAX_WAITING = 100;
  * one at a time, round-robin by client, and each is followed by a pause proportional to its synchronous work. A request
  * never waits for the response of another, because that response may be blocked on a disk.
  *
- * A request leaves the queue when its connection closes, so the port's connection limit bounds the queue.
+ * A request leaves the queue when its connection closes, so the port's connection limit bounds the queue. A client that has
+ * left without a reset looks like one that has half-closed, so its request still runs.
  */
 export function throttleRequests(): MiddlewareHandler<{ Bindings: HttpBindings }> {
   /** The waiting requests of each client, in round-robin order. No set is empty. */
