@@ -1,8 +1,9 @@
 import { type BatchLimits, batches, toError } from "@vivarium/core/base";
 import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
-import { byPath, type Change, type NodeChange } from "./changes.ts";
-import { parentOf, sameAcl } from "./entry.ts";
+import { byPath, type Change, type NodeChange, resumes } from "./changes.ts";
+import { grants, parentOf, sameAcl } from "./entry.ts";
 import { raiseSequence } from "./sequences.ts";
+import { asTemporary } from "./temporary-acl.ts";
 import { type NodeStat, type TreeStore, TreeSyncError, type Write } from "./tree-store.ts";
 
 export interface ApplyOptions {
@@ -59,7 +60,7 @@ export async function applyChanges(
   } catch (error) {
     if (total === 1 && store.refusalOf(error) !== undefined) throw error;
     const warning =
-      revocations.length + finalAcls.length === 0
+      revocations.length + finalAcls.length === 0 && !planned.some(resumes)
         ? ""
         : " Until then, some ACLs may grant more permissions than in the source.";
     throw new TreeSyncError(
@@ -169,7 +170,7 @@ function revokeReadersFirst(changes: readonly Change[]): { revocations: NodeChan
     const canStillRead = (old: ACL) => readers.some((entry) => entry.id.scheme === "world" || sameAcl([entry], [old]));
     if (readersOf(before.acl).every(canStillRead)) return change;
     const withoutRead = (before.acl ?? OPEN_ACL_UNSAFE).map(({ id, perms }) => ({ id, perms: perms & ~Perms.READ }));
-    revocations.push({ ...change, after: { ...after, acl: [...withoutRead, ...readers] } });
+    revocations.push({ ...change, after: { ...after, acl: asTemporary([...withoutRead, ...readers]) } });
     return { ...change, before: { ...before, stat: { ...before.stat, aversion: before.stat.aversion + 1 } } };
   });
   return { revocations, remaining };
@@ -208,9 +209,9 @@ function deferRestrictiveAcls(
       const { path, after } = change;
       const needed = neededPerms.get(path);
       if (needed === undefined || change.what === "set") return change;
-      if (after.acl === undefined || after.acl.some(({ perms }) => (perms & needed) === needed)) return change;
+      if (after.acl === undefined || grants(after.acl, needed)) return change;
       finalAcls.push({ path, acl: after.acl, aversion: change.what === "acl" ? change.before.stat.aversion + 1 : 0 });
-      const acl = withGrant(after.acl, needed | Perms.ADMIN, caller);
+      const acl = asTemporary(withGrant(after.acl, needed | Perms.ADMIN, caller));
       return { ...change, after: { ...after, acl } };
     });
   return { initial: [...writes, ...changes.filter((change) => change.what === "delete")], finalAcls };

@@ -1,7 +1,8 @@
 import { isSpecialPath, Perms } from "@vivarium/core/protocol";
-import { absolutePath, type Entry, hasMaskedHash, parentOf, sameAcl, sameData, withParents } from "./entry.ts";
+import { absolutePath, type Entry, grants, hasMaskedHash, parentOf, sameAcl, sameData, withParents } from "./entry.ts";
 import type { LiveEntry, LiveTree } from "./live-tree.ts";
 import { impliedSequence, nextSequenceOf } from "./sequences.ts";
+import { isTemporary } from "./temporary-acl.ts";
 import { TreeSyncError } from "./tree-store.ts";
 
 /** One step of a plan that makes a subtree match another. The path is absolute. */
@@ -16,18 +17,24 @@ export type NodeChange =
 /** The desired state of a subtree. */
 export interface Source {
   readonly entries: ReadonlyMap<string, Entry>;
-  /** The ancestors of the subtree by absolute path, if the source has them. Only missing ones are written. */
+  /** The ancestors of the subtree by absolute path, if the source has them. Existing ones keep their data and ACL. */
   readonly ancestors?: ReadonlyMap<string, Entry>;
 }
 
-/** Whether a change replaces existing content. Creating a node or raising a sequence counter does not. */
-export const overwrites = ({ what }: Change): boolean => what !== "create" && what !== "sequence";
+/** Whether a change replaces the temporary ACL that an interrupted run left. */
+export const resumes = (change: Change): boolean => change.what === "acl" && isTemporary(change.before.acl);
+
+/** Whether a change replaces existing content. Creating a node, raising a counter or replacing a temporary ACL does not. */
+export const overwrites = (change: Change): boolean =>
+  change.what !== "create" && change.what !== "sequence" && !resumes(change);
 
 export const byPath = (a: Change, b: Change): number => Number(a.path > b.path) - Number(a.path < b.path);
 
 /**
  * Returns all changes that make `live` match `source`, including the creation of missing parents. With `prune`, nodes
  * that are not in the source are deleted. Pass the changes to {@link checkChanges} before showing or applying them.
+ *
+ * @throws TreeSyncError if a node of the source could keep a temporary ACL
  */
 export function planChanges(source: Source, live: LiveTree, { prune }: { readonly prune: boolean }): Change[] {
   const desired = withParents(source.entries, live.entries);
@@ -38,6 +45,17 @@ export function planChanges(source: Source, live: LiveTree, { prune }: { readonl
     changes.push({ what: "create", path, after });
     counters.set(path, { isNew: true, current: 0, desired: after.sequence });
   }
+  for (const [path, after] of source.ancestors ?? []) {
+    if (live.missingAncestors.includes(path)) continue;
+    // An interrupted run may have created this ancestor, and not yet have set its final ACL or raised its counter.
+    const before = live.ancestors.get(path);
+    if (before?.acl === undefined) {
+      rejectIfMayBeTemporary(path, after);
+      continue;
+    }
+    counters.set(path, { isNew: false, current: nextSequenceOf(before.stat), desired: after.sequence });
+    if (isTemporary(before.acl)) changes.push(...updatesOf(path, before, { ...after, omitsData: true }));
+  }
   for (const [key, after] of desired) {
     const path = absolutePath(live.root, key);
     const before = live.entries.get(key);
@@ -47,13 +65,26 @@ export function planChanges(source: Source, live: LiveTree, { prune }: { readonl
       desired: source.entries.get(key)?.sequence,
     });
     if (before === undefined) changes.push({ what: "create", path, after });
-    else if (source.entries.has(key)) changes.push(...updatesOf(path, before, after));
+    else changes.push(...updatesOf(path, before, source.entries.get(key) ?? { data: null, omitsData: true }));
   }
   const extraneous = prune ? deletesOf(live, (key) => key !== "" && !desired.has(key)) : [];
   return [...changes.sort(byPath), ...sequenceChanges(counters, live.ancestorSequence), ...extraneous];
 }
 
+/** Refuses an ancestor whose ACL is unknown, unless a restore can create it without a temporary ACL. */
+function rejectIfMayBeTemporary(path: string, { acl, sequence }: Entry): void {
+  if (acl === undefined || grants(acl, sequence === undefined ? Perms.CREATE : Perms.CREATE | Perms.DELETE)) return;
+  throw new TreeSyncError(
+    `Nothing was changed: cannot check whether ${path} has a temporary ACL from an interrupted restore. Use an identity with the READ or ADMIN permission on it.`,
+  );
+}
+
 function updatesOf(path: string, before: LiveEntry, after: Entry): Change[] {
+  if (after.acl === undefined && isTemporary(before.acl)) {
+    throw new TreeSyncError(
+      `Nothing was changed: ${path} has a temporary ACL from an unfinished copy, and the source has no ACL to replace it. Run that copy again, or set the ACL.`,
+    );
+  }
   const updates: Change[] = [];
   if (!after.omitsData && !sameData(before.data, after.data)) updates.push({ what: "set", path, before, after });
   if (after.acl !== undefined && !sameAcl(before.acl, after.acl)) updates.push({ what: "acl", path, before, after });

@@ -67,6 +67,10 @@ export function sameAcl(a: readonly ACL[] = OPEN_ACL_UNSAFE, b: readonly ACL[] =
   return !hasMaskedHash(a) && keyOf(a) === keyOf(b);
 }
 
+/** Whether one entry of the ACL has all of these permissions. */
+export const grants = (acl: readonly ACL[], needed: number): boolean =>
+  acl.some(({ perms }) => (perms & needed) === needed);
+
 /** Whether the ACL is world:anyone:cdrwa. */
 export const isOpenAcl = (acl: readonly ACL[] = OPEN_ACL_UNSAFE): boolean =>
   acl.length === 1 && acl.every(({ id, perms }) => id.scheme === "world" && perms === Perms.ALL);

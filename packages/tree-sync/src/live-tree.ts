@@ -23,6 +23,8 @@ export interface LiveTree {
   readonly missingAncestors: readonly string[];
   /** If the root does not exist, the sequence counter of its nearest existing ancestor, or 0 if that is unreadable. */
   readonly ancestorSequence: number;
+  /** Those of the requested ancestors that exist and are accessible, by absolute path. Their data is not read. */
+  readonly ancestors: ReadonlyMap<string, LiveEntry>;
 }
 
 export interface TreeOptions {
@@ -30,6 +32,8 @@ export interface TreeOptions {
   readonly lifetimes?: ReadonlyMap<string, Lifetime>;
   /** Whether to include the descendants of the root. The default is true. */
   readonly recursive?: boolean;
+  /** The ancestors to read, by absolute path. Pass those of the source that the subtree is compared with. */
+  readonly ancestors?: ReadonlyMap<string, unknown> | undefined;
 }
 
 /** Reads a subtree, parents first. Fails with the store's error if the root does not exist. */
@@ -66,8 +70,14 @@ export async function collectTree(store: TreeStore, root: string, options: TreeO
   const missingAncestors: string[] = [];
   let ancestorSequence: number | undefined;
   for (let path = root; entries.size === 0 && ancestorSequence === undefined && path !== "/"; path = parentOf(path)) {
-    ancestorSequence = await sequenceIfExists(store, parentOf(path));
-    if (ancestorSequence === undefined) missingAncestors.push(parentOf(path));
+    const stat = await statOf(store, parentOf(path));
+    if (stat === undefined) missingAncestors.push(parentOf(path));
+    else ancestorSequence = stat === "inaccessible" ? 0 : nextSequenceOf(stat);
+  }
+  const ancestors = new Map<string, LiveEntry>();
+  for (const path of options.ancestors?.keys() ?? []) {
+    const stat = await statOf(store, path);
+    if (typeof stat === "object") ancestors.set(path, { data: null, acl: stat.acl, stat });
   }
   return {
     root,
@@ -76,15 +86,15 @@ export async function collectTree(store: TreeStore, root: string, options: TreeO
     skipped,
     missingAncestors,
     ancestorSequence: ancestorSequence ?? 0,
+    ancestors,
   };
 }
 
-async function sequenceIfExists(store: TreeStore, path: string): Promise<number | undefined> {
+async function statOf(store: TreeStore, path: string) {
   try {
-    const stat = await store.stat(path);
-    return stat && nextSequenceOf(stat);
+    return await store.stat(path);
   } catch (error) {
-    if (store.refusalOf(error) === "NOAUTH") return 0;
+    if (store.refusalOf(error) === "NOAUTH") return "inaccessible";
     throw error;
   }
 }

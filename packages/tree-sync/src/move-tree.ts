@@ -1,23 +1,26 @@
 import { toError } from "@vivarium/core/base";
-import { isSpecialPath, parentPath, pathProblem } from "@vivarium/core/protocol";
+import { isSpecialPath, Perms, parentPath, pathProblem } from "@vivarium/core/protocol";
 import { type ApplyOptions, applyChanges, asOneMulti, recheck } from "./apply-changes.ts";
-import { checkChanges, deletesOf, planChanges } from "./changes.ts";
-import { absolutePath, isInside } from "./entry.ts";
+import { checkChanges, deletesOf, overwrites, planChanges, resumes } from "./changes.ts";
+import { absolutePath, grants, isInside } from "./entry.ts";
 import { collectTree, type LiveTree, type TreeOptions } from "./live-tree.ts";
 import { type TreeStore, TreeSyncError } from "./tree-store.ts";
 
 interface CopyOptions extends Pick<TreeOptions, "lifetimes">, Pick<ApplyOptions, "maxSequenceSteps"> {
   readonly from: string;
-  /** A path in the same ensemble that does not exist yet. */
+  /** A path in the same ensemble that does not exist yet, or that has an interrupted copy with temporary ACLs. */
   readonly to: string;
 }
 
 const startOver = ({ from, to }: CopyOptions) => `Nothing was deleted from ${from}. Delete ${to} and try again.`;
 
+const resume = ({ from, to }: CopyOptions) =>
+  `Nothing was deleted from ${from}. Try again. If that reports that ${to} already exists, delete it first.`;
+
 /** Copies a subtree without its ephemeral nodes, and returns the number of nodes. */
 export async function copyTree(store: TreeStore, options: CopyOptions): Promise<number> {
   const { source, creates } = await planCopy(store, options);
-  await applyChanges(store, creates, { ...options, advice: startOver(options) });
+  await applyChanges(store, creates, { ...options, advice: resume(options) });
   return source.entries.size;
 }
 
@@ -51,7 +54,7 @@ export async function moveTree(store: TreeStore, options: CopyOptions): Promise<
     return source.entries.size;
   }
   await requireDeletePermission(store, source).catch((error) => explain(error, "Nothing was changed."));
-  await applyChanges(store, creates, { ...options, advice: startOver(options) });
+  await applyChanges(store, creates, { ...options, advice: resume(options) });
   await requireUnchanged(store, source).catch((error) =>
     explain(error, `The nodes were written to ${to}. ${startOver(options)}`),
   );
@@ -71,9 +74,12 @@ async function planCopy(store: TreeStore, options: CopyOptions) {
     if (path === from || reason !== "ephemeral") throw new TreeSyncError(`Nothing was changed: ${path} is ${reason}.`);
   }
   if (!source.entries.has("")) throw new TreeSyncError(`Node does not exist: ${from}`);
-  const destination = await collectTree(store, to, { recursive: false });
-  if (destination.entries.size > 0) throw new TreeSyncError(`Node already exists: ${to}`);
-  const creates = planChanges(source, destination, { prune: false });
+  // Temporary ACLs can forbid deleting an interrupted copy, so complete it, provided that it is a part of the source.
+  const mayResume = [...source.entries.values()].some(({ acl = [] }) => !grants(acl, Perms.CREATE | Perms.DELETE));
+  const destination = await collectTree(store, to, { recursive: mayResume });
+  const creates = planChanges(source, destination, { prune: true });
+  const isResumable = mayResume && creates.some(resumes) && !creates.some(overwrites);
+  if (destination.entries.size > 0 && !isResumable) throw new TreeSyncError(`Node already exists: ${to}`);
   checkChanges(creates, destination);
   return { source, creates };
 }

@@ -31,8 +31,8 @@ export interface TreeStore {
   readonly hasChroot?: boolean;
   /** Lists a node and optionally its descendants, parents first. Fails with NONODE if the root does not exist. */
   list(root: string, recursive: boolean): AsyncIterable<readonly [path: string, node: StoredNode | "unreadable"]>;
-  /** Returns undefined if the node does not exist. */
-  stat(path: string): Promise<NodeStat | undefined>;
+  /** Returns undefined if the node does not exist. A restore also needs the ACL, to check the parents of its subtree. */
+  stat(path: string): Promise<(NodeStat & { readonly acl?: readonly ACL[] }) | undefined>;
   /** Applies the writes atomically. */
   commit(writes: readonly Write[]): Promise<void>;
   setAcl(path: string, acl: readonly ACL[], aversion: number): Promise<void>;

@@ -36,7 +36,7 @@ export async function exportOf({
 }
 
 export interface ImportPlan {
-  /** New nodes and raised sequence counters. */
+  /** New nodes, raised sequence counters, and the final ACLs that an interrupted import did not set. */
   readonly creates: readonly Change[];
   /** Changes to the data and ACLs of existing nodes. */
   readonly updates: readonly Change[];

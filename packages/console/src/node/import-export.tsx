@@ -94,7 +94,8 @@ export function ImportDialog({ path }: { readonly path: string }) {
             {countOf(validPlan.updates, "set").toLocaleString("en")} with different data,{" "}
             {validPlan.unchanged.toLocaleString("en")} unchanged.
           </p>
-          <ChangeList title="To create:" changes={validPlan.creates} />
+          <ChangeList title="To create:" changes={validPlan.creates.filter(({ what }) => what === "create")} />
+          <ChangeList title="ACLs to finish:" changes={validPlan.creates.filter(({ what }) => what === "acl")} />
           <ChangeList title="ACLs to replace:" changes={validPlan.updates} />
           <ChangeList title="Temporary ACLs during the import:" changes={temporaryAcls(changes)} />
           {validPlan.updates.length > 0 && (

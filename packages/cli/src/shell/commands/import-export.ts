@@ -82,7 +82,8 @@ async function planOf({ file, under, prune }: PlanInput, shell: Shell, source: S
   if (prune && under === undefined)
     throw new ShellUsageError("--prune deletes nodes, so it needs an explicit destination. Add --under PATH.");
   const desired = source ?? (await readSource(file));
-  const live = await collectTree(clientStore(shell.connection, shell), shell.resolve(under));
+  const { ancestors } = desired;
+  const live = await collectTree(clientStore(shell.connection, shell), shell.resolve(under), { ancestors });
   const changes = planChanges(desired, live, { prune });
   checkChanges(changes, live);
   return changes;

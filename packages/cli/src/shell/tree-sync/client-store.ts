@@ -50,7 +50,8 @@ export function clientStore({ zk, hosts }: Ensemble, { signal, progress }: TaskC
     async stat(path) {
       try {
         // Unlike exists, getACL also works with only the ADMIN permission.
-        return (await zk.getACL(path, { signal })).stat;
+        const { stat, acl } = await zk.getACL(path, { signal });
+        return { ...stat, acl };
       } catch (error) {
         if (error instanceof NoNodeError) return undefined;
         throw error;

@@ -359,7 +359,7 @@ for (const [at, { login, acl, temporary }] of [
     await writeFile(file, JSON.stringify({ "/": { acl }, "/child": "x" }));
     for (const name of ["plan", "import -n", "apply"]) {
       const { out } = await runShellScript(server, [...login, `${name} ${file} -u ${path}`]);
-      assert.ok(out.includes(`~ ${path}  temporary ACL: ${temporary}\n`), out);
+      assert.ok(out.includes(`~ ${path}  temporary ACL: ${temporary},ip:0.0.0.0/32:\n`), out);
     }
     const { code, err } = await runShellScript(server, [...login, `import ${file} -u ${path}`]);
     assert.equal(code, 0, err);

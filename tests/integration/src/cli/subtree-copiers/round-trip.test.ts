@@ -4,18 +4,14 @@
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { Readable } from "node:stream";
 import { test } from "node:test";
 import { type ACL, acl, CreateMode, OPEN_ACL_UNSAFE, RequestError, type ZooKeeper } from "@vivarium/client";
 import type { NodeEntry } from "@vivarium/server/internal/data-files";
 import fc from "fast-check";
-import { runShell } from "../../../../../packages/cli/dist/shell/index.js";
-import { Sink } from "../../../../../packages/cli/dist/shell/testing/run-script.js";
-import { cliCommand } from "../../../../../packages/cli/dist/testing/cli-command.js";
-import { FakeTerminal } from "../../../../../packages/cli/dist/testing/fake-terminal.js";
 import * as consoleFiles from "../../../../../packages/console/dist/node/export-format.js";
 import { copySubtree, readSubtree, writeAll } from "../../../../../packages/console/dist/node/subtree.js";
 import { type Fixture, withFixture } from "./copier-fixture.ts";
+import { shell, vivarium } from "./run-copier.ts";
 
 interface Tree {
   readonly data: Uint8Array | null;
@@ -97,29 +93,6 @@ async function create(zk: ZooKeeper, path: string, tree: Tree): Promise<void> {
   for (let i = 0; i < tree.deletedChildren; i++)
     await zk.multi().create(`${path}/gone`, null).delete(`${path}/gone`).commit();
   await zk.setACL(path, tree.acl);
-}
-
-/** Runs a shell command. Rejects with its error output if it fails. */
-async function shell({ hosts, interruption }: Fixture, ...args: string[]): Promise<void> {
-  interruption.signal.throwIfAborted();
-  const errors = new Sink();
-  const code = await runShell({
-    args: [hosts, "--yes", ...args],
-    input: Readable.from([]),
-    output: new Sink(),
-    errors,
-    onStopSignal(stop) {
-      const listener = () => stop("SIGINT");
-      interruption.signal.addEventListener("abort", listener);
-      return () => interruption.signal.removeEventListener("abort", listener);
-    },
-  });
-  if (code !== 0) throw new Error(errors.text);
-}
-
-async function vivarium(name: "backup" | "restore" | "log", ...args: string[]): Promise<void> {
-  const terminal = new FakeTerminal();
-  if ((await cliCommand(name)({ args, terminal, output: new Sink() })) !== 0) throw new Error(terminal.errors);
 }
 
 const fileFor = ({ folder }: Fixture, from: string, format: string) =>
