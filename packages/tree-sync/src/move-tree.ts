@@ -77,8 +77,9 @@ async function planCopy(store: TreeStore, options: CopyOptions) {
   // Temporary ACLs can forbid deleting an interrupted copy, so complete it, provided that it is a part of the source.
   const mayResume = [...source.entries.values()].some(({ acl = [] }) => !grants(acl, Perms.CREATE | Perms.DELETE));
   const destination = await collectTree(store, to, { recursive: mayResume });
-  const creates = planChanges(source, destination, { prune: true });
-  const isResumable = mayResume && creates.some(resumes) && !creates.some(overwrites);
+  const creates = planChanges(source, destination, { prune: false });
+  const isPart = !creates.some(overwrites) && [...destination.entries.keys()].every((key) => source.entries.has(key));
+  const isResumable = mayResume && isPart && creates.some(resumes);
   if (destination.entries.size > 0 && !isResumable) throw new TreeSyncError(`Node already exists: ${to}`);
   checkChanges(creates, destination);
   return { source, creates };

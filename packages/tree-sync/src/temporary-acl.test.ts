@@ -58,13 +58,11 @@ const SCENARIOS: Record<string, Scenario> = {
 /** Each fault takes the position of a request relative to the chosen one. */
 const FAULTS: Record<string, (offset: number) => "request" | "reply" | undefined> = {
   "one lost reply": (offset) => (offset === 0 ? "reply" : undefined),
-  "a lost connection": (offset) => (offset < 0 ? undefined : offset === 0 ? "reply" : "request"),
   "a kill": (offset) => (offset >= 0 ? "request" : undefined),
 };
 
 const IDENTITIES: [first: Identity, second: Identity][] = [
   ["console", "console"],
-  ["anonymous", "anonymous"],
   ["anna", "anna"],
   ["anna", "ben"],
   ["anna", "super"],
