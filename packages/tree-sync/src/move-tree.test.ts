@@ -3,7 +3,7 @@ import { describe, test } from "node:test";
 import { CreateMode, OPEN_ACL_UNSAFE, type ZooKeeper } from "@vivarium/client";
 import { copyTree, moveTree } from "./move-tree.ts";
 import { beforeRequest, type Interceptor, loseRequest, record, useEnsemble } from "./testing/ensemble.ts";
-import { refusal, type Tree } from "./testing/trees.ts";
+import { MARKER, refusal, type Tree } from "./testing/trees.ts";
 
 const SMALL = { "/from": "x", "/from/a": "a" };
 const data = "x".repeat(200_000);
@@ -39,6 +39,12 @@ describe("copyTree and moveTree", () => {
     assert.deepEqual(contentOf(`${top}/from2/to`), { "/": "x world:anyone:cdrwa 1", "/a": "a world:anyone:cdrwa 0" });
   });
 
+  test("a copy that needs no temporary ACL does not read below an existing destination", async () => {
+    const top = await seed({ ...SMALL, "/to": null, "/to/a": null });
+    const run = copyTree(store("anna", loseRequest(/^read .*\/to\/a$/)), pathsIn(top));
+    await assert.rejects(run, refusal(/Node already exists/));
+  });
+
   const readOnly = { acl: ["world:anyone:r"] };
   const REFUSALS: [title: string, more: Tree, from: string, to: string, message: RegExp][] = [
     ["an invalid destination", {}, "/from", "/to/", /Invalid destination/],
@@ -47,7 +53,13 @@ describe("copyTree and moveTree", () => {
     ["a missing source", {}, "/missing", "/to", /Node does not exist/],
     ["an existing destination", { "/to": "x" }, "/from", "/to", /Node already exists/],
     ["an equal read-only destination", { "/a": readOnly, "/b": readOnly }, "/a", "/b", /Node already exists/],
-    ["a destination with an unreadable child", { "/to": "x", "/to/a": { acl: ["auth::w"] } }, "/from", "/to", /exists/],
+    [
+      "an unfinished copy of a source that needs a temporary ACL, unlike this one",
+      { "/to": { data: "x", acl: ["world:anyone:cra", MARKER] }, "/to/other": null },
+      "/from",
+      "/to",
+      /Node already exists/,
+    ],
     ["an ephemeral source", {}, "/lock", "/to", /Nothing was changed: .*\/lock is ephemeral.$/],
     ["an ephemeral destination", {}, "/from", "/lock", /\/lock is ephemeral, so it cannot be replaced/],
     [

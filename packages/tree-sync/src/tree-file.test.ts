@@ -116,6 +116,9 @@ const INVALID_FILES: [file: string, text: string | Uint8Array, message: RegExp][
 for (const [file, text, message] of INVALID_FILES)
   test(`${file} with ${JSON.stringify(text)} is refused`, () => assert.rejects(read(text, file), refusal(message)));
 
+test("a missing document is refused", () =>
+  assert.throws(() => entriesOf(undefined, "file"), refusal(/must contain a map/)));
+
 const id = { scheme: "ip", id: "::1" };
 
 const INVALID_VALUES: [values: unknown[], message: RegExp][] = [
