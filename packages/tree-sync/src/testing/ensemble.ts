@@ -19,7 +19,7 @@ export type Identity = "console" | "anonymous" | "anna" | "ben" | "super";
 /** Returns the ACL entry of a user, without the permissions. */
 export const digestOf = (user: Identity): string => `digest:${digestACL(user, "password").id.id}`;
 
-export const passThrough: Interceptor = (_, send) => send();
+const passThrough: Interceptor = (_, send) => send();
 
 /** Starts a server for the tests of the enclosing suite. */
 export function useEnsemble() {
