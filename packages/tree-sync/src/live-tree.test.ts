@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { CreateMode } from "@vivarium/client";
+import { absolutePath } from "./entry.ts";
 import { collectTree } from "./live-tree.ts";
 import { beforeRequest, loseRequest, useEnsemble } from "./testing/ensemble.ts";
+import type { TreeStore } from "./tree-store.ts";
 
 describe("collectTree", () => {
   const { client, store, seed } = useEnsemble();
@@ -58,6 +60,16 @@ describe("collectTree", () => {
       assert.deepEqual([missingAncestors, ancestorSequence], [[`${root}/a/b`, `${root}/a`], sequence]);
     });
   }
+
+  test("stops at the root of a chroot that does not exist", async () => {
+    const inner = store("anna", loseRequest(/^stat/, 3));
+    const chrooted: TreeStore = {
+      ...inner,
+      list: (path, recursive) => inner.list(absolutePath("/missing", path), recursive),
+      stat: () => inner.stat("/missing"),
+    };
+    assert.deepEqual((await collectTree(chrooted, "/a/b")).missingAncestors, ["/a", "/"]);
+  });
 
   test("does not take a failed read for a missing or inaccessible node", async () => {
     const root = await seed({ "/a": null });
