@@ -9,6 +9,7 @@ import type { HttpBindings } from "@hono/node-server";
 import { hasUnknownHost, type PeerCertificate } from "@vivarium/core/runtime";
 import { type Context, Hono } from "hono";
 import type { ServerConfig } from "../config/index.ts";
+import type { ServerStatus } from "../service/index.ts";
 import type { Caller } from "./authorize.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { allCommands, commandsByName } from "./commands/all-commands.ts";
@@ -17,7 +18,7 @@ import { jsonResponse } from "./json-response.ts";
 type Env = { Bindings: HttpBindings };
 
 /** The routes below `admin.commandURL`. */
-export function commandRoutes(commands: CommandRunner, config: ServerConfig): Hono<Env> {
+export function commandRoutes(commands: CommandRunner, { config, onCommandException }: ServerStatus): Hono<Env> {
   const path = config.adminCommandUrl;
   const router = new Hono<Env>();
   const links = listOfCommands(path);
@@ -29,13 +30,16 @@ export function commandRoutes(commands: CommandRunner, config: ServerConfig): Ho
       name,
       method: c.req.method === "POST" ? "POST" : "GET",
       query: new URL(c.req.url).searchParams,
-      body: c.req.raw.body,
+      // `c.req.raw.body` would move the body into the queue of a web stream, which has no limit in bytes. This iterator
+      // reads only on demand, and leaves the connection open for the response if a command stops reading.
+      body: c.env.incoming.iterator({ destroyOnReturn: false }),
       caller: await callerOf(config, c),
     });
     const { status = 200, headers = {}, data, stream } = response;
     if (stream !== undefined) return c.body(stream, 200, { "content-type": "application/octet-stream", ...headers });
     const { error = null, ...rest } = data ?? {};
-    return jsonResponse({ ...rest, command: name, error }, { status, headers });
+    const onLateException = (thrown: unknown) => onCommandException({ name, changesState: false }, thrown);
+    return jsonResponse({ ...rest, command: name, error }, { status, headers, onLateException });
   });
   router.all(`${path}/*`, (c) => c.body(null, 405, { allow: "GET, HEAD, POST" }));
   return router;

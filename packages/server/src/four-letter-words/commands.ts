@@ -95,14 +95,10 @@ export function answerFourLetterWord(
 }
 
 function respond(context: FourLetterWordContext, connection: ClientConnection, name: string): void {
-  const text = answer(context, name);
+  const text = confinedAnswer(context, name);
   if (typeof text === "string") finish(connection, name, text);
-  else if (text instanceof Promise) {
-    text.then(
-      (response) => finish(connection, name, response),
-      (error) => connection.close(String(error)),
-    );
-  } else if (context.server !== null) streamResponse(connection, name, text, context.server);
+  else if (text instanceof Promise) void text.then((response) => finish(connection, name, response));
+  else if (context.server !== null) streamResponse(connection, name, text, context.server);
 }
 
 /**
@@ -151,6 +147,28 @@ function sendPiece(connection: ClientConnection, name: string, chunks: Generator
 function finish(connection: ClientConnection, name: string, text: string): void {
   connection.sendBuffer.send(Buffer.from(text, "utf8"));
   connection.close(`four-letter word ${name}`);
+}
+
+/** Runs a command. If it throws, at once or later, the response ends with a line that says so. */
+function confinedAnswer(context: FourLetterWordContext, name: string): Answer {
+  const fail = (thrown: unknown): string => {
+    context.onCommandException({ name, changesState: false }, thrown);
+    return `${name} failed because of an internal error; see the server's log.\n`;
+  };
+  function* confined(chunks: Generator<string, void, void>): Generator<string, void, void> {
+    try {
+      yield* chunks;
+    } catch (thrown) {
+      yield fail(thrown);
+    }
+  }
+  try {
+    const text = answer(context, name);
+    if (typeof text === "string") return text;
+    return text instanceof Promise ? text.catch(fail) : confined(text);
+  } catch (thrown) {
+    return fail(thrown);
+  }
 }
 
 function answer(context: FourLetterWordContext, name: string): Answer {

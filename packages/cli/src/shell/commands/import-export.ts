@@ -89,7 +89,8 @@ async function planOf(
     throw new ShellUsageError("--prune deletes nodes, so it needs an explicit destination. Add --under PATH.");
   await source?.checkEnsemble?.(shell);
   const desired = source ?? (await readSource(file));
-  const live = await collectTree(clientStore(shell.connection, shell), shell.resolve(under));
+  const { ancestors } = desired;
+  const live = await collectTree(clientStore(shell.connection, shell), shell.resolve(under), { ancestors });
   const changes = planChanges(desired, live, { prune, noPreserveRoot });
   checkChanges(changes, live);
   return changes;
