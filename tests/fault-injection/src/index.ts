@@ -1,5 +1,7 @@
 // Fault-injection tests against real server processes: crashes, malformed input and resource exhaustion.
+export { parseRestrictions } from "./abuse/http-grammar.ts";
 export { runAbuseTest } from "./abuse/run-abuse-test.ts";
+export { runHttpAbuseTest } from "./abuse/run-http-abuse-test.ts";
 export { runBackupCrashTest } from "./crash/backup-crash.ts";
 export { runEnsembleCrashTest } from "./crash/ensemble-crash.ts";
 export { createWriters } from "./crash/harness.ts";

@@ -9,6 +9,9 @@ export interface Target {
   readonly port: number;
   readonly adminPort: number;
   readonly gatewayPort: number;
+  readonly metricsPort?: number;
+  /** Whether the admin port and the gateway use TLS. */
+  readonly tls?: boolean;
 }
 
 /** The znodes that are created before the tree is filled. */
@@ -135,7 +138,6 @@ export function allAttacks(): Attack[] {
         attacker.session(...times(8, () => deepWrite)).resume();
       },
     },
-    { name: "idle admin connections", holdMs: 5000, round: (a) => times(150, () => a.send(a.target.adminPort)) },
     {
       name: "unread admin responses",
       holdMs: 5000,
@@ -154,11 +156,10 @@ export function allAttacks(): Attack[] {
       name: "sign-ins",
       holdMs: 3000,
       round: (a) =>
-        times(10, () => {
+        times(80, () => {
           const headers = ["Content-Type: application/json"];
-          const body = () => JSON.stringify({ user: `user${++serial}`, password: "password" });
-          const requests = times(8, () => http("POST", "/v1/sign-in", { headers, body: body() }));
-          return a.send(a.target.gatewayPort, ...requests).resume();
+          const body = JSON.stringify({ user: `user${++serial}`, password: "password" });
+          return a.send(a.target.gatewayPort, http("POST", "/v1/sign-in", { headers, body })).resume();
         }),
     },
   ];

@@ -1,15 +1,12 @@
-import { once, setMaxListeners } from "node:events";
+import { setMaxListeners } from "node:events";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
-import { get, type IncomingMessage } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ErrorCode } from "@vivarium/core/protocol";
-import { auth, create, getData, type Request, setData } from "@vivarium/test-support";
+import { create } from "@vivarium/test-support";
 import {
   CheckingClient,
-  fourLetterWord,
   freePort,
   ServerProcess,
   type Settings,
@@ -27,6 +24,8 @@ import {
   LONG_NODE,
   type Target,
 } from "./attacks.ts";
+import { checkPeakMemory, megabytes, metricsOf } from "./server-memory.ts";
+import { expectOk, GOOD_BYTES, runClientRound, wellBehavedClients } from "./well-behaved-clients.ts";
 
 /**
  * How long a follower is paused. It exceeds syncLimit, so that the leader first buffers proposals for the follower,
@@ -157,11 +156,7 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
         attacker: new Attacker(target, attackSpec.sharesAddress ? "127.0.0.1" : `127.0.1.${i + 1}`),
       };
     });
-    const clients = wellBehavedClients(client, target, deadlineMs).map((client) => ({
-      ...client,
-      rounds: 0,
-      longestMs: 0,
-    }));
+    const clients = wellBehavedClients(client, target, deadlineMs);
     const stalled = isEnsemble ? servers.slice(-1) : [];
     const rounds: (() => Promise<unknown>)[] = [
       ...attackers.map(({ attackSpec, attacker }) => attackRound(attackSpec, attacker, finished.signal)),
@@ -182,7 +177,7 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
 
     const idle = attackers.find(({ attacker }) => attacker.connections === 0);
     if (idle !== undefined) throw new Error(`the attack "${idle.attackSpec.name}" never reached the server`);
-    const counts = (await metricsOf(target, deadlineMs)).matchAll(/^zk_memory_budget_\w+_shed_count\t(\d+)$/gm);
+    const counts = (await metricsOf(target.port, deadlineMs)).matchAll(/^zk_memory_budget_\w+_shed_count\t(\d+)$/gm);
     const shed = [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
     if (shed === 0)
       throw new Error("the memory budget was never exhausted, so this run is inconclusive; run it for longer");
@@ -209,7 +204,7 @@ async function fillTree(client: CheckingClient, limitBytes: number): Promise<num
     ...Array.from({ length: DEEP_LEVELS - 1 }, (_, level) => create(deepNode(level + 1))),
     create(deepNode(DEEP_LEVELS), { data: new Uint8Array(DEEP_BYTES) }),
     create(LARGE_NODE, { data: new Uint8Array(LARGE_BYTES) }),
-    create("/good", { data: new Uint8Array(FILL_BYTES) }),
+    create("/good", { data: new Uint8Array(GOOD_BYTES) }),
   ];
   await Promise.all(setup.map((request) => expectOk(client, request)));
   const data = new Uint8Array(FILL_BYTES);
@@ -226,101 +221,6 @@ async function fillTree(client: CheckingClient, limitBytes: number): Promise<num
   throw new Error(`the server accepted ${megabytes(created * FILL_BYTES)} of data, which is its entire memoryLimit`);
 }
 
-interface WellBehavedClient {
-  readonly name: string;
-  /** @throws Error if a response is incorrect. */
-  round(): Promise<unknown>;
-}
-
-function wellBehavedClients(
-  client: CheckingClient,
-  { port, adminPort, gatewayPort }: Target,
-  deadlineMs: number,
-): WellBehavedClient[] {
-  const data = new Uint8Array(FILL_BYTES);
-  const login = { Authorization: `Basic ${btoa("alice:secret")}` };
-  return [
-    {
-      name: "long-lived session",
-      async round() {
-        const { events } = client;
-        for (const request of [getData("/good", true), setData("/good", data), getData(LARGE_NODE)]) {
-          await expectOk(client, request);
-        }
-        if (client.events !== events + 1) throw new Error("a watch did not fire");
-      },
-    },
-    {
-      name: "new session with a login",
-      async round() {
-        const fresh = await CheckingClient.connect({ port, sessionTimeoutMs: deadlineMs });
-        try {
-          // Send the auth request first. Its reply has zxid 0, which would fail the client's zxid order check after
-          // another reply.
-          for (const request of [auth("digest", "alice:secret"), getData("/good")]) await expectOk(fresh, request);
-        } finally {
-          fresh.destroy();
-        }
-      },
-    },
-    ...httpClients("/livez", `http://127.0.0.1:${adminPort}/livez`, {}),
-    ...httpClients("gateway login", `http://127.0.0.1:${gatewayPort}/v1/nodes/good`, login),
-  ];
-}
-
-/** One client reuses its connection. The other passes through the port's accept queue each time, as a probe does. */
-function httpClients(name: string, url: string, headers: Record<string, string>): WellBehavedClient[] {
-  return [
-    {
-      name,
-      async round() {
-        const response = await fetch(url, { headers });
-        expectHttpOk(response.status, await response.text());
-      },
-    },
-    {
-      name: `${name} on a new connection`,
-      async round() {
-        const [response] = (await once(get(url, { headers, agent: false }), "response")) as [IncomingMessage];
-        expectHttpOk(response.statusCode, await text(response));
-      },
-    },
-  ];
-}
-
-async function expectOk(client: CheckingClient, request: Request): Promise<void> {
-  const { err } = await client.send(request);
-  if (err !== ErrorCode.OK) throw new Error(`a request with op code ${request.type} failed with error ${err}`);
-}
-
-function expectHttpOk(status: number | undefined, body: string): void {
-  if (status !== 200) throw new Error(`status ${status}: ${body}`);
-}
-
-async function runClientRound(
-  client: WellBehavedClient & { rounds: number; longestMs: number },
-  deadlineMs: number,
-): Promise<void> {
-  const startMs = performance.now();
-  let timer: NodeJS.Timeout | undefined;
-  const deadline = new Promise((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no response within ${deadlineMs} ms`)), deadlineMs);
-  });
-  try {
-    await Promise.race([client.round(), deadline]);
-  } catch (error) {
-    const { message, cause = "" } = error as Error;
-    throw new Error(
-      `the well-behaved client "${client.name}" lost service after ${client.rounds} rounds: ${message} ${cause}`,
-    );
-  } finally {
-    clearTimeout(timer);
-  }
-  client.rounds++;
-  client.longestMs = Math.max(client.longestMs, performance.now() - startMs);
-  await sleep(200);
-}
-
 function attackRound(attackSpec: Attack, attacker: Attacker, finished: AbortSignal): () => Promise<void> {
   return async () => {
     await attackSpec.round(attacker);
@@ -334,35 +234,6 @@ async function stall(follower: ServerProcess, finished: AbortSignal): Promise<vo
   await pause(FOLLOWER_STALL_MS, finished);
   follower.signal("SIGCONT");
   await pause(FOLLOWER_RUN_MS, finished);
-}
-
-/**
- * Returns the server's peak resident memory.
- *
- * @throws Error if the server has exited or has ever exceeded the limit.
- */
-function checkPeakMemory(server: ServerProcess, limitBytes: number): number {
-  const { ended, port, peakResidentBytes: peak } = server;
-  if (ended) throw new Error(`the server on port ${port} has exited`);
-  if (peak === undefined)
-    throw new Error(`cannot read the peak memory of the server on port ${port}; this test needs Linux`);
-  if (peak > limitBytes) {
-    throw new Error(`the server on port ${port} used ${megabytes(peak)}; its memoryLimit is ${megabytes(limitBytes)}`);
-  }
-  return peak;
-}
-
-/** Returns the output of `mntr`. Retries while the server is still closing the attackers' connections. */
-async function metricsOf({ port }: Target, deadlineMs: number): Promise<string> {
-  const untilMs = performance.now() + deadlineMs;
-  for (;;) {
-    try {
-      return await fourLetterWord(port, "mntr");
-    } catch (error) {
-      if (performance.now() > untilMs) throw error;
-      await sleep(100);
-    }
-  }
 }
 
 /** Deletes old snapshots and logs. A ten-minute run writes about 20 GB, and autopurge runs at most once an hour. */
@@ -381,8 +252,4 @@ function purge(directory: string): void {
 function pause(delayMs: number, finished: AbortSignal): Promise<void> {
   // It rejects only when it is aborted.
   return sleep(delayMs, undefined, { signal: finished }).catch(() => {});
-}
-
-function megabytes(bytes: number): string {
-  return `${Math.round(bytes / 2 ** 20)} MB`;
 }
