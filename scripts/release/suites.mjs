@@ -71,6 +71,12 @@ export const suites = [
   // The long deadline keeps the speed of the machine out of the result.
   { name: "abuse", commands: [ensembleAbuse, "npm run abuse -- --seconds 600 --deadline-seconds 60"] },
   {
+    name: "abuse-http",
+    commands: ["20.19", "24"].map(
+      (version) => `npm run abuse -- --http --node ${version} --seconds 900 --deadline-seconds 60`,
+    ),
+  },
+  {
     name: "fuzz",
     commands: ["npm run fuzz -- --only frames --frames 200000 --seed 1", 'npm run fuzz -- --seed "$RANDOM"'],
   },

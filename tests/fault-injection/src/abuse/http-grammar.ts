@@ -42,6 +42,13 @@ const ROUTES = {
   ],
 } as const;
 
+/** Routes whose response to GET is large or never ends, so that later requests have to wait. */
+const OPENING_ROUTES = {
+  admin: ["/metrics"],
+  metrics: ["/metrics"],
+  gateway: ["/v1/events/abuse", "/v1/events/good", "/v1/events/abuse?wait=30", `/v1/nodes${LARGE_NODE}`],
+} as const;
+
 /** Makes the request target long. Some responses repeat it, and escaping enlarges it further. */
 const PADDINGS = {
   none: "",
@@ -73,9 +80,8 @@ const DIMENSIONS = {
   /** Whether the admin port and the gateway use TLS. The metrics port has none. */
   tls: [false, true],
   port: ["admin", "admin", "gateway", "gateway", "metrics"],
-  /** The number of plain GET requests that come first. Later requests wait if one of the responses does not end. */
-  openings: [0, 0, 0, 1, 1, 3],
-  openingPadding: ["none", "none", "none", "escapes"],
+  /** The number of plain GET requests that come first. */
+  openings: [0, 0, 0, 1, 1, 1, 3],
   method: [...often(4, "GET"), ...often(6, "POST"), "PUT", "PUT", "DELETE", "HEAD", "OPTIONS", "CONNECT"],
   padding: [...often(6, "none"), ...often(4, "escapes"), "letters", "segments", "query"],
   version: [...often(15, "1.1"), "1.0"],
@@ -138,8 +144,9 @@ export function drawShape(random: SeededRandom, restrictions: Restrictions): Sha
     return pick(random, weighted.length > 0 ? weighted : allowed);
   };
   const shape = Object.fromEntries(Object.entries(DIMENSIONS).map(([name, values]) => [name, draw(name, values)]));
-  const routes = ROUTES[shape["port"] as Shape["port"]];
-  return { ...shape, route: draw("route", routes), openingRoute: draw("openingRoute", routes) } as Shape;
+  const port = shape["port"] as Shape["port"];
+  const routes = { route: draw("route", ROUTES[port]), openingRoute: draw("openingRoute", OPENING_ROUTES[port]) };
+  return { ...shape, ...routes } as Shape;
 }
 
 /** The limits of an encoded body. A body with tiny chunks or long extensions is shortened to fit. */
@@ -154,7 +161,7 @@ let users = 0;
  */
 export function compile(shape: Shape): (maxBytes: number) => Generator<Buffer> {
   const body = bodyOf(shape);
-  const opening = { ...shape, ...PLAIN_GET, route: shape.openingRoute, padding: shape.openingPadding };
+  const opening = { ...shape, ...PLAIN_GET, route: shape.openingRoute };
   const filler = fields(shape.headers, shape.headerBytes);
   return function* (maxBytes) {
     if (shape.ending === "idle") return;
@@ -171,7 +178,7 @@ export function compile(shape: Shape): (maxBytes: number) => Generator<Buffer> {
   };
 }
 
-const PLAIN_GET = { method: "GET", version: "1.1", expect: "none", special: "none", framing: "none" } as const;
+const PLAIN_GET = { method: "GET", padding: "none", version: "1.1", expect: "none", special: "none", framing: "none" } as const;
 
 function fields(count: number, valueBytes: number): string {
   return count === 0 ? "" : `a:${"b".repeat(Math.ceil(valueBytes / count))}\r\n`.repeat(count);

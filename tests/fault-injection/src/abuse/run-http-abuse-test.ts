@@ -37,11 +37,9 @@ interface Effort {
 const PROBE: Effort = { connections: 1, bytesPerConnection: 300_000, sendMs: 1000 };
 /** It has more connections than the admin and metrics ports admit. */
 const FLOOD: Effort = { connections: 300, bytesPerConnection: 50_000, sendMs: 2000 };
-/** The steps in which a shape is repeated for as long as its connections hold too much. */
-const ESCALATION: readonly Effort[] = [
-  { connections: 4, bytesPerConnection: 300_000, sendMs: 2000 },
-  { connections: 120, bytesPerConnection: 1_000_000, sendMs: 20_000 },
-];
+/** It tells a suspect from noise. */
+const RETRY: Effort = { connections: 4, bytesPerConnection: 300_000, sendMs: 2000 };
+const FULL: Effort = { connections: 120, bytesPerConnection: 1_000_000, sendMs: 15_000 };
 
 export interface HttpAbuseOptions {
   readonly seconds: number;
@@ -111,7 +109,7 @@ class ServerRun {
     this.#server = new ServerProcess({
       port: target.port,
       dataDir: this.#dataDir,
-      settings: { ...settingsOf(target), memoryLimit: options.limitBytes },
+      settings: settingsOf(target, options),
       preload: new URL("./report-live-memory.js", import.meta.url),
       onLine: (line) => {
         if (line.startsWith("live memory: ")) this.#reports.emit("live", Number(line.split(": ")[1]));
@@ -169,13 +167,14 @@ class ServerRun {
     let [rounds, floods, suspects] = [0, 0, 0];
     do {
       for (const shape of await this.#findSuspects(Array.from({ length: SHAPES_PER_ROUND }, draw))) {
+        if (!(await this.#isSuspect(shape, RETRY))) continue;
         suspects++;
-        await this.#escalate(shape);
+        await this.#checkBound(shape);
       }
       if (rounds++ % ROUNDS_PER_FLOOD !== 0) continue;
       floods++;
       const shape = draw();
-      if (await this.#holdsTooMuch(shape, FLOOD)) await this.#escalate(shape);
+      if (await this.#isSuspect(shape, FLOOD)) await this.#checkBound(shape);
     } while (performance.now() < endMs);
     return `${rounds * SHAPES_PER_ROUND} shapes, ${suspects} suspects, ${floods} floods`;
   }
@@ -196,17 +195,29 @@ class ServerRun {
     return suspects;
   }
 
-  /** @throws Error if the shape holds too much at every step. */
-  async #escalate(shape: Shape): Promise<void> {
-    for (const effort of ESCALATION) if (!(await this.#holdsTooMuch(shape, effort))) return;
-    throw new Error(`each connection holds more than ${CONNECTION_BYTES} bytes that are not charged to the budget`);
+  /** Returns whether the connections seem to hold too much. A charge can change while it is measured. */
+  async #isSuspect(shape: Shape, effort: Effort): Promise<boolean> {
+    const { idle, held } = await this.#repeat(shape, effort);
+    return unchargedGrowth(idle, held) > NOISE_BYTES + effort.connections * CONNECTION_BYTES;
   }
 
-  async #holdsTooMuch(shape: Shape, effort: Effort): Promise<boolean> {
+  /** @throws Error if the connections hold more than the entire budget and their fixed amount. */
+  async #checkBound(shape: Shape): Promise<void> {
+    const { idle, held } = await this.#repeat(shape, FULL);
+    const heldBytes = held.liveBytes - idle.liveBytes;
+    const allowedBytes = BUDGET_BYTES + FULL.connections * CONNECTION_BYTES;
+    if (heldBytes <= allowedBytes) return;
+    throw new Error(
+      `${FULL.connections} connections hold ${megabytes(heldBytes)}, of which the server has charged ` +
+        `${megabytes(held.chargedBytes)} to its memory budget; expected at most ${megabytes(allowedBytes)}`,
+    );
+  }
+
+  async #repeat(shape: Shape, effort: Effort): Promise<{ idle: Memory; held: Memory }> {
     const idle = await this.#measure();
     const held = await this.#send([shape], effort);
     for (const attack of this.#attacks) attack.close();
-    return unchargedGrowth(idle, held) > NOISE_BYTES + effort.connections * CONNECTION_BYTES;
+    return { idle, held };
   }
 
   /** Starts an attack for each shape, and returns the server's memory while it holds their connections. */
@@ -240,10 +251,12 @@ class ServerRun {
   }
 }
 
-function settingsOf({ adminPort, metricsPort, gatewayPort, tls, auth }: HttpTarget): Settings {
+function settingsOf({ adminPort, metricsPort, gatewayPort, tls, auth }: HttpTarget, { limitBytes, deadlineMs }: HttpAbuseOptions): Settings {
   return {
+    memoryLimit: limitBytes,
     bufferMemoryLimit: BUDGET_BYTES,
     preAllocSize: 0,
+    forceSync: "no",
     "4lw.commands.whitelist": "mntr",
     "admin.serverAddress": "127.0.0.1",
     "admin.serverPort": adminPort,
@@ -257,6 +270,8 @@ function settingsOf({ adminPort, metricsPort, gatewayPort, tls, auth }: HttpTarg
       "ssl.keyStore.location": stores["ssl.keyStore.location"],
       "ssl.quorum.keyStore.location": stores["ssl.keyStore.location"],
       "ssl.clientAuth": "none",
+      "ssl.handshakeDetectionTimeoutMillis": deadlineMs,
+      "ssl.quorum.handshakeDetectionTimeoutMillis": deadlineMs,
       "admin.forceHttps": "true",
       "gateway.https": "true",
     }),
