@@ -81,9 +81,9 @@ const DIMENSIONS = {
   tls: [false, true],
   port: ["admin", "admin", "gateway", "gateway", "metrics"],
   /** The number of plain GET requests that come first. */
-  openings: [0, 0, 0, 1, 1, 1, 3],
-  method: [...often(4, "GET"), ...often(6, "POST"), "PUT", "PUT", "DELETE", "HEAD", "OPTIONS", "CONNECT"],
-  padding: [...often(6, "none"), ...often(4, "escapes"), "letters", "segments", "query"],
+  openings: [...often(5, 0), ...often(4, 1), 3],
+  method: [...often(4, "GET"), ...often(9, "POST"), "PUT", "PUT", "DELETE", "HEAD", "OPTIONS", "CONNECT"],
+  padding: [...often(9, "none"), ...often(9, "escapes"), "letters", "segments", "query"],
   version: [...often(15, "1.1"), "1.0"],
   headers: [...often(6, 0), 90, 90, 110, 1100, 1100, 2100],
   /** The total size of the values of those headers. */
@@ -93,20 +93,20 @@ const DIMENSIONS = {
   expect: [...often(5, "none"), "100-continue", "unknown", "unknown"],
   special: [...often(14, "none"), "upgrade", "close", "keepAlive", "compression", "json", "crossSite"],
   credentials: ["none", "none", "one user", "many users"],
-  framing: [...often(10, "chunked"), ...often(3, "length"), ...often(3, "none"), "both"],
-  bodyBytes: [100, 16_000, 16_000, 16_000, 65_000, 65_000, 1_000_000],
+  framing: [...often(18, "chunked"), ...often(3, "length"), ...often(3, "none"), "both"],
+  bodyBytes: [100, ...often(8, 16_000), 65_000, 65_000, 1_000_000],
   content: ["text", "json"],
-  chunkBytes: [1, 1, 1, 1, 1, 16, 1000, 1_000_000],
-  extensionBytes: [...often(10, 0), 10, 16_000],
+  chunkBytes: [...often(8, 1), 16, 1000, 1_000_000],
+  extensionBytes: [...often(14, 0), 10, 16_000],
   trailers: [...often(8, 0), 1, 90, 2100],
   /** The most requests that follow the openings. The connection never waits for a response. */
   requests: [1, 1, 1, 2, 2, 3, 100, 100_000],
   /** The pause after each head and each body. Without one, they arrive together. */
   pauseMs: [0, 0, 5, 50],
   /** The size of each write, and so of each TCP segment or TLS record. */
-  writeBytes: [...often(9, 1_000_000), 1000, 6, 1],
-  reading: [...often(6, "never"), "slowly", "at once"],
-  window: [...often(5, "small"), "default"],
+  writeBytes: [...often(17, 1_000_000), 1000, 6, 1],
+  reading: [...often(10, "never"), "slowly", "at once"],
+  window: [...often(9, "small"), "default"],
   ending: [...often(6, "stay"), "half-close", "half-close", "stall in head", "stall in body", "stall in body", "idle"],
 } as const;
 
