@@ -73,9 +73,13 @@ function httpClients(name: string, url: string, headers: Record<string, string>)
     return {
       name: keepAlive ? name : `${name} on a new connection`,
       async round() {
-        const [response] = (await once(get(url, options), "response")) as [http.IncomingMessage];
-        const body = await text(response);
-        if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}: ${body}`);
+        for (;;) {
+          const [response] = (await once(get(url, options), "response")) as [http.IncomingMessage];
+          const body = await text(response);
+          if (response.statusCode === 200) return;
+          // The gateway's own timeout may be shorter than the deadline of the test.
+          if (response.statusCode !== 504) throw new Error(`status ${response.statusCode}: ${body}`);
+        }
       },
     };
   });
