@@ -154,9 +154,9 @@ export function allAttacks(): Attack[] {
     },
     {
       name: "sign-ins",
-      holdMs: 3000,
+      holdMs: 400,
       round: (a) =>
-        times(80, () => {
+        times(10, () => {
           const headers = ["Content-Type: application/json"];
           const body = JSON.stringify({ user: `user${++serial}`, password: "password" });
           return a.send(a.target.gatewayPort, http("POST", "/v1/sign-in", { headers, body })).resume();

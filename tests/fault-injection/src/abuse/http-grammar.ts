@@ -178,7 +178,14 @@ export function compile(shape: Shape): (maxBytes: number) => Generator<Buffer> {
   };
 }
 
-const PLAIN_GET = { method: "GET", padding: "none", version: "1.1", expect: "none", special: "none", framing: "none" } as const;
+const PLAIN_GET = {
+  method: "GET",
+  padding: "none",
+  version: "1.1",
+  expect: "none",
+  special: "none",
+  framing: "none",
+} as const;
 
 function fields(count: number, valueBytes: number): string {
   return count === 0 ? "" : `a:${"b".repeat(Math.ceil(valueBytes / count))}\r\n`.repeat(count);

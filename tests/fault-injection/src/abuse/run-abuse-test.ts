@@ -5,12 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { create } from "@vivarium/test-support";
-import {
-  CheckingClient,
-  freePort,
-  ServerProcess,
-  type Settings,
-} from "@vivarium/test-support/processes";
+import { CheckingClient, freePort, ServerProcess, type Settings } from "@vivarium/test-support/processes";
 import { createEnsemble } from "../support/create-ensemble.ts";
 import {
   type Attack,

@@ -251,7 +251,10 @@ class ServerRun {
   }
 }
 
-function settingsOf({ adminPort, metricsPort, gatewayPort, tls, auth }: HttpTarget, { limitBytes, deadlineMs }: HttpAbuseOptions): Settings {
+function settingsOf(
+  { adminPort, metricsPort, gatewayPort, tls, auth }: HttpTarget,
+  { limitBytes, deadlineMs }: HttpAbuseOptions,
+): Settings {
   return {
     memoryLimit: limitBytes,
     bufferMemoryLimit: BUDGET_BYTES,

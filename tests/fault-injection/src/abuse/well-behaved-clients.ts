@@ -90,10 +90,7 @@ export async function expectOk(client: CheckingClient, request: Request): Promis
   if (err !== ErrorCode.OK) throw new Error(`a request with op code ${request.type} failed with error ${err}`);
 }
 
-export async function runClientRound(
-  client: WellBehavedClient,
-  deadlineMs: number,
-): Promise<void> {
+export async function runClientRound(client: WellBehavedClient, deadlineMs: number): Promise<void> {
   const startMs = performance.now();
   let timer: NodeJS.Timeout | undefined;
   const deadline = new Promise((_, reject) => {
