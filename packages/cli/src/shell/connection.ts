@@ -1,6 +1,9 @@
 import { type ClientOptions, type SessionEvent, type SessionState, ZooKeeper } from "@vivarium/client";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
 
+/** A command needs a session, and the shell has none. */
+export class NotConnectedError extends ShellUsageError {}
+
 export interface ConnectionOptions {
   readonly hosts: string;
   readonly client: ClientOptions;
@@ -9,10 +12,11 @@ export interface ConnectionOptions {
 
 /**
  * The shell's ZooKeeper client. It is created on first use, replaced by `connect`, and removed by `close`. The client
- * reconnects automatically. If the session expires, the client opens a new one and restores its watches.
+ * reconnects automatically. If the session expires, the client opens a new one and restores its watches, unless
+ * `renewSession` is false.
  */
 export class Connection {
-  #hosts: string;
+  #hosts: string | undefined;
   readonly #options: ConnectionOptions;
   #zk: ZooKeeper | undefined;
   #isClosed = false;
@@ -22,8 +26,14 @@ export class Connection {
     this.#hosts = options.hosts;
   }
 
-  /** The connect string: "host:port,host:port/chroot". */
+  /**
+   * The connect string: "host:port,host:port/chroot".
+   *
+   * @throws NotConnectedError after `forgetServers`
+   */
   get hosts(): string {
+    if (this.#hosts === undefined)
+      throw new NotConnectedError("Not connected: the last connect failed. Use connect HOSTS to open a new session.");
     return this.#hosts;
   }
 
@@ -40,11 +50,12 @@ export class Connection {
   /**
    * The client. Its calls wait until the session is established.
    *
-   * @throws ShellUsageError after `close`
+   * @throws NotConnectedError after `close`
    */
   get zk(): ZooKeeper {
-    if (this.#isClosed) throw new ShellUsageError("Not connected. Use connect HOSTS to open a new session.");
-    this.#zk ??= this.#connect(this.#hosts);
+    const { hosts } = this;
+    if (this.#isClosed) throw new NotConnectedError("Not connected. Use connect HOSTS to open a new session.");
+    this.#zk ??= this.#connect(hosts);
     return this.#zk;
   }
 
@@ -53,7 +64,7 @@ export class Connection {
    *
    * @throws ClientOptionError if `hosts` is invalid; the current session then stays open
    */
-  async open(hosts = this.#hosts): Promise<void> {
+  async open(hosts = this.hosts): Promise<void> {
     const before = this.#zk;
     this.#zk = this.#connect(hosts);
     this.#hosts = hosts;
@@ -66,6 +77,12 @@ export class Connection {
     const zk = this.#zk;
     this.#zk = undefined;
     await zk?.close();
+  }
+
+  /** Closes the session. Until `open` succeeds with a connect string, no command can reach the previous servers. */
+  async forgetServers(): Promise<void> {
+    this.#hosts = undefined;
+    await this.close();
   }
 
   #connect(hosts: string): ZooKeeper {

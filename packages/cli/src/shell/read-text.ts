@@ -6,9 +6,9 @@ import { ShellUsageError } from "./language/shell-usage-error.ts";
  *
  * @throws ShellUsageError if it cannot be read
  */
-export async function readText(file: string): Promise<string> {
+export async function readText(file: string, encoding: "utf8" | "latin1" = "utf8"): Promise<string> {
   try {
-    return await readFile(file, "utf8");
+    return await readFile(file, encoding);
   } catch (error) {
     throw new ShellUsageError((error as Error).message);
   }

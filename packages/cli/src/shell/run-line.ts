@@ -1,9 +1,9 @@
 import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
 import { ADVICE, adviceFor, isProgrammingError } from "@vivarium/core/base";
 import { TreeSyncError } from "@vivarium/tree-sync";
-import { programLength } from "./language/read-input.ts";
+import { isGlobalFlag, programLength } from "./language/read-input.ts";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
-import { quoted, splitLine, tokenize } from "./language/tokens.ts";
+import { quoted, splitLine } from "./language/tokens.ts";
 import { failureText } from "./results/failure-text.ts";
 import { notice } from "./results/result.ts";
 import type { Screen } from "./results/screen.ts";
@@ -12,9 +12,6 @@ import { suggestPath } from "./suggest-path.ts";
 
 /** The conventional exit code after Ctrl-C: 128 + SIGINT. */
 export const INTERRUPTED = 130;
-
-/** Whether this is a flag that every command accepts, anywhere before `--` or the name of a program. */
-export const isGlobalFlag = (arg: string): boolean => arg === "--json" || arg === "--yes";
 
 function splitGlobalFlags(shell: CommandShell, args: readonly string[]): { flags: string[]; words: string[] } {
   const [name = "", ...tokens] = args.filter((arg) => !isGlobalFlag(arg));
@@ -32,8 +29,8 @@ export async function runLine(shell: CommandShell, line: string, screen: Screen)
     args = splitLine(line);
   } catch (error) {
     if (!(error instanceof ShellUsageError)) throw error;
-    shell.recordFailure(tokenize(line)[0]?.text);
     screen.printError(error.message);
+    await shell.recordFailure(error);
     return error.exitCode;
   }
   return runCommand(shell, args, screen);
@@ -77,6 +74,7 @@ export async function runCommand(
     const { isVisible } = screen.progress;
     const hints = [isVisible && (await hintFor(error, shell)), (isVisible || isOneShot) && parentHintFor(error, args)];
     for (const hint of hints) if (hint) await screen.show(notice(hint));
+    await shell.recordFailure(error);
     return error instanceof ShellUsageError ? error.exitCode : 1;
   } finally {
     screen.progress.clear();

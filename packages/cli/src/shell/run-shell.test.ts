@@ -123,15 +123,10 @@ test("a misspelled command is not treated as a host name", async () => {
   assert.match(err, /Command not found: gte\. Did you mean get\?/);
 });
 
-test("invalid hosts fail the command, and the script continues with its current session", async () => {
-  const { code, out, err } = await runShellScript(server, [
-    "connect host:x",
-    "srvr host:x",
-    "cp / zk://host:x/a",
-    "ls /zookeeper",
-  ]);
+test("invalid hosts in an argument fail the command, and the script continues with its current session", async () => {
+  const { code, out, err } = await runShellScript(server, ["srvr host:x", "cp / zk://host:x/a", "ls /zookeeper"]);
   assert.deepEqual({ code, out }, { code: 1, out: "[config, quota]\n" });
-  assert.equal(err, "host:x: the port must be a number from 1 to 65535\n".repeat(3));
+  assert.equal(err, "host:x: the port must be a number from 1 to 65535\n".repeat(2));
   assert.equal((await runShellWith(["host:x", "ls", "/"])).code, 1);
 });
 

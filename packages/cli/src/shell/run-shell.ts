@@ -5,6 +5,7 @@ import { ConnectFailures } from "./connect-failures.ts";
 import { Connection } from "./connection.ts";
 import { clientIdentity } from "./identity.ts";
 import { type Invocation, readInvocation, shellHelp } from "./invocation.ts";
+import { isGlobalFlag } from "./language/read-input.ts";
 import { readLines } from "./language/read-lines.ts";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { tokenize } from "./language/tokens.ts";
@@ -13,7 +14,7 @@ import { plain } from "./results/plain.ts";
 import type { Printer } from "./results/printer.ts";
 import type { Result } from "./results/result.ts";
 import { Screen } from "./results/screen.ts";
-import { INTERRUPTED, isGlobalFlag, runCommand, runLine } from "./run-line.ts";
+import { INTERRUPTED, runCommand, runLine } from "./run-line.ts";
 import type { RunShellOptions } from "./run-shell-options.ts";
 import { CommandShell } from "./shell.ts";
 
@@ -74,7 +75,8 @@ async function runNonInteractive(invocation: Invocation, options: RunShellOption
   let hasGivenUp = false;
   const connection = new Connection({
     hosts,
-    client,
+    // As in zkCli, a script does not outlive its session. Later lines may rely on its ephemeral nodes.
+    client: { ...client, renewSession: command.length > 0 },
     onSessionEvent(event) {
       if (!failures.record(event) || !failsFast) return;
       hasGivenUp = true;
@@ -118,7 +120,8 @@ async function printerFor({ output, environment = process.env }: RunShellOptions
 
 /**
  * Runs commands line by line. Like zkCli, it continues after a failure unless `stopAtFailure` is set, and returns the
- * code of the last command. However, a later success does not hide the failure of a command that zkCli lacks.
+ * code of the last command. However, a later success does not hide the failure of a command that zkCli lacks. See
+ * `afterFailure` for the failures that affect later lines.
  */
 async function runScript(
   shell: CommandShell,
@@ -129,10 +132,11 @@ async function runScript(
   let exitCode = 0;
   let ownFailure = 0;
   for await (const line of readLines(input, shell.signal)) {
+    // zkCli gives a number to every line that is not empty, so `redo` must count comments too.
+    if (line !== "") shell.history.push(line);
     if (/^\s*(#|$)/.test(line)) continue;
-    shell.history.push(line);
     const code = await runLine(shell, line, screen);
-    if (shell.shouldExit) return exitCode;
+    if (shell.shouldExit) return code || exitCode;
     if (shell.signal.aborted) return code;
     if (code !== 0 && isOwnCommand(shell, line)) ownFailure = code;
     exitCode = code || ownFailure;

@@ -2,8 +2,9 @@ import type { ZooKeeper } from "@vivarium/client";
 import { nearestName } from "@vivarium/core/base";
 import type { ProgressLine } from "../progress-line.ts";
 import type { Command, Shell } from "./commands/command.ts";
-import type { Connection } from "./connection.ts";
-import { readInput } from "./language/read-input.ts";
+import { type Connection, NotConnectedError } from "./connection.ts";
+import { afterFailure, wordsOf } from "./language/after-failure.ts";
+import { isGlobalFlag, readInput } from "./language/read-input.ts";
 import { resolvePath } from "./language/resolve-path.ts";
 import { ShellUsageError } from "./language/shell-usage-error.ts";
 import { quoted } from "./language/tokens.ts";
@@ -110,12 +111,30 @@ export class CommandShell implements Shell {
     this.#lastCd = "succeeded";
   }
 
-  /** Records that a command has failed, or that its line could not be parsed. */
-  recordFailure(name: string | undefined): void {
-    if (name !== "cd" || this.isInteractive) return;
-    this.#lastCd = "failed";
-    // The script is not where its author expects, so a later `cd -` has no known target either.
-    this.#previousCwd = undefined;
+  /** Called when a line has failed. In a script, it keeps later lines from running in a state that they do not expect. */
+  async recordFailure(error: Error): Promise<void> {
+    // After `redo`, this is the line that was repeated.
+    const line = this.history.at(-1);
+    if (line === undefined || this.isInteractive) return;
+    const [name = "", ...args] = wordsOf(line).filter((word) => !isGlobalFlag(word));
+    const consequence = afterFailure({
+      line,
+      name: this.commands.get(name)?.name,
+      args,
+      isRejected: error instanceof ShellUsageError && !(error instanceof NotConnectedError),
+    });
+    if (consequence === "forgetNode") {
+      this.#lastCd = "failed";
+      // The script is not where its author expects, so a later `cd -` has no known target either.
+      this.#previousCwd = undefined;
+    } else if (consequence === "endScript") {
+      this.shouldExit = true;
+      this.show(notice("The script ends at this line."));
+    } else if (consequence === "forgetServers") {
+      await this.connection.forgetServers();
+    } else if (consequence === "closeSession") {
+      await this.connection.close();
+    }
   }
 
   resolve(token: string | undefined): string {
@@ -138,15 +157,6 @@ export class CommandShell implements Shell {
   }
 
   async *execute([name = "", ...args]: readonly string[]): AsyncGenerator<Result, void, undefined> {
-    try {
-      yield* this.#execute(name, args);
-    } catch (error) {
-      this.recordFailure(name);
-      throw error;
-    }
-  }
-
-  async *#execute(name: string, args: readonly string[]): AsyncGenerator<Result, void, undefined> {
     const command = this.find(name);
     const { values, unused } = readInput(command, args, this, name);
     if (unused.length > 0) {

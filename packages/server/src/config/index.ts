@@ -17,7 +17,13 @@ export {
   type SystemProperty,
 } from "./parse-config.ts";
 export { type NameMapping, readPrincipal, saslId } from "./principal.ts";
-export { PropertiesSyntaxError, type PropertyEntry, parseProperties, withoutEntries } from "./properties.ts";
+export {
+  PropertiesSyntaxError,
+  type PropertyEntry,
+  parseProperties,
+  parseUntrimmedProperties,
+  withoutEntries,
+} from "./properties.ts";
 export type { RateRule } from "./rate-rules.ts";
 export { isOnlyVoter, TRUNCATED_DYNAMIC_FILE } from "./resolve-membership.ts";
 export { jaasPath, type KerberosLogin, type QuorumLogin, type SaslLogin } from "./resolve-sasl.ts";

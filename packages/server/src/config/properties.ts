@@ -29,12 +29,15 @@ export class PropertiesSyntaxError extends Error {
 
 /** Returns the entries in file order, including duplicate keys. Keys and values are trimmed, as in Apache. */
 export function parseProperties(text: string): PropertyEntry[] {
-  const entries: PropertyEntry[] = [];
-  for (const { content, line } of logicalLines(text)) {
+  return parseUntrimmedProperties(text).map(({ key, value, line }) => ({ key: key.trim(), value: value.trim(), line }));
+}
+
+/** Like `parseProperties`, but keeps the blanks at the end of a value, as Java does. */
+export function parseUntrimmedProperties(text: string): PropertyEntry[] {
+  return Array.from(logicalLines(text), ({ content, line }) => {
     const { key, value } = splitEntry(content);
-    entries.push({ key: resolveEscapes(key, line).trim(), value: resolveEscapes(value, line).trim(), line });
-  }
-  return entries;
+    return { key: resolveEscapes(key, line), value: resolveEscapes(value, line), line };
+  });
 }
 
 /** Removes the entries whose keys match `isUnwanted`. Comments and other entries are preserved. */

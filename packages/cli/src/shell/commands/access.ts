@@ -1,4 +1,5 @@
 import { type ACL, BadVersionError, NoAuthError } from "@vivarium/client";
+import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { failureText } from "../results/failure-text.ts";
 import { aclEntry } from "../results/json.ts";
 import { notice, type Result, value } from "../results/result.ts";
@@ -132,8 +133,11 @@ const addauth = command({
   flags: {},
   example: "addauth digest user:password",
   secret: true,
-  async run({ scheme, credential = "" }, { zk, signal }) {
-    await zk.addAuth(scheme, credential, { signal });
+  async run({ scheme, credential }, { zk, signal }) {
+    // zkCli sends null, which a server rejects for this scheme. It would accept an empty credential.
+    if (scheme === "digest" && credential === undefined)
+      throw new ShellUsageError("addauth: the credential is missing. Use addauth digest USER:PASSWORD");
+    await zk.addAuth(scheme, credential ?? "", { signal });
   },
 });
 

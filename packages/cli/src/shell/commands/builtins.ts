@@ -1,10 +1,11 @@
 import { ErrorCode, NoNodeError } from "@vivarium/client";
+import { wordsOf } from "../language/after-failure.ts";
 import { ShellUsageError } from "../language/shell-usage-error.ts";
 import { splitLine } from "../language/tokens.ts";
 import { helpOf, summaryOf, usageOf } from "../language/usage.ts";
 import { value } from "../results/result.ts";
 import { type Command, command, topics } from "./command.ts";
-import { integer, optional, required, text, unresolvedPath } from "./parameters.ts";
+import { type ArgumentType, optional, required, text, unresolvedPath } from "./parameters.ts";
 
 const HELP_HINT = "Type help COMMAND for the arguments of a command and an example.";
 
@@ -150,21 +151,29 @@ const history = command({
   },
 });
 
+/** zkCli reads 010 as an octal number, so it would name another line there. */
+const lineNumber: ArgumentType<number> = {
+  label: "number",
+  read: (token) => {
+    if (/^(0|[1-9]\d*)$/.test(token)) return Number(token);
+    throw new ShellUsageError(`Invalid value "${token}": expected a line number, as shown by history.`);
+  },
+};
+
 const redo = command({
   name: "redo",
   topic: "shell",
   description: "Runs a command from the history again.",
-  args: { number: required(integer("number", 0)) },
+  args: { number: required(lineNumber) },
   flags: {},
   example: "redo 3",
   async *run({ number }, shell) {
     const line = shell.history[number];
     if (line === undefined || number >= shell.history.length - 1)
       throw new ShellUsageError("Command index out of range");
-    const args = splitLine(line);
-    if (args[0] === "redo") throw new ShellUsageError("No redoing redos");
+    if (wordsOf(line)[0] === "redo") throw new ShellUsageError("No redoing redos");
     shell.history[shell.history.length - 1] = line;
-    yield* shell.execute(args);
+    yield* shell.execute(splitLine(line));
   },
 });
 

@@ -1,5 +1,4 @@
 import { ShellUsageError } from "../language/shell-usage-error.ts";
-import { readText } from "../read-text.ts";
 import { value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
 import { type ArgumentType, booleanFlag, file, integer, oneOf, optional, text, valueFlag } from "./parameters.ts";
@@ -37,6 +36,9 @@ const version: ArgumentType<number> = {
   },
 };
 
+/** zkCli converts a list of servers to lower case, so that `SERVER.4=ZK4:…` is valid and names the host zk4. */
+const serverList: ArgumentType<string> = { label: "servers", read: (arg) => arg.toLowerCase() };
+
 const reconfig = command({
   name: "reconfig",
   topic: "ensemble",
@@ -44,14 +46,10 @@ const reconfig = command({
     "Adds or removes servers, or replaces the entire membership. Also accepts zk-shell's syntax: reconfig remove 3.",
   args: { change: optional(oneOf(["add", "remove"])), servers: optional(text), from: optional(integer("version")) },
   flags: {
-    add: valueFlag(
-      "",
-      { ...text, label: "servers" },
-      "Servers to add, separated by commas: server.4=host:2888:3888;2181",
-    ),
+    add: valueFlag("", serverList, "Servers to add, separated by commas: server.4=host:2888:3888;2181"),
     remove: valueFlag("", { ...text, label: "ids" }, "IDs of the servers to remove, separated by commas"),
-    members: valueFlag("", { ...text, label: "servers" }, "The complete new list of servers"),
-    file: valueFlag("", file, "Read the complete new list of servers from a file in zoo.cfg format"),
+    members: valueFlag("", serverList, "The complete new list of servers"),
+    file: valueFlag("", file, "Read the complete new list of servers from a dynamic configuration file"),
     version: valueFlag("v", version, "Fail unless the configuration has this version"),
     stat: booleanFlag("s", "Also show the Stat of the configuration node"),
   },
@@ -60,13 +58,15 @@ const reconfig = command({
   async *run({ change, servers, from = -1, ...flags }, { zk, signal }) {
     const options = change === undefined ? flags : { ...flags, [change]: servers };
     const { add, remove, members, file, version = from, stat: withStat } = options;
-    const replacesAll = members !== undefined || file !== undefined;
-    if (replacesAll === (add !== undefined || remove !== undefined) || (members !== undefined && file !== undefined)) {
+    const forms = [change, flags.add ?? flags.remove, members, file].filter((form) => form !== undefined);
+    if (forms.length !== 1 || (add ?? remove ?? members ?? file) === undefined) {
       throw new ShellUsageError(
         "reconfig: use exactly one of -members, -file, or -add and/or -remove. For example: reconfig -remove 3",
       );
     }
-    const newMembers = members ?? (file === undefined ? "" : membersOf(await readText(file)));
+    if (members === "") throw new ShellUsageError("reconfig: -members is empty. List all servers of the ensemble.");
+    const newMembers =
+      file === undefined ? (members ?? "") : await (await import("./membership-file.ts")).readMembershipFile(file);
     const { config, stat } = await zk.reconfig({
       joining: add ?? "",
       leaving: remove ?? "",
@@ -78,8 +78,6 @@ const reconfig = command({
     if (withStat) yield { kind: "stat", path: "/zookeeper/config", stat };
   },
 });
-
-const membersOf = (text: string): string => (text.match(/^(server|group|weight)\.\d+\s*=.*$/gm) ?? []).join("\n");
 
 /** Commands for dynamic reconfiguration. */
 export const ensemble: readonly Command[] = [config, reconfig];

@@ -124,8 +124,10 @@ const set = command({
   writes: true,
   addToTransaction: ({ path, expected, version = expected ?? -1, ...input }, transaction) =>
     transaction.setData(path, dataOf(input), { version }),
-  async *run({ path, data, expected, stat: withStat, version = expected ?? -1, base64 }, { zk, signal }) {
-    const stat = await zk.setData(path, dataOf({ data, base64 }), { version, signal });
+  async *run({ path, data, expected, stat: withStat, version = expected ?? -1, base64 }, shell) {
+    // Invalid data ends a script, also one that has no session.
+    const bytes = dataOf({ data, base64 });
+    const stat = await shell.zk.setData(path, bytes, { version, signal: shell.signal });
     if (withStat) yield { kind: "stat", path, stat };
   },
 });

@@ -11,6 +11,9 @@ export interface ParsedInput {
   readonly unused: readonly string[];
 }
 
+/** Whether this is a flag that every command accepts, anywhere before `--` or the name of a program. */
+export const isGlobalFlag = (arg: string): boolean => arg === "--json" || arg === "--yes";
+
 /**
  * Parses a command's arguments according to its definition. Flags can appear anywhere before `--`, in zkCli style (`-s
  * -w`, `-sw`, `-t 300`, `-t300`, `-add x`) or GNU style (`--ttl 300`, `--ttl=300`).

@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { runShellWith } from "../testing/run-script.ts";
+import { readMembershipFile } from "./membership-file.ts";
+
+const TWO_SERVERS = "server.1=a:1:2;3\nserver.2=b:1:2;3\n";
+
+async function fileWith(t: TestContext, text: string): Promise<string> {
+  const dir = await mkdtemp(join(tmpdir(), "membership-"));
+  t.after(() => rm(dir, { recursive: true }));
+  await writeFile(join(dir, "members.cfg"), text);
+  return join(dir, "members.cfg");
+}
+
+for (const entry of [
+  "  server.3=c:1:2;3",
+  "server.3 c:1:2;3",
+  "server.3:c:1:2;3\r\n",
+  "server.3 = c\\:1\\:2;3",
+  "server.3=c:1:2\\\n  ;3",
+  "\\u0073erver.3=c:1:2;3",
+  "! comment \\\nserver.3=c:1:2;3",
+  "server.3=replaced\nserver.3=c:1:2;3",
+]) {
+  test(`a membership file can list a server as ${JSON.stringify(entry)}`, async (t) => {
+    assert.equal(await readMembershipFile(await fileWith(t, TWO_SERVERS + entry)), `${TWO_SERVERS}server.3=c:1:2;3`);
+  });
+}
+
+for (const [text, message] of [
+  ["", /no voting server/],
+  [`\ufeff${TWO_SERVERS}`, /the key/],
+  [`${TWO_SERVERS}sever.3=c:1:2;3`, /the key sever.3/],
+  [`${TWO_SERVERS}tickTime=2000`, /the key tickTime/],
+  [`${TWO_SERVERS}server.02=c:1:2;3`, /the key server.02/],
+  [`${TWO_SERVERS}server.3`, /server.3 is ''/],
+  [`${TWO_SERVERS}server.3=c:1:2;3 `, /server.3 is/],
+  [`${TWO_SERVERS}server.3=c:1:2;3,server.4=d:1:2;3`, /server.3 is/],
+  [`${TWO_SERVERS}server.3=c:1`, /not host:quorumPort:electionPort/],
+  [`${TWO_SERVERS}version=x`, /version is x/],
+  [`${TWO_SERVERS}group.1=1:2:3`, /a group contains 3/],
+  [`${TWO_SERVERS}\\u12`, /line 3/],
+  ["server.1=a:1:2;3\nserver.2=b:1:2:observer;3", /only one voting server/],
+] as const) {
+  test(`reconfig rejects the file ${JSON.stringify(text)} before it connects`, async (t) => {
+    const { code, err } = await runShellWith(["127.0.0.1:1", "reconfig", "-file", await fileWith(t, text)]);
+    assert.match(err, message);
+    assert.equal(code, 1);
+  });
+}
