@@ -1,47 +1,51 @@
-// Runs random command lines in Apache's zkCli and in `vivarium shell`, each on the same initial tree. The resulting
-// trees must be equal, and so must success or failure. `SEED` repeats a run.
+// Runs random scripts in Apache's zkCli and in `vivarium shell`, each on two ensembles with the same initial state. Each
+// line must make the same changes to the trees and the memberships. The scripts must end at the same line, and both
+// succeed or both fail. `SEED` repeats a run.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { runShellWith } from "../../../packages/cli/dist/shell/testing/run-script.js";
+import { runShell } from "../../../packages/cli/dist/shell/run-shell.js";
+import { Sink } from "../../../packages/cli/dist/shell/testing/run-script.js";
 import { SeededRandom } from "../differential/random.mjs";
 import { javaArgs } from "../lib/apache.mjs";
-import { dumpTree, superProperties, superUser } from "../lib/dump-tree.mjs";
-import { IndependentClient } from "../lib/independent-client.mjs";
 import { interopDir, repoDir } from "../lib/paths.mjs";
-import { assertNoProblems, long, servers } from "../lib/suite.mjs";
+import { assertNoProblems, long, temporaryDir } from "../lib/suite.mjs";
+import { startFuzzedEnsemble } from "./fuzzed-ensemble.mjs";
 import { knownDifferences } from "./known-differences.mjs";
-import { randomLine } from "./random-lines.mjs";
+import { randomScript } from "./random-scripts.mjs";
 
-const LINE_COUNT = long ? 10_000 : 500;
+/**
+ * @typedef {import("./random-scripts.mjs").Script} Script
+ * @typedef {(args: string[], nextInput: (message: string) => string) => Promise<{code: number, message: string}>} Shell
+ *   Runs a shell. Whenever the shell waits for input, it calls `nextInput` with its new messages. "" ends the input.
+ * @typedef {{changes: string[], message: string, endsScript: boolean, succeeded?: boolean}} Effect
+ *   The effect of a line. `succeeded` comes from the exit code, so only the last line has it.
+ */
+
+const SCRIPT_COUNT = long ? 5_000 : 250;
 const seed = Number(process.env.SEED ?? randomInt(2 ** 31));
-/** Cases that most runs would not generate. */
-const RARE_LINES = [{ words: ["addWatch", "-m", "PERSISTENT", "/a"], input: "addWatch -m 'PERSISTENT'/a", chroot: "" }];
 
-const everyone = (perms) => [{ perms, scheme: "world", id: "anyone" }];
-const [READ, ALL] = [1, 31];
-const BUILT_IN_PATHS = ["/", "/zookeeper", "/zookeeper/quota"];
-const INITIAL_TREE = [
-  { path: "/a" },
-  { path: "/a/b" },
-  { path: "/a/b/c" },
-  { path: "/locked", perms: READ },
-  { path: "/locked/b" },
-  { path: "/locked/b/c" },
-  { path: "/hidden", perms: ALL - READ },
-  { path: "/q" },
-  { path: "/zookeeper/quota/q" },
-  { path: "/zookeeper/quota/q/zookeeper_limits", data: "count=5,bytes=100" },
-  { path: "/zookeeper/quota/q/zookeeper_stats", data: "count=1,bytes=3" },
+const linesOf = (...lines) => lines.map((line) => ({ words: line.split(" "), input: `${line}\n` }));
+/** @type {Script[]} cases that most runs would not generate */
+const RARE_SCRIPTS = [
+  { lines: linesOf("addWatch -m 'PERSISTENT'/a") },
+  ...["127.0.0.1:1", "host.invalid", "127.0.0.1:"].map((hosts) => ({
+    lines: linesOf(`connect ${hosts}`, "delete /q"),
+    options: ["-timeout", "500"],
+  })),
 ];
 
-/** Starts the JVM, and returns a function that runs zkCli in it once. */
+/**
+ * Starts the JVM, and returns a function that runs zkCli in it once.
+ * @returns {Promise<Shell>}
+ */
 async function startZkCli(t) {
   const source = join(interopDir, "java", "src", "ZkCliRunner.java");
   const args = await javaArgs(source, [], {
@@ -56,91 +60,161 @@ async function startZkCli(t) {
   );
   t.after(() => java.kill());
   const responses = createInterface({ input: java.stdout })[Symbol.asyncIterator]();
-  return async (args, input) => {
-    java.stdin.write(`${[input, ...args].map(encodeURIComponent).join(",")}\n`);
-    const { value, done } = await responses.next();
-    assert.ok(!done, "the JVM has exited");
-    return { code: Number.parseInt(value, 10), err: value };
+  return async (args, nextInput) => {
+    for (let request = args; ; ) {
+      java.stdin.write(`${request.map(encodeURIComponent).join(",")}\n`);
+      const { value: message, done } = await responses.next();
+      assert.ok(!done, "the JVM has exited");
+      if (!message.startsWith("input")) return { code: Number.parseInt(message, 10), message };
+      request = [nextInput(message)];
+    }
   };
 }
 
-/** Describes each node by what does not depend on the time or on earlier lines. */
-async function readTree(port) {
-  const nodes = await dumpTree(port, { skip: (path) => path === "/zookeeper/config" });
-  return new Map(
-    Object.entries(nodes).map(([path, { data, acl, stat }]) => {
-      const versions = BUILT_IN_PATHS.includes(path) ? [] : [stat.version, stat.aversion, stat.cversion];
-      return [path, JSON.stringify([data, acl, versions])];
-    }),
-  );
+/** @type {Shell} */
+async function ownShell(args, nextInput) {
+  const errors = new Sink();
+  // A stream would read ahead. This iterator runs only when the shell has finished the previous line.
+  const input = Object.assign(new Readable(), {
+    async *[Symbol.asyncIterator]() {
+      for (let text = nextInput(""); text !== ""; text = nextInput(takeMessages())) yield text;
+    },
+  });
+  function takeMessages() {
+    const { text } = errors;
+    errors.text = "";
+    return text;
+  }
+  const code = await runShell({ args, input, output: new Sink(), errors });
+  return { code, message: takeMessages() };
 }
 
-/** @param {IndependentClient} admin */
-async function resetTree(admin, existingPaths) {
-  const removable = existingPaths.filter((path) => !BUILT_IN_PATHS.includes(path)).reverse();
-  await Promise.all([
-    ...removable.map((path) => admin.request("delete", { path, version: -1 })),
-    ...BUILT_IN_PATHS.flatMap((path) => [
-      admin.request("setACL", { path, acl: everyone(ALL), version: -1 }),
-      admin.request("setData", { path, data: Buffer.from("old"), version: -1 }),
-    ]),
-    ...INITIAL_TREE.map(({ path, data = "old", perms = ALL }) =>
-      admin.request("create", { path, data: Buffer.from(data), acl: everyone(perms), flags: 0 }),
-    ),
-  ]);
+function changesBetween(before, after) {
+  return [...new Set([...before.keys(), ...after.keys()])]
+    .filter((key) => before.get(key) !== after.get(key))
+    .map((key) => `${key.replace(/\d{10}$/, "<sequence>")} ${after.get(key) ?? `deleted ${before.get(key)}`}`);
 }
 
-/** Starts a server, and returns a function that runs a line in a shell, reports the changes and undoes them. */
-async function startServer(t) {
-  const server = await servers.vivarium({
-    config: { maxClientCnxns: 0 },
-    properties: { ...superProperties, "zookeeper.extendedTypesEnabled": "true", "zookeeper.forceSync": "no" },
-  });
-  const admin = await IndependentClient.connect({ port: server.port, timeOut: 30_000 });
-  t.after(async () => {
-    admin.destroy();
-    await server.stop();
-    rmSync(server.dataDir, { recursive: true, force: true });
-  });
-  admin.keepAlive();
-  await admin.request("auth", { scheme: "digest", auth: superUser });
-  // The versions of the built-in nodes cannot be reset, so raise them above those that the lines expect.
-  for (let round = 0; round < 4; round++) await resetTree(admin, [...(await readTree(server.port)).keys()]);
-  const before = await readTree(server.port);
-  const lastZxid = async () => (await admin.call("ping")).zxid;
-  return async (shell, { words, input, chroot }) => {
-    const args = ["-server", `${server.hostPort}${chroot}`, ...(input === undefined ? words : [])];
-    const zxidBefore = await lastZxid();
-    const { code, err } = await shell(args, input === undefined ? "" : `${input}\n`);
-    // Opening and closing the session take two transactions.
-    const after = (await lastZxid()) - zxidBefore <= 2n ? before : await readTree(server.port);
-    const changes = [...new Set([...before.keys(), ...after.keys()])]
-      .filter((path) => before.get(path) !== after.get(path))
-      .map((path) => `${path.replace(/\d{10}$/, "<sequence>")} ${after.get(path) ?? "deleted"}`);
-    if (changes.length > 0) await resetTree(admin, [...after.keys()]);
-    return { succeeded: code === 0, changes, message: err };
+/**
+ * Starts two ensembles, and returns a function that runs a script, reports the effect of each line that ran, and undoes
+ * the changes.
+ *
+ * @param {Shell} shell
+ * @returns {Promise<(script: Script, file: string) => Promise<Effect[]>>}
+ */
+async function startRunner(t, shell) {
+  const ensembles = await Promise.all([startFuzzedEnsemble(t), startFuzzedEnsemble(t)]);
+  const initialStates = ensembles.map(({ readState }) => readState());
+  return async ({ lines, chroot = "", options = [] }, file) => {
+    const needsProxy = lines.some(({ words }) => words[0] === "reconfig");
+    const fill = (text) =>
+      text
+        .replace(/\{(\d)\}/g, (_, at) => ensembles[at][needsProxy ? "proxyAddress" : "address"])
+        .replaceAll("{file}", file);
+    const states = [...initialStates];
+    const takeChanges = () =>
+      ensembles.flatMap(({ readState }, at) => {
+        const before = states[at];
+        states[at] = readState();
+        return changesBetween(before, states[at]).map((change) => `{${at}}${change}`);
+      });
+    /** @type {Effect[]} */
+    const effects = [];
+    let started = 0;
+    const command = lines[0].input === undefined ? lines[0].words : [];
+    const { code, message } = await shell(["-server", `{0}${chroot}`, ...options, ...command].map(fill), (message) => {
+      if (started > 0) effects.push({ changes: takeChanges(), message, endsScript: false });
+      return fill(lines[started++]?.input ?? "");
+    });
+    const last = started > lines.length ? effects.pop() : { changes: [], message: "" };
+    effects.push({
+      changes: [...last.changes, ...takeChanges()],
+      message: last.message + message,
+      endsScript: command.length === 0 && started <= lines.length,
+      succeeded: code === 0,
+    });
+    await Promise.all(
+      ensembles.filter((_, at) => !isDeepStrictEqual(states[at], initialStates[at])).map(({ reset }) => reset()),
+    );
+    return effects;
   };
 }
 
-test(`${LINE_COUNT} random command lines have the same effect as in zkCli (SEED=${seed})`, async (t) => {
-  const [zkCli, runOnFirst, runOnSecond] = await Promise.all([startZkCli(t), startServer(t), startServer(t)]);
+/** Removes the changes that result from the end of a session: the loss of an ephemeral node, and its quota usage. */
+const withoutCleanup = (effect) => ({
+  ...effect,
+  changes: effect.changes.filter((change) => !/ deleted ephemeral |\/zookeeper_stats \["/.test(change)),
+});
+
+/**
+ * Compares the lines in order, for as long as both shells have the same state.
+ *
+ * @param {Script} script
+ * @param {Effect[]} apacheEffects
+ * @param {Effect[]} ownEffects
+ * @returns {Generator<{verdict: string} | {problem: object}>}
+ */
+function* compare({ lines }, apacheEffects, ownEffects) {
+  const nameAt = (at) => lineRunAt(lines, at).words[0];
+  for (const [at, line] of lines.entries()) {
+    const [apache, own] = [apacheEffects[at], ownEffects[at]];
+    const hasEqualState = apache.endsScript === own.endsScript && isDeepStrictEqual(apache.changes, own.changes);
+    if (hasEqualState && apache.succeeded === own.succeeded) {
+      yield { verdict: `Equal, ${own.changes.length > 0 ? "with" : "without"} changes` };
+    } else {
+      const { words } = lineRunAt(lines, at);
+      const earlier = ownEffects.slice(0, at).map(({ message }, at) => ({ name: nameAt(at), message }));
+      const context = {
+        line,
+        name: words[0],
+        words,
+        apache: withoutCleanup(apache),
+        own: withoutCleanup(own),
+        earlier,
+        isOnlyExitCode: hasEqualState,
+      };
+      const changesMore = context.own.changes.some((change) => !apache.changes.includes(change));
+      // Where zkCli has exited, nothing may change until the script connects again.
+      const nextConnect = lines.findIndex((_, next) => next > at && nameAt(next) === "connect");
+      const rest = ownEffects.slice(at + 1, nextConnect === -1 ? undefined : nextConnect);
+      const runsOn = apache.endsScript && !own.endsScript;
+      const changesLater = runsOn && (words[0] !== "connect" || rest.some(({ changes }) => changes.length > 0));
+      const stopsEarly = own.endsScript && !apache.endsScript;
+      const known = knownDifferences.find(
+        ({ matches, createsElsewhere = false, endsScript = false }) =>
+          (!changesMore || createsElsewhere) && !changesLater && (!stopsEarly || endsScript) && matches(context),
+      );
+      yield known ? { verdict: known.title } : { problem: { line, changesMore, changesLater, apache, own } };
+    }
+    if (!hasEqualState || own.endsScript) return;
+  }
+}
+
+/** Returns the line at an index or, for `redo`, the line that it repeats. zkCli numbers all lines that are not empty. */
+function lineRunAt(lines, at) {
+  const [, number] = /^\W*redo\W*\s["']?\+?(\d+)(?![.\dx])/.exec(lines[at].input ?? "") ?? [];
+  const numbered = [...lines.keys()].filter((earlier) => earlier < at && /[^\r\n]/.test(lines[earlier].input));
+  return numbered[Number(number)] === undefined ? lines[at] : lineRunAt(lines, numbered[Number(number)]);
+}
+
+test(`${SCRIPT_COUNT} random scripts have the same effect as in zkCli (SEED=${seed})`, async (t) => {
+  const [runInZkCli, runInOwn] = await Promise.all([startRunner(t, await startZkCli(t)), startRunner(t, ownShell)]);
+  const file = join(temporaryDir(), "members.cfg");
   const random = new SeededRandom(seed);
   const problems = [];
   const counts = new Map();
-  const randomLines = Array.from({ length: LINE_COUNT }, () => randomLine(random));
-  for (const line of [...RARE_LINES, ...randomLines]) {
-    const [apache, own] = await Promise.all([runOnFirst(zkCli, line), runOnSecond(runShellWith, line)]);
-    const isEqual = apache.succeeded === own.succeeded && isDeepStrictEqual(apache.changes, own.changes);
-    const changesMore = own.changes.some((change) => !apache.changes.includes(change));
-    const known = knownDifferences.find(
-      ({ matches, createsElsewhere }) =>
-        (!changesMore || createsElsewhere) && matches({ ...line, name: line.words[0], apache, own }),
-    );
-    const verdict = isEqual ? `Equal, ${own.changes.length > 0 ? "with" : "without"} changes` : known?.title;
-    if (verdict === undefined) problems.push(JSON.stringify({ line, changesMore, apache, own }));
-    else counts.set(verdict, (counts.get(verdict) ?? 0) + 1);
+  for (const script of [...RARE_SCRIPTS, ...random.list(SCRIPT_COUNT, () => randomScript(random))]) {
+    writeFileSync(file, script.file ?? "");
+    const [apache, own] = await Promise.all([runInZkCli(script, file), runInOwn(script, file)]);
+    for (const result of compare(script, apache, own)) {
+      if ("verdict" in result) counts.set(result.verdict, (counts.get(result.verdict) ?? 0) + 1);
+      else {
+        const lines = script.lines.map(({ words, input }) => input ?? words);
+        problems.push(JSON.stringify({ ...result.problem, script: { ...script, lines } }));
+      }
+    }
   }
-  for (const [verdict, count] of counts) t.diagnostic(`${verdict}: ${count}`);
+  for (const [verdict, count] of counts) t.diagnostic(`${verdict}: ${count} lines`);
   assertNoProblems(problems);
 });
 
