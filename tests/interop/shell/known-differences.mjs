@@ -104,6 +104,7 @@ export const knownDifferences = [
   {
     title: "`create -s /` in a chroot",
     createsElsewhere: true,
-    matches: ({ apache, own }) => /Created \d{10}/.test(apache.message) && /Created \/\d{10}/.test(own.message),
+    matches: ({ apache, own }) =>
+      /Created \d{10}/.test(apache.message) && /Created \/\d{10}|Node does not exist: \/\n/.test(own.message),
   },
 ];

@@ -156,6 +156,7 @@ const withoutCleanup = (effect) => ({
  */
 function* compare({ lines }, apacheEffects, ownEffects) {
   const nameAt = (at) => lineRunAt(lines, at).words[0];
+  const connectsAt = (at) => nameAt(at) === "connect" && lineRunAt(lines, at).words.length > 1;
   for (const [at, line] of lines.entries()) {
     const [apache, own] = [apacheEffects[at], ownEffects[at]];
     const hasEqualState = apache.endsScript === own.endsScript && isDeepStrictEqual(apache.changes, own.changes);
@@ -174,8 +175,8 @@ function* compare({ lines }, apacheEffects, ownEffects) {
         isOnlyExitCode: hasEqualState,
       };
       const changesMore = context.own.changes.some((change) => !apache.changes.includes(change));
-      // Where zkCli has exited, nothing may change until the script connects again.
-      const nextConnect = lines.findIndex((_, next) => next > at && nameAt(next) === "connect");
+      // Where zkCli has exited, nothing may change until the script connects to an address again.
+      const nextConnect = lines.findIndex((_, next) => next > at && connectsAt(next));
       const rest = ownEffects.slice(at + 1, nextConnect === -1 ? undefined : nextConnect);
       const runsOn = apache.endsScript && !own.endsScript;
       const changesLater = runsOn && (words[0] !== "connect" || rest.some(({ changes }) => changes.length > 0));

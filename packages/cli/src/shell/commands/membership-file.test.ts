@@ -21,7 +21,7 @@ for (const entry of [
   "server.3:c:1:2;3\r\n",
   "server.3 = c\\:1\\:2;3",
   "server.3=c:1:2\\\n  ;3",
-  "\\u0073erver.3=c:1:2;3",
+  "server\\u002e3=c:1:2;3",
   "! comment \\\nserver.3=c:1:2;3",
   "server.3=replaced\nserver.3=c:1:2;3",
 ]) {

@@ -23,7 +23,7 @@ export function wordsOf(line: string): string[] {
 
 function hasInvalidVersion(args: readonly string[]): boolean {
   return args.some((arg, at) => {
-    const [, attached] = /^--?[sR]*v(?:ersion)?=?(.*)/s.exec(arg) ?? [];
+    const [, attached] = /^--?[sR]*(?:version|v)=?(.*)/s.exec(arg) ?? [];
     const value = attached === "" ? args[at + 1] : attached;
     return value !== undefined && !(/^[-+]?\d+$/.test(value) && Number(value) === (Number(value) | 0));
   });
