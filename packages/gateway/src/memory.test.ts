@@ -105,3 +105,15 @@ test("the largest sign-ins are evicted when the memory budget is exhausted", () 
     [true, false, true, true],
   );
 });
+
+test("a listing is charged for the JSON of each child before the page is built", async (t) => {
+  const budget = new MemoryBudget(2 * MIB);
+  const shedBytes: number[] = [];
+  budget.onShed = (_, bytes) => shedBytes.push(bytes);
+  const { send, server } = await startGateway(t, { budget });
+  const zk = await server.connect();
+  // Each NUL takes six bytes in JSON, so the page would have 9.6 MB.
+  for (let nth = 0; nth < 16; nth++) await zk.create(`/a/${nth}`, Buffer.alloc(100_000), { makeParents: true });
+  await assert.rejects(send("GET", "/v1/children/a?include=data"));
+  assert.ok(shedBytes.length === 1 && Math.max(...shedBytes) < 3 * MIB, String(shedBytes));
+});

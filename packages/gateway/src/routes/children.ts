@@ -4,7 +4,7 @@ import { z } from "zod";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { checkPath, childOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
-import { jsonReply, type Reply } from "../reply.ts";
+import type { Reply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
 import { bytesOfNames, namesBelow } from "../walk.ts";
 import { aclJson, Entry } from "./acls.ts";
@@ -15,6 +15,9 @@ const FULL_PAGE_BYTES = 1 << 20;
 const MAX_CONCURRENT_READS = 16;
 /** The maximum size of a page that includes more than names, or is in order of creation. */
 const MAX_READS = 10_000;
+/** The memory of a Buffer besides its bytes. */
+const BUFFER_OBJECT_BYTES = 128;
+const COMMA = Buffer.from(",");
 
 type Included = "stat" | "data" | "acl";
 
@@ -91,7 +94,7 @@ const list = route({
     const { names, isLastPage } = await (recursive ? walks.run(exchange, list) : list());
     if (include === "names") {
       return pageOf(path, zxid, {
-        children: names.map((name) => ({ name })),
+        children: encodeNames(names),
         next: isLastPage ? undefined : names.at(-1),
         unreadable: [...unreadable],
       });
@@ -139,7 +142,7 @@ async function pageByCreation(
   };
   const children =
     include === "names"
-      ? (await take(limit)).map((name) => ({ name }))
+      ? encodeNames(await take(limit))
       : await readChildren(zk, path, take, { include, reserveMemory });
   const { cursor } = listing;
   // The client has moved to a server without the feature, and has used getChildren.
@@ -148,7 +151,8 @@ async function pageByCreation(
 }
 
 interface Page {
-  readonly children: readonly object[];
+  /** Parts of the JSON array of children, without brackets and without the commas between the parts. */
+  readonly children: readonly Buffer[];
   readonly next: string | undefined;
   readonly unreadable?: readonly string[];
 }
@@ -164,13 +168,17 @@ interface CreationPage {
  * @param zxid the page reflects all transactions up to this one
  */
 function pageOf(path: string, zxid: number, { children, next, unreadable = [] }: Page): Reply {
-  const page = {
-    path,
-    children,
-    ...(unreadable.length > 0 && { unreadable }),
-    ...(next === undefined ? {} : { next }),
-  };
-  return jsonReply(page, 200, { "zookeeper-zxid": String(zxid) });
+  const otherFields = JSON.stringify({ ...(unreadable.length > 0 && { unreadable }), next }).slice(1, -1);
+  const body = Buffer.concat([
+    Buffer.from(`{"path":${JSON.stringify(path)},"children":[`),
+    ...children.flatMap((part, index) => (index === 0 ? [part] : [COMMA, part])),
+    Buffer.from(otherFields === "" ? "]}" : `],${otherFields}}`),
+  ]);
+  return { status: 200, headers: { "content-type": "application/json", "zookeeper-zxid": String(zxid) }, body };
+}
+
+function encodeNames(names: readonly string[]): Buffer[] {
+  return [Buffer.from(JSON.stringify(names.map((name) => ({ name }))).slice(1, -1))];
 }
 
 interface ReadOptions {
@@ -179,35 +187,32 @@ interface ReadOptions {
   readonly reserveMemory: (bytes: number) => void;
 }
 
-/** Estimated memory of a child with its Stat, and of one ACL entry. */
-const CHILD_BYTES = 256;
-const ACL_ENTRY_BYTES = 96;
-
-function bytesOfChild({ text = "", base64 = "", acl = [] }: z.infer<typeof Child>): number {
-  return acl.reduce((sum, { id }) => sum + ACL_ENTRY_BYTES + id.length, CHILD_BYTES + text.length + base64.length);
-}
-
-/** Reads znodes until the page is full. `take` returns up to `count` more names, and none at the end. */
+/**
+ * Reads znodes until the page is full. `take` returns up to `count` more names, and none at the end.
+ *
+ * Each child is encoded and charged as soon as it arrives. JSON takes six bytes for a control character, so encoding the whole
+ * page at once could exhaust the heap.
+ */
 async function readChildren(
   zk: ZooKeeper,
   path: string,
   take: (count: number) => Promise<readonly string[]>,
   { include, reserveMemory }: ReadOptions,
-): Promise<object[]> {
-  const describe = async (name: string) => {
+): Promise<Buffer[]> {
+  let dataBytes = 0;
+  const encode = async (name: string): Promise<Buffer | undefined> => {
     const child = await readChild(zk, path, name, include);
-    if (child !== undefined) reserveMemory(bytesOfChild(child));
-    return child;
+    if (child === undefined) return undefined;
+    const json = Buffer.from(JSON.stringify(child));
+    reserveMemory(BUFFER_OBJECT_BYTES + json.length);
+    if (include !== "stat") dataBytes += child.stat?.dataLength ?? 0;
+    return json;
   };
-  const children: object[] = [];
-  for (let sizeBytes = 0; sizeBytes < FULL_PAGE_BYTES; ) {
+  const children: Buffer[] = [];
+  while (dataBytes < FULL_PAGE_BYTES) {
     const batch = await take(MAX_CONCURRENT_READS);
     if (batch.length === 0) break;
-    for (const child of await Promise.all(batch.map(describe))) {
-      if (child === undefined) continue;
-      children.push(child);
-      if (include !== "stat") sizeBytes += child.stat?.dataLength ?? 0;
-    }
+    for (const json of await Promise.all(batch.map(encode))) if (json !== undefined) children.push(json);
   }
   return children;
 }
