@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
+import { CreateMode } from "@vivarium/client";
 import { MemoryBudget } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { type FeedLimits, FeedPool, Feeds } from "./events/feeds.ts";
@@ -106,14 +107,17 @@ test("the largest sign-ins are evicted when the memory budget is exhausted", () 
   );
 });
 
-test("a listing is charged for the JSON of each child before the page is built", async (t) => {
-  const budget = new MemoryBudget(2 * MIB);
-  const shedBytes: number[] = [];
-  budget.onShed = (_, bytes) => shedBytes.push(bytes);
-  const { send, server } = await startGateway(t, { budget });
-  const zk = await server.connect();
-  // Each NUL takes six bytes in JSON, so the page would have 9.6 MB.
-  for (let nth = 0; nth < 16; nth++) await zk.create(`/a/${nth}`, Buffer.alloc(100_000), { makeParents: true });
-  await assert.rejects(send("GET", "/v1/children/a?include=data"));
-  assert.ok(shedBytes.length === 1 && Math.max(...shedBytes) < 3 * MIB, String(shedBytes));
-});
+for (const url of ["/v1/children/a?include=data", "/v1/locks/a"]) {
+  test(`${url} is charged for the JSON of each child before its response is built`, async (t) => {
+    const budget = new MemoryBudget(2 * MIB);
+    const shedBytes: number[] = [];
+    budget.onShed = (_, bytes) => shedBytes.push(bytes);
+    const { send, server } = await startGateway(t, { budget });
+    const zk = await server.connect();
+    const options = { mode: CreateMode.EPHEMERAL_SEQUENTIAL, makeParents: true };
+    // Each NUL takes six bytes in JSON, so the response would have 2.9 MB.
+    for (let nth = 0; nth < 16; nth++) await zk.create("/a/lock-", Buffer.alloc(30_000), options);
+    await assert.rejects(send("GET", url));
+    assert.ok(shedBytes.length === 1 && Math.max(...shedBytes) < 2.9e6, String(shedBytes));
+  });
+}
