@@ -37,6 +37,13 @@ export function readIdentity(line: CommandLine, java?: JavaClient): Promise<Clie
   return clientIdentity(Object.fromEntries(values) as IdentityOptions, process.env, java);
 }
 
+/** Like {@link readIdentity}, but adds the digest credentials of `--auth-file` or VIVARIUM_AUTH. */
+export async function readIdentityWithDigest(line: CommandLine): Promise<ClientOptions> {
+  const auth = readAuth(line.value("auth-file"));
+  const identity = await readIdentity(line);
+  return auth === undefined ? identity : { ...identity, auth: [...(identity.auth ?? []), { scheme: "digest", auth }] };
+}
+
 /** Reads the files of `--ca`, `--cert` and `--key` for an admin server, by option name. @throws UsageError */
 export function readAdminTls(line: CommandLine): Record<string, Buffer> {
   if (line.has("cert") !== line.has("key")) throw new UsageError("--cert and --key must be used together.");

@@ -207,6 +207,7 @@ function defineDiagnosticCommands(root: LazyCommand): void {
       integerOption("--nodes <n>", "Maximum number of znodes to scan on a live ensemble", 0, 1e9).default(100_000),
       timeoutOption(10_000, 3_600_000),
       jsonOption(),
+      authFileOption("a user who may read the whole tree"),
       ...identityOptions(),
     )
     .epilog({

@@ -15,7 +15,7 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import { tableText } from "../../table.ts";
 import type { Terminal } from "../../terminal.ts";
-import { readAuth, readIdentity } from "../client-options.ts";
+import { readIdentityWithDigest } from "../client-options.ts";
 import { type Decision, decide, OPERATIONS } from "./explain-access.ts";
 
 type AclRequest =
@@ -121,14 +121,12 @@ async function load(
 }
 
 async function readPlan(line: CommandLine): Promise<Plan> {
-  const auth = readAuth(line.value("auth-file"));
-  const identity = await readIdentity(line);
-  const credentials = [...(identity.auth ?? []), ...(auth === undefined ? [] : [{ scheme: "digest", auth }])];
+  const identity = await readIdentityWithDigest(line);
   const requestTimeoutMs = line.number("timeout");
   return {
     request: readRequest(line),
     hosts: line.value("server") ?? "",
-    client: { ...identity, auth: credentials, requestTimeoutMs, connectTimeoutMs: requestTimeoutMs },
+    client: { ...identity, requestTimeoutMs, connectTimeoutMs: requestTimeoutMs },
     asJson: line.has("json"),
   };
 }

@@ -9,7 +9,7 @@ import { DataDirectories } from "@vivarium/server/internal/storage";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
-import { readIdentity } from "../client-options.ts";
+import { readIdentityWithDigest } from "../client-options.ts";
 import { probePort } from "../members/running-members.ts";
 import { findSecureAddress, TLS_ADVICE } from "../server/secure-access.ts";
 import { compareConfigs, examineConfig, type NamedConfig } from "./examine-config.ts";
@@ -63,7 +63,7 @@ async function readPlan(line: CommandLine): Promise<Plan> {
       ...servers.map((hosts): Target => ({ kind: "servers", location: hostsOf(hosts) })),
       ...(await Promise.all(line.operands.map(targetOf))),
     ],
-    identity: await readIdentity(line),
+    identity: await readIdentityWithDigest(line),
     timeoutMs: line.number("timeout"),
     maxNodes: line.number("nodes"),
     asJson: line.has("json"),

@@ -212,7 +212,7 @@ async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
     denied.length === 0
       ? []
       : [
-          `ACLs deny access to ${plural(denied.length, "subtree")}, such as ${escapeControls(denied[0] ?? "")}. Authenticate as a user who may read the whole tree, or add a readable subtree to the address as a chroot.`,
+          `ACLs deny access to ${plural(denied.length, "subtree")}, such as ${escapeControls(denied[0] ?? "")}. Authenticate as a user who may read the whole tree, for example with --auth-file, or add a readable subtree to the address as a chroot.`,
         ];
   const atVirtualPaths = zk.chrootPath === "/" ? await examineVirtualPaths(zk) : [];
   return {

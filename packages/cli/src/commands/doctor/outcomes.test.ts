@@ -201,11 +201,13 @@ test("unreachable servers are reported as unchecked", async () => {
   assert.deepEqual(await doctor("127.0.0.1:1", "--timeout", "100"), ["unchecked"]);
 });
 
-for (const { about, denied, chroot = "", expected } of [
+for (const { about, denied, chroot = "", auth, expected } of [
   { about: "a readable tree", expected: [] },
   { about: "a readable chroot beside a protected subtree", denied: "/b", chroot: "/a", expected: [] },
   { about: "a protected root", denied: "/", expected: ["unchecked"] },
   { about: "a protected subtree", denied: "/a", expected: ["unchecked"] },
+  { about: "a protected subtree with its password", denied: "/a", auth: "owner:password", expected: [] },
+  { about: "a protected subtree with a wrong password", denied: "/a", auth: "owner:wrong", expected: ["unchecked"] },
   { about: "a protected chroot", denied: "/a", chroot: "/a", expected: ["unchecked"] },
   { about: "a missing chroot", chroot: "/missing", expected: ["unchecked"] },
 ]) {
@@ -217,8 +219,11 @@ for (const { about, denied, chroot = "", expected } of [
     for (const path of ["/a", "/b"]) await zk.create(path);
     if (denied !== undefined) await zk.setACL(denied, [digestACL("owner", "password", "cdrwa")]);
     await zk.close();
+    const authFile = join(await folderOf(), "auth");
+    if (auth !== undefined) await writeFile(authFile, auth);
+    const options = auth === undefined ? [] : ["--auth-file", authFile];
     // A busy test machine can cause findings such as slow-fsync.
-    const outcome = (await doctor(`${hosts}${chroot}`)).filter((kind) => kind === "unchecked");
+    const outcome = (await doctor(`${hosts}${chroot}`, ...options)).filter((kind) => kind === "unchecked");
     assert.deepEqual(outcome, expected);
   });
 }
