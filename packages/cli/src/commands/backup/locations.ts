@@ -56,5 +56,7 @@ export async function readDataLocation(path: string): Promise<DataLocation> {
 /** Loads the configuration file at `path`. Returns undefined if the path is not a file. */
 export async function readConfig(path: string): Promise<ServerConfig | undefined> {
   const stats = await stat(path).catch(() => null);
-  return stats?.isFile() === true ? (await loadServerConfig({ file: path })).config : undefined;
+  return stats?.isFile() === true
+    ? (await loadServerConfig({ file: path, ignoresImageVariables: true })).config
+    : undefined;
 }

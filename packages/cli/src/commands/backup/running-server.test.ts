@@ -253,6 +253,16 @@ test("log undo and restore --subtree refuse a chroot", async (t) => {
   }
 });
 
+test("a variable of another image does not prevent a backup", async (t) => {
+  const { dataDir, folder } = await start(t);
+  const file = `${folder}.cfg`;
+  await writeFile(file, `dataDir=${dataDir}\nclientPort=2181\n`);
+  process.env["ZOOKEEPER_SSL_TRUSTSTORE_LOCATION"] = "/etc/kafka/truststore.jks";
+  t.after(() => delete process.env["ZOOKEEPER_SSL_TRUSTSTORE_LOCATION"]);
+  const { code, err } = await run(backupCommand, file, "--to", folder);
+  assert.equal(code, 0, err);
+});
+
 type Fixture = Awaited<ReturnType<typeof start>>;
 
 /** The commands that make a subtree of `hosts` match the present state of a server, which they read from its files. */

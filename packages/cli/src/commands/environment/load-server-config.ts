@@ -28,8 +28,10 @@ export interface LoadedServerConfig extends ParsedConfig {
 export async function loadServerConfig(options: {
   readonly file: string | undefined;
   readonly overrides?: readonly Override[];
+  /** For a tool that only works on a server's files. The variables of other images then cannot stop it. */
+  readonly ignoresImageVariables?: boolean;
 }): Promise<LoadedServerConfig> {
-  const { file, overrides = [] } = options;
+  const { file, overrides = [], ignoresImageVariables = false } = options;
   const { environment, files, warnings: scriptWarnings } = evaluateEnvironmentFiles(file, process.env);
   const systemProperties = systemPropertiesIn(environment);
   const parsed = await loadConfig({
@@ -43,7 +45,7 @@ export async function loadServerConfig(options: {
     ...checkImageVariables(environment, parsed.config),
     ...checkConfluentVariables({ environment, config: parsed.config, appliedProperties, exists: existsSync }),
   ];
-  if (problem !== undefined) throw new ConfigError([problem, ...others], warnings);
+  if (problem !== undefined && !ignoresImageVariables) throw new ConfigError([problem, ...others], warnings);
 
   const kerberosVariables = kerberosVariablesOf(environment, [...systemProperties, ...overrides]);
   return { config: parsed.config, warnings, systemProperties, environmentFiles: files, kerberosVariables };

@@ -49,7 +49,7 @@ function readPlan(line: CommandLine): Plan {
 }
 
 async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal): Promise<ExitCode> {
-  const { config } = await loadServerConfig({ file });
+  const { config } = await loadServerConfig({ file, ignoresImageVariables: true });
   const disk = new NodeDisk();
   const directories = new DataDirectories(config);
   const others = config.isDistributed ? config.membership.members.filter(({ id }) => id !== config.id) : [];

@@ -41,7 +41,7 @@ interface RepairContext extends Plan {
 export async function repairCommand({ line, terminal }: Invocation): Promise<ExitCode> {
   const plan = readPlan(line);
   try {
-    const { config } = await loadServerConfig({ file: plan.file });
+    const { config } = await loadServerConfig({ file: plan.file, ignoresImageVariables: true });
     if (plan.acceptsData) return await acceptDataCommand({ ...plan, config, terminal });
     const disk = new NodeDisk();
     const directories = await DataDirectories.open({ ...config, disk, autoCreate: false, holder: "vivarium repair" });
