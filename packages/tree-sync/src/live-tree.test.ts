@@ -63,12 +63,12 @@ describe("collectTree", () => {
 
   test("stops at the root of a chroot that does not exist", async () => {
     const inner = store("anna", loseRequest(/^stat/, 3));
-    const chrooted: TreeStore = {
+    const inChroot: TreeStore = {
       ...inner,
       list: (path, recursive) => inner.list(absolutePath("/missing", path), recursive),
       stat: () => inner.stat("/missing"),
     };
-    assert.deepEqual((await collectTree(chrooted, "/a/b")).missingAncestors, ["/a", "/"]);
+    assert.deepEqual((await collectTree(inChroot, "/a/b")).missingAncestors, ["/a", "/"]);
   });
 
   test("does not take a failed read for a missing or inaccessible node", async () => {

@@ -80,7 +80,7 @@ const cp = command({
       if (recursive) await rejectNested(from, to);
       const all = await readSource(from, recursive, files);
       const entries = maxItems === 0 ? all : new Map([...all].slice(0, maxItems + 1));
-      const existing = overwrite || dst.startsWith("json://") ? "overwrite" : "refuse";
+      const existing = overwrite ? "overwrite" : "refuse";
       return to.write(entries, { existing, maxSequenceSteps });
     });
     yield copySummary(changes, startedMs, "Copying");

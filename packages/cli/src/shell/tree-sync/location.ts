@@ -166,7 +166,10 @@ export async function readTreeFile(file: string): Promise<Map<string, Entry> | u
   return bytes && entriesOf(await parseTreeFile(bytes, file), file);
 }
 
-/** The subtree at `root` in a JSON or YAML tree file; "" selects the entire file. Writes preserve the other entries. */
+/**
+ * The subtree at `root` in a JSON or YAML tree file; "" selects the entire file. Writes preserve the other entries. As in
+ * zk-shell, they replace existing entries even without -o.
+ */
 function treeFile(file: string, root: string): Location {
   return {
     name: file,
@@ -178,11 +181,9 @@ function treeFile(file: string, root: string): Location {
     async write(desired, { existing, noPreserveRoot }) {
       if (existing === "prune") preserveRoot(root || "/", { noPreserveRoot });
       const before = (await readTreeFile(file)) ?? new Map<string, Entry>();
-      const outside = [...before].filter(([path]) => !isInside(path, root));
-      if (existing === "refuse" && outside.length < before.size) throw alreadyExists(file);
       const creates = [...desired].map(([path, after]) => ({ what: "create", path: path || "/", after }) as const);
       checkChanges(creates, { skipped: new Map() });
-      const after = new Map(existing === "prune" ? outside : before);
+      const after = new Map([...before].filter(([path]) => existing !== "prune" || !isInside(path, root)));
       for (const [key, entry] of desired) {
         const path = `${root}${key}`;
         const { data = null, acl, lifetime, sequence } = before.get(path) ?? {};
