@@ -108,7 +108,7 @@ test("the largest sign-ins are evicted when the memory budget is exhausted", () 
 });
 
 for (const url of ["/v1/children/a?include=data", "/v1/locks/a"]) {
-  test(`${url} is charged for the JSON of each child before its response is built`, async (t) => {
+  test(`${url} is charged for its JSON before all of it is built`, async (t) => {
     const budget = new MemoryBudget(2 * MIB);
     const shedBytes: number[] = [];
     budget.onShed = (_, bytes) => shedBytes.push(bytes);
@@ -121,3 +121,11 @@ for (const url of ["/v1/children/a?include=data", "/v1/locks/a"]) {
     assert.ok(shedBytes.length === 1 && Math.max(...shedBytes) < 2.9e6, String(shedBytes));
   });
 }
+
+test("a listing that fits into the memory budget once is sent", async (t) => {
+  const { send, server } = await startGateway(t, { budget: new MemoryBudget(2 * MIB) });
+  const zk = await server.connect();
+  for (let nth = 0; nth < 16; nth++) await zk.create(`/a/${nth}`, "x".repeat(100_000), { makeParents: true });
+  const page = await (await send("GET", "/v1/children/a?include=data")).text();
+  assert.equal(JSON.parse(page).children.length, 16);
+});

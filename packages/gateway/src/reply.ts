@@ -10,12 +10,14 @@ export interface Reply {
   /** The Content-Security-Policy. The default forbids all active content. */
   readonly policy?: string;
   readonly body?: string | Uint8Array | null;
+  /** An alternative to `body`: plain data, which is encoded when it is sent, and charged meanwhile. */
+  readonly json?: object;
   /**
    * An alternative to `body`: receives the socket after the headers are sent, and writes until either side closes it.
    */
   readonly stream?: (socket: Socket) => void;
 }
 
-export function jsonReply(value: unknown, status = 200, headers: ReplyHeaders = {}): Reply {
-  return { status, headers: { "content-type": "application/json", ...headers }, body: JSON.stringify(value) };
+export function jsonReply(json: object, status = 200, headers: ReplyHeaders = {}): Reply {
+  return { status, headers: { "content-type": "application/json", ...headers }, json };
 }

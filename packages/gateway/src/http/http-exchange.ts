@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Problem } from "../problem.ts";
 import type { Reply, ReplyHeaders } from "../reply.ts";
+import { encodeJson } from "./encode-json.ts";
 import type { BufferLease, HttpBufferPool } from "./http-buffer-pool.ts";
 
 /**
@@ -107,20 +108,16 @@ export class HttpExchange {
    * Sends the response.
    * @param extraHeaders headers that do not depend on the reply, such as those for CORS
    */
-  send(
-    { status, headers, body, stream, policy = SANDBOX_POLICY }: Reply,
-    extraHeaders: ReplyHeaders | undefined,
-  ): void {
+  send(reply: Reply, extraHeaders: ReplyHeaders | undefined): void {
+    const { status, headers, stream, policy = SANDBOX_POLICY } = reply;
     const outgoing = this.#outgoing;
     const { method, socket } = this.#incoming;
-    const sizeBytes = typeof body === "string" ? Buffer.byteLength(body) : (body?.length ?? 0);
-    if (sizeBytes > SMALL_BYTES) {
-      // If the buffer pool is full, only a GET gets a 503. For a write, a 503 would wrongly imply that it was not
-      // applied, so the connection is closed, which leaves the outcome unknown.
-      if (!this.#tryReserveMemory(sizeBytes))
-        return method === "GET" ? this.send(buffersFull().toReply(), extraHeaders) : this.abort();
-      outgoing.setTimeout(STALLED_MS);
-    }
+    const body = this.#chargedBodyOf(reply);
+    // If the buffer pool is full, only a GET gets a 503. For a write, a 503 would wrongly imply that it was not
+    // applied, so the connection is closed, which leaves the outcome unknown.
+    if (body === undefined) return method === "GET" ? this.send(buffersFull().toReply(), extraHeaders) : this.abort();
+    const sizeBytes = sizeOf(body);
+    if (sizeBytes > SMALL_BYTES) outgoing.setTimeout(STALLED_MS);
     const lines = ["x-content-type-options", "nosniff", "content-security-policy", policy];
     for (const name in headers) lines.push(name, headers[name] as string);
     for (const name in extraHeaders) lines.push(name, extraHeaders[name] as string);
@@ -131,6 +128,14 @@ export class HttpExchange {
     if (stream === undefined || method === "HEAD") return void outgoing.end(body);
     outgoing.flushHeaders();
     stream(socket);
+  }
+
+  /** Returns the body of a reply, or undefined if the pool is full. */
+  #chargedBodyOf({ body = null, json }: Reply): string | Uint8Array | null | undefined {
+    const encoded = json === undefined ? body : encodeJson(json, (bytes) => this.#tryReserveMemory(bytes));
+    if (json !== undefined && typeof encoded !== "string") return encoded;
+    const sizeBytes = sizeOf(encoded);
+    return sizeBytes <= SMALL_BYTES || this.#tryReserveMemory(sizeBytes) ? encoded : undefined;
   }
 
   /**
@@ -144,6 +149,10 @@ export class HttpExchange {
     }
     return this.#lease.grow(bytes);
   }
+}
+
+function sizeOf(body: string | Uint8Array | null | undefined): number {
+  return typeof body === "string" ? Buffer.byteLength(body) : (body?.length ?? 0);
 }
 
 function tooLarge(maxBytes: number): Problem {

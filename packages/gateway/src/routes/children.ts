@@ -4,7 +4,7 @@ import { z } from "zod";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { checkPath, childOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
-import type { Reply } from "../reply.ts";
+import { jsonReply, type Reply } from "../reply.ts";
 import { consistencyParameters, flag, integerParameter, route, syncIfRequested } from "../route.ts";
 import { bytesOfNames, namesBelow } from "../walk.ts";
 import { aclJson, Entry } from "./acls.ts";
@@ -17,7 +17,6 @@ const MAX_CONCURRENT_READS = 16;
 const MAX_READS = 10_000;
 /** The memory of a Buffer besides its bytes. */
 const BUFFER_OBJECT_BYTES = 128;
-const COMMA = Buffer.from(",");
 
 type Included = "stat" | "data" | "acl";
 
@@ -94,7 +93,7 @@ const list = route({
     const { names, isLastPage } = await (recursive ? walks.run(exchange, list) : list());
     if (include === "names") {
       return pageOf(path, zxid, {
-        children: encodeNames(names),
+        children: names.map((name) => ({ name })),
         next: isLastPage ? undefined : names.at(-1),
         unreadable: [...unreadable],
       });
@@ -142,7 +141,7 @@ async function pageByCreation(
   };
   const children =
     include === "names"
-      ? encodeNames(await take(limit))
+      ? (await take(limit)).map((name) => ({ name }))
       : await readChildren(zk, path, take, { include, reserveMemory });
   const { cursor } = listing;
   // The client has moved to a server without the feature, and has used getChildren.
@@ -151,8 +150,8 @@ async function pageByCreation(
 }
 
 interface Page {
-  /** Parts of the JSON array of children, without brackets and without the commas between the parts. */
-  readonly children: readonly Buffer[];
+  /** Each child is an object, or a Buffer with its JSON. */
+  readonly children: readonly object[];
   readonly next: string | undefined;
   readonly unreadable?: readonly string[];
 }
@@ -168,17 +167,13 @@ interface CreationPage {
  * @param zxid the page reflects all transactions up to this one
  */
 function pageOf(path: string, zxid: number, { children, next, unreadable = [] }: Page): Reply {
-  const otherFields = JSON.stringify({ ...(unreadable.length > 0 && { unreadable }), next }).slice(1, -1);
-  const body = Buffer.concat([
-    Buffer.from(`{"path":${JSON.stringify(path)},"children":[`),
-    ...children.flatMap((part, index) => (index === 0 ? [part] : [COMMA, part])),
-    Buffer.from(otherFields === "" ? "]}" : `],${otherFields}}`),
-  ]);
-  return { status: 200, headers: { "content-type": "application/json", "zookeeper-zxid": String(zxid) }, body };
-}
-
-function encodeNames(names: readonly string[]): Buffer[] {
-  return [Buffer.from(JSON.stringify(names.map((name) => ({ name }))).slice(1, -1))];
+  const page = {
+    path,
+    children,
+    ...(unreadable.length > 0 && { unreadable }),
+    ...(next === undefined ? {} : { next }),
+  };
+  return jsonReply(page, 200, { "zookeeper-zxid": String(zxid) });
 }
 
 interface ReadOptions {
@@ -190,8 +185,7 @@ interface ReadOptions {
 /**
  * Reads znodes until the page is full. `take` returns up to `count` more names, and none at the end.
  *
- * Each child is encoded and charged as soon as it arrives. JSON takes six bytes for a control character, so encoding the whole
- * page at once could exhaust the heap.
+ * Each child is encoded as soon as it arrives, so that its exact size is charged while the others are read.
  */
 async function readChildren(
   zk: ZooKeeper,

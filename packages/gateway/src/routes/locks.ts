@@ -168,7 +168,7 @@ function requireSession(session: GatewaySession | undefined): GatewaySession {
 
 /** The estimated memory of a contender in the report, and in the search for deadlocks. */
 const CONTENDER_BYTES = 512;
-/** The estimated memory for each character of its path and holder name in JSON, where a control character takes six. */
+/** The estimated memory for each character of its path and holder name, which the search for deadlocks copies. */
 const CHARACTER_BYTES = 4;
 
 /** Returns the options that charge a lock report to the request. Any client can make a holder name a megabyte long. */
@@ -176,7 +176,7 @@ function chargedTo(exchange: Pick<HttpExchange, "reserveMemory">, timeoutMs: num
   return {
     timeoutMs,
     onContender: ({ path, holder }) =>
-      exchange.reserveMemory(CONTENDER_BYTES + CHARACTER_BYTES * JSON.stringify(path + holder).length),
+      exchange.reserveMemory(CONTENDER_BYTES + CHARACTER_BYTES * (path.length + holder.length)),
   };
 }
 

@@ -50,8 +50,8 @@ const read = route({
       vary: "accept",
     };
     if (matchesEtag(header("if-none-match"), stat)) return { status: 304, headers };
-    const body = wantsJson ? JSON.stringify({ path, stat: statJson(stat), ...dataJson(data) }) : data;
-    return { status: 200, headers, body };
+    if (wantsJson) return { status: 200, headers, json: { path, stat: statJson(stat), ...dataJson(data) } };
+    return { status: 200, headers, body: data };
   },
 });
 
