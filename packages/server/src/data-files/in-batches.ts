@@ -23,16 +23,16 @@ class ConsumerClosedError extends Error {
 export async function* inBatches<T, R>(read: (source: Source<T>) => Promise<R>): AsyncGenerator<T[], R, undefined> {
   let batch: T[] = [];
   let isClosed = false;
-  let isFull = false;
   let wakeConsumer = (): void => {};
-  let wakeReader = (): void => {};
+  /** Several reads can wait at once, because a reader may read ahead. */
+  const waitingReads: (() => void)[] = [];
+  const wakeReads = (): void => {
+    for (const wake of waitingReads.splice(0)) wake();
+  };
   const waitForConsumer = async (): Promise<void> => {
-    if (batch.length > 0 && !isClosed) {
-      isFull = true;
+    while (batch.length > 0 && !isClosed) {
       wakeConsumer();
-      await new Promise<void>((resolve) => {
-        wakeReader = resolve;
-      });
+      await new Promise<void>((resolve) => waitingReads.push(resolve));
     }
     if (isClosed) throw new ConsumerClosedError();
   };
@@ -59,7 +59,7 @@ export async function* inBatches<T, R>(read: (source: Source<T>) => Promise<R>):
     .then(() => wakeConsumer());
   try {
     for (;;) {
-      if (!isFull && outcome === undefined) {
+      if (waitingReads.length === 0 && outcome === undefined) {
         await new Promise<void>((resolve) => {
           wakeConsumer = resolve;
         });
@@ -67,16 +67,16 @@ export async function* inBatches<T, R>(read: (source: Source<T>) => Promise<R>):
       const readyBatch = batch;
       batch = [];
       if (readyBatch.length > 0) yield readyBatch;
-      if (outcome !== undefined) {
+      // The reader may have pushed its last items while the consumer was busy.
+      if (outcome !== undefined && batch.length === 0) {
         if ("error" in outcome) throw outcome.error;
         return outcome.value;
       }
-      isFull = false;
-      wakeReader();
+      wakeReads();
     }
   } finally {
     isClosed = true;
-    wakeReader();
+    wakeReads();
     await reading;
   }
 }
