@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { isProgrammingError } from "@vivarium/core/base";
+import { escapeControls, isProgrammingError } from "@vivarium/core/base";
 import type { Id } from "@vivarium/core/protocol";
 import { NodeDisk } from "@vivarium/core/runtime";
 import {
@@ -27,6 +27,7 @@ export const historyCommands: readonly Command[] = [
 
 /** The maximum number of changes in one response. The newest are kept. */
 const MAX_CHANGES = 200;
+/** The limit on the changes in one response, as JSON. The newest change is sent even if it is larger. */
 const MAX_DATA_BYTES = 8 << 20;
 const ACL_ENTRY_BYTES = 64;
 
@@ -43,7 +44,7 @@ async function history(server: ServerInService, { query, caller }: CommandContex
     const directory = (parent: string) => join(parent, "version-2");
     const files = { disk: new NodeDisk(), snapshots: directory(config.dataDir), logs: directory(config.dataLogDir) };
     const { changes, problems } = await newestChanges(files, path, readerOf(server, path, caller.ids));
-    return { data: { path, changes: changes.map(changeFields), problems } };
+    return { data: { path, changes: newestThatFit(changes), problems } };
   } catch (error) {
     if (isProgrammingError(error)) throw error;
     log.warn("the admin command history failed", { path, problem: (error as Error).message });
@@ -91,7 +92,23 @@ async function newestChanges(
   return { changes, problems: isWithheld ? [...next.value, WITHHELD_MESSAGE] : next.value };
 }
 
-/** Estimates the size of a change in bytes. The ACL is included, because it can be as large as the data. */
+/** Formats the newest changes that fit into a response. JSON takes up to six bytes for each byte of data. */
+function newestThatFit(changes: readonly NodeChange[]): object[] {
+  const fitting: object[] = [];
+  let bytes = 0;
+  for (const change of changes.toReversed()) {
+    const fields = changeFields(change);
+    bytes += Buffer.byteLength(escapeControls(JSON.stringify(fields)));
+    if (bytes > MAX_DATA_BYTES && fitting.length > 0) break;
+    fitting.unshift(fields);
+  }
+  return fitting;
+}
+
+/**
+ * Estimates the memory that a change holds during the scan, which is much cheaper than encoding it. The ACL is
+ * included, because it can be as large as the data.
+ */
 function sizeOf({ before, after, acl = [] }: NodeChange): number {
   return acl.reduce(
     (sum, { id }) => sum + ACL_ENTRY_BYTES + (id.id?.length ?? 0),
