@@ -3,8 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { ErrorCode, MultiRequest, MultiResponse, OpCode, Stat } from "@vivarium/core/protocol";
+import { NotEmptyError, UnimplementedError } from "./errors.ts";
 import { startHarness } from "./testing/harness.ts";
 import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
+import { deleteSubtree, type TreeDeleteClient } from "./tree-operations.ts";
 
 /** Serves `nodes` as a tree. Calls `beforeFirstDelete` just before handling the first delete. */
 function servePaths(server: ScriptedServer, nodes: Set<string>, beforeFirstDelete: () => void): void {
@@ -111,3 +113,50 @@ test("deleteSubtree does not continue after its queued batch has failed with an 
   await Promise.all([...failures, run(1000)]);
   assert.equal(nodes.size, 101);
 });
+
+const longPath = `/a/${"x".repeat(200_000)}`;
+const numbers = (count: number) => Array.from({ length: count }, (_, index) => index);
+const largeTrees: [title: string, paths: string[]][] = [
+  ["many long paths", [longPath, ...numbers(60).map((index) => `${longPath}/${index}`)]],
+  ["many long names", numbers(60).flatMap((index) => [`/a/${index}`, `/a/${index}/${"x".repeat(200_000)}`])],
+  [
+    "a deep chain of long paths",
+    numbers(40).flatMap((depth) => [longPath + "/d".repeat(depth), `${longPath}${"/d".repeat(depth)}/leaf`]),
+  ],
+];
+for (const [title, paths] of largeTrees) {
+  test(`deletes ${title} with a bounded number of bytes in flight`, async () => {
+    let nodes = ["/a", ...paths, "/b"];
+    let [bytes, peakBytes] = [0, 0];
+    const childrenOf = (path: string) =>
+      nodes.filter((node) => node.lastIndexOf("/") === path.length && node.startsWith(path));
+    const transfer = async (texts: readonly string[]) => {
+      const size = texts.reduce((sum, text) => sum + text.length, 0);
+      bytes += size;
+      peakBytes = Math.max(peakBytes, bytes);
+      await Promise.resolve();
+      bytes -= size;
+    };
+    const deleteAtomically = async (batch: readonly string[]) => {
+      await transfer(batch);
+      if (batch.some((path) => childrenOf(path).length > 0))
+        throw new NotEmptyError(ErrorCode.NOTEMPTY, { op: "delete" });
+      nodes = nodes.filter((node) => !batch.includes(node));
+    };
+    const zk = {
+      deleteAtomically,
+      delete: (path: string) => deleteAtomically([path]),
+      deleteSubtreesAtomically: () => Promise.reject(new UnimplementedError(ErrorCode.UNIMPLEMENTED, { op: "delete" })),
+      listChildren: (path: string) => ({
+        async *pages() {
+          const children = childrenOf(path).map((child) => child.slice(path.length + 1));
+          await transfer([path, ...children]);
+          yield { children };
+        },
+      }),
+    };
+    await deleteSubtree(zk as unknown as TreeDeleteClient, "/a");
+    assert.deepEqual(nodes, ["/b"]);
+    assert.ok(peakBytes <= 2 << 20, `${peakBytes} bytes in flight`);
+  });
+}

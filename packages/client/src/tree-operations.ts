@@ -193,48 +193,126 @@ const DELETE_BATCH_LIMITS = { maxItems: 500, maxBytes: 64 * 1024, bytesOf: (path
  */
 const MIN_SIBLINGS_FOR_BATCH = 50;
 
-/** Deletes a node and its descendants, including any added concurrently. A missing node is not an error. */
-export function deleteSubtree(zk: TreeDeleteClient, path: string, options: CallOptions = {}): Promise<void> {
-  return deleteSubtrees(zk, [path], limitsOf(zk, options));
+/** The limits on the paths that `deleteSubtree` works on at a time. */
+const STEP_LIMITS = { ...DELETE_BATCH_LIMITS, maxItems: MAX_CONCURRENT_CALLS, maxBytes: 1 << 20 };
+/** The number of nodes that `deleteSubtree` lists at a time. It is small because any page can be very large. */
+const MAX_CONCURRENT_PAGES = 8;
+/** The limit on the work that `deleteSubtree` remembers, apart from the largest task. */
+const MAX_PENDING_BYTES = 4 << 20;
+/** The approximate heap usage of a string, without its characters. */
+const STRING_BYTES = 32;
+
+/** Nodes that wait for the same step of `deleteSubtree`. */
+interface DeleteTask {
+  readonly step: "deleteSubtrees" | "list" | "deleteEmptied";
+  readonly pathBatches: Iterator<string[]>;
+  /** The memory that the task holds. */
+  readonly bytes: number;
 }
 
-async function deleteSubtrees(
-  zk: TreeDeleteClient,
-  paths: readonly string[],
-  limits: () => CallOptions,
-): Promise<void> {
-  for (let start = 0; start < paths.length; start += MAX_CONCURRENT_CALLS) {
-    const batchPaths = paths.slice(start, start + MAX_CONCURRENT_CALLS);
-    const subtrees =
-      batchPaths.length < MIN_SIBLINGS_FOR_BATCH ? batchPaths : await deleteLeaves(zk, batchPaths, limits);
-    const subtreeBatches = [...batches(subtrees, DELETE_BATCH_LIMITS)];
-    let remainingPaths = (await Promise.all(subtreeBatches.map((batch) => deleteOnServer(zk, batch, limits)))).flat();
-    while (remainingPaths.length > 0) {
-      // Each round deletes one page of every node's children, so that a huge list is never held in memory.
-      const pages = await Promise.all(remainingPaths.map((parent) => firstPageOf(zk, parent, limits())));
-      await deleteSubtrees(
-        zk,
-        pages.flatMap(({ children }) => children),
-        limits,
-      );
-      const unfinished = remainingPaths.filter((_, index) => pages[index]?.hasMore);
-      const emptied = remainingPaths.filter((_, index) => !pages[index]?.hasMore);
-      remainingPaths = [...unfinished, ...(await deleteEach(zk, emptied, limits))];
+/** The names of a node's oldest children. */
+interface FirstPage {
+  readonly parent: string;
+  readonly names: readonly string[];
+  readonly hasMore: boolean;
+}
+
+const heapBytesOf = (texts: readonly string[]): number =>
+  texts.reduce((sum, text) => sum + STRING_BYTES + text.length, 0);
+
+function taskOf(step: DeleteTask["step"], paths: Iterable<string>, bytes: number): DeleteTask {
+  return { step, pathBatches: batches(paths, STEP_LIMITS), bytes };
+}
+
+const taskOfPaths = (step: DeleteTask["step"], paths: readonly string[]): DeleteTask =>
+  taskOf(step, paths, heapBytesOf(paths));
+
+/**
+ * Deletes a node and its descendants, including any added concurrently. A missing node is not an error.
+ *
+ * The walk is depth-first, and its memory does not depend on the shape of the subtree. If too much work is pending, it
+ * forgets the tasks nearest to the root, and finds their nodes again by listing the ancestors on its way back up.
+ */
+export async function deleteSubtree(zk: TreeDeleteClient, root: string, options: CallOptions = {}): Promise<void> {
+  const limits = limitsOf(zk, options);
+  const tasks = [taskOfPaths("deleteSubtrees", [root])];
+  let lastPath = root;
+  for (let task = tasks.at(-1); task !== undefined; task = tasks.at(-1)) {
+    const next = task.pathBatches.next();
+    if (next.done === true) {
+      tasks.pop();
+      if (tasks.length > 0 || lastPath === root) continue;
+      tasks.push(taskOfPaths("list", [lastPath.slice(0, lastPath.lastIndexOf("/")) || "/"]));
+      continue;
+    }
+    const paths = next.value;
+    lastPath = paths[0] as string;
+    forgetOldestTasks(tasks);
+    if (task.step === "list") tasks.push(...(await listForDelete(zk, paths, limits)));
+    else {
+      const remove = task.step === "deleteEmptied" ? deleteEach : deleteWithoutListing;
+      tasks.push(taskOfPaths("list", await remove(zk, paths, limits)));
     }
   }
 }
 
-/** Returns the paths of a node's oldest children. A missing node has none. */
-async function firstPageOf(
+function forgetOldestTasks(tasks: DeleteTask[]): void {
+  let [totalBytes, largestBytes] = [0, 0];
+  const lastForgotten = tasks.findLastIndex(({ bytes }) => {
+    totalBytes += bytes;
+    largestBytes = Math.max(largestBytes, bytes);
+    return totalBytes - largestBytes > MAX_PENDING_BYTES;
+  });
+  tasks.splice(0, lastForgotten + 1);
+}
+
+/** Deletes the subtrees that need no listing. Returns the paths of the others. */
+async function deleteWithoutListing(
+  zk: TreeDeleteClient,
+  paths: readonly string[],
+  limits: () => CallOptions,
+): Promise<string[]> {
+  const subtrees = paths.length < MIN_SIBLINGS_FOR_BATCH ? paths : await deleteLeaves(zk, paths, limits);
+  const subtreeBatches = [...batches(subtrees, DELETE_BATCH_LIMITS)];
+  return (await Promise.all(subtreeBatches.map((batch) => deleteOnServer(zk, batch, limits)))).flat();
+}
+
+/** Reads one page of each node's children, until the names fill a step. Returns the tasks that follow, last first. */
+async function listForDelete(
   zk: TreeClient,
-  path: string,
-  limits: CallOptions,
-): Promise<{ children: string[]; hasMore: boolean }> {
+  paths: readonly string[],
+  limits: () => CallOptions,
+): Promise<DeleteTask[]> {
+  const pages: FirstPage[] = [];
+  let bytes = 0;
+  while (pages.length < paths.length && bytes < STEP_LIMITS.maxBytes) {
+    const parents = paths.slice(pages.length, pages.length + MAX_CONCURRENT_PAGES);
+    for (const page of await Promise.all(parents.map((parent) => firstPageOf(zk, parent, limits())))) {
+      pages.push(page);
+      bytes += page.parent.length + heapBytesOf(page.names);
+    }
+  }
+  const unfinished = paths.filter((_, index) => pages[index]?.hasMore !== false);
+  const emptied = paths.filter((_, index) => pages[index]?.hasMore === false);
+  return [
+    taskOfPaths("list", unfinished),
+    taskOfPaths("deleteEmptied", emptied),
+    taskOf("deleteSubtrees", childPathsOf(pages), bytes),
+  ];
+}
+
+/** Builds the paths only when they are needed, because each repeats the path of its parent. */
+function* childPathsOf(pages: readonly FirstPage[]): Generator<string> {
+  for (const { parent, names } of pages) for (const name of names) yield childPath(parent, name);
+}
+
+/** A missing node has no children. */
+async function firstPageOf(zk: TreeClient, parent: string, limits: CallOptions): Promise<FirstPage> {
   try {
-    const { value } = await zk.listChildren(path, limits).pages().next();
-    return { children: value?.children.map((name) => childPath(path, name)) ?? [], hasMore: value?.next !== undefined };
+    const { value } = await zk.listChildren(parent, limits).pages().next();
+    return { parent, names: value?.children ?? [], hasMore: value?.next !== undefined };
   } catch (error) {
-    if (error instanceof NoNodeError) return { children: [], hasMore: false };
+    if (error instanceof NoNodeError) return { parent, names: [], hasMore: false };
     throw error;
   }
 }
