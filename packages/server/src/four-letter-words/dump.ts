@@ -25,7 +25,7 @@ export function* dump({ server }: FourLetterWordContext): Generator<string, void
   yield `ephemeral nodes dump:\nSessions with Ephemerals (${owners.length}):\n`;
   for (const owner of owners) {
     yield `0x${sessionHex(owner)}:\n`;
-    yield* linesOf(pathLines(tree.ephemerals(owner)));
+    for (const path of tree.copyEphemerals(owner)) yield `\t${escapeControls(path)}\n`;
   }
   yield "Connections dump:\n";
   yield* expirySets(server.clock, "Connections", listener.expirySets(), describe);
@@ -33,21 +33,6 @@ export function* dump({ server }: FourLetterWordContext): Generator<string, void
   if (highCounters.length > 0) yield "High counters dump:\n";
   for (const { sequence, version, aversion, path } of highCounters) {
     yield `sequence=${sequence} version=${version} aversion=${aversion} path=${escapeControls(path)}\n`;
-  }
-}
-
-/**
- * Formats paths one per line. Returns a Buffer to keep the text off the heap: there may be millions of paths, and a
- * slow reader keeps them in memory for a long time.
- */
-function pathLines(paths: readonly string[]): Buffer {
-  return Buffer.from(paths.length === 0 ? "" : `\t${paths.map(escapeControls).join("\n\t")}\n`);
-}
-
-function* linesOf(text: Buffer): Generator<string, void, void> {
-  for (let start = 0, end = 0; start < text.length; start = end) {
-    end = text.indexOf("\n", start) + 1;
-    yield text.toString("utf8", start, end);
   }
 }
 

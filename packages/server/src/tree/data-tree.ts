@@ -198,6 +198,23 @@ export class DataTree {
     return Array.from(this.owned.ephemerals(sessionId), (id) => this.nodes.path(id));
   }
 
+  /**
+   * Like {@link ephemerals}, but copies the paths off the heap and decodes one at a time. There may be millions of
+   * paths, and a slow reader of a report keeps them in memory for a long time.
+   */
+  *copyEphemerals(sessionId: bigint): Generator<string, void, void> {
+    const copy = Buffer.allocUnsafe(this.owned.ephemeralPathBytes(sessionId));
+    let size = 0;
+    for (const id of this.owned.ephemerals(sessionId)) {
+      const length = copy.write(this.nodes.path(id), size + 4);
+      size = copy.writeInt32BE(length, size) + length;
+    }
+    for (let start = 0, end = 0; start < size; start = end) {
+      end = start + 4 + copy.readInt32BE(start);
+      yield copy.toString("utf8", start + 4, end);
+    }
+  }
+
   /** Paths that the reaper may delete now. */
   reapCandidates(nowMs: number, options: { maxNeverUsedMs: number }): string[] {
     return this.owned.reapCandidates(nowMs, options);

@@ -34,7 +34,7 @@ export const clientCommands: readonly Command[] = [
       expiry_time_to_session_ids: new Map(
         [...(sessions.global.expirySets(nowMs) ?? [])].map(([dueMs, set]) => [dueMs, [...set].map(({ id }) => id)]),
       ),
-      session_id_to_ephemeral_paths: mapped(tree.owned.sessions(), (id) => [id, tree.ephemerals(id)]),
+      session_id_to_ephemeral_paths: mapped(tree.owned.sessions(), (id) => [id, tree.copyEphemerals(id)]),
     }),
   },
   {
