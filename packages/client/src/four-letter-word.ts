@@ -17,6 +17,8 @@ import { argumentError, callError, signature, throwIfError } from "./signatures.
 export interface FourLetterWordOptions {
   /** Timeout in milliseconds. Default: 5,000. */
   timeoutMs?: number;
+  /** Rejects the call with a `RangeError` if the response is larger. Default: no limit. */
+  maxResponseBytes?: number;
   /** Rejects the call with an `AbortError` when aborted. */
   signal?: AbortSignal | undefined;
   /** Connects with TLS. */
@@ -39,6 +41,7 @@ export interface FourLetterWordOptions {
 
 const OPTION_TYPES: OptionTypes<FourLetterWordOptions> = {
   timeoutMs: POSITIVE,
+  maxResponseBytes: POSITIVE,
   signal: SIGNAL,
   tls: OBJECT,
   network: NETWORK,
@@ -62,13 +65,20 @@ export async function fourLetterWord(
 ): Promise<string> {
   throwIfError(callError(SIGNATURE, arguments.length, options));
   throwIfError(argumentError(SIGNATURE, "the word", word, STRING));
-  const { timeoutMs = 5000, signal, tls, clock = new NodeClock() } = options;
+  const {
+    timeoutMs = 5000,
+    maxResponseBytes = Number.POSITIVE_INFINITY,
+    signal,
+    tls,
+    clock = new NodeClock(),
+  } = options;
   const host = parseHosts(server)[0] as Host;
   if (signal?.aborted === true) throw abortError({ op: word }, signal.reason);
   const network = options.network ?? (tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(tls));
   const connection = network.connect({ host: host.host, port: host.port });
   return await new Promise((resolve, reject) => {
     const chunks: Uint8Array[] = [];
+    let sizeBytes = 0;
     const stopWaiting = (): void => {
       timer.cancel();
       signal?.removeEventListener("abort", onAbort);
@@ -76,6 +86,7 @@ export async function fourLetterWord(
     const abandon = (error: Error): void => {
       stopWaiting();
       reject(error);
+      chunks.length = 0;
       connection.destroy();
     };
     const onAbort = (): void => abandon(abortError({ op: word }, signal?.reason));
@@ -87,7 +98,14 @@ export async function fourLetterWord(
     });
     signal?.addEventListener("abort", onAbort, { once: true });
     connection.onConnect = () => connection.write(Buffer.from(word));
-    connection.onData = (chunk) => chunks.push(chunk);
+    connection.onData = (chunk) => {
+      sizeBytes += chunk.length;
+      if (sizeBytes <= maxResponseBytes) chunks.push(chunk);
+      else {
+        const subject = `the response of ${formatHost(host)} to ${word}`;
+        abandon(new RangeError(`${subject} exceeds the limit of ${maxResponseBytes} bytes`));
+      }
+    };
     connection.onClose = (error) => {
       stopWaiting();
       if (error === null || chunks.length > 0) resolve(Buffer.concat(chunks).toString("utf8"));

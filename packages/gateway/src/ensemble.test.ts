@@ -76,3 +76,26 @@ test("a server's status has the response time under its documented key", async (
   };
   assert.equal(typeof servers[0]?.["responseTimeMs"], "number");
 });
+
+test("a four-letter word whose response is too large is reported as a problem", async (t) => {
+  const { server } = await startGateway(t, {}, { time: "real" });
+  const { connectString } = server;
+  const servers = new Servers({ connectString, tls: undefined, now: () => 0, maxResponseBytes: 50_000 });
+  const zk = await server.connect();
+  await zk.create(`/${"x".repeat(50_000)}`, null, { mode: CreateMode.EPHEMERAL });
+  await zk.exists(`/${"y".repeat(50_000)}`, { watch: () => {} });
+  const tooLarge = (word: string) => [`the response of ${connectString} to ${word} exceeds the limit of 50000 bytes.`];
+  const { clients, problems } = await servers.clients(zk);
+  assert.deepEqual([clients.at(-1)?.ephemerals, problems], [null, tooLarge("dump")]);
+  assert.deepEqual(await servers.watches(zk), { results: new Map(), problems: tooLarge("wchc") });
+});
+
+test("all ephemeral nodes of a session are reported, whatever characters their paths have", async (t) => {
+  const { server } = await startGateway(t, {}, { time: "real" });
+  const servers = new Servers({ connectString: server.connectString, tls: undefined, now: () => 0 });
+  const zk = await server.connect();
+  const paths = ["/a", `/${"€".repeat(1000)}`, "/é"];
+  for (const path of paths) await zk.create(path, null, { mode: CreateMode.EPHEMERAL });
+  const { clients } = await servers.clients(zk);
+  assert.deepEqual(clients.flatMap(({ ephemerals }) => ephemerals ?? []).sort(), paths.toSorted());
+});

@@ -180,6 +180,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     console: options.console,
     walks: new WalkLimiter(MAX_WALKS),
     logReads: new WalkLimiter(1),
+    clientReports: new WalkLimiter(2),
   });
   const adapterOptions = { overrideGlobalObjects: false, errorHandler: refuseInvalidUrl };
   const handleHttp11 = getRequestListener(router.fetch, adapterOptions);

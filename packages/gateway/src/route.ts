@@ -43,6 +43,8 @@ export interface RouteContext<Query, Body> {
   readonly walks: WalkLimiter;
   /** Limits reads of the server's transaction logs to one request at a time. */
   readonly logReads: WalkLimiter;
+  /** Limits the requests that hold the responses to `cons`, `dump` and `wchc`. */
+  readonly clientReports: WalkLimiter;
   readonly caller: Caller;
   readonly accounts: Accounts;
   readonly feeds: Feeds;

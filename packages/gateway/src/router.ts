@@ -61,6 +61,7 @@ export interface RouterOptions {
   readonly signIns: SignIns;
   readonly walks: WalkLimiter;
   readonly logReads: WalkLimiter;
+  readonly clientReports: WalkLimiter;
   /** Undefined if the console is disabled. */
   readonly console: ConsoleOptions | undefined;
   readonly middleware: Middleware;
@@ -102,7 +103,18 @@ export function createRouter(options: RouterOptions): Hono<Env> {
  */
 function handlerOf(
   route: AnyRoute,
-  { accounts, sessions, servers, admin, transferLeadership, signIns, walks, logReads, console }: RouterOptions,
+  {
+    accounts,
+    sessions,
+    servers,
+    admin,
+    transferLeadership,
+    signIns,
+    walks,
+    logReads,
+    clientReports,
+    console,
+  }: RouterOptions,
 ): RequestHandler {
   const isRead = route.method === "GET";
   const isAllowedForConsole = isRead || route.isSafe === true || console?.isWritable !== false;
@@ -149,6 +161,7 @@ function handlerOf(
         exchange,
         walks,
         logReads,
+        clientReports,
         caller,
         accounts,
         feeds,

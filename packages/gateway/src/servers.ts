@@ -1,3 +1,4 @@
+import { getHeapStatistics } from "node:v8";
 import {
   type EnsembleView,
   fourLetterWord,
@@ -23,6 +24,8 @@ export interface ServersOptions {
   readonly connectString: string;
   readonly tls: TlsOptions | undefined;
   readonly now: () => number;
+  /** The limit on the responses of all servers to one four-letter word. Default: 1/32 of the heap, at most 128 MiB. */
+  readonly maxResponseBytes?: number;
 }
 
 /** The results of the servers that responded, and the errors of the others. */
@@ -62,6 +65,8 @@ function ephemeralsBySession(dumps: readonly Dump[]): ReadonlyMap<string, readon
 /** How long a result is cached. */
 const CACHE_MS = 1000;
 const TIMEOUT_MS = 3000;
+/** Clients decide how large `dump` and `wchc` are, and a parsed response takes several times its size on the heap. */
+const MAX_RESPONSE_BYTES = Math.min(getHeapStatistics().heap_size_limit / 32, 128 << 20);
 
 interface CacheEntry {
   readonly atMs: number;
@@ -149,23 +154,25 @@ export class Servers {
    */
   async #queryAll<T>(zk: ZooKeeper, word: string, read: (response: string) => T): Promise<ServerResults<T>> {
     const { config, servers } = await this.view(zk);
-    if (!servers.some(({ isServing }) => isServing)) return { results: new Map(), problems: [] };
+    const serving = servers.filter(({ isServing }) => isServing);
+    if (serving.length === 0) return { results: new Map(), problems: [] };
     const refusal = await sessionErrorOf(zk);
     if (refusal !== undefined) throw refusal;
     return this.#cached(this.#commandCache, word, async () => {
       const results = new Map<ServerView, T>();
       const problems: string[] = [];
       const refusingServers: (string | null)[] = [];
+      const maxResponseBytes = Math.ceil((this.#options.maxResponseBytes ?? MAX_RESPONSE_BYTES) / serving.length);
       const queryServer = async (server: ServerView) => {
         try {
-          const response = await this.#sendFourLetterWord(server, word, config);
+          const response = await this.#sendFourLetterWord(server, word, config, maxResponseBytes);
           if (isRefusal(response)) refusingServers.push(server.client);
           else results.set(server, read(response));
         } catch (error) {
           problems.push(`${(error as Error).message}.`);
         }
       };
-      await Promise.all(servers.filter(({ isServing }) => isServing).map(queryServer));
+      await Promise.all(serving.map(queryServer));
       if (refusingServers.length > 0) {
         problems.push(`${refusingServers.sort().join(", ")}: add ${word} to 4lw.commands.whitelist to see more here.`);
       }
@@ -211,11 +218,17 @@ export class Servers {
     return { clients: [...clients.values()], isKnown, problems: [...connected.problems, ...dumps.problems] };
   }
 
-  #sendFourLetterWord({ id, client }: ServerView, word: string, config: EnsembleView["config"]): Promise<string> {
+  #sendFourLetterWord(
+    { id, client }: ServerView,
+    word: string,
+    config: EnsembleView["config"],
+    maxResponseBytes: number,
+  ): Promise<string> {
     // The client port in a server line is a plaintext port.
     const isPlaintext = config?.members.some((member) => member.id === id && member.client !== undefined);
     return fourLetterWord(client ?? "", word, {
       timeoutMs: TIMEOUT_MS,
+      maxResponseBytes,
       tls: isPlaintext ? undefined : this.#options.tls,
     });
   }

@@ -105,8 +105,8 @@ const clients = route({
       }),
     },
   },
-  run: ({ zk, servers, walks, exchange, query: { search, limit } }) =>
-    walks.run(exchange, async () => {
+  run: ({ zk, servers, clientReports, exchange, query: { search, limit } }) =>
+    clientReports.run(exchange, async () => {
       const { clients: all, isKnown, problems } = await servers.clients(zk);
       // Searching in paths that the caller may not list would reveal them letter by letter.
       const matching =
@@ -141,8 +141,8 @@ const client = route({
       }),
     },
   },
-  run: ({ zk, servers, parameter, walks, exchange }) =>
-    walks.run(exchange, async () => {
+  run: ({ zk, servers, parameter, clientReports, exchange }) =>
+    clientReports.run(exchange, async () => {
       const id = parameter("session");
       const [{ clients: all, problems }, watched] = await Promise.all([servers.clients(zk), servers.watches(zk)]);
       const matched = all.find(({ session }) => session === id);
