@@ -116,7 +116,8 @@ test("deleteSubtree does not continue after its queued batch has failed with an 
 
 const longPath = `/a/${"x".repeat(200_000)}`;
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => index);
-const largeTrees: [title: string, paths: string[]][] = [
+const largeTrees: [title: string, paths: string[], minListings?: number][] = [
+  ["many small subtrees", numbers(500).flatMap((index) => [`/a/${index}`, `/a/${index}/leaf`]), 400],
   ["many long paths", [longPath, ...numbers(60).map((index) => `${longPath}/${index}`)]],
   ["many long names", numbers(60).flatMap((index) => [`/a/${index}`, `/a/${index}/${"x".repeat(200_000)}`])],
   [
@@ -124,10 +125,11 @@ const largeTrees: [title: string, paths: string[]][] = [
     numbers(40).flatMap((depth) => [longPath + "/d".repeat(depth), `${longPath}${"/d".repeat(depth)}/leaf`]),
   ],
 ];
-for (const [title, paths] of largeTrees) {
+for (const [title, paths, minListings = 1] of largeTrees) {
   test(`deletes ${title} with a bounded number of bytes in flight`, async () => {
     let nodes = ["/a", ...paths, "/b"];
     let [bytes, peakBytes] = [0, 0];
+    let [listings, peakListings] = [0, 0];
     const childrenOf = (path: string) =>
       nodes.filter((node) => node.lastIndexOf("/") === path.length && node.startsWith(path));
     const transfer = async (texts: readonly string[]) => {
@@ -150,7 +152,9 @@ for (const [title, paths] of largeTrees) {
       listChildren: (path: string) => ({
         async *pages() {
           const children = childrenOf(path).map((child) => child.slice(path.length + 1));
+          peakListings = Math.max(peakListings, ++listings);
           await transfer([path, ...children]);
+          listings--;
           yield { children };
         },
       }),
@@ -158,5 +162,6 @@ for (const [title, paths] of largeTrees) {
     await deleteSubtree(zk as unknown as TreeDeleteClient, "/a");
     assert.deepEqual(nodes, ["/b"]);
     assert.ok(peakBytes <= 2 << 20, `${peakBytes} bytes in flight`);
+    assert.ok(peakListings >= minListings, `only ${peakListings} listings were pipelined`);
   });
 }

@@ -195,8 +195,8 @@ const MIN_SIBLINGS_FOR_BATCH = 50;
 
 /** The limits on the paths that `deleteSubtree` works on at a time. */
 const STEP_LIMITS = { ...DELETE_BATCH_LIMITS, maxItems: MAX_CONCURRENT_CALLS, maxBytes: 1 << 20 };
-/** The number of nodes that `deleteSubtree` lists at a time. It is small because any page can be very large. */
-const MAX_CONCURRENT_PAGES = 8;
+/** `deleteSubtree` lists this many nodes at first, because any page can be large. The number is multiplied by it in each round. */
+const FIRST_CONCURRENT_PAGES = 8;
 /** The limit on the work that `deleteSubtree` remembers, apart from the largest task. */
 const MAX_PENDING_BYTES = 4 << 20;
 /** The approximate heap usage of a string, without its characters. */
@@ -283,26 +283,31 @@ async function listForDelete(
   paths: readonly string[],
   limits: () => CallOptions,
 ): Promise<DeleteTask[]> {
-  const pages: FirstPage[] = [];
+  const pages = new Map<string, FirstPage>();
   let bytes = 0;
-  while (pages.length < paths.length && bytes < STEP_LIMITS.maxBytes) {
-    const parents = paths.slice(pages.length, pages.length + MAX_CONCURRENT_PAGES);
-    for (const page of await Promise.all(parents.map((parent) => firstPageOf(zk, parent, limits())))) {
-      pages.push(page);
-      bytes += page.parent.length + heapBytesOf(page.names);
-    }
+  const list = async (parent: string): Promise<void> => {
+    const page = await firstPageOf(zk, parent, limits());
+    // A page that does not fit is dropped, and read again in a later step.
+    if (bytes >= MAX_PENDING_BYTES) return;
+    pages.set(parent, page);
+    bytes += parent.length + heapBytesOf(page.names);
+  };
+  const remaining = [...paths];
+  for (let count = 1; remaining.length > 0 && bytes < STEP_LIMITS.maxBytes; ) {
+    count *= FIRST_CONCURRENT_PAGES;
+    await Promise.all(remaining.splice(0, count).map(list));
   }
-  const unfinished = paths.filter((_, index) => pages[index]?.hasMore !== false);
-  const emptied = paths.filter((_, index) => pages[index]?.hasMore === false);
+  const unfinished = paths.filter((path) => pages.get(path)?.hasMore !== false);
+  const emptied = paths.filter((path) => pages.get(path)?.hasMore === false);
   return [
     taskOfPaths("list", unfinished),
     taskOfPaths("deleteEmptied", emptied),
-    taskOf("deleteSubtrees", childPathsOf(pages), bytes),
+    taskOf("deleteSubtrees", childPathsOf(pages.values()), bytes),
   ];
 }
 
 /** Builds the paths only when they are needed, because each repeats the path of its parent. */
-function* childPathsOf(pages: readonly FirstPage[]): Generator<string> {
+function* childPathsOf(pages: Iterable<FirstPage>): Generator<string> {
   for (const { parent, names } of pages) for (const name of names) yield childPath(parent, name);
 }
 
