@@ -30,7 +30,7 @@ const Notification = z.object({ to: z.string().min(1), text: z.string().max(10_0
 export function createApp({ servers, instance, send, startSignal, clientOptions, logger = true }) {
   const app = Fastify({ logger, pluginTimeout: 0 });
   // The client and the recipes log session events and background errors through Fastify's logger.
-  const zk = new ZooKeeper(servers, { sessionTimeoutMs: 10_000, logger: app.log, ...clientOptions });
+  const zk = new ZooKeeper(servers, { logger: app.log, ...clientOptions });
   const settings = new Configuration(zk, `${ROOT}/settings`, { codec: schema(Settings), initial: DEFAULT_SETTINGS });
   const discovery = new ServiceDiscovery(zk, "/services");
   const replicas = discovery.service("notifications");

@@ -4,7 +4,7 @@ import { connect } from "@vivarium/client";
 import { startReporter } from "./reporter.mjs";
 
 const [name, port] = process.argv.slice(2);
-const zk = await connect("127.0.0.1:2181/reporter", { sessionTimeoutMs: 6000 });
+const zk = await connect("127.0.0.1:2181/reporter");
 const reporter = await startReporter(zk, name, console.log);
 
 const writeReport = () => reporter.writeReport().catch((error) => console.error(error.message));

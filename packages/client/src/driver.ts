@@ -178,8 +178,9 @@ export class Driver implements MachineDriver, GuardedSession {
     };
     connection.onData = (chunk) => {
       if (this.#connection !== connection) return;
-      this.machine.received(chunk, this.nowMs);
-      this.#flushSoon();
+      this.machine.received(chunk, this.#readClocks());
+      if (this.machine.pingIfOverdue(this.nowMs)) this.#flush();
+      else this.#flushSoon();
       this.#arm();
     };
     connection.onDrain = () => {
@@ -283,7 +284,25 @@ export class Driver implements MachineDriver, GuardedSession {
     this.#arm();
   }
 
+  /** How long the machine may have slept since a server last responded. If it has, the client asks the server. */
+  unconfirmedSleepMs(): number {
+    this.#readClocks();
+    const { unconfirmedMs } = this.machine.sleepDetector;
+    if (unconfirmedMs === 0) return 0;
+    // The caller's next request must count as sent after the jump, even if this turn already has requests.
+    this.#turnMs = this.nowMs;
+    this.#arm();
+    return unconfirmedMs;
+  }
+
   // --- time
+
+  /** Compares the two clocks, and returns the monotonic time. */
+  #readClocks(): number {
+    const { nowMs } = this;
+    this.machine.sleepDetector.recordClocks(this.#clock.wallMs(), nowMs);
+    return nowMs;
+  }
 
   /** Arms the timer. It may fire early and is then re-armed, but it must never be set too late. */
   #arm(): void {
@@ -304,7 +323,7 @@ export class Driver implements MachineDriver, GuardedSession {
   readonly #tick = (): void => {
     this.#timer = undefined;
     this.#timerAtMs = Number.POSITIVE_INFINITY;
-    this.machine.tick(this.nowMs);
+    this.machine.tick(this.#readClocks());
     this.#flush();
     this.#arm();
   };

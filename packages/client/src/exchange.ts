@@ -290,9 +290,13 @@ export class Exchange {
 
   // --- receiving
 
+  get hasUnansweredPing(): boolean {
+    return this.#pingsSentMs.length > 0;
+  }
+
   /** Whether a request or ping is waiting for its response. */
   get expectsResponse(): boolean {
-    return this.queue.inFlight > 0 || this.#pingsSentMs.length > 0;
+    return this.queue.inFlight > 0 || this.hasUnansweredPing;
   }
 
   append(chunk: Uint8Array): void {

@@ -111,7 +111,7 @@ test("the client leaves a hung server for the one that responded, although a thi
 
 for (const [when, writeAtMs, leavesAtMs] of [
   ["a write on an idle connection", 700, 5700],
-  ["the next ping", 60_000, TIMEOUT_MS / 3 + 5000],
+  ["the next ping", 60_000, TIMEOUT_MS / 4 + 5000],
 ] as const) {
   test(`the wait for a hung server starts with ${when}`, async () => {
     const rig = await start();

@@ -30,4 +30,4 @@ export {
   SEND_ONCE,
 } from "./retry.ts";
 export { chrootOf } from "./transaction.ts";
-export { canSendNow, countLocks, lockRemainingMs, onAuthAdded, rejectsCalls } from "./zookeeper.ts";
+export { canSendNow, countLocks, lockRemainingMs, onAuthAdded, rejectsCalls, unconfirmedSleepMs } from "./zookeeper.ts";

@@ -2,7 +2,7 @@
  * The shortest session timeout that is enough both for the `syncLimit` of the sample zoo.cfg and for a leader election.
  * The other constants are fractions of the session timeout.
  */
-const MIN_TIMEOUT_MS = 30_000;
+export const MIN_LOCK_TIMEOUT_MS = 30_000;
 /** How long a partitioned server may still respond after its last report to the leader: `syncLimit` + 1 ticks. */
 const MAX_UNREPORTED = 2 / 5;
 /** The bounds for how long a lock lasts after the last answered request. The lower one leaves time for an election. */
@@ -10,7 +10,13 @@ const MIN_SILENCE = 1 / 5;
 const MAX_SILENCE = 1 / 2;
 /** The least time that a holder gets to stop its work. */
 const MARGIN = 1 / 30;
-const PING_INTERVAL = 1 / 30;
+/**
+ * The ping intervals. A gap between requests shortens a lock that is acquired soon afterwards, and so does a late response.
+ * A client without a lock therefore pings more often too, especially if it reads its responses late.
+ */
+const PING_INTERVAL = { holder: 1 / 30, lagging: 1 / 10, idle: 1 / 4 };
+/** A client lags if its last response took this long. */
+const MIN_LAG = 1 / 15;
 /** Requests that are closer together than this are not remembered, which bounds the list of unreported ones. */
 const RESOLUTION = 1 / 120;
 
@@ -28,6 +34,7 @@ export class LockClock {
   #timeoutMs = 0;
   /** When the last answered request was sent. */
   #sentMs = 0;
+  #isLagging = false;
   /** When the last request was sent that the leader must know of. */
   #reportedMs = 0;
   /** The answered requests since then, oldest first. */
@@ -44,6 +51,7 @@ export class LockClock {
   recordAck(sentMs: number, answeredMs: number): void {
     if (sentMs <= this.#sentMs) return;
     this.#sentMs = sentMs;
+    this.#isLagging = answeredMs - sentMs >= MIN_LAG * this.#timeoutMs;
     const unreported = this.#unreported;
     while (unreported[0] !== undefined && unreported[0].answeredMs <= sentMs - MAX_UNREPORTED * this.#timeoutMs) {
       this.#reportedMs = unreported[0].sentMs;
@@ -56,14 +64,17 @@ export class LockClock {
   /** When a holder must stop unless another request is answered. Infinity if the session timeout is too short. */
   get stopAtMs(): number {
     const timeoutMs = this.#timeoutMs;
-    if (timeoutMs < MIN_TIMEOUT_MS) return Number.POSITIVE_INFINITY;
+    if (timeoutMs < MIN_LOCK_TIMEOUT_MS) return Number.POSITIVE_INFINITY;
     const earliestMs = this.#sentMs + MIN_SILENCE * timeoutMs;
     const latestMs = this.#sentMs + MAX_SILENCE * timeoutMs;
     return Math.min(latestMs, Math.max(earliestMs, this.#reportedMs + (1 - MARGIN) * timeoutMs));
   }
 
-  /** When a holder that expects no response must ping. Infinity without a lock. */
+  /** When a client without an unanswered ping must ping. Infinity if the session timeout is too short. */
   get pingAtMs(): number {
-    return this.locks > 0 ? this.#sentMs + PING_INTERVAL * this.#timeoutMs : Number.POSITIVE_INFINITY;
+    if (this.#timeoutMs < MIN_LOCK_TIMEOUT_MS) return Number.POSITIVE_INFINITY;
+    const { holder, lagging, idle } = PING_INTERVAL;
+    const withoutLock = this.#isLagging ? lagging : idle;
+    return this.#sentMs + (this.locks > 0 ? holder : withoutLock) * this.#timeoutMs;
   }
 }

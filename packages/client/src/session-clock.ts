@@ -1,5 +1,6 @@
 import { type DetectorChoice, LivenessMonitor } from "@vivarium/core/failure-detector";
 import { LockClock } from "./lock-clock.ts";
+import { SleepDetector } from "./sleep-detector.ts";
 
 /** Bounds for the backoff while a session can be resumed. Apache's client also waits for up to a second. */
 const MAX_BACKOFF_MS = 1000;
@@ -20,10 +21,11 @@ const RECHECK_DELAY_MS = 5;
  * acknowledged packet plus the timeout.
  *
  * As in Apache's client, it pings after 1/3 of the timeout without sending, fails over after 2/3 without receiving, and
- * treats the session as expired after 4/3.
+ * treats the session as expired after 4/3. The lock clock and the sleep detector can require earlier pings.
  */
 export class SessionClock {
   readonly lockClock = new LockClock();
+  readonly sleepDetector = new SleepDetector();
   readonly #giveUpAfterMs: number | undefined;
   readonly #detector: DetectorChoice | undefined;
   /**
@@ -51,6 +53,7 @@ export class SessionClock {
     this.#timeoutMs = timeoutMs;
     this.#monitor = this.#detector && new LivenessMonitor(this.#detector, timeoutMs / 3);
     this.lockClock.recordHandshake(timeoutMs, sentMs);
+    this.sleepDetector.recordAck(sentMs);
     this.#acknowledgedMs = sentMs;
     this.#sentMs = nowMs;
     this.#receivedMs = nowMs;
@@ -74,6 +77,7 @@ export class SessionClock {
   /** Records a response to a packet that was sent at `sentMs`. */
   recordAck(sentMs: number): void {
     this.lockClock.recordAck(sentMs, this.#receivedMs);
+    this.sleepDetector.recordAck(sentMs);
     if (sentMs > this.#acknowledgedMs) this.#acknowledgedMs = sentMs;
   }
 

@@ -19,6 +19,7 @@ import { connectionLost } from "./request-failures.ts";
 import { mayHaveHappened } from "./request-queue.ts";
 import { SessionClock } from "./session-clock.ts";
 import type { SessionEvent, SessionInfo, SessionState } from "./session-event.ts";
+import type { SleepDetector } from "./sleep-detector.ts";
 
 export interface MachineOptions extends ExchangeOptions {
   /** The requested timeout. The server may negotiate a different one. */
@@ -192,8 +193,20 @@ export class SessionMachine implements ExchangeOwner {
     return this.#clock.lockClock;
   }
 
+  get sleepDetector(): SleepDetector {
+    return this.#clock.sleepDetector;
+  }
+
   get #pingAtMs(): number {
-    return Math.min(this.#clock.pingAtMs, this.#exchange.expectsResponse ? NEVER : this.lockClock.pingAtMs);
+    return Math.min(this.#clock.pingAtMs, this.#confirmAtMs);
+  }
+
+  /**
+   * When the client needs a newer response than it has. A request in flight is no substitute for the ping, because it counts from
+   * when it was made, and the event loop may have been blocked before it was sent.
+   */
+  get #confirmAtMs(): number {
+    return this.#exchange.hasUnansweredPing ? NEVER : Math.min(this.lockClock.pingAtMs, this.sleepDetector.pingAtMs);
   }
 
   get #hasSession(): boolean {
@@ -285,6 +298,16 @@ export class SessionMachine implements ExchangeOwner {
     this.#confirmSessionAlive(nowMs);
     if (this.#exchange.queue.inFlight > 0 && this.output.length === 0) this.#clock.recordPendingResponses(nowMs);
     if (this.#exchange.queue.waiting > 0) this.#exchange.sendQueued(nowMs);
+  }
+
+  /**
+   * Called after `received`. Returns true if it has written a ping, which the driver must send at once. If the application
+   * blocks the event loop in every turn, a ping from the timer would be a whole block later.
+   */
+  pingIfOverdue(nowMs: number): boolean {
+    if (this.#phase !== "open" || this.#closing || nowMs < this.#confirmAtMs) return false;
+    this.#exchange.ping(nowMs);
+    return true;
   }
 
   /** Called just before `output` is flushed, so that after a process pause `maybeExpired` is emitted first. */

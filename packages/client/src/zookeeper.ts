@@ -803,7 +803,12 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** @internal */
   get lockCounter(): { countLocks(change: 1 | -1): void } {
-    return this.#core.driver;
+    return this.#core;
+  }
+
+  /** @internal */
+  get unconfirmedSleepMs(): number {
+    return this.#core.driver.unconfirmedSleepMs();
   }
 
   /** @internal */
@@ -987,7 +992,18 @@ export function lockRemainingMs(zk: ZooKeeper): number {
   return zk.lockRemainingMs;
 }
 
-/** Counts the start or the end of a lock that depends on `lockRemainingMs`. A client with such locks pings more often. */
+/**
+ * How long the machine may have slept since a server last responded, in milliseconds. `lockRemainingMs` and
+ * `sessionRemainingMs` do not include that time. A jump of the wall clock has the same effect.
+ */
+export function unconfirmedSleepMs(zk: ZooKeeper): number {
+  return zk.unconfirmedSleepMs;
+}
+
+/**
+ * Counts the start or the end of a lock that depends on `lockRemainingMs`. A client with such locks pings more often, and warns
+ * if a server has cut its session timeout too much for them.
+ */
 export function countLocks(zk: ZooKeeper, change: 1 | -1): void {
   zk.lockCounter.countLocks(change);
 }

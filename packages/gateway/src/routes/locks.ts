@@ -90,6 +90,8 @@ const acquire = route({
   async run({ zk, path, query, session, exchange, caller, accounts }) {
     const { locks } = requireSession(session);
     const held = locks.get(path);
+    // After a jump of the clock, only the server knows whether the lock has survived.
+    if (held?.isHeld === false && !held.signal.aborted) await zk.exists(held.path);
     if (held?.isHeld === true) {
       if (query.holder !== undefined && query.holder !== (await zk.getData(held.path)).data?.toString()) {
         throw new Problem(409, "This session holds the lock under another holder name. Release it first.", {

@@ -69,9 +69,10 @@ async function setUp({ server, connect, advance }: TestContext, options: ClientO
   await server.seed({ report: "" });
   const base = server.clientOptions.clock;
   let pausedMs = 0;
+  let jumpedMs = 0;
   const clock: Clock = {
     monotonicMs: () => base.monotonicMs() + pausedMs,
-    wallMs: () => base.wallMs(),
+    wallMs: () => base.wallMs() + jumpedMs,
     setTimer: (...args) => base.setTimer(...args),
     defer: (callback) => base.defer(callback),
   };
@@ -80,6 +81,9 @@ async function setUp({ server, connect, advance }: TestContext, options: ClientO
   const pause = (ms: number): void => {
     pausedMs += ms;
   };
+  const jumpWall = (ms: number): void => {
+    jumpedMs += ms;
+  };
   const outage = async (ms: number): Promise<void> => {
     await server.kill();
     await advance(ms);
@@ -87,7 +91,7 @@ async function setUp({ server, connect, advance }: TestContext, options: ClientO
     await server.advanceUntil(zk.exists("/"));
     await advance(100);
   };
-  return { zk, errors, onError: (error: unknown) => void errors.push(error), pause, outage };
+  return { zk, errors, onError: (error: unknown) => void errors.push(error), pause, jumpWall, outage };
 }
 
 for (const [name, hold] of Object.entries(HOLDERS)) {
@@ -210,7 +214,8 @@ recipeTest("a holder pings at once after a slow response, which has used up part
   server.resume();
   await advance(100);
   await reading;
-  assert.equal(zk.counters.pings, 1);
+  // The first ping has waited behind the read.
+  assert.equal(zk.counters.pings, 2);
   await lock.release();
 });
 
@@ -409,3 +414,72 @@ recipeTest("a member of a double barrier stays until it leaves, although it coun
   assert.notEqual(context.server.node(membership.path), undefined);
   await membership.leave();
 });
+
+for (const sessionTimeoutMs of [10_000, 30_000]) {
+  for (const [jumpMs, isHeldAtOnce] of [
+    [-3_600_000, true],
+    [2000, true],
+    [sessionTimeoutMs, false],
+    [3_600_000, false],
+  ] as const) {
+    const title = `a jump of the wall clock by ${jumpMs} ms does not lose a lock with a timeout of ${sessionTimeoutMs} ms`;
+    recipeTest(title, async (context) => {
+      const { zk, jumpWall } = await setUp(context, { sessionTimeoutMs });
+      const lock = await new Mutex(zk, "/lock").acquire();
+      await context.advance(100);
+      jumpWall(jumpMs);
+      assert.equal(lock.isHeld, isHeldAtOnce);
+      await context.advance(2);
+      assert.deepEqual([lock.isHeld, lock.signal.aborted], [true, false]);
+      await lock.release();
+    });
+  }
+}
+
+recipeTest("after a sleep, the response to an earlier request does not make a lock count as held", async (context) => {
+  const { server, advance } = context;
+  const { zk, jumpWall, onError } = await setUp(context);
+  const lock = await new Mutex(zk, "/lock", { onError }).acquire();
+  await advance(100);
+  const earlier = zk.exists("/");
+  jumpWall(60_000);
+  await earlier;
+  assert.equal(lock.isHeld, false);
+  await server.expireSession(zk);
+  await advance(2000);
+  assert.deepEqual([lock.isHeld, lock.signal.aborted], [false, true]);
+});
+
+recipeTest("a jump of the wall clock does not make a multi-lock give up the locks that it has", async (context) => {
+  const { zk, jumpWall } = await setUp(context);
+  const blocker = await new Mutex(context.zk, "/lock/b").acquire();
+  const acquiring = new MultiLock(zk, ["/lock/a", "/lock/b"]).acquire();
+  await context.advance(100);
+  const { children } = await context.zk.getChildren("/lock/a");
+  jumpWall(60_000);
+  await blocker.release();
+  const lock = await acquiring;
+  assert.deepEqual((await context.zk.getChildren("/lock/a")).children, children);
+  await lock.release();
+});
+
+for (const [requestedMs, maxMs, takesLocks, warningCount] of [
+  [30_000, 20_000, true, 1],
+  [30_000, 20_000, false, 0],
+  [25_000, 20_000, true, 0],
+  [60_000, 30_000, true, 0],
+] as const) {
+  recipeTest(
+    `a timeout of ${requestedMs} ms that is cut to ${maxMs} ms causes ${warningCount} warnings ${takesLocks ? "with" : "without"} locks`,
+    async (context) => {
+      const warnings: string[] = [];
+      const logger = { debug() {}, info() {}, warn: (message: string) => void warnings.push(message) };
+      const { zk, outage } = await setUp(context, { sessionTimeoutMs: requestedMs, logger });
+      const locks = await Promise.all((takesLocks ? ["/a", "/b"] : []).map((path) => new Mutex(zk, path).acquire()));
+      await outage(100);
+      assert.equal(warnings.filter((message) => message.includes("set maxSessionTimeout")).length, warningCount);
+      await Promise.all(locks.map((lock) => lock.release()));
+    },
+    { settings: { maxSessionTimeout: maxMs } },
+  );
+}

@@ -6,7 +6,14 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { countLocks, lockRemainingMs, NO_TIMEOUT, retryInSession, runDetached } from "@vivarium/client/internal";
+import {
+  countLocks,
+  lockRemainingMs,
+  NO_TIMEOUT,
+  retryInSession,
+  runDetached,
+  unconfirmedSleepMs,
+} from "@vivarium/client/internal";
 import { reportError } from "./background-errors.ts";
 import { awaitCleanUp, awaitCleanUpBriefly } from "./clean-up.ts";
 import { type LossReason, NotHeldError, RecipeError } from "./errors.ts";
@@ -79,7 +86,7 @@ class HeldNode {
     this.ownNode = ownNode;
     this.options = options;
     this.#removeSessionListener = queue.zk.onSessionEvent((event) => this.#onSession(event));
-    if (!options.keepsLostNode && Number.isFinite(lockRemainingMs(queue.zk))) {
+    if (!options.keepsLostNode) {
       countLocks(queue.zk, 1);
       this.#scheduleSilenceCheck();
     }
@@ -92,7 +99,7 @@ class HeldNode {
 
   #scheduleSilenceCheck(): void {
     const { zk } = this.queue;
-    // Another server can grant a shorter session timeout, for which `lockRemainingMs` is infinite.
+    // `lockRemainingMs` is infinite for a short session timeout, and another server can grant another timeout.
     this.#silenceTimer = this.#setTimer(Math.min(lockRemainingMs(zk), zk.sessionTimeoutMs), () => {
       this.#checkSilence();
       if (!this.#isEnded) this.#scheduleSilenceCheck();
@@ -145,6 +152,15 @@ class HeldNode {
     const { zk } = this.queue;
     this.#checkSilence();
     return isCertain(zk, this.ownNode) && this.lost === undefined;
+  }
+
+  /** Whether the node would be lost if a jump of the wall clock since the last response was a sleep of the machine. */
+  get mayHaveOverslept(): boolean {
+    const { zk } = this.queue;
+    const sleepMs = unconfirmedSleepMs(zk);
+    return (
+      sleepMs > 0 && sleepMs >= Math.min(lockRemainingMs(zk), zk.sessionRemainingMs - MARGIN * zk.sessionTimeoutMs)
+    );
   }
 
   #onSession(event: SessionEvent): void {
@@ -370,10 +386,18 @@ export class LockHandle implements AsyncDisposable {
 
   /**
    * False once the handle is lost or released. It checks the clock, so it is accurate even right after a process pause.
+   *
+   * After the machine has slept or its clock has jumped far ahead, it is also false until a server responds. If the handle
+   * has survived, it then becomes true again, and `signal` is not aborted.
    */
   get isHeld(): boolean {
+    return !this.hasEnded && !this.#node.mayHaveOverslept;
+  }
+
+  /** Whether the handle is lost or released. Unlike `isHeld`, this never changes back. @internal */
+  get hasEnded(): boolean {
     this.#node.observe();
-    return this.#released === undefined && this.#node.isCertain;
+    return this.#released !== undefined || !this.#node.isCertain;
   }
 
   /**

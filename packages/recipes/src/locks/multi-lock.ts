@@ -101,7 +101,7 @@ export class MultiLock extends Lock<MultiLockHandle> {
         throw error;
       }
       const hasAll = handles.length === this.#mutexes.length;
-      if (hasAll && handles.every(({ isHeld }) => isHeld)) return new MultiLockHandle(this.#source, handles);
+      if (hasAll && !handles.some(({ hasEnded }) => hasEnded)) return new MultiLockHandle(this.#source, handles);
       await deadline.wait(awaitCleanUpBriefly(this.#source, releaseAll(handles)));
       if (!hasAll) return null;
       // An earlier lock was lost while waiting for a later one. Starting over keeps the order that prevents deadlocks.
