@@ -51,6 +51,11 @@ export class Driver implements MachineDriver, GuardedSession {
   #login: Login | undefined;
   #timer: Timer | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
+  /**
+   * Runs while the client holds a lock. An application that blocks in a timer or an I/O callback, awaits `setImmediate` and
+   * blocks again lets no timer run in between.
+   */
+  #turnCheck: Timer | undefined;
   /** True from the first request of an event-loop turn until the output is flushed. */
   #flushing = false;
   /** The clock reading shared by all requests of this event-loop turn. */
@@ -110,9 +115,20 @@ export class Driver implements MachineDriver, GuardedSession {
   }
 
   countLocks(change: 1 | -1): void {
-    this.machine.lockClock.locks += change;
+    const { lockClock } = this.machine;
+    lockClock.locks += change;
     if (change > 0) this.#arm();
+    if (lockClock.locks > 0) {
+      this.#turnCheck ??= runDetached(() => this.#clock.everyTurn?.(this.#pingIfOverdue));
+    } else {
+      this.#turnCheck?.cancel();
+      this.#turnCheck = undefined;
+    }
   }
+
+  readonly #pingIfOverdue = (): void => {
+    if (this.machine.pingIfOverdue(this.nowMs)) this.#flush();
+  };
 
   useHosts(hosts: readonly Host[]): void {
     this.machine.useHosts(hosts, this.nowMs);
@@ -179,8 +195,8 @@ export class Driver implements MachineDriver, GuardedSession {
     connection.onData = (chunk) => {
       if (this.#connection !== connection) return;
       this.machine.received(chunk, this.#readClocks());
-      if (this.machine.pingIfOverdue(this.nowMs)) this.#flush();
-      else this.#flushSoon();
+      this.#pingIfOverdue();
+      this.#flushSoon();
       this.#arm();
     };
     connection.onDrain = () => {

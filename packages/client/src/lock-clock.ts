@@ -14,7 +14,7 @@ const MARGIN = 1 / 30;
  * The ping intervals. A gap between requests shortens a lock that is acquired soon afterwards, and so does a late response.
  * A client without a lock therefore pings more often too, especially if it reads its responses late.
  */
-const PING_INTERVAL = { holder: 1 / 30, lagging: 1 / 10, idle: 1 / 4 };
+const PING_INTERVAL = { holder: 1 / 40, lagging: 1 / 10, idle: 1 / 4 };
 /** A client lags if its last response took this long. */
 const MIN_LAG = 1 / 15;
 /** Requests that are closer together than this are not remembered, which bounds the list of unreported ones. */

@@ -301,8 +301,8 @@ export class SessionMachine implements ExchangeOwner {
   }
 
   /**
-   * Called after `received`. Returns true if it has written a ping, which the driver must send at once. If the application
-   * blocks the event loop in every turn, a ping from the timer would be a whole block later.
+   * Returns true if it has written a ping, which the driver must send at once. If the application blocks the event loop in
+   * every turn, a ping from the timer would be a whole block later.
    */
   pingIfOverdue(nowMs: number): boolean {
     if (this.#phase !== "open" || this.#closing || nowMs < this.#confirmAtMs) return false;

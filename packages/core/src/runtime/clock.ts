@@ -32,4 +32,9 @@ export interface Clock {
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer;
   /** Calls `callback` soon, after pending I/O. Use it to split long work into slices. */
   defer(callback: () => void): void;
+  /**
+   * Calls `callback` after the I/O of every event-loop turn, without causing a turn or keeping the process alive. A clock that
+   * has no event loop omits it.
+   */
+  everyTurn?(callback: () => void): Timer;
 }

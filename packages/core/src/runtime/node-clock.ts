@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { acceptPriority } from "./accept-priority.ts";
 import type { Clock, Timer, TimerOptions } from "./clock.ts";
-import { systemTimers } from "./system-timers.ts";
+import { everyTurn, systemTimers } from "./system-timers.ts";
 
 /** The operating system's clock and Node.js timers. Fake timers affect only `wallMs`. */
 export class NodeClock implements Clock {
@@ -19,6 +19,10 @@ export class NodeClock implements Clock {
 
   defer(callback: () => void): void {
     acceptPriority.defer(callback);
+  }
+
+  everyTurn(callback: () => void): Timer {
+    return { cancel: everyTurn(callback) };
   }
 }
 

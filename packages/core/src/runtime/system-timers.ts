@@ -32,3 +32,22 @@ export function nextTurn(callback: () => void): void {
   if (original === undefined) void scheduler.yield().then(callback);
   else original.setImmediate(callback);
 }
+
+/**
+ * Calls back in every event-loop turn, before the immediates that timers and I/O have set in that turn. Returns a function that
+ * stops it. It does nothing with fake timers, which would run the endless chain of immediates to its end.
+ */
+export function everyTurn(callback: () => void): () => void {
+  original ??= originalTimers();
+  let isStopped = false;
+  const schedule = () => original?.setImmediate(run).unref();
+  const run = (): void => {
+    if (isStopped) return;
+    schedule();
+    callback();
+  };
+  schedule();
+  return () => {
+    isStopped = true;
+  };
+}

@@ -220,7 +220,7 @@ recipeTest("a holder pings at once after a slow response, which has used up part
 });
 
 for (const [sessionTimeoutMs, pingsWhileHeld, pingsAfterRelease] of [
-  [30_000, 20, 2],
+  [30_000, 27, 2],
   [15_000, 4, 4],
 ] as const) {
   recipeTest(
