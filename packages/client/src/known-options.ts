@@ -50,7 +50,7 @@ export const NON_NEGATIVE: ValueType = {
 };
 export const SIGNAL = objectWith(["addEventListener"], "an AbortSignal, such as controller.signal");
 export const CODEC = objectWith(["encode", "decode"], "a codec, such as text or json()");
-export const CLOCK = objectWith(["monotonicMs", "setTimer"], "a Clock");
+export const CLOCK = objectWith(["monotonicMs", "wallMs", "setTimer"], "a Clock");
 export const NETWORK = objectWith(["connect"], "an object with a connect method");
 export const ACL_LIST: ValueType = {
   expected: 'an array of { perms, id: { scheme, id } }, such as OPEN_ACL_UNSAFE or [worldACL("r")]',

@@ -59,7 +59,7 @@ function pausable(server: TestServer): { options: ClientOptions; pause(ms: numbe
   let pausedMs = 0;
   const jumping = new Proxy(clock, {
     get: (_, key: keyof typeof clock) =>
-      key === "monotonicMs" ? () => clock.monotonicMs() + pausedMs : clock[key].bind(clock),
+      key === "monotonicMs" ? () => clock.monotonicMs() + pausedMs : clock[key]?.bind(clock),
   });
   return {
     options: { clock: jumping, renewSession: true, onSessionEvent: () => undefined },
