@@ -33,7 +33,7 @@ export function untilAborted(signal: AbortSignal): Promise<void> {
 }
 
 /** Resolves after `ms` milliseconds, or as soon as the signal is aborted. */
-export function pause(clock: Clock, ms: number, signal: AbortSignal | undefined): Promise<void> {
+export function pause(clock: Pick<Clock, "setTimer">, ms: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {
       timer.cancel();
@@ -47,13 +47,18 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal | undefined)
 }
 
 /** Like `pause`, but also resolves when the client terminates, so that its timer does not keep the process alive. */
-export async function pauseUnlessTerminated(zk: ZooKeeper, ms: number, signal: AbortSignal | undefined): Promise<void> {
+export async function pauseUnlessTerminated(
+  zk: ZooKeeper,
+  ms: number,
+  signal: AbortSignal | undefined,
+  clock: Pick<Clock, "setTimer"> = zk.environment.clock,
+): Promise<void> {
   if (isClientTerminated(zk)) return;
   const interrupt = linkedAbortController([signal]);
   const unsubscribe = zk.onSessionEvent(() => {
     if (isClientTerminated(zk)) interrupt.abort();
   });
-  await pause(zk.environment.clock, ms, interrupt.signal);
+  await pause(clock, ms, interrupt.signal);
   unsubscribe();
   interrupt.abort();
 }

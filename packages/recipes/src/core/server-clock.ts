@@ -1,4 +1,4 @@
-import { NoNodeError } from "@vivarium/client";
+import { NoNodeError, type Timer, type ZooKeeper } from "@vivarium/client";
 import { Deadline, REPORT_QUOTA, retry } from "@vivarium/client/internal";
 import type { Journal } from "./journal.ts";
 import { perClient } from "./per-client.ts";
@@ -9,21 +9,67 @@ const REFRESH_INTERVAL_MS = 60_000;
 /** A measurement with a longer round trip is inaccurate, so it is repeated, up to MAX_MEASUREMENTS in total. */
 const MAX_ROUND_TRIP_MS = 500;
 const MAX_MEASUREMENTS = 3;
+/** A gain of the wall clock on the monotonic clock that suggests that the machine has slept. */
+const MIN_SLEEP_MS = 100;
+/** How often a timer checks whether the measurement is outdated. The check sends no request. */
+const CHECK_INTERVAL_MS = 1000;
 
-/** The latest measurement, which all recipes on a client share. */
-const measurementOf = perClient(() => ({ offsetMs: 0, atMs: Number.NEGATIVE_INFINITY }));
+interface Measurement {
+  readonly offsetMs: number;
+  readonly atMs: number;
+  /** The generation in which the request was sent. */
+  readonly generation: number;
+}
+
+/** What a client knows about the leader's clock. All its recipes share it. */
+class ClockState {
+  latest: Measurement = { offsetMs: 0, atMs: Number.NEGATIVE_INFINITY, generation: -1 };
+  readonly #zk: ZooKeeper;
+  #generation = 0;
+  #connects = 0;
+  /** The smallest difference between the wall clock and the monotonic clock since the last sleep. */
+  #wallLeadMs = Number.POSITIVE_INFINITY;
+
+  constructor(zk: ZooKeeper) {
+    this.#zk = zk;
+  }
+
+  /**
+   * Returns a number that grows with each event that outdates a measurement. After a reconnection, the leader may be
+   * another server. While the machine sleeps, the monotonic clock stands still (nodejs/node#47724). A step of the wall
+   * clock looks like a sleep, but only costs a measurement.
+   */
+  generation(): number {
+    const { clock } = this.#zk.environment;
+    const { connects } = this.#zk.counters;
+    const wallLeadMs = clock.wallMs() - clock.monotonicMs();
+    const hasSlept = wallLeadMs - this.#wallLeadMs > MIN_SLEEP_MS;
+    if (hasSlept || connects !== this.#connects) this.invalidate();
+    this.#wallLeadMs = hasSlept ? wallLeadMs : Math.min(wallLeadMs, this.#wallLeadMs);
+    this.#connects = connects;
+    return this.#generation;
+  }
+
+  invalidate(): void {
+    this.#generation++;
+  }
+}
+
+const stateOf = perClient((zk) => new ClockState(zk));
 
 /**
  * Estimates the time on the leader's clock, so that recipes are immune to clock skew between clients. It reads the
  * mtime of a write to one of the journal's markers, and extrapolates with the local monotonic clock. It is accurate to
- * about one round trip.
+ * about one round trip. The result can go back, and it follows a step of the leader's clock up to a minute late.
  */
 export class ServerClock {
   readonly #journal: Journal;
+  readonly #state: ClockState;
   readonly #measuring = new SingleFlight((signal) => this.#measure(signal));
 
   constructor(journal: Journal) {
     this.#journal = journal;
+    this.#state = stateOf(journal.source.zk);
   }
 
   /**
@@ -40,13 +86,40 @@ export class ServerClock {
    * @throws The same errors as `nowMs`.
    */
   async offsetMs(deadline = this.#deadline(undefined)): Promise<number> {
-    const { zk } = this.#journal.source;
-    const measurement = measurementOf(zk);
+    const { clock } = this.#journal.source.zk.environment;
+    const state = this.#state;
     deadline.check();
-    if (zk.environment.clock.monotonicMs() - measurement.atMs > REFRESH_INTERVAL_MS) {
-      await this.#measuring.get(deadline);
-    }
-    return measurement.offsetMs;
+    const generation = state.generation();
+    if (clock.monotonicMs() - state.latest.atMs >= REFRESH_INTERVAL_MS) await this.#measuring.get(deadline);
+    // A measurement that is in flight may have been sent in an earlier generation.
+    while (state.latest.generation < generation) await this.#measuring.get(deadline);
+    return state.latest.offsetMs;
+  }
+
+  /** Makes the next reading use a measurement that is sent after this call. */
+  invalidate(): void {
+    this.#state.invalidate();
+  }
+
+  /**
+   * Calls `callback` after `delayMs`, or earlier if the leader's clock should be read again. Use it to wait for a time on
+   * that clock, and check the time again in the callback.
+   */
+  setTimer(delayMs: number, callback: () => void): Timer {
+    const { clock } = this.#journal.source.zk.environment;
+    const generation = this.#state.generation();
+    let timer: Timer;
+    const wait = (remainingMs: number): void => {
+      timer = clock.setTimer(Math.min(remainingMs, CHECK_INTERVAL_MS), () => {
+        const restMs = endMs - clock.monotonicMs();
+        if (remainingMs <= CHECK_INTERVAL_MS || this.#state.generation() !== generation) callback();
+        else wait(Math.max(0, restMs));
+      });
+    };
+    const waitMs = Math.min(delayMs, REFRESH_INTERVAL_MS);
+    const endMs = clock.monotonicMs() + waitMs;
+    wait(waitMs);
+    return { cancel: () => timer.cancel() };
   }
 
   #deadline(signal: AbortSignal | undefined): Deadline {
@@ -62,8 +135,9 @@ export class ServerClock {
       try {
         const options = { deadline, ...REPORT_QUOTA, onUnknownOutcome: "ignore" } as const;
         const { roundTripMs, ...measurement } = await retry(zk, () => this.#measureOnce(deadline), options);
-        if (roundTripMs > MAX_ROUND_TRIP_MS && !isLast) continue;
-        Object.assign(measurementOf(zk), measurement);
+        const isAccurate = roundTripMs <= MAX_ROUND_TRIP_MS && measurement.generation === this.#state.generation();
+        if (!isAccurate && !isLast) continue;
+        this.#state.latest = measurement;
         return;
       } catch (error) {
         const isMarkerGone = error instanceof NoNodeError && error.op === "setData";
@@ -72,16 +146,17 @@ export class ServerClock {
     }
   }
 
-  async #measureOnce(deadline: Deadline): Promise<{ offsetMs: number; atMs: number; roundTripMs: number }> {
+  async #measureOnce(deadline: Deadline): Promise<Measurement & { roundTripMs: number }> {
     const { clock } = this.#journal.source.zk.environment;
     await deadline.untilConnected();
     const attempt = this.#journal.begin(deadline);
     try {
       await attempt.ready;
+      const generation = this.#state.generation();
       const sentMs = clock.monotonicMs();
       const { mtime } = await attempt.touchMarker();
       const atMs = clock.monotonicMs();
-      return { offsetMs: mtime - (sentMs + atMs) / 2, atMs, roundTripMs: atMs - sentMs };
+      return { offsetMs: mtime - (sentMs + atMs) / 2, atMs, generation, roundTripMs: atMs - sentMs };
     } finally {
       attempt.end();
     }

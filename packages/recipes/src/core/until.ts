@@ -2,7 +2,7 @@
  * Waits for a condition on nodes by reading them with watches and evaluating the condition again after each change. The
  * watches survive reconnections, and a replaced session also counts as a change.
  */
-import type { GetDataResult, Stat, Timer, WaitOptions, WatchListener, ZooKeeper } from "@vivarium/client";
+import type { Clock, GetDataResult, Stat, Timer, WaitOptions, WatchListener, ZooKeeper } from "@vivarium/client";
 import {
   Deadline,
   type DeadlineContext,
@@ -75,9 +75,9 @@ export class WatchingReader {
   }
 
   /** Wakes the waiter after `afterMs` milliseconds, even if nothing changes. */
-  wakeAfter(afterMs: number): void {
+  wakeAfter(afterMs: number, clock: Pick<Clock, "setTimer"> = this.#zk.environment.clock): void {
     this.#timer?.cancel();
-    this.#timer = this.#zk.environment.clock.setTimer(afterMs, this.#wake);
+    this.#timer = clock.setTimer(afterMs, this.#wake);
   }
 
   #watching(path: string) {

@@ -1,6 +1,15 @@
-import { ErrorCode, RequestTimeoutError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
+import {
+  CodecError,
+  type DataCodec,
+  ErrorCode,
+  RequestTimeoutError,
+  type WaitOptions,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { checkOptions, checkWaitOptions, type OptionNames, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
+import { reportError } from "../core/background-errors.ts";
+import { RecipeError } from "../core/errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
 import { ServerClock } from "../core/server-clock.ts";
 import { AtomicValue } from "./atomic-value.ts";
@@ -29,11 +38,45 @@ const OPTIONS: OptionNames<RateLimiterOptions> = { limit: true, perMs: true, bur
 const MICROS = 1000;
 
 /**
+ * The furthest that the leader's clock can go back without a correction; callers wait that much longer instead.
+ * Correcting every small skew would add a burst each time that the leadership returns to the server that is ahead.
+ */
+const MAX_SKEW_MICROS = 10_000 * MICROS;
+
+/** The content of the node, in microseconds. Its times are on the limiter's clock: the leader's plus `correction`. */
+interface Bucket {
+  /** The theoretical arrival time. */
+  readonly arrivalTime: number;
+  /** The time of the latest reservation. It tells a clock that has gone back from a long line of reservations. */
+  readonly reservedAt: number;
+  /** The sum of the steps by which the leader's clock has gone back. */
+  readonly correction: number;
+}
+
+const EMPTY: Bucket = { arrivalTime: 0, reservedAt: 0, correction: 0 };
+
+/** Decimal numbers, separated by spaces. A single number is the arrival time. */
+const bucketCodec: DataCodec<Bucket> = {
+  encode: ({ arrivalTime, reservedAt, correction }) =>
+    [arrivalTime, reservedAt, correction].map((value) => decimal.encode(value)).join(" "),
+  decode: (data, path) => {
+    const text = data?.toString("latin1") ?? "";
+    const numbers = text.split(" ").map(Number);
+    if (!(/^\d+(?: \d+ \d+)?$/.test(text) && numbers.every(Number.isSafeInteger))) {
+      throw new CodecError(path, "the data is not the state of a RateLimiter; check the path, or delete the node");
+    }
+    const [arrivalTime = 0, reservedAt = 0, correction = 0] = numbers;
+    return { arrivalTime, reservedAt, correction };
+  },
+};
+
+/**
  * A rate limiter shared by all processes, based on the generic cell rate algorithm (GCRA, a leaky bucket).
  *
  * The node stores the theoretical arrival time: when all permits granted so far will have drained at the steady rate.
  * Each permit advances it by one interval, and the caller waits until it is within the burst allowance. Times come from
- * the leader's clock, so clock skew between clients has no effect.
+ * the leader's clock, so clock skew between clients has no effect. If that clock goes back by more than ten seconds, the
+ * limiter logs a warning and continues from its latest reservation.
  *
  * Experimental: it can change in a minor release; see docs/reference/versioning.md.
  * @experimental
@@ -44,10 +87,12 @@ const MICROS = 1000;
  */
 export class RateLimiter {
   readonly #zk: ZooKeeper;
-  readonly #arrivalTime: AtomicValue<number>;
+  readonly #bucket: AtomicValue<Bucket>;
   readonly #serverClock: ServerClock;
   readonly #stepMicros: number;
   readonly #burst: number;
+  /** The latest correction after which this limiter has measured the leader's clock. */
+  #correction = 0;
 
   /**
    * Sends no request.
@@ -64,7 +109,7 @@ export class RateLimiter {
       throw new TypeError(`RateLimiter: ${name} is ${describeValue(value)}; ${expected}`);
     }
     this.#zk = zk;
-    this.#arrivalTime = new AtomicValue(zk, path, { codec: decimal, initial: 0, acl, journalPath });
+    this.#bucket = new AtomicValue(zk, path, { codec: bucketCodec, initial: EMPTY, acl, journalPath });
     this.#serverClock = new ServerClock(Journal.forRecipe({ zk, recipe: "RateLimiter", path }, options));
     this.#stepMicros = Math.max(1, Math.round((perMs * MICROS) / limit));
     this.#burst = burst;
@@ -88,7 +133,7 @@ export class RateLimiter {
    * @throws The same errors as {@link AtomicValue.update}.
    */
   async acquire(permits = 1, options: WaitOptions = {}): Promise<void> {
-    const context = { op: "acquire", path: this.#arrivalTime.path };
+    const context = { op: "acquire", path: this.#bucket.path };
     const availableAtMs = await this.#reserve("acquire", permits, options);
     const { signal, timeoutMs } = options;
     if (availableAtMs === null) {
@@ -108,24 +153,51 @@ export class RateLimiter {
       const expected = `an integer of 1 or more, as in ${op}(1, { timeoutMs: 5000 })`;
       throw new TypeError(`${op}: permits is ${describeValue(permits)}; expected ${expected}`);
     }
-    const context = { op, path: this.#arrivalTime.path };
+    const context = { op, path: this.#bucket.path };
     checkWaitOptions(options, context);
     const { clock } = this.#zk.environment;
     const { signal, timeoutMs = Number.POSITIVE_INFINITY } = options;
     const endMs = clock.monotonicMs() + timeoutMs;
-    const offsetMs = await withDeadline(this.#zk, options, context, (deadline) => this.#serverClock.offsetMs(deadline));
-    let availableAtMs: number | null = null;
-    const reserve = (arrivalTime: number): number => {
-      // Read the time for each attempt. Calls that waited for an outage to end would otherwise reserve past permits.
-      const localMs = clock.monotonicMs();
-      const nowMicros = Math.round((localMs + offsetMs) * MICROS);
-      const next = Math.max(arrivalTime, nowMicros) + permits * this.#stepMicros;
-      const waitMs = Math.max(0, next - nowMicros - this.#burst * this.#stepMicros) / MICROS;
-      const canWait = waitMs === 0 || (op === "acquire" && localMs + waitMs <= endMs);
-      availableAtMs = canWait ? localMs + waitMs : null;
-      return canWait ? next : arrivalTime;
-    };
-    await this.#arrivalTime.update(reserve, { signal, timeoutMs: Math.max(0, endMs - clock.monotonicMs()) });
-    return availableAtMs;
+    const limits = (): WaitOptions => ({ signal, timeoutMs: Math.max(0, endMs - clock.monotonicMs()) });
+    const latestMs = op === "acquire" ? endMs : Number.NEGATIVE_INFINITY;
+    for (let correction = this.#correction, isConfirmed = false; ; isConfirmed = true) {
+      const offsetMs = await withDeadline(this.#zk, isConfirmed ? limits() : options, context, (deadline) =>
+        this.#serverClock.offsetMs(deadline),
+      );
+      if (isConfirmed) this.#correction = correction;
+      let outcome = undefined as { availableAtMs: number | null; backMicros: number } | undefined;
+      const reserve = (stored: Bucket): Bucket => {
+        // Read the time for each attempt. Calls that waited for an outage to end would otherwise reserve past permits.
+        const localMs = clock.monotonicMs();
+        const readMicros = Math.round((localMs + offsetMs) * MICROS) + stored.correction;
+        const backMicros = stored.reservedAt - readMicros > MAX_SKEW_MICROS ? stored.reservedAt - readMicros : 0;
+        outcome = undefined;
+        // The offset may date from before a step of the clock that another process has already seen.
+        if (stored.correction !== correction || (backMicros > 0 && !isConfirmed)) return stored;
+        const nowMicros = readMicros + backMicros;
+        const bucket = { ...stored, correction: correction + backMicros };
+        const arrivalTime = Math.max(bucket.arrivalTime, nowMicros) + permits * this.#stepMicros;
+        const waitMs = Math.max(0, arrivalTime - nowMicros - this.#burst * this.#stepMicros) / MICROS;
+        const canWait = waitMs === 0 || localMs + waitMs <= latestMs;
+        outcome = { availableAtMs: canWait ? localMs + waitMs : null, backMicros };
+        return canWait ? { ...bucket, arrivalTime, reservedAt: Math.max(bucket.reservedAt, nowMicros) } : bucket;
+      };
+      ({ correction } = await this.#bucket.update(reserve, limits()));
+      if (outcome !== undefined) {
+        if (outcome.backMicros > 0) this.#reportCorrection(outcome.backMicros);
+        return outcome.availableAtMs;
+      }
+      this.#serverClock.invalidate();
+    }
+  }
+
+  #reportCorrection(backMicros: number): void {
+    const { path } = this.#bucket;
+    const problem = `the latest reservation is ${Math.round(backMicros / MICROS)} ms ahead of the leader's clock`;
+    const error = new RecipeError(
+      path,
+      `${problem}, so the limiter continues from it; synchronize the clocks of the servers`,
+    );
+    reportError({ zk: this.#zk, recipe: "RateLimiter", path }, "a clock has gone back", error);
   }
 }

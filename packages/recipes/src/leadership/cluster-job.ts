@@ -13,6 +13,7 @@ import {
 import { isCancellation, linkedAbortController, pauseUnlessTerminated } from "../core/abort.ts";
 import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type ErrorSource, reportCallbackError } from "../core/background-errors.ts";
+import { RecipeError } from "../core/errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, Journal, type JournalOptions } from "../core/journal.ts";
 import { parentOf, withParent } from "../core/parents.ts";
 import { runUntilStopped } from "../core/run-until-stopped.ts";
@@ -62,8 +63,6 @@ export interface ClusterJobRunOptions extends WaitOptions {
 /** A tick that has become due. */
 interface DueTick {
   readonly atMs: number;
-  /** Whether it is too late by now to start the job. */
-  readonly isMissed: () => boolean;
   /** Receives the errors of the user's functions. */
   readonly source: ErrorSource;
 }
@@ -71,8 +70,10 @@ interface DueTick {
 const RECIPE = "ClusterJob";
 const EXAMPLE = 'new ClusterJob(zk, "/jobs/report", { everyMs: 60_000 })';
 const RUN_OPTIONS: OptionNames<ClusterJobRunOptions> = { ...WAIT_OPTIONS, claim: true };
-/** The longest wait before the leader's clock is read again, because the local clock drifts. */
-const MAX_SLEEP_MS = 3_600_000;
+/** The largest difference between two readings of the leader's clock that counts as inaccuracy, and not as a step. */
+const CLOCK_TOLERANCE_MS = 1000;
+/** The furthest that the leader's clock can go back without a tick running twice. Beyond it, the schedule restarts. */
+const MAX_SKEW_MS = 300_000;
 /** The bounds of the default `maxLatenessMs`. The lower one leaves time for the claim if the interval is very short. */
 const DEFAULT_LATENESS_MS = { min: 1000, max: 60_000 } as const;
 /** The longest wait after a claim has conflicted with another write. */
@@ -83,7 +84,8 @@ const MAX_BACKOFF_MS = 50;
  *
  * The node stores the last claimed tick, and the process that advances it runs the job. A tick is claimed before the
  * job starts, so it is not repeated after a crash. A tick whose job cannot start within `maxLatenessMs` is skipped. Times
- * come from the leader's clock.
+ * come from the leader's clock. If that clock goes back, `onError` is told, and the job waits for the last claimed tick.
+ * If that tick is more than five minutes away, the schedule restarts at the current time, and ticks can run again.
  *
  * @example
  * const job = new ClusterJob(zk, "/jobs/report", { everyMs: 60_000, onError: console.error });
@@ -97,6 +99,8 @@ export class ClusterJob {
   readonly #journal: Journal;
   readonly #options: ClusterJobOptions;
   readonly #next: (afterMs: number) => number;
+  /** The last claimed tick that was reported to be in the future. */
+  #reportedMs = 0;
 
   /**
    * Sends no request. All processes must use the same schedule.
@@ -154,7 +158,7 @@ export class ClusterJob {
           const tick = await this.#nextTick(lastMs, deadline);
           lastMs = tick.atMs;
           // The response to the claim can arrive long after the claim was applied.
-          if (!(await this.#claim(tick, claim, deadline)) || tick.isMissed()) continue;
+          if (!(await this.#claim(tick, claim, deadline)) || (await this.#isMissed(tick, deadline))) continue;
           await runTask(tick.source, "the job failed", () => job(new Date(tick.atMs), jobStop.signal), isStop);
         }
       } catch (error) {
@@ -170,24 +174,34 @@ export class ClusterJob {
   /** Waits for the next tick. Returns early if the client terminates, so that the claim fails. */
   async #nextTick(lastMs: number, deadline: Deadline): Promise<DueTick> {
     const zk = this.#zk;
-    const readOffset = (): Promise<number> => retry(zk, () => this.#clock.offsetMs(deadline), { deadline });
-    let offsetMs = await readOffset();
-    const nowMs = (): number => Math.round(zk.environment.clock.monotonicMs() + offsetMs);
-    const atMs = this.#next(Math.max(nowMs(), lastMs));
-    while (nowMs() < atMs && !isClientTerminated(zk)) {
-      await pauseUnlessTerminated(zk, Math.min(atMs - nowMs(), MAX_SLEEP_MS), deadline.signal);
-      offsetMs = await readOffset();
+    let afterMs = Number.POSITIVE_INFINITY;
+    let atMs = 0;
+    for (;;) {
+      const nowMs = await this.#nowMs(deadline);
+      // The tick is chosen in the first iteration, and again if the clock has gone back.
+      if (afterMs > nowMs + CLOCK_TOLERANCE_MS) {
+        afterMs = lastMs > nowMs + CLOCK_TOLERANCE_MS ? nowMs : Math.max(nowMs, lastMs);
+        atMs = this.#next(afterMs);
+      }
+      if (nowMs >= atMs || isClientTerminated(zk)) break;
+      await pauseUnlessTerminated(zk, atMs - nowMs, deadline.signal, this.#clock);
     }
     const { onError } = this.#options;
     const source = {
       ...this.#journal.source,
       onError: onError && ((error: unknown) => onError(error, new Date(atMs))),
     };
-    return { atMs, source, isMissed: () => this.#isMissed(atMs, nowMs()) };
+    return { atMs, source };
   }
 
-  #isMissed(tickMs: number, nowMs: number): boolean {
+  #nowMs(deadline: Deadline): Promise<number> {
+    return retry(this.#zk, () => this.#clock.nowMs(deadline), { deadline });
+  }
+
+  /** Whether it is too late by now to start the job. */
+  async #isMissed({ atMs: tickMs }: DueTick, deadline: Deadline): Promise<boolean> {
     const { maxLatenessMs } = this.#options;
+    const nowMs = await this.#nowMs(deadline);
     const lateMs = nowMs - tickMs;
     if (maxLatenessMs !== undefined) return lateMs > maxLatenessMs;
     return lateMs > DEFAULT_LATENESS_MS.max || (lateMs > DEFAULT_LATENESS_MS.min && nowMs > this.#next(tickMs));
@@ -212,7 +226,7 @@ export class ClusterJob {
       for (let conflicts = 1; ; conflicts++) {
         const isClaimed = await retry(zk, attempt, { deadline });
         // Unlike an outage, a quota can last for good without any other sign.
-        if (isClaimed === false && quotaError !== undefined && tick.isMissed()) {
+        if (isClaimed === false && quotaError !== undefined && (await this.#isMissed(tick, deadline))) {
           reportCallbackError(tick.source, "the tick is skipped", quotaError);
         }
         if (isClaimed !== undefined) return isClaimed;
@@ -238,13 +252,22 @@ export class ClusterJob {
       tx.reserveMarker(this.#journal);
       const node = await tx.get(path);
       const lastClaimedMs = node?.data?.length ? await decimal.decode(node.data, path) : 0;
-      if (lastClaimedMs >= tick.atMs || tick.isMissed()) return false;
+      const nowMs = await this.#confirmedNowMs(lastClaimedMs, deadline);
+      const isRestart = lastClaimedMs > nowMs + MAX_SKEW_MS;
+      if (lastClaimedMs > nowMs + CLOCK_TOLERANCE_MS) this.#reportFutureTick(tick, lastClaimedMs, nowMs, isRestart);
+      if (tick.atMs > nowMs + CLOCK_TOLERANCE_MS) return false;
+      if (isRestart && nowMs > tick.atMs + CLOCK_TOLERANCE_MS) {
+        // This tick is old enough to have run before the clock went ahead, so the schedule restarts after it.
+        tx.set(path, nowMs, { codec: decimal });
+        return (await tx.prepare()) && (await tx.commit()) ? false : undefined;
+      }
+      if ((lastClaimedMs >= tick.atMs && !isRestart) || (await this.#isMissed(tick, deadline))) return false;
       if (node === null) tx.create(path, tick.atMs, { codec: decimal });
       else tx.set(path, tick.atMs, { codec: decimal });
       try {
         if (addWrites !== undefined) await deadline.wait(Promise.resolve(addWrites(tx, new Date(tick.atMs))));
         if (!(await tx.prepare())) return undefined;
-        if (tick.isMissed()) return false;
+        if (await this.#isMissed(tick, deadline)) return false;
         return (await tx.commit()) || undefined;
       } catch (error) {
         deadline.check();
@@ -258,6 +281,30 @@ export class ClusterJob {
     } finally {
       tx.end();
     }
+  }
+
+  /**
+   * Returns the leader's time, measured again if the last claimed tick casts doubt on it. A process with an outdated
+   * measurement therefore neither restarts the schedule, nor undoes a restart by claiming a tick in the future.
+   */
+  async #confirmedNowMs(lastClaimedMs: number, deadline: Deadline): Promise<number> {
+    const nowMs = await this.#nowMs(deadline);
+    const aheadMs = lastClaimedMs - nowMs;
+    const isDistant = lastClaimedMs > 0 && Math.abs(aheadMs) > MAX_SKEW_MS - CLOCK_TOLERANCE_MS;
+    if (!isDistant && (aheadMs <= CLOCK_TOLERANCE_MS || lastClaimedMs === this.#reportedMs)) return nowMs;
+    this.#clock.invalidate();
+    return this.#nowMs(deadline);
+  }
+
+  #reportFutureTick(tick: DueTick, lastClaimedMs: number, nowMs: number, isRestart: boolean): void {
+    if (lastClaimedMs === this.#reportedMs) return;
+    this.#reportedMs = lastClaimedMs;
+    const problem = `the last claimed tick is ${lastClaimedMs - nowMs} ms ahead of the leader's clock`;
+    const effect = isRestart
+      ? "the schedule restarts at the current time, and ticks up to that one can run again"
+      : "no tick runs until then";
+    const error = new RecipeError(this.path, `${problem}, so ${effect}; synchronize the clocks of the servers`);
+    reportCallbackError(tick.source, "a clock has gone back", error);
   }
 }
 

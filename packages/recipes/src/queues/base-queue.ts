@@ -55,8 +55,6 @@ const CANDIDATES_PER_JOB = 10;
  * contention.
  */
 const SPREAD = 8;
-/** The longest wait for an entry to become due before the leader's clock is consulted again. */
-const MAX_WAIT_MS = 3_600_000;
 
 const DEAD_LETTER_OPTIONS: OptionNames<DeadLetterOptions> = { ...WAIT_OPTIONS, limit: true, after: true };
 
@@ -423,13 +421,13 @@ export abstract class BaseQueue<T> {
       for (const entry of entries) {
         const skippedMs = skipped.size > 0 ? skipped.remainingMs(store.pathOf(entry)) : 0;
         if (skippedMs > 0) waitMs = Math.min(waitMs, skippedMs);
-        else if (entry.dueMs > nowMs) waitMs = Math.min(waitMs, entry.dueMs - nowMs, MAX_WAIT_MS);
+        else if (entry.dueMs > nowMs) waitMs = Math.min(waitMs, entry.dueMs - nowMs);
         else if (candidates.length < maxCandidates) candidates.push({ store, entry });
       }
       if (candidates.length > 0) break;
     }
     for (const path of vanished) skipped.delete(path);
-    if (candidates.length === 0 && waitMs <= MAX_WAIT_MS) reader.wakeAfter(waitMs);
+    if (candidates.length === 0 && Number.isFinite(waitMs)) reader.wakeAfter(waitMs, this.settings.clock);
     return candidates;
   }
 

@@ -1,6 +1,7 @@
 /** Workloads for decisions that are made exactly once: two-phase commit, scheduled jobs and rate limiter permits. */
 import type { WaitOptions } from "@vivarium/client";
 import { ClusterJob, RateLimiter, TwoPhaseCommit } from "@vivarium/recipes";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
 import { type RecipeTest, uniqueName } from "./recipe-test-types.ts";
 import { drawTimeout, runForAWhile, withinDeadline } from "./waiting.ts";
@@ -52,6 +53,16 @@ export const twoPhaseCommit: RecipeTest = {
 
 const JOB = "/play/job";
 const EVERY_MS = 50;
+const RESTART_MS = 299_000;
+
+/** Returns the first number in the data of each write to a node. */
+function storedNumbers({ transactions }: CommittedHistory, path: string): number[] {
+  return transactions.flatMap(({ effects }) =>
+    effects.flatMap((effect) =>
+      effect.path === path && effect.kind !== "delete" ? [Number(String(effect.data).split(" ")[0])] : [],
+    ),
+  );
+}
 
 export const clusterJob: RecipeTest = {
   run: (context) => {
@@ -61,7 +72,16 @@ export const clusterJob: RecipeTest = {
   },
   check: (committedHistory, results) => {
     const executedTicks = [...results].flatMap((entry) => /^ran (\d+) /.exec(entry)?.[1] ?? []);
-    const repeatedTicks = executedTicks.filter((tick, at) => executedTicks.indexOf(tick) !== at);
+    const stored = storedNumbers(committedHistory, JOB);
+    // A tick can run once more for each restart of the schedule, which follows a clock that went back five minutes.
+    const restartsBefore = (tickMs: number): number =>
+      stored.filter((toMs, at) => {
+        const fromMs = stored[at - 1] ?? 0;
+        return fromMs - toMs > RESTART_MS && toMs <= tickMs && tickMs <= fromMs;
+      }).length;
+    const repeatedTicks = [...new Set(executedTicks)].filter(
+      (tick) => executedTicks.filter((other) => other === tick).length > 1 + restartsBefore(Number(tick)),
+    );
     if (repeatedTicks.length > 0)
       committedHistory.report(violation("a job runs once per tick", `it ran again at ${repeatedTicks.join(" ")}`, JOB));
   },
@@ -80,9 +100,7 @@ export const rateLimiter: RecipeTest = {
    * limiter's node by at least one step of 10 ms (10,000 µs).
    */
   check: (committedHistory, results) => {
-    const steps = committedHistory.transactions.flatMap(({ effects }) =>
-      effects.flatMap((effect) => (effect.path === RATE && effect.kind !== "delete" ? [Number(effect.data)] : [])),
-    );
+    const steps = storedNumbers(committedHistory, RATE);
     const first = steps.find((step) => step > 0) ?? 0;
     const permits = [...results].filter((entry) => entry.startsWith("permit ")).length;
     const elapsedSteps = ((steps.at(-1) ?? 0) - first) / 10_000 + 1;
