@@ -90,7 +90,9 @@ for (const { how, reconnects, isJoined, settleMs } of CORRECTIONS) {
       job.ticks.slice(before).map(({ lateMs }) => Math.abs(lateMs) < 100),
       Array(10).fill(true),
     );
-    assert.equal(Math.max(...machines.map((machine) => clockWarnings(machine).length)), 1);
+    const steps = job.ticks.filter(({ atMs }, at) => atMs < (job.ticks[at - 1]?.atMs ?? 0));
+    assert.equal(steps.length, 1, "a process with an outdated measurement undid the restart");
+    assert.notDeepEqual(clockWarnings(...machines), []);
   });
 
   recipeTest(`a limiter keeps its rate after the server's clock was ahead, with ${how}`, async (context) => {
