@@ -50,6 +50,15 @@ export class WatchingReader {
     return (await this.#data(path)) !== null;
   }
 
+  /** Like `watchIfExists` for an ephemeral node, but a change of its data does not wake the waiter. */
+  async watchDeletion(path: string): Promise<boolean> {
+    return (await this.#children(path)) !== null;
+  }
+
+  #children(path: string): Promise<{ children: string[] } | null> {
+    return retryIgnoringNoNode(this.#zk, () => this.#zk.getChildren(path, this.#watching(path)), this.deadline);
+  }
+
   #data(path: string): Promise<GetDataResult | null> {
     return retryIgnoringNoNode(this.#zk, () => this.#zk.getData(path, this.#watching(path)), this.deadline);
   }
@@ -64,11 +73,7 @@ export class WatchingReader {
   /** Lists a node's children. Returns an empty array and watches for its creation if the node does not exist. */
   async children(path: string): Promise<string[]> {
     for (;;) {
-      const result = await retryIgnoringNoNode(
-        this.#zk,
-        () => this.#zk.getChildren(path, this.#watching(path)),
-        this.deadline,
-      );
+      const result = await this.#children(path);
       if (result !== null) return result.children;
       if ((await this.stat(path)) === null) return [];
     }

@@ -108,7 +108,6 @@ export class Contention {
       this.#usableQueues(path).filter((queue, index) => index === 0 || this.#busyQueues.has(queue)),
     );
     if (queues.length === 0) return;
-    await deadline.untilConnected();
     const ticket = new Ticket(this.#zk, [...new Set(queues)].slice(0, MAX_QUEUES), limitMs);
     this.#ticket = ticket;
     try {
