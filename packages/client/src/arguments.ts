@@ -4,9 +4,11 @@
  * These functions fail an invalid request instead of throwing, so that the error reaches the caller in the same way as
  * a server error. Each `…Problem` function returns a message, or undefined if the value is valid.
  */
+
 import { errorMessage } from "@vivarium/core/base";
 import { type CreateMode, ErrorCode, isCreateMode, isTtl, MAX_TTL_MS, pathProblem } from "@vivarium/core/protocol";
 import type { DataCodec } from "./codec.ts";
+import { copyData } from "./copy-arguments.ts";
 import { requestError } from "./errors.ts";
 import type { Data, Request } from "./request.ts";
 
@@ -67,10 +69,13 @@ function encode(value: unknown, codec: MaybeCodec["codec"]): { data: Data } | { 
   return problem === undefined ? { data: data as Data } : { problem };
 }
 
-/** Encodes a value up front, for writes that need the bytes before they build a request. @throws BadArgumentsError */
+/**
+ * Encodes a value for a write that builds its request later, or more than once. The caller cannot change the result.
+ * @throws BadArgumentsError
+ */
 export function encodeOrThrow(op: string, path: string, value: unknown, codec: MaybeCodec["codec"]): Data {
   const result = encode(value, codec);
-  if ("data" in result) return result.data;
+  if ("data" in result) return copyData(result.data);
   throw requestError(ErrorCode.BADARGUMENTS, { op, path, detail: result.problem });
 }
 

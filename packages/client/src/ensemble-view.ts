@@ -3,9 +3,11 @@
  * Ensemble status. The membership comes from /zookeeper/config, which requires a quorum. Each server's state comes from
  * the four-letter word `srvr`, which also works without a quorum.
  */
+
 import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 import { NodeClock, type TlsOptions } from "@vivarium/core/runtime";
 import { formatHost, parseConnectString } from "./connect-string.ts";
+import { copyValue } from "./copy-arguments.ts";
 import type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 import { AbortError, AuthFailedError, NoAuthError, SessionClosedRequireSaslAuthError } from "./errors.ts";
 import { fourLetterWord } from "./four-letter-word.ts";
@@ -118,6 +120,7 @@ export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions):
   throwIfError(argumentError(VIEW_ENSEMBLE, "the first argument", zk, CLIENT));
   throwIfError(argumentError(VIEW_ENSEMBLE, "hosts", options?.hosts, STRING));
   const { hosts, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
+  const ownOptions = copyValue(options);
   const isConnecting = zk.state === "connecting";
   const config = await zk.getConfig({ timeoutMs, ...(signal && { signal }) }).catch((error: Error) => error);
   if (config instanceof AbortError) throw config;
@@ -129,8 +132,8 @@ export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions):
     isTls: true,
   }));
   const writtenAtMs = isConnecting ? clock.monotonicMs() : undefined;
-  const targets = members.length > 0 ? await targetsOf(members, options) : seedTargets;
-  const servers = await viewAll(targets, { ...options, writtenAtMs });
+  const targets = members.length > 0 ? await targetsOf(members, ownOptions) : seedTargets;
+  const servers = await viewAll(targets, { ...ownOptions, writtenAtMs });
   if (!(config instanceof Error)) return { config, servers, problems: problemsOf(servers) };
   const stalled = servers.filter(({ problem }) => problem !== null && DISK_STALL.test(problem));
   const isRefused = REFUSALS.some((kind) => config instanceof kind);

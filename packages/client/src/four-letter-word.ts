@@ -1,4 +1,5 @@
 // biome-ignore-all lint/complexity/noArguments: surplus arguments must be rejected.
+
 import { ErrorCode } from "@vivarium/core/protocol";
 import {
   type Clock,
@@ -9,6 +10,7 @@ import {
   type TlsOptions,
 } from "@vivarium/core/runtime";
 import { formatHost, type Host, parseHosts } from "./connect-string.ts";
+import { copyValue } from "./copy-arguments.ts";
 import { abortError, RequestTimeoutError } from "./errors.ts";
 import { CLOCK, NETWORK, OBJECT, type OptionTypes, POSITIVE, SIGNAL, STRING } from "./known-options.ts";
 import { argumentError, callError, signature, throwIfError } from "./signatures.ts";
@@ -74,7 +76,7 @@ export async function fourLetterWord(
   } = options;
   const host = parseHosts(server)[0] as Host;
   if (signal?.aborted === true) throw abortError({ op: word }, signal.reason);
-  const network = options.network ?? (tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(tls));
+  const network = options.network ?? (tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(copyValue(tls)));
   const connection = network.connect({ host: host.host, port: host.port });
   return await new Promise((resolve, reject) => {
     const chunks: Uint8Array[] = [];

@@ -4,6 +4,7 @@ export { pathProblem } from "@vivarium/core/protocol";
 export { digestId } from "./acl.ts";
 export { bindToCaller, CallerContext, runDetached } from "./caller-context.ts";
 export { parseConnectString } from "./connect-string.ts";
+export { copyAcl, copyData, copyOptions, copyValue } from "./copy-arguments.ts";
 export {
   checkWaitOptions,
   Deadline,

@@ -12,6 +12,7 @@ import {
 } from "@vivarium/core/runtime";
 import { credentialProblem } from "./arguments.ts";
 import type { BackoffOptions } from "./backoff.ts";
+import { copyAcl, copyValue } from "./copy-arguments.ts";
 import type { AuthCredential } from "./credentials.ts";
 import { ClientOptionError } from "./errors.ts";
 import {
@@ -243,20 +244,21 @@ const DEFAULT_SESSION_TIMEOUT_MS = 30_000;
  */
 export function resolveSettings(options: ClientOptions): Settings {
   const sessionTimeoutMs = options.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS;
+  const tls = copyValue(options.tls);
   const settings: Settings = {
     sessionTimeoutMs,
     connectTimeoutMs: options.connectTimeoutMs ?? sessionTimeoutMs,
     hostTimeoutMs: options.hostTimeoutMs ?? Math.min(10_000, Math.max(1000, sessionTimeoutMs / 3)),
     giveUpAfterMs: options.giveUpAfterMs,
-    failureDetector: options.failureDetector,
+    failureDetector: copyValue(options.failureDetector),
     requestTimeoutMs: options.requestTimeoutMs ?? 60_000,
     chroot: options.chroot ?? "/",
     readOnly: options.readOnly ?? false,
     renewSession: options.renewSession ?? options.session === undefined,
-    session: options.session,
+    session: copyValue(options.session),
     auth: options.auth ?? [],
-    sasl: options.sasl,
-    defaultACL: options.defaultACL,
+    sasl: copyValue(options.sasl),
+    defaultACL: copyAcl(options.defaultACL),
     maxInFlight: options.maxInFlight ?? 1000,
     maxQueuedRequests: options.maxQueuedRequests ?? 100_000,
     maxRequestBytes: options.maxRequestBytes ?? 0xfffff,
@@ -267,8 +269,8 @@ export function resolveSettings(options: ClientOptions): Settings {
     resolveTimeoutMs: options.resolveTimeoutMs ?? sessionTimeoutMs,
     writeRetries: options.writeRetries ?? 3,
     maxQueuedEvents: options.maxQueuedEvents ?? 10_000,
-    backoff: options.backoff,
-    tls: options.tls,
+    backoff: copyValue(options.backoff),
+    tls,
     trackConfig: options.trackConfig ?? false,
     resolveSrv: options.resolveSrv,
     onSessionEvent: options.onSessionEvent,
@@ -276,7 +278,7 @@ export function resolveSettings(options: ClientOptions): Settings {
     tracer: options.tracer,
     stallGuard: options.stallGuard ?? false,
     clock: options.clock ?? new NodeClock(),
-    network: options.network ?? (options.tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(options.tls)),
+    network: options.network ?? (tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(tls)),
     random: options.random ?? new NodeRandom(),
   };
   const backoffProblem = optionsProblem(settings.backoff ?? {}, BACKOFF_OPTION_TYPES);

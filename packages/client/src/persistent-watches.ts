@@ -12,7 +12,7 @@ import { addWatchMode, type Watcher } from "./watch-registry.ts";
 
 /** Sets a persistent watch. `request` is an addWatch request whose path has been validated. */
 export async function setWatch(core: ClientCore, request: Request, options: AddWatchOptions): Promise<PersistentWatch> {
-  const { recursive = false, listener, signal, since } = options;
+  const { recursive = false, listener, signal, since, timeoutMs: totalMs = core.settings.requestTimeoutMs } = options;
   const { watches } = core.machine.exchange;
   const onAbort = (): void => void watch.close();
   let endWait = (): void => undefined;
@@ -58,7 +58,6 @@ export async function setWatch(core: ClientCore, request: Request, options: AddW
     throw error;
   }
   if (since !== undefined && !watch.position.isLive) {
-    const { timeoutMs: totalMs = core.settings.requestTimeoutMs } = options;
     const limits = { signal, timeoutMs: Math.max(0, totalMs - Math.round(core.driver.nowMs - startedMs)) };
     try {
       await withDeadline(core, limits, { op: "addWatch", path: watch.path }, (deadline) => deadline.wait(liveOrEnded));

@@ -1,5 +1,6 @@
 import { ADVICE, Fifo } from "@vivarium/core/base";
-import { ErrorCode, OPEN_ACL_UNSAFE } from "@vivarium/core/protocol";
+import { type ACL, ErrorCode } from "@vivarium/core/protocol";
+import { copyAcl, copyData } from "./copy-arguments.ts";
 import { QueueFullError, RequestTimeoutError } from "./errors.ts";
 import type { ErrorSource, Request } from "./request.ts";
 
@@ -92,9 +93,10 @@ export class RequestQueue {
       return;
     }
     if (request.operation.writes) {
-      // The caller may reuse its buffers and ACLs after the call returns.
-      request.data = copyArgument(request.data);
-      request.detail = copyArgument(request.detail);
+      // The caller may reuse its buffers and ACLs after the call returns. A multi and setACL already have copies.
+      request.data = copyData(request.data);
+      const detail = request.detail as { acl?: ACL[] } | undefined;
+      if (detail?.acl !== undefined) detail.acl = copyAcl(detail.acl);
     }
     this.#waiting.push(request);
     this.#noteDeadline(request);
@@ -244,16 +246,4 @@ function timedOut(request: Request, afterMs: number): () => Error {
         ? `no response after ${afterMs} ms`
         : `not sent after ${afterMs} ms, because no server was ready for it`,
     });
-}
-
-/** Returns a deep copy of bytes, arrays and plain objects. */
-function copyArgument<T>(value: T): T {
-  if (typeof value !== "object" || value === null || value === OPEN_ACL_UNSAFE) return value;
-  // Buffer's own `slice` would not copy.
-  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value) as T;
-  if (Array.isArray(value)) return value.map(copyArgument) as T;
-  if (Object.getPrototypeOf(value) !== Object.prototype) return value;
-  const copy = { ...value };
-  for (const key in copy) copy[key] = copyArgument(copy[key]);
-  return copy;
 }

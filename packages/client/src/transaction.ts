@@ -1,4 +1,5 @@
 // biome-ignore-all lint/complexity/noArguments: `arguments.length` finds surplus arguments without allocating an array.
+
 import {
   type ACL,
   CreateMode,
@@ -20,6 +21,7 @@ import type {
   MultiCreateOptions,
 } from "./call-options.ts";
 import type { CodecError, DataCodec } from "./codec.ts";
+import { copyAcl } from "./copy-arguments.ts";
 import { type RequestError, requestError } from "./errors.ts";
 import {
   type ChildrenWithData,
@@ -96,7 +98,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
     const commonFields = {
       path: fullPath,
       data: bytesOf(encodeOrThrow("create", path, data, codec)),
-      acl,
+      acl: copyAcl(acl),
       flags: mode,
     };
     if (isTtl(mode)) this.#ops.push({ type: OpCode.createTTL, ...commonFields, ttl: BigInt(ttlMs ?? 0) });
@@ -176,7 +178,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
     const fullPath = this.#host.resolve("createIfAbsent", path, false);
     throwIfInvalid("createIfAbsent", path, createIfAbsentProblem(mode));
     const bytes = bytesOf(encodeOrThrow("createIfAbsent", path, data, codec));
-    this.#ops.push({ type: ExtendedOp.createIfNotExists, path: fullPath, data: bytes, acl, flags: mode });
+    this.#ops.push({ type: ExtendedOp.createIfNotExists, path: fullPath, data: bytes, acl: copyAcl(acl), flags: mode });
     return this;
   }
 
@@ -221,7 +223,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
       });
     }
     this.#committed = true;
-    const results = await this.#host.send(true, this.#ops, options);
+    const results = await this.#host.send(true, [...this.#ops], options);
     const failedIndex = results.findIndex((result) => isFailedOperation(result));
     if (failedIndex !== -1)
       throw operationError(
@@ -313,7 +315,7 @@ export class ReadTransaction<Results extends readonly unknown[] = []> {
   /** Sends the reads. A failed read yields a "rejected" entry. The call itself rejects only if the request fails. */
   async commit(options?: ConsistencyOptions): Promise<Results> {
     throwIfError(callError(SIGNATURES.commitReads, arguments.length, options));
-    const ops = this.#ops;
+    const ops = [...this.#ops];
     const results = await (ops.every(isStandardRead)
       ? this.#host.send(false, ops, options)
       : this.#host.sendExtendedReads(ops, options));

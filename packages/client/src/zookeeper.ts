@@ -1,4 +1,5 @@
 // biome-ignore-all lint/complexity/noArguments: `arguments.length` finds surplus arguments without allocating an array.
+
 import {
   type ACL,
   type ClientInfo,
@@ -40,6 +41,7 @@ import { CallerContext } from "./caller-context.ts";
 import { ClientCore } from "./client-core.ts";
 import type { DataCodec } from "./codec.ts";
 import { normalizeChroot, parseConnectString, parseHosts } from "./connect-string.ts";
+import { copyAcl, copyOptions } from "./copy-arguments.ts";
 import type { Counters } from "./counters.ts";
 import type { AuthCredential, Credentials } from "./credentials.ts";
 import type { WaitOptions } from "./deadline.ts";
@@ -205,7 +207,7 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   async #createWithFallbacks(path: string, data: unknown, options: CreateOptions & MaybeCodec): Promise<CreateResult> {
-    const { makeParents: _, orSet = false, codec, ...otherOptions } = options;
+    const { makeParents: _, orSet = false, codec, ...otherOptions } = copyOptions(options);
     const sequential = isSequential(options.mode ?? CreateMode.PERSISTENT);
     const hasGeneratedName = sequential || options.protected === true;
     const problem =
@@ -227,7 +229,7 @@ export class ZooKeeper implements AsyncDisposable {
       pathArgumentProblem(path, sequential) ??
       (sequential && options.protected !== true ? "a sequential create is not idempotent; use `protected`" : undefined);
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "create", path, detail: problem });
-    const { protected: isProtected = false, idempotent: _, codec, ...otherOptions } = options;
+    const { protected: isProtected = false, idempotent: _, codec, ...otherOptions } = copyOptions(options);
     const create = isProtected ? protectedCreate : idempotentCreate;
     return create(this.#basicOperations(), path, encodeOrThrow("create", path, data, codec), {
       ...otherOptions,
@@ -519,7 +521,7 @@ export class ZooKeeper implements AsyncDisposable {
       argumentError(SIGNATURES.setACL, "the ACL", acl, ACL_LIST);
     if (misuse !== undefined) return Promise.reject(misuse);
     const request = this.#request(operations.setACL, path);
-    request.detail = acl;
+    request.detail = copyAcl(acl);
     setRequestVersion(request, options?.version);
     return this.#core.submit(request, options) as Promise<Stat>;
   }
@@ -543,8 +545,9 @@ export class ZooKeeper implements AsyncDisposable {
   ensurePath(path: string, options?: EnsurePathOptions): Promise<void> {
     const misuse = pathCallError(SIGNATURES.ensurePath, arguments.length, path, options);
     if (misuse !== undefined) return Promise.reject(misuse);
-    if (path !== "/") return ensurePath(this.#basicOperations(), path, options);
-    return ensureChroot(new ZooKeeper(this.#core, "").#basicOperations(), this.chrootPath, options);
+    const ownOptions = copyOptions(options ?? {});
+    if (path !== "/") return ensurePath(this.#basicOperations(), path, ownOptions);
+    return ensureChroot(new ZooKeeper(this.#core, "").#basicOperations(), this.chrootPath, ownOptions);
   }
 
   /** Returns `path` and all its descendants, parents first. Not atomic. The timeout covers the entire traversal. */

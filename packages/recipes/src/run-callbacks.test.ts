@@ -1,9 +1,10 @@
 /** Checks that every `run` passes its signal in the same way. */
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { untilAborted } from "./core/abort.ts";
 import * as recipes from "./index.ts";
-import { recipeTest } from "./testing/recipe-test.ts";
+import { recipeTest, remainingEphemerals } from "./testing/recipe-test.ts";
 
 interface Runnable {
   run(task: (...args: unknown[]) => Promise<void>, options: WaitOptions): Promise<unknown>;
@@ -55,6 +56,40 @@ for (const [name, create] of Object.entries(RECIPES)) {
       assert.ok(stop.aborted);
     },
   );
+}
+
+for (const name of ["Mutex", "ReadWriteLock", "Semaphore", "MultiLock", "DoubleBarrier"]) {
+  const create = RECIPES[name] as (zk: ZooKeeper) => Runnable;
+
+  recipeTest(`the signal of ${name}.run stops the task, and its timeout does not`, async ({ server, zk, advance }) => {
+    const [controller, finish] = [new AbortController(), new AbortController()];
+    let args: unknown[] = [];
+    const task = (...taskArgs: unknown[]): Promise<void> => {
+      args = taskArgs;
+      return untilAborted(finish.signal);
+    };
+    const ended = Promise.allSettled([create(zk).run(task, { signal: controller.signal, timeoutMs: 100 })]);
+    await advance(1000);
+    const [handle, stop] = args as [{ signal: AbortSignal }, AbortSignal];
+    assert.equal(stop.aborted, false);
+    controller.abort("shutdown");
+    await advance(1000);
+    assert.deepEqual([stop.reason, handle.signal.aborted, remainingEphemerals(server).length], ["shutdown", false, 1]);
+    finish.abort();
+    const [outcome] = await server.advanceUntil(ended);
+    // A barrier's signal also ends the wait for the others to leave.
+    if (name !== "DoubleBarrier") assert.equal(outcome.status, "fulfilled");
+  });
+
+  recipeTest(`${name}.run with a signal does not abort stop when the task returns`, async ({ server, zk }) => {
+    const { signal } = new AbortController();
+    let stop: unknown;
+    const task = async (...args: unknown[]): Promise<void> => {
+      stop = args.at(-1);
+    };
+    await server.advanceUntil(create(zk).run(task, { signal }));
+    assert.deepEqual([(stop as AbortSignal).aborted, getEventListeners(signal, "abort")], [false, []]);
+  });
 }
 
 recipeTest("a call that stops on its signal does not exclude the service instance", async ({ zk }) => {

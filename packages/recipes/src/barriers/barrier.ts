@@ -7,7 +7,7 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { checkOptions, type OptionNames, withDeadline } from "@vivarium/client/internal";
+import { checkOptions, copyAcl, type OptionNames, withDeadline } from "@vivarium/client/internal";
 import { checkAcl, checkRecipeArguments } from "../core/arguments.ts";
 import { KeyedMutex } from "../core/keyed-mutex.ts";
 import { aclOption, checkChroot, parentOf, withParent } from "../core/parents.ts";
@@ -54,7 +54,7 @@ export class Barrier {
     if (path === "/") throw new TypeError('Barrier: the root cannot be a barrier; use a path such as "/barrier"');
     this.#zk = zk;
     this.path = path;
-    this.#acl = options.acl;
+    this.#acl = copyAcl(options.acl);
   }
 
   /**

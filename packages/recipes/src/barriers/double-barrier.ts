@@ -8,6 +8,7 @@ import {
   retryInSession,
   withDeadline,
 } from "@vivarium/client/internal";
+import { withStop } from "../core/abort.ts";
 import { takeOwnNode } from "../core/acquire.ts";
 import { checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { DEFAULT_HOLDER } from "../core/contender.ts";
@@ -91,8 +92,8 @@ export class DoubleBarrier {
   /**
    * Enters the barrier, runs `work`, leaves the barrier, and returns the result of `work`. If `work` throws, this member
    * leaves without waiting for the others.
-   * @param work Its `stop` is aborted when the other members may consider this one gone.
-   * @param options `timeoutMs` limits only the wait to enter. `signal` also ends the wait to leave.
+   * @param work Its `stop` is aborted when the other members may consider this one gone, or when `signal` is.
+   * @param options `timeoutMs` limits only the wait to enter. `signal` also tells `work` to stop, and ends the wait to leave.
    * @throws The error of `work`, or the same errors as `enter`.
    * @throws NotHeldError if the session may have expired while waiting for the others to leave
    */
@@ -101,15 +102,16 @@ export class DoubleBarrier {
     options: WaitOptions = {},
   ): Promise<T> {
     checkFunction("run(work): work", work);
+    const signal = options?.signal;
     const membership = await this.#enter("run", options);
     let result: T;
     try {
-      result = await work(membership, membership.signal);
+      result = await withStop(membership.signal, signal, (stop) => work(membership, stop));
     } catch (error) {
       await membership.abandon();
       throw error;
     }
-    if (!(await membership.leaveWithinSession(options.signal))) throw new NotHeldError(membership.path, "session");
+    if (!(await membership.leaveWithinSession(signal))) throw new NotHeldError(membership.path, "session");
     return result;
   }
 

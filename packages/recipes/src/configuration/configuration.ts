@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { CodecError, childPath, type Data, type DataCodec, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { checkOptions, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
+import { checkOptions, copyValue, type OptionNames, WAIT_OPTIONS } from "@vivarium/client/internal";
 import { ValueCache } from "../caches/index.ts";
 import { checkCodec, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
@@ -81,7 +81,7 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
     checkConfigurationOptions(options);
     // Invalid data leaves the value unchanged and is reported in `problems`.
     super(zk, path, 1, { codec: partCodec(path, options.codec), keepLast: true, onError: options.onError });
-    this.#options = { ...options };
+    this.#options = { ...options, initial: copyValue(options.initial) };
     this.#unit = options.unit ?? hostname();
     this.#writer = new NodeWriter("Configuration", zk, path, options);
   }

@@ -1,5 +1,5 @@
 import { childPath, type DataCodec, json, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { checkOptions, type OptionNames } from "@vivarium/client/internal";
+import { checkOptions, copyValue, type OptionNames } from "@vivarium/client/internal";
 import { ChildrenCache } from "../caches/index.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
@@ -105,7 +105,7 @@ export class FeatureFlags<Name extends string = string> extends ChildrenCache<Fe
     checkOptions("FeatureFlags", options, OPTIONS);
     // A typo must not switch a feature. Invalid data leaves the flag unchanged and is reported in `problems`.
     super(zk, path, { codec, keepLast: true, onError: options.onError });
-    this.#defaults = { ...defaults };
+    this.#defaults = copyValue({ ...defaults });
     this.#writer = new NodeWriter("FeatureFlags", zk, path, options);
   }
 

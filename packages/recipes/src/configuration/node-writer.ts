@@ -1,5 +1,5 @@
 import { type Data, NoAuthError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { type Deadline, withDeadline } from "@vivarium/client/internal";
+import { copyAcl, type Deadline, withDeadline } from "@vivarium/client/internal";
 import { checkJournalOptions, JOURNAL_RETRIES, type JournalOptions } from "../core/journal.ts";
 import { createParent, parentOf, withParent } from "../core/parents.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
@@ -17,8 +17,8 @@ export class NodeWriter {
   constructor(recipe: string, zk: ZooKeeper, root: string, { acl, journalPath }: JournalOptions) {
     this.#zk = zk;
     this.#root = root;
-    this.#options = { acl, journalPath };
-    checkJournalOptions(recipe, this.#options);
+    checkJournalOptions(recipe, { acl, journalPath });
+    this.#options = { acl: copyAcl(acl), journalPath };
   }
 
   /**

@@ -15,9 +15,8 @@ interface DeclaredType {
 const TYPE = /^export (?:declare )?(?:abstract )?(?:class|interface) (\w+)(.*?)^\}$/gms;
 const FUNCTION = /^export declare function (\w+)(.*(?:\n[ }].*)*)/gm;
 
-/** Returns the text of the package's declaration files, without those of tests. */
-export function readDeclarations(): string {
-  const dist = new URL("../", import.meta.url);
+/** Returns the text of a package's declaration files, without those of tests. */
+export function readDeclarations(dist = new URL("../", import.meta.url)): string {
   return readdirSync(dist, { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".d.ts") && !/\.test\.|^contract|testing/.test(file))
     .map((file) => readFileSync(new URL(file, dist), "utf8"))
@@ -25,7 +24,7 @@ export function readDeclarations(): string {
 }
 
 /** Repeatedly removes the matches of `pattern`, so that nested brackets are removed too. */
-function removeNested(text: string, pattern: RegExp): string {
+export function removeNested(text: string, pattern: RegExp): string {
   const rest = text.replace(pattern, "");
   return rest === text ? text : removeNested(rest, pattern);
 }

@@ -24,6 +24,29 @@ export function linkedAbortController(causes: readonly (AbortSignal | undefined)
   return stop;
 }
 
+/**
+ * Runs a task with a `stop` signal that is aborted, with the same reason, when `lost` or the caller's signal is. The end
+ * of the task does not abort it.
+ */
+export async function withStop<T>(
+  lost: AbortSignal,
+  callerSignal: AbortSignal | undefined,
+  task: (stop: AbortSignal) => T | Promise<T>,
+): Promise<T> {
+  if (callerSignal === undefined) return task(lost);
+  const stop = linkedAbortController([]);
+  const either = linkedAbortController([lost, callerSignal]);
+  const forward = (): void => stop.abort(either.signal.reason);
+  either.signal.addEventListener("abort", forward);
+  if (either.signal.aborted) forward();
+  try {
+    return await task(stop.signal);
+  } finally {
+    either.signal.removeEventListener("abort", forward);
+    either.abort(null);
+  }
+}
+
 /** Resolves when the signal is aborted. */
 export function untilAborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {

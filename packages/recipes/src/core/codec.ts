@@ -1,14 +1,14 @@
 /** Helpers for encoding values as node data. */
 import { CodecError, type Data, type DataCodec } from "@vivarium/client";
-import { bindToCaller, errorMessage } from "@vivarium/client/internal";
+import { bindToCaller, copyData, errorMessage } from "@vivarium/client/internal";
 
 /**
- * Encodes a value for the node at `path`.
+ * Encodes a value for the node at `path`. The result is a copy, because a codec may return the caller's buffer.
  * @throws CodecError that names the path and wraps the codec's error
  */
 export function encodeFor<T>(path: string, codec: Pick<DataCodec<T>, "encode">, value: T): Data {
   try {
-    return codec.encode(value);
+    return copyData(codec.encode(value));
   } catch (cause) {
     throw new CodecError(path, errorMessage(cause), { cause });
   }

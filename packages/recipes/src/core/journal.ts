@@ -27,6 +27,7 @@ import {
 } from "@vivarium/client";
 import {
   canSendNow,
+  copyAcl,
   Deadline,
   isSessionReplaced,
   markMayHaveHappened,
@@ -107,7 +108,9 @@ export class Journal {
    * Returns the journal of the recipe at `source.path`.
    * @param fallback The parent of the markers for a client that may not create siblings of the recipe's node.
    */
-  static forRecipe(source: ErrorSource, { acl, journalPath }: JournalOptions, fallback = source.path): Journal {
+  static forRecipe(source: ErrorSource, options: JournalOptions, fallback = source.path): Journal {
+    const { journalPath } = options;
+    const acl = copyAcl(options.acl);
     const isExplicit = journalPath !== undefined;
     const parents = isExplicit ? [journalPath] : [parentOf(source.path), fallback];
     const firstParent = isExplicit ? { acl } : {};

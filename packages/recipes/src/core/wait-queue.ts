@@ -10,6 +10,7 @@ import {
 } from "@vivarium/client";
 import {
   bindToCaller,
+  copyAcl,
   type Deadline,
   ignoring,
   isSessionReplaced,
@@ -97,7 +98,8 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
   readonly #cleanUps = new Set<Promise<void>>();
 
   constructor(zk: ZooKeeper, path: string, options: WaitQueueOptions<Kind>) {
-    const { names, recipe = "Lock", acl, root, parentData, onError } = options;
+    const { names, recipe = "Lock", root, parentData, onError } = options;
+    const acl = copyAcl(options.acl);
     this.zk = zk;
     this.path = path;
     this.recipe = recipe;

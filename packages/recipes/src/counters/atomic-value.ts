@@ -11,6 +11,8 @@ import {
   CallerContext,
   checkOptions,
   checkWaitOptions,
+  copyOptions,
+  copyValue,
   Deadline,
   markMayHaveHappened,
   type OptionNames,
@@ -46,9 +48,20 @@ const OPTIONS: OptionNames<AtomicValueOptions<unknown>> = { codec: true, initial
 /** The maximum backoff. It is short, because a conflict means that another client made progress. */
 const MAX_BACKOFF_MS = 50;
 
+/** A value that was encoded at the time of the call. It is decoded only if a later change in its batch needs it. */
+class EncodedValue {
+  readonly data: Data;
+
+  constructor(data: Data) {
+    this.data = data;
+  }
+}
+
+type Change<T> = EncodedValue | ((current: T) => T | EncodedValue);
+
 /** A call of `update` whose caller is still waiting. */
 interface PendingUpdate<T> {
-  readonly change: (current: T) => T;
+  readonly change: Change<T>;
   readonly context: CallerContext;
   readonly resolve: (value: T) => void;
   readonly reject: (error: unknown) => void;
@@ -95,7 +108,7 @@ export class AtomicValue<T> {
     this.#zk = zk;
     this.path = path;
     this.#source = { zk, recipe, path };
-    this.#options = { ...options };
+    this.#options = { ...copyOptions(options), initial: copyValue(options.initial) };
     this.#contention = new Contention(zk, this.#options);
     this.#journal = Journal.forRecipe(this.#source, options);
   }
@@ -112,9 +125,9 @@ export class AtomicValue<T> {
     });
   }
 
-  async #decode(node: GetDataResult | null): Promise<T> {
+  async #decode(node: Pick<GetDataResult, "data"> | null): Promise<T> {
     const { codec, initial } = this.#options;
-    return node?.data?.length ? codec.decode(node.data, this.path) : initial;
+    return node?.data?.length ? codec.decode(node.data, this.path) : copyValue(initial);
   }
 
   /**
@@ -125,8 +138,12 @@ export class AtomicValue<T> {
    * @throws AbortError, RequestTimeoutError or SessionExpiredError; `mayHaveHappened` is set if the write was in flight
    */
   update(change: (current: T) => T, options: WaitOptions = {}): Promise<T> {
+    return this.#update(change, options);
+  }
+
+  #update(change: Change<T>, options: WaitOptions): Promise<T> {
     return withDeadline(this.#zk, options, { op: "update", path: this.path }, async (deadline) => {
-      checkFunction("update(change): change", change);
+      if (!(change instanceof EncodedValue)) checkFunction("update(change): change", change);
       deadline.check();
       let update: PendingUpdate<T> | undefined;
       const updated = new Promise<T>((resolve, reject) => {
@@ -209,7 +226,7 @@ export class AtomicValue<T> {
       const node = await tx.get(path);
       const current = await deadline.wait(this.#decode(node));
       const batch = [...this.#pending];
-      const { settlements, data } = this.#applyChanges(batch, current);
+      const { settlements, data } = await deadline.wait(this.#applyChanges(batch, current));
       if (data !== undefined && node === null) tx.create(path, data);
       // Unchanged data is not written, so that watchers are not woken needlessly.
       else if (data !== undefined && !bytesOf(data).equals(bytesOf(node?.data))) tx.set(path, data);
@@ -242,24 +259,34 @@ export class AtomicValue<T> {
    * Applies the changes in order, skipping those that throw.
    * @returns A function that settles each update, and the data to write, which is undefined if no change succeeded.
    */
-  #applyChanges(batch: readonly PendingUpdate<T>[], before: T): { settlements: (() => void)[]; data?: Data } {
-    let value = before;
+  async #applyChanges(
+    batch: readonly PendingUpdate<T>[],
+    before: T,
+  ): Promise<{ settlements: (() => void)[]; data?: Data }> {
+    let value: T | EncodedValue = before;
     let data: Data | undefined;
-    const settlements = batch.map(({ change, context, resolve, reject }) => {
+    const settlements: (() => void)[] = [];
+    for (const { change, context, resolve, reject } of batch) {
       try {
-        const next = context.run(() => change(value));
+        let next: T | EncodedValue;
+        if (change instanceof EncodedValue) next = change;
+        else {
+          const current: T = value instanceof EncodedValue ? await this.#decode({ data: bytesOf(value.data) }) : value;
+          next = context.run(() => change(current));
+        }
         if (next instanceof Promise) {
           // The TypeError takes the place of any error of that promise.
           next.catch(() => undefined);
           throw new TypeError("update: change returned a promise; it must be synchronous, or use transact instead");
         }
-        data = context.run(() => this.#encode(next));
+        data = next instanceof EncodedValue ? next.data : context.run(() => this.#encode(next as T));
         value = next;
-        return () => resolve(next);
+        // The callers that supply an encoded value ignore the result.
+        settlements.push(() => resolve(next as T));
       } catch (error) {
-        return () => reject(error);
+        settlements.push(() => reject(error));
       }
-    });
+    }
     return data === undefined ? { settlements } : { settlements, data };
   }
 
@@ -275,7 +302,7 @@ export class AtomicValue<T> {
    */
   async set(value: T, options: WaitOptions = {}): Promise<void> {
     checkWaitOptions(options, { op: "set", path: this.path });
-    await this.update(() => value, options);
+    await this.#update(new EncodedValue(this.#encode(value)), options);
   }
 
   /**
@@ -286,10 +313,11 @@ export class AtomicValue<T> {
   async compareAndSet(expected: T, next: T, options: WaitOptions = {}): Promise<boolean> {
     checkWaitOptions(options, { op: "compareAndSet", path: this.path });
     const expectedBytes = bytesOf(this.#encode(expected));
+    const encodedNext = new EncodedValue(this.#encode(next));
     let isSame = false;
-    await this.update((current) => {
+    await this.#update((current) => {
       isSame = expectedBytes.equals(bytesOf(this.#encode(current)));
-      return isSame ? next : current;
+      return isSame ? encodedNext : current;
     }, options);
     return isSame;
   }

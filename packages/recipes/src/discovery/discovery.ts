@@ -1,5 +1,5 @@
 import { type ACL, childPath, type StandardSchema, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { bindToCaller, withDeadline } from "@vivarium/client/internal";
+import { bindToCaller, copyOptions, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
 import { cleanUpInBackground } from "../core/clean-up.ts";
@@ -82,7 +82,7 @@ export class ServiceDiscovery<T = unknown> {
     this.#zk = zk;
     this.path = path;
     this.#codec = withBoundDecode(instanceCodec(options));
-    this.#options = { ...options, onError: bindToCaller(options.onError) };
+    this.#options = { ...copyOptions(options), onError: bindToCaller(options.onError) };
   }
 
   /**
@@ -113,8 +113,9 @@ export class ServiceDiscovery<T = unknown> {
     const NodeClass = full.serviceType === "DYNAMIC" ? PersistentNode : StaticNode;
     const owner = { recipe: "ServiceRegistration", root: this.path, replacesAbandoned: true };
     const node = new NodeClass(zk, path, data, { acl, onError }, owner);
+    const registration = new ServiceRegistration(zk, node, this.#codec, full);
     await node.start(options);
-    return new ServiceRegistration(zk, node, this.#codec, full);
+    return registration;
   }
 
   /**

@@ -134,9 +134,9 @@ export class ServiceProvider<T> extends ChildrenCache<ServiceInstance<T>> {
     options: WaitOptions = {},
   ): Promise<Result> {
     checkFunction("run: work", work);
+    const stop = options?.signal ?? new AbortController().signal;
     await this.start(options);
     const instance = this.pick();
-    const stop = options.signal ?? new AbortController().signal;
     try {
       return await work(instance, stop);
     } catch (error) {

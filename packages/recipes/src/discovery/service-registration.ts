@@ -1,5 +1,5 @@
 import { RequestError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { withDeadline } from "@vivarium/client/internal";
+import { copyValue, withDeadline } from "@vivarium/client/internal";
 import { KeyedMutex } from "../core/keyed-mutex.ts";
 import { checkedFields } from "./instance-fields.ts";
 import type { InstanceCodec, ServiceInstance } from "./service-instance.ts";
@@ -7,6 +7,8 @@ import type { RegistrationNode } from "./static-node.ts";
 
 /** These fields determine the path and the lifetime of the node. */
 const FIXED_FIELDS = ["name", "id", "serviceType"] as const;
+
+const asJson = <Fields>(fields: Fields): Fields => JSON.parse(JSON.stringify(fields));
 
 /**
  * A registered service instance, as returned by {@link ServiceDiscovery.register}.
@@ -28,13 +30,16 @@ export class ServiceRegistration<T> implements AsyncDisposable {
   /** Each update builds on the result of the previous one. */
   readonly #updates = new KeyedMutex();
   #instance: ServiceInstance<T>;
+  /** The same fields as JSON values. Updates build on these, because the caller can change the payload of `instance`. */
+  #stored: ServiceInstance<T>;
 
   /** @internal */
   constructor(zk: ZooKeeper, node: RegistrationNode, codec: InstanceCodec<T>, instance: ServiceInstance<T>) {
     this.#zk = zk;
     this.#node = node;
     this.#codec = codec;
-    this.#instance = instance;
+    this.#instance = copyValue(instance);
+    this.#stored = asJson(instance);
     this.ended = node.ended;
   }
 
@@ -54,7 +59,8 @@ export class ServiceRegistration<T> implements AsyncDisposable {
     changes: Partial<Omit<ServiceInstance<T>, "name" | "id" | "serviceType">>,
     options: WaitOptions = {},
   ): Promise<void> {
-    const fields: Partial<ServiceInstance<T>> = checkedFields("update", changes);
+    const fields: Partial<ServiceInstance<T>> = copyValue(checkedFields("update", changes));
+    const storedFields = asJson(fields);
     const fixed = FIXED_FIELDS.find((name) => name in fields && fields[name] !== this.#instance[name]);
     if (fixed !== undefined) {
       throw new TypeError(`update: ${fixed} cannot be changed; close the registration and register a new instance`);
@@ -62,12 +68,16 @@ export class ServiceRegistration<T> implements AsyncDisposable {
     const { path } = this.#node;
     await withDeadline(this.#zk, options, { op: "update", path }, async (deadline) => {
       const release = await this.#updates.acquire(path, deadline);
-      const next = { ...this.#instance, ...fields };
+      const next = { ...this.#stored, ...storedFields };
+      const adopt = (): void => {
+        this.#stored = next;
+        this.#instance = { ...this.#instance, ...fields };
+      };
       try {
         await this.#node.write(String(this.#codec.encode(next)), deadline);
-        this.#instance = next;
+        adopt();
       } catch (error) {
-        if (error instanceof RequestError && error.mayHaveHappened) this.#instance = next;
+        if (error instanceof RequestError && error.mayHaveHappened) adopt();
         throw error;
       } finally {
         release();

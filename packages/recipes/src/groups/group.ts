@@ -1,5 +1,5 @@
 import { type ACL, childPath, type DataCodec, text, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { bindToCaller } from "@vivarium/client/internal";
+import { bindToCaller, copyOptions } from "@vivarium/client/internal";
 import { ChildrenCache } from "../caches/index.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { BackgroundOptions } from "../core/background-errors.ts";
@@ -49,7 +49,7 @@ export class Group extends ChildrenCache<string> {
     }
     super(zk, path, { codec: text satisfies DataCodec<string>, onError });
     this.#zk = zk;
-    this.#options = { ...options, onError: bindToCaller(onError) };
+    this.#options = { ...copyOptions(options), onError: bindToCaller(onError) };
   }
 
   /**

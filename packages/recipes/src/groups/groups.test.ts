@@ -308,6 +308,49 @@ recipeTest("set resolves only after it has written, even after a version conflic
   await server.advanceUntil(node.close());
 });
 
+recipeTest("waiting calls of set share one write of the newest value", async ({ server, zk }) => {
+  const node = await new PersistentNode(zk, "/n").start();
+  await Promise.all(Array.from({ length: 1000 }, (_, index) => node.set(String(index))));
+  assert.deepEqual([String(server.node("/n")?.data), server.node("/n")?.stat.version], ["999", 1]);
+  await node.close();
+});
+
+recipeTest("a superseded set rejects with the write that replaced it", async ({ server, zk }) => {
+  const node = await new PersistentNode(zk, "/n", "1").start();
+  const calls = [node.set("2"), node.set(Buffer.alloc(2 << 20))];
+  const [first, second] = await Promise.all(calls.map((call) => call.catch((error) => error)));
+  assert.ok(first instanceof Error && first === second);
+  assert.equal(String(server.node("/n")?.data), "1");
+  await node.close();
+});
+
+// With a delay of 10 ms, the read is in flight after 5 ms, and the write after 15 ms.
+for (const [aborted, atMs, mayHaveHappened, stored] of [
+  ["old", 5, false, "new"],
+  ["new", 5, false, "old"],
+  ["old", 15, false, "new"],
+  ["new", 15, true, "new"],
+] as const) {
+  recipeTest(
+    `if the ${aborted} set is aborted after ${atMs} ms, the ${stored} one is stored`,
+    async ({ server, zk }) => {
+      const node = await new PersistentNode(zk, "/n").start();
+      await server.advance(0);
+      server.delay(10);
+      const controller = new AbortController();
+      const calls = ["old", "new"].map((data) =>
+        data === aborted ? assert.rejects(node.set(data, controller), { mayHaveHappened }) : node.set(data),
+      );
+      await server.advance(atMs);
+      controller.abort();
+      await server.advanceUntil(Promise.all(calls));
+      await server.advance(1000);
+      assert.deepEqual([String(server.node("/n")?.data), server.node("/n")?.stat.version], [stored, 1]);
+      await server.advanceUntil(node.close());
+    },
+  );
+}
+
 recipeTest("a rejected set leaves the node and its data in place", async ({ server, connect, advance }) => {
   const zk = await connect({ renewSession: true });
   const node = await new PersistentNode(zk, "/n", "1", { acl: READ_ACL_UNSAFE }).start();

@@ -13,6 +13,8 @@ import {
 } from "@vivarium/client";
 import {
   bindToCaller,
+  copyAcl,
+  copyData,
   Deadline,
   isClientTerminated,
   markMayHaveHappened,
@@ -49,8 +51,16 @@ export interface NodeOwner extends Pick<ParentOptions, "root" | "isContainer"> {
 /** A pending call of `set`. */
 interface Update {
   readonly data: Data;
-  /** The data to restore if the servers reject this update. Set when the update is first sent. */
-  replaced?: Data;
+  /** The write that decides the outcome of the call. Set when that write is first sent. */
+  write?: Write;
+}
+
+/** One write for all calls that were waiting when it was first sent. */
+interface Write {
+  /** The newest of those calls, whose data is written. */
+  readonly newest: Update;
+  /** The data to restore if the servers reject the write. */
+  readonly replaced: Data;
   outcome?: "written" | { readonly error: unknown };
   /** Whether an attempt has had an unknown outcome, or the node has been created with this data. */
   mayBeApplied?: boolean;
@@ -133,9 +143,9 @@ export class PersistentNode implements AsyncDisposable {
       throw new TypeError(`${recipe}: the path is "/"; expected a path below it, such as "/workers/w1"`);
     this.#zk = zk;
     this.path = path;
-    this.#data = data;
+    this.#data = copyData(data);
     if (replacesAbandoned) this.#replaceableSessions = new Set();
-    this.#parents = { root, isContainer, acl: options.acl };
+    this.#parents = { root, isContainer, acl: copyAcl(options.acl) };
     this.#source = { zk, recipe, path, onError: bindToCaller(options.onError) };
     this.#lifecycle = new Lifecycle(this.#source, (stop, started) => this.#run(stop, started));
     this.ended = this.#lifecycle.ended;
@@ -160,7 +170,9 @@ export class PersistentNode implements AsyncDisposable {
 
   /**
    * Writes the node's data, which also applies to later sessions. Starts the node if necessary, and resolves after the
-   * servers have confirmed the write. Concurrent calls are written in order.
+   * servers have confirmed the write. Of the calls that are waiting, only the newest is written, and the others resolve
+   * or reject with that write. Each call keeps its own `signal` and `timeoutMs`. One that ends before it is sent
+   * replaces no other call.
    *
    * If the call fails, the node keeps its previous data. The exception is an error with `mayHaveHappened`: that write
    * had been sent, and is completed in the background.
@@ -175,18 +187,19 @@ export class PersistentNode implements AsyncDisposable {
   async write(data: Data, deadline: Deadline): Promise<void> {
     deadline.check();
     const { signal } = deadline;
-    const update: Update = { data };
+    const update: Update = { data: copyData(data) };
     this.#updates.add(update);
     this.#wake();
     try {
-      await this.#lifecycle.until({ signal }, "set", () => update.outcome !== undefined);
+      await this.#lifecycle.until({ signal }, "set", () => update.write?.outcome !== undefined);
     } catch (error) {
       if (signal?.aborted !== true) throw error;
-      throw update.replaced === undefined ? signal.reason : markMayHaveHappened(signal.reason);
+      throw update.write?.newest === update ? markMayHaveHappened(signal.reason) : signal.reason;
     } finally {
       this.#updates.delete(update);
     }
-    if (typeof update.outcome === "object") throw update.outcome.error;
+    const outcome = update.write?.outcome;
+    if (typeof outcome === "object") throw outcome.error;
   }
 
   /**
@@ -310,7 +323,7 @@ export class PersistentNode implements AsyncDisposable {
     if (!this.#isCurrentSession(sessionId)) return;
     this.#own = { sessionId };
     const [update] = this.#updates;
-    if (update?.replaced !== undefined) update.mayBeApplied = true;
+    if (update?.write !== undefined) update.write.mayBeApplied = true;
     this.#replaceableSessions?.add(sessionId);
     try {
       const options = { mode: CreateMode.EPHEMERAL, ...aclOption(this.#parents.acl) };
@@ -335,42 +348,49 @@ export class PersistentNode implements AsyncDisposable {
     }
   }
 
-  /** Writes the oldest pending update, or else the current data. */
+  /** Returns the write that has been sent and still has a caller, or else begins one for the waiting calls. */
+  #nextWrite(): Write | undefined {
+    const [oldest] = this.#updates;
+    if (oldest === undefined || oldest.write !== undefined) return oldest?.write;
+    const newest = [...this.#updates].at(-1) ?? oldest;
+    const write = { newest, replaced: this.#data };
+    for (const update of this.#updates) update.write = write;
+    this.#data = newest.data;
+    return write;
+  }
+
+  /** Performs the next write of `set`, or else writes the current data. */
   async #writeNext({ ephemeralOwner, version }: Stat, limits: CallOptions): Promise<void> {
     if (!this.#isCurrentSession(ephemeralOwner)) return;
-    const [update] = this.#updates;
+    const write = this.#nextWrite();
     const wasWritten = this.#isWritten;
-    if (update !== undefined && update.replaced === undefined) {
-      update.replaced = this.#data;
-      this.#data = update.data;
-    }
     this.#isWritten = false;
     try {
       await this.#zk.setData(this.path, this.#data, { version, ...limits });
       this.#isWritten = true;
-      if (update !== undefined) this.#finish(update, "written");
+      if (write !== undefined) this.#finish(write, "written");
     } catch (error) {
       // Data that exceeds a quota is rejected, so that it does not hold up later updates.
       const isFinal = error instanceof QuotaExceededError || !isRetried(this.#zk, error);
-      if (update === undefined || limits.signal?.aborted === true) throw error;
+      if (write === undefined || limits.signal?.aborted === true) throw error;
       if (!isFinal) {
-        if (error instanceof RequestError && error.mayHaveHappened) update.mayBeApplied = true;
+        if (error instanceof RequestError && error.mayHaveHappened) write.mayBeApplied = true;
         throw error;
       }
-      if (update.mayBeApplied === true && error instanceof RequestError) {
+      if (write.mayBeApplied === true && error instanceof RequestError) {
         // Other clients may have seen the data, so it is kept and written in the background.
-        this.#finish(update, { error: markMayHaveHappened(error) });
+        this.#finish(write, { error: markMayHaveHappened(error) });
         return;
       }
-      this.#data = update.replaced ?? null;
+      this.#data = write.replaced;
       this.#isWritten = wasWritten;
-      this.#finish(update, { error });
+      this.#finish(write, { error });
     }
   }
 
-  #finish(update: Update, outcome: NonNullable<Update["outcome"]>): void {
-    update.outcome = outcome;
-    this.#updates.delete(update);
+  #finish(write: Write, outcome: NonNullable<Write["outcome"]>): void {
+    write.outcome = outcome;
+    for (const update of this.#updates) if (update.write === write) this.#updates.delete(update);
   }
 
   /** Deletes this instance's node. If that belongs to an earlier session, waits until the servers have deleted it. */

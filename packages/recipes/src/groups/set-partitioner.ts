@@ -1,5 +1,5 @@
 import { type ACL, childPath, SessionExpiredError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { bindToCaller } from "@vivarium/client/internal";
+import { bindToCaller, copyAcl } from "@vivarium/client/internal";
 import { ChildrenCache } from "../caches/index.ts";
 import { isCancellation, linkedAbortController, pause, untilAborted } from "../core/abort.ts";
 import { type LockMode, nearestPredecessor } from "../core/acquire.ts";
@@ -94,7 +94,7 @@ export class SetPartitioner {
     this.path = path;
     this.name = name;
     this.#source = { zk, recipe: RECIPE, path, onError: bindToCaller(onError) };
-    this.#acl = acl;
+    this.#acl = copyAcl(acl);
     this.#memberPath = childPath(childPath(path, "members"), name);
   }
 

@@ -8,7 +8,7 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { bindToCaller, Deadline, isClientTerminated, keepNames } from "@vivarium/client/internal";
+import { bindToCaller, copyAcl, copyData, Deadline, isClientTerminated, keepNames } from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
@@ -119,9 +119,9 @@ export class TtlNode implements AsyncDisposable {
     this.#zk = zk;
     this.path = path;
     this.#touchPath = `${path}/touch`;
-    this.#data = data;
+    this.#data = copyData(data);
     this.#ttlMs = ttlMs;
-    this.#acl = acl;
+    this.#acl = copyAcl(acl);
     this.#source = { zk, recipe: "TtlNode", path, onError: bindToCaller(onError) };
     this.#lifecycle = new Lifecycle(this.#source, (stop, started) => this.#run(stop, started));
     this.ended = this.#lifecycle.ended;

@@ -3,6 +3,7 @@ import {
   bindToCaller,
   checkOptions,
   checkWaitOptions,
+  copyAcl,
   Deadline,
   isClientTerminated,
   isTransient,
@@ -122,7 +123,7 @@ export class ClusterJob {
     this.path = path;
     this.#zk = zk;
     this.#next = nextTickOf(options);
-    this.#options = { acl, journalPath, maxLatenessMs, onError };
+    this.#options = { acl: copyAcl(acl), journalPath, maxLatenessMs, onError };
     this.#journal = Journal.forRecipe({ zk, recipe: RECIPE, path, onError }, options);
     this.#clock = new ServerClock(this.#journal);
   }

@@ -79,8 +79,9 @@ export async function inspectLocks(
   for (const path of [firstPath, ...paths]) checkRecipeArguments(op, zk, path);
   return withDeadline(zk, options, { op, path: firstPath, optionNames: OPTIONS }, async (deadline) => {
     const locks: InspectedLock[] = [];
-    for (const path of paths) {
-      const contenders = await contendersOf(new WaitQueue(zk, path, { names: NAMES }), deadline, options.onContender);
+    const { onContender } = options;
+    for (const path of [...paths]) {
+      const contenders = await contendersOf(new WaitQueue(zk, path, { names: NAMES }), deadline, onContender);
       locks.push(inspect(path, contenders));
     }
     return { locks, deadlocks: findCycles(locks) };

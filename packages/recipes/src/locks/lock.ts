@@ -1,5 +1,6 @@
 import type { WaitOptions } from "@vivarium/client";
 import { type Deadline, type OptionNames, withDeadline } from "@vivarium/client/internal";
+import { withStop } from "../core/abort.ts";
 import { checkFunction } from "../core/arguments.ts";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
@@ -49,17 +50,19 @@ export abstract class Lock<
 
   /**
    * Runs `work` while holding the lock and returns its result. During an outage, the release finishes in the background.
-   * @param work Its `stop` is aborted with a `NotHeldError` when the lock is lost.
-   * @param options Limits the acquisition, not `work`.
+   * @param work Its `stop` is aborted with a `NotHeldError` when the lock is lost, and with the reason of `signal` when
+   *   that is aborted. An abort does not release the lock: it is held until `work` returns.
+   * @param options `timeoutMs` limits only the acquisition. `signal` ends the acquisition, or tells `work` to stop.
    * @throws The error of `work`, or the same errors as {@link Lock.acquire}.
    */
   async run<T>(work: (lock: Held, stop: AbortSignal) => T | Promise<T>, options?: Options): Promise<T> {
     checkFunction("run: work", work);
+    const signal = options?.signal;
     const lock = (await this.#take("run", true, options)) as Held;
     const release = (): Promise<void> => awaitCleanUpBriefly(this.#source, lock.release());
     let result: T;
     try {
-      result = await work(lock, lock.signal);
+      result = await withStop(lock.signal, signal, (stop) => work(lock, stop));
     } catch (error) {
       await release().catch((releaseError) => reportError(this.#source, "the release failed", releaseError));
       throw error;

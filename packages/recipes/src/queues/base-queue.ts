@@ -60,6 +60,9 @@ const MAX_WAIT_MS = 3_600_000;
 
 const DEAD_LETTER_OPTIONS: OptionNames<DeadLetterOptions> = { ...WAIT_OPTIONS, limit: true, after: true };
 
+/** The label of a new entry, or a function that determines it after the value has been encoded. */
+type Label = EntryLabel | (() => Promise<EntryLabel>);
+
 /** The base class of the queues. It implements everything but the arguments of `put` and `preparePut`. */
 export abstract class BaseQueue<T> {
   /** The path of the queue. */
@@ -112,14 +115,16 @@ export abstract class BaseQueue<T> {
   }
 
   /** Adds an entry exactly once, even if a response is lost. @internal */
-  protected add(value: T, label: EntryLabel, deadline: Deadline): Promise<void> {
-    return this.#puts.add({ label, body: this.settings.encode(value) }, deadline);
+  protected async add(value: T, label: Label, deadline: Deadline): Promise<void> {
+    const body = this.settings.encode(value);
+    return this.#puts.add({ label: typeof label === "function" ? await label() : label, body }, deadline);
   }
 
   /** Does everything that must precede a put in the caller's transaction. @internal */
-  protected async prepare(value: T, label: EntryLabel, deadline: Deadline): Promise<PreparedPut> {
+  protected async prepare(value: T, label: Label, deadline: Deadline): Promise<PreparedPut> {
     const body = this.settings.encode(value);
-    return new PreparedPut((await this.#layout.prepare(deadline)) as EntryStore<unknown>, label, body);
+    const entryLabel = typeof label === "function" ? await label() : label;
+    return new PreparedPut((await this.#layout.prepare(deadline)) as EntryStore<unknown>, entryLabel, body);
   }
 
   /** Waits for free capacity, and returns how many entries fit into both the queue and one transaction. */

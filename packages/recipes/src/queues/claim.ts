@@ -27,7 +27,7 @@ import { NotHeldError, nullIfMissing, RecipeError } from "../core/errors.ts";
 import { LockHandle } from "../core/lock-handle.ts";
 import { aclOption, createParent, MAX_PARENT_CREATIONS, type ParentOptions, withParent } from "../core/parents.ts";
 import { withIndex } from "../core/transaction-prefix.ts";
-import { createDeadLetter } from "./dead-letters.ts";
+import { createDeadLetter, describeFailure } from "./dead-letters.ts";
 import type { Entry } from "./entry-names.ts";
 import { aclForMove, type EntryStore, readNode } from "./entry-store.ts";
 
@@ -285,10 +285,11 @@ export class Claim<T> {
     });
   }
 
-  moveToDeadLetters(error: unknown, attempts: number, deadline: Deadline): Promise<void> {
+  moveToDeadLetters(cause: unknown, attempts: number, deadline: Deadline): Promise<void> {
     const { store, entry, body } = this.nodes;
     const { settings } = store;
     const { zk, deadLetterPath } = settings;
+    const error = describeFailure(cause);
     return this.#move(deadline, async (acl) =>
       withParent(zk, deadLetterPath, await store.sharedParentOptions(deadLetterPath, deadline), () =>
         this.#commit(deadline, (tx) => createDeadLetter(tx, deadLetterPath, { entry, body, acl, attempts, error })),

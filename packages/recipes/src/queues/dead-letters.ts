@@ -52,7 +52,8 @@ interface Failure {
   readonly body: Buffer | null;
   readonly acl: ACL[] | undefined;
   readonly attempts: number;
-  readonly error: unknown;
+  /** A result of {@link describeFailure}. */
+  readonly error: string;
 }
 
 const NAME = /^dead-\d{10}$/;
@@ -64,11 +65,15 @@ export function checkDeadLetterName(what: string, name: unknown): void {
   checkValue(what, name, isValid, 'the name of a dead letter, such as "dead-0000000003"');
 }
 
+/** Returns the text that a dead letter stores for an error. */
+export function describeFailure(error: unknown): string {
+  return (error instanceof Error ? `${error.name}: ${error.message}` : inspect(error)).slice(0, MAX_ERROR_LENGTH);
+}
+
 /** Adds the creation of a dead letter to a transaction. */
 export function createDeadLetter(tx: Transaction, parent: string, failure: Failure): void {
   const { entry, body, acl, attempts, error } = failure;
-  const text = error instanceof Error ? `${error.name}: ${error.message}` : inspect(error);
-  const header: Header = { rank: entry.rank, id: entry.id, attempts, error: text.slice(0, MAX_ERROR_LENGTH) };
+  const header: Header = { rank: entry.rank, id: entry.id, attempts, error };
   const data = Buffer.concat([Buffer.from(`${JSON.stringify(header)}\n`), bytesOf(body)]);
   tx.create(`${parent}/dead-`, data, { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...aclOption(acl) });
 }

@@ -41,7 +41,7 @@ export class DelayQueue<T> extends BaseQueue<T> {
    */
   put(value: T, options: DelayedPutOptions): Promise<void> {
     const add = async (deadline: Deadline): Promise<void> =>
-      this.add(value, { rank: await this.#dueMs("put", options, deadline) }, deadline);
+      this.add(value, async () => ({ rank: await this.#dueMs("put", options, deadline) }), deadline);
     return this.within("put", options, add, PUT_OPTIONS);
   }
 
@@ -51,7 +51,7 @@ export class DelayQueue<T> extends BaseQueue<T> {
    */
   preparePut(value: T, options: DelayedPutOptions): Promise<PreparedPut> {
     const prepare = async (deadline: Deadline): Promise<PreparedPut> =>
-      this.prepare(value, { rank: await this.#dueMs("preparePut", options, deadline) }, deadline);
+      this.prepare(value, async () => ({ rank: await this.#dueMs("preparePut", options, deadline) }), deadline);
     return this.within("preparePut", options, prepare, PUT_OPTIONS);
   }
 

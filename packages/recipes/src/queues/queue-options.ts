@@ -1,5 +1,12 @@
 import { type ACL, CodecError, type Data, type DataCodec, type ZooKeeper } from "@vivarium/client";
-import { bindToCaller, checkOptions, errorMessage, type OptionNames, pathProblem } from "@vivarium/client/internal";
+import {
+  bindToCaller,
+  checkOptions,
+  copyAcl,
+  errorMessage,
+  type OptionNames,
+  pathProblem,
+} from "@vivarium/client/internal";
 import { checkAcl, checkCodec, checkFunction, checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import type { ErrorSource } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
@@ -183,7 +190,7 @@ export class QueueSettings<T> implements ErrorSource {
     this.onError = bindToCaller(options.onError);
     this.format = format;
     this.names = formats[format] as EntryNames;
-    this.acl = options.acl;
+    this.acl = copyAcl(options.acl);
     this.holder = holder;
     this.lockOptions = { stopAt };
     this.maxItems = maxItems;

@@ -81,7 +81,7 @@ export class Worker<T> {
     this.#settings = settings;
     this.#take = take;
     this.#work = work;
-    this.#options = options;
+    this.#options = { signal: options.signal, timeoutMs: options.timeoutMs, drainTimeoutMs: options.drainTimeoutMs };
   }
 
   async run(): Promise<void> {

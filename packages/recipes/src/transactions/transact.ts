@@ -1,5 +1,6 @@
 import type { ACL, WaitOptions, ZooKeeper } from "@vivarium/client";
 import {
+  copyOptions,
   type Deadline,
   keepNames,
   type OptionNames,
@@ -84,10 +85,16 @@ export async function transact<T>(
     if (!(maxAttempts >= 1 && (Number.isInteger(maxAttempts) || maxAttempts === Number.POSITIVE_INFINITY))) {
       throw new TypeError(`transact: maxAttempts is ${describeValue(maxAttempts)}; expected an integer of 1 or more`);
     }
-    const contention = new Contention(zk, options);
+    const ownOptions = copyOptions(options);
+    const contention = new Contention(zk, ownOptions);
     const attempt = async (isLastAttempt: boolean) => {
       await deadline.untilConnected();
-      return runAttempt(new TransactionAttempt(source, options, deadline, contention), work, deadline, isLastAttempt);
+      return runAttempt(
+        new TransactionAttempt(source, ownOptions, deadline, contention),
+        work,
+        deadline,
+        isLastAttempt,
+      );
     };
     try {
       for (let attempts = 1; ; attempts++) {

@@ -14,7 +14,7 @@ import {
   type Stat,
   type Transaction,
 } from "@vivarium/client";
-import { checkOptions, type Deadline, ignoring, pathProblem, SEND_ONCE } from "@vivarium/client/internal";
+import { checkOptions, copyAcl, type Deadline, ignoring, pathProblem, SEND_ONCE } from "@vivarium/client/internal";
 import { checkAcl, checkCodec, describeValue } from "../core/arguments.ts";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
@@ -125,7 +125,7 @@ export class TransactionAttempt implements OptimisticTransaction {
       type: isSequential ? "createSequential" : "create",
       path,
       data: encode("tx.create", path, value, codec),
-      options: { ...createOptions, ...aclOption(acl) },
+      options: { ...createOptions, ...aclOption(copyAcl(acl)) },
     });
   }
 

@@ -17,6 +17,7 @@ import {
 } from "@vivarium/client";
 import {
   checkOptions,
+  copyAcl,
   Deadline,
   keepNames,
   markMayHaveHappened,
@@ -124,7 +125,7 @@ export class TwoPhaseCommit<T = unknown> {
     checkAcl("TwoPhaseCommit", options.acl);
     this.#zk = zk;
     this.path = path;
-    this.#acl = aclOption(options.acl);
+    this.#acl = aclOption(copyAcl(options.acl));
   }
 
   /**

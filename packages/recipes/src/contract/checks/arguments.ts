@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
+import { MODIFIED, markedAcl, overwrite } from "../changed-arguments.ts";
 import { type AnyEntry, type CallbackTrigger, methodsOf } from "../entry.ts";
 import { type Check, Outcome, PATH, RECOVERY_MS, type Scenario } from "../scenario.ts";
 
@@ -15,6 +16,7 @@ export function argumentChecks(entry: AnyEntry): Check[] {
   ];
   return [
     { id: "invalid arguments", title: "rejects invalid arguments with a helpful error", run: checkArguments },
+    { id: "changed options", title: "is not affected by later changes to its options", run: checkChangedOptions },
     ...callbacks.flatMap(({ name, trigger, mayReject }): Check[] => [
       ...(mayReject ? (["throws", "rejects"] as const) : (["throws"] as const)).map((failure) => ({
         id: `callback ${failure}: ${name}`,
@@ -69,6 +71,27 @@ async function checkArguments(scenario: Scenario): Promise<void> {
   }
   await scenario.complete("the disposal", () => instance.dispose());
   await scenario.assertNothingLeft();
+}
+
+/** Looks at the ACLs before each reply, because many nodes do not outlast the use. */
+async function checkChangedOptions(scenario: Scenario): Promise<void> {
+  const { server, entry } = scenario;
+  // A function receives its options only when it is called, so changed-arguments.test.ts covers it.
+  if (/^[a-z]/.test(entry.name)) return;
+  const clients = await scenario.connect();
+  const acl = markedAcl();
+  const instance = scenario.instance(clients, PATH, { acl: markedAcl() });
+  const recipe = instance.own(entry.create(instance.zk, PATH, { acl }));
+  overwrite(acl);
+  const affected = new Set<string>();
+  clients.observed.onReply = () => {
+    for (const path of Object.keys(server.dump())) {
+      if (server.node(path)?.acl.some(({ id }) => id.id?.includes(MODIFIED))) affected.add(path);
+    }
+  };
+  await scenario.complete("the typical use", () => entry.use(recipe, instance));
+  await scenario.complete("the disposal", () => instance.dispose());
+  assert.deepEqual([...affected], [], "these nodes have the ACL as it was changed after the construction");
 }
 
 async function checkFailingCallback(
