@@ -14,9 +14,13 @@ export function argumentChecks(entry: AnyEntry): Check[] {
     ...Object.entries(entry.callbacks ?? {}).map(([name, trigger]) => ({ name, trigger, mayReject: true })),
     ...Object.entries(entry.synchronousCallbacks ?? {}).map(([name, trigger]) => ({ name, trigger, mayReject: false })),
   ];
+  // A function receives its options only when it is called, so changed-arguments.test.ts covers it.
+  const keepsAcl = /^[A-Z]/.test(entry.name) && entry.notApplicable?.["acl"] === undefined;
   return [
     { id: "invalid arguments", title: "rejects invalid arguments with a helpful error", run: checkArguments },
-    { id: "changed options", title: "is not affected by later changes to its options", run: checkChangedOptions },
+    ...(keepsAcl
+      ? [{ id: "changed options", title: "is not affected by later changes to its options", run: checkChangedOptions }]
+      : []),
     ...callbacks.flatMap(({ name, trigger, mayReject }): Check[] => [
       ...(mayReject ? (["throws", "rejects"] as const) : (["throws"] as const)).map((failure) => ({
         id: `callback ${failure}: ${name}`,
@@ -76,8 +80,6 @@ async function checkArguments(scenario: Scenario): Promise<void> {
 /** Looks at the ACLs before each reply, because many nodes do not outlast the use. */
 async function checkChangedOptions(scenario: Scenario): Promise<void> {
   const { server, entry } = scenario;
-  // A function receives its options only when it is called, so changed-arguments.test.ts covers it.
-  if (/^[a-z]/.test(entry.name)) return;
   const clients = await scenario.connect();
   const acl = markedAcl();
   const instance = scenario.instance(clients, PATH, { acl: markedAcl() });
