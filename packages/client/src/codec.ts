@@ -2,6 +2,7 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { errorMessage } from "@vivarium/core/base";
 import { CODEC, type ValueType } from "./known-options.ts";
+import { registerErrors } from "./register-errors.ts";
 import type { Data } from "./request.ts";
 import { argumentError, callError, signature, throwIfError } from "./signatures.ts";
 
@@ -46,6 +47,8 @@ export class CodecError extends Error {
     this.issues = options.issues ?? [];
   }
 }
+
+registerErrors({ CodecError });
 
 /**
  * A codec for UTF-8 text. A node without data decodes to "".

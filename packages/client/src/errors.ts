@@ -1,6 +1,6 @@
 /** The client's errors: one class for each protocol error code, plus a few for client-side failures. */
 import { ErrorCode, errorName, ZooKeeperError } from "@vivarium/core/protocol";
-import { keepNames } from "./keep-names.ts";
+import { registerErrors } from "./register-errors.ts";
 
 /** The `code` of an {@link AbortError}. The protocol has no code for an abort, so it is outside the protocol's range. */
 export const ABORTED = -1000;
@@ -161,7 +161,7 @@ export class QueueFullError extends ThrottledOpError {}
 /** The response is larger than `maxReplyBytes`. */
 export class ReplyTooLargeError extends MarshallingError {}
 
-keepNames({
+registerErrors({
   RequestError,
   SystemError,
   RuntimeInconsistencyError,
@@ -255,3 +255,5 @@ export class ClientOptionError extends TypeError {
   /** Always "ClientOptionError". */
   override readonly name = "ClientOptionError";
 }
+
+registerErrors({ ClientOptionError });

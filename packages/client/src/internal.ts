@@ -15,8 +15,8 @@ export {
 export { memberClientAddress } from "./ensemble-config.ts";
 export { viewMembers } from "./ensemble-view.ts";
 export { ABORTED, markMayHaveHappened } from "./errors.ts";
-export { keepNames } from "./keep-names.ts";
 export { checkOptions, type OptionNames } from "./known-options.ts";
+export { registerErrors } from "./register-errors.ts";
 export {
   ignoring,
   isClientTerminated,

@@ -1,9 +1,9 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import {
   checkOptions,
-  keepNames,
   NO_TIMEOUT,
   type OptionNames,
+  registerErrors,
   retryInSession,
   withDeadline,
 } from "@vivarium/client/internal";
@@ -50,7 +50,7 @@ export class LatchDeletedError extends RecipeError {
   }
 }
 
-keepNames({ LatchDeletedError });
+registerErrors({ LatchDeletedError });
 
 /**
  * A distributed countdown latch. Waiters block until the count reaches zero. The node stores the remaining count as

@@ -3,7 +3,7 @@
  * and a timed-out wait with `RequestTimeoutError`.
  */
 import { NoNodeError } from "@vivarium/client";
-import { ADVICE, keepNames } from "@vivarium/client/internal";
+import { ADVICE, registerErrors } from "@vivarium/client/internal";
 
 /**
  * The base class of all recipe errors.
@@ -148,4 +148,4 @@ export class RecipeClosedError extends RecipeError {
   }
 }
 
-keepNames({ RecipeError, NotHeldError, EvictedError, ForeignNodeError, MissingChrootError, RecipeClosedError });
+registerErrors({ RecipeError, NotHeldError, EvictedError, ForeignNodeError, MissingChrootError, RecipeClosedError });

@@ -1,5 +1,5 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { checkOptions, keepNames, type OptionNames } from "@vivarium/client/internal";
+import { checkOptions, type OptionNames, registerErrors } from "@vivarium/client/internal";
 import { type CacheSelection, ChildrenCache } from "../caches/index.ts";
 import { isCancellation } from "../core/abort.ts";
 import { checkFunction, describeValue } from "../core/arguments.ts";
@@ -53,7 +53,7 @@ export class NoInstanceError extends RecipeError {
   }
 }
 
-keepNames({ NoInstanceError });
+registerErrors({ NoInstanceError });
 
 interface Failures {
   count: number;

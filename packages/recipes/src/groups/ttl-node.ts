@@ -8,7 +8,7 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { bindToCaller, Deadline, isClientTerminated, keepNames } from "@vivarium/client/internal";
+import { bindToCaller, Deadline, isClientTerminated, registerErrors } from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
@@ -48,7 +48,7 @@ export class TtlDisabledError extends RecipeError {
   }
 }
 
-keepNames({ TtlDisabledError });
+registerErrors({ TtlDisabledError });
 
 const TOUCHES_PER_TTL = 3;
 const EXAMPLE = 'new TtlNode(zk, "/path", "data", { ttlMs: 60_000 })';

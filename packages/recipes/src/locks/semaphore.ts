@@ -4,7 +4,7 @@ import {
   checkOptions,
   type Deadline,
   ignoring,
-  keepNames,
+  registerErrors,
   WAIT_OPTIONS,
 } from "@vivarium/client/internal";
 import type { BlockingRule } from "../core/acquire.ts";
@@ -47,7 +47,7 @@ export interface LeaseOptions extends WaitOptions {
  */
 export class LimitMismatchError extends RecipeError {}
 
-keepNames({ LimitMismatchError });
+registerErrors({ LimitMismatchError });
 
 /**
  * A distributed counting semaphore that grants up to `limit` leases at a time.

@@ -1,13 +1,13 @@
 import type { ACL, WaitOptions, ZooKeeper } from "@vivarium/client";
 import {
   type Deadline,
-  keepNames,
   type OptionNames,
+  registerErrors,
   retry,
   WAIT_OPTIONS,
   withDeadline,
 } from "@vivarium/client/internal";
-import { checkFunction, describeValue } from "../core/arguments.ts";
+import { checkClient, checkFunction, describeValue } from "../core/arguments.ts";
 import { RecipeError } from "../core/errors.ts";
 import { checkJournalOptions, JOURNAL_OPTIONS, JOURNAL_RETRIES } from "../core/journal.ts";
 import { Contention } from "./contention.ts";
@@ -45,7 +45,7 @@ const MAX_BACKOFF_MS = 1000;
  */
 export class TooManyConflictsError extends RecipeError {}
 
-keepNames({ TooManyConflictsError });
+registerErrors({ TooManyConflictsError });
 
 /**
  * Runs a read-modify-write function as an optimistic transaction, like the software transactional memory in etcd's
@@ -72,10 +72,7 @@ export async function transact<T>(
   work: (tx: OptimisticTransaction) => T | Promise<T>,
   options: TransactOptions = {},
 ): Promise<T> {
-  if (typeof zk?.onSessionEvent !== "function") {
-    const expected = "a ZooKeeper client, as in transact(zk, async (tx) => { ... })";
-    throw new TypeError(`transact: the first argument is ${describeValue(zk)}; expected ${expected}`);
-  }
+  checkClient("transact", zk, "transact(zk, async (tx) => { ... })");
   checkFunction("transact(zk, work): work", work);
   const source = { zk, recipe: "transact", path: "/" };
   return withDeadline(zk, options, { op: "transact", path: "/", optionNames: OPTIONS }, async (deadline) => {

@@ -18,10 +18,10 @@ import {
 import {
   checkOptions,
   Deadline,
-  keepNames,
   markMayHaveHappened,
   type OptionNames,
   pathProblem,
+  registerErrors,
   withDeadline,
 } from "@vivarium/client/internal";
 import { checkAcl, checkRecipeArguments, describeValue } from "../core/arguments.ts";
@@ -73,7 +73,7 @@ export type CommitDecision = "commit" | "abort";
  */
 export class NotParticipantError extends RecipeError {}
 
-keepNames({ NotParticipantError });
+registerErrors({ NotParticipantError });
 
 interface Proposal {
   readonly sites: readonly string[];
