@@ -38,6 +38,7 @@ export const suites = [
   { name: "ci", commands: [".ci/run"] },
   { name: "docs-commands", commands: ["npm run docs -- --commands"] },
   { name: "packages", commands: ["npm run packages -- --all"] },
+  { name: "nextjs", commands: ["npm run test:nextjs"] },
   { name: "rehearsal", commands: ["npm run release:rehearse"] },
   { name: "detectors", commands: ["npm run detectors -- --check"] },
   { name: "integration", commands: ["npm run test:integration"] },
