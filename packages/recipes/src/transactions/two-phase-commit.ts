@@ -19,10 +19,10 @@ import {
   checkOptions,
   copyAcl,
   Deadline,
-  keepNames,
   markMayHaveHappened,
   type OptionNames,
   pathProblem,
+  registerErrors,
   withDeadline,
 } from "@vivarium/client/internal";
 import { checkAcl, checkRecipeArguments, describeValue } from "../core/arguments.ts";
@@ -74,7 +74,7 @@ export type CommitDecision = "commit" | "abort";
  */
 export class NotParticipantError extends RecipeError {}
 
-keepNames({ NotParticipantError });
+registerErrors({ NotParticipantError });
 
 interface Proposal {
   readonly sites: readonly string[];
