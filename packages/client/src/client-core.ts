@@ -13,7 +13,7 @@ import { abortError, markMayHaveHappened, RequestError, RequestTimeoutError, req
 import { type GetDataResult, operations } from "./operations.ts";
 import type { Settings } from "./options.ts";
 import { type ErrorSource, Request, rejectInCallersStack } from "./request.ts";
-import { retryInSession, sendOnce } from "./retry.ts";
+import { bulk, retryInSession, sendOnce } from "./retry.ts";
 import { ServerList } from "./server-list.ts";
 import { formatSessionId, type SessionEvent, type SessionState } from "./session-event.ts";
 import { beginSpan } from "./spans.ts";
@@ -98,6 +98,10 @@ export class ClientCore {
     if (options?.linearizable === true) request.isLinearizable = true;
     if (options?.signal !== undefined && !this.#attachSignal(request, options.signal)) return request.promise;
     if (options !== undefined && sendOnce in options) request.isSentOnce = request.operation.writes;
+    if (options !== undefined && bulk in options) {
+      request.isBulk = true;
+      request.dataBytes = options[bulk] as number | undefined;
+    }
     if (tracing()) traceRequest(request, this.machine);
     if (this.settings.tracer !== undefined) beginSpan(request, this.settings.tracer);
     this.driver.submit(request, options?.timeoutMs ?? this.settings.requestTimeoutMs);

@@ -173,7 +173,9 @@ export class Exchange {
   submit(request: Request, open: boolean, nowMs: number): void {
     this.counters.requests++;
     request.credentialsVersion = this.credentials.version;
-    if (!open || !this.canSendNow) {
+    if (request.isBulk && !this.queue.admitBulk(request)) {
+      if (open) this.sendQueued(nowMs);
+    } else if (!open || !this.canSendNow) {
       this.queue.enqueue(request);
     } else if (this.#negotiation.isReadyFor(request)) {
       this.#send(request, nowMs);

@@ -18,6 +18,8 @@ export { ABORTED, markMayHaveHappened } from "./errors.ts";
 export { keepNames } from "./keep-names.ts";
 export { checkOptions, type OptionNames } from "./known-options.ts";
 export {
+  BULK,
+  bulkOfSize,
   ignoring,
   isClientTerminated,
   isSessionReplaced,

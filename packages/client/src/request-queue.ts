@@ -1,6 +1,8 @@
 import { ADVICE, Fifo } from "@vivarium/core/base";
 import { ErrorCode, OPEN_ACL_UNSAFE } from "@vivarium/core/protocol";
+import { BulkWindow } from "./bulk-window.ts";
 import { QueueFullError, RequestTimeoutError } from "./errors.ts";
+import { InternalRequest } from "./extensions/internal-request.ts";
 import type { ErrorSource, Request } from "./request.ts";
 
 export interface RequestQueueOptions {
@@ -15,7 +17,8 @@ export interface RequestQueueOptions {
  * always belongs to the oldest request in flight.
  *
  * At most `maxInFlight` requests are in flight, because the server stops reading once its globalOutstandingLimit is
- * exceeded. At most `maxQueued` requests wait to be sent.
+ * exceeded. At most `maxQueued` requests wait to be sent. Bulk reads wait in a {@link BulkWindow} before they join the
+ * queue.
  */
 export class RequestQueue {
   /** The requests that were in flight on a lost connection, while they wait for the outcomes of their writes. */
@@ -25,6 +28,7 @@ export class RequestQueue {
   /** The client's own requests for the current connection. They are sent first, even while the queue is held. */
   readonly #ahead = new Fifo<Request>();
   readonly #inFlight = new Fifo<Request>();
+  readonly #bulk: BulkWindow;
   readonly #drainWaiters = new Set<() => void>();
   /** A lower bound for the deadlines of all requests. */
   #earliestDeadlineMs = Number.POSITIVE_INFINITY;
@@ -32,10 +36,11 @@ export class RequestQueue {
 
   constructor(options: RequestQueueOptions) {
     this.#options = options;
+    this.#bulk = new BulkWindow(options.maxInFlight);
   }
 
   get waiting(): number {
-    return this.#waiting.length + this.#ahead.length;
+    return this.#waiting.length + this.#ahead.length + this.#bulk.waiting;
   }
 
   get inFlight(): number {
@@ -48,7 +53,8 @@ export class RequestQueue {
 
   /** True when a new request may be sent at once without overtaking another. */
   get canSendNow(): boolean {
-    return this.waiting === 0 && !this.#isHeld && this.#inFlight.length < this.#options.maxInFlight;
+    const isEmpty = this.#waiting.length === 0 && this.#ahead.length === 0;
+    return isEmpty && !this.#isHeld && this.#inFlight.length < this.#options.maxInFlight;
   }
 
   /** Whether the first waiting request has been in flight before. */
@@ -100,6 +106,17 @@ export class RequestQueue {
     this.#noteDeadline(request);
   }
 
+  /** Returns true if a bulk read may be sent or queued now. Otherwise `nextToSend` returns it later, unless it has failed. */
+  admitBulk(request: Request): boolean {
+    const { maxInFlight, maxQueued } = this.#options;
+    if (this.#bulk.waiting >= maxInFlight + maxQueued) {
+      request.fail(() => queueFull(request, this.#bulk.waiting));
+      return false;
+    }
+    this.#noteDeadline(request);
+    return this.#bulk.add(request);
+  }
+
   /** Queues an internal request after all calls, even if the queue is full. */
   enqueueUnlimited(request: Request): void {
     this.#waiting.push(request);
@@ -118,6 +135,7 @@ export class RequestQueue {
   /** Removes and returns the next waiting request, unless `maxInFlight` is reached. */
   nextToSend(): Request | undefined {
     while (this.#inFlight.length < this.#options.maxInFlight) {
+      if (!this.#isHeld) for (let read = this.#bulk.next(); read; read = this.#bulk.next()) this.#waiting.push(read);
       const request = this.#ahead.shift() ?? (this.#isHeld ? undefined : this.#waiting.shift());
       if (request === undefined) return undefined;
       if (!request.settled) return request;
@@ -144,7 +162,7 @@ export class RequestQueue {
 
   /** Whether a waiting or in-flight request will set a watch on the full path. */
   willWatch(path: string): boolean {
-    for (const requests of [this.interrupted, this.#inFlight, this.#waiting]) {
+    for (const requests of [this.interrupted, this.#inFlight, this.#waiting, this.#bulk.requests()]) {
       for (const request of requests) {
         if (request.watcher !== undefined && request.path === path && !request.settled) return true;
       }
@@ -162,6 +180,7 @@ export class RequestQueue {
   /** Removes waiting requests that were cancelled or timed out. Those in flight stay until their responses arrive. */
   dropSettled(): void {
     this.#waiting.unshiftAll(this.#waiting.drain().filter((request) => !request.settled));
+    this.#bulk.dropSettled();
     if (this.canSendNow) this.#notifyDrained();
   }
 
@@ -169,7 +188,7 @@ export class RequestQueue {
   failTimedOut(nowMs: number): void {
     if (nowMs < this.#earliestDeadlineMs) return;
     this.#earliestDeadlineMs = Number.POSITIVE_INFINITY;
-    for (const request of [...this.interrupted, ...this.#inFlight]) this.#checkDeadline(request, nowMs);
+    for (const request of [...this.interrupted, ...this.#inFlight, ...this.#bulk.requests()]) this.#checkDeadline(request, nowMs);
     for (const request of this.#waiting) this.#checkDeadline(request, nowMs);
     this.dropSettled();
   }
@@ -184,7 +203,16 @@ export class RequestQueue {
   connectionLost(): Request[] {
     this.#ahead.drain();
     this.#isHeld = false;
+    const bulkReads = this.#bulk.reset();
+    // Internal requests, such as the probes of bulk reads, belong to one connection.
+    this.#requeue(this.#waiting.drain().filter((request) => !(request instanceof InternalRequest)));
+    for (const read of bulkReads) if (this.#bulk.add(read)) this.#waiting.push(read);
     return this.#inFlight.drain();
+  }
+
+  /** Puts requests at the front. Bulk reads go through the window again, because their nodes may have grown. */
+  #requeue(requests: readonly Request[]): void {
+    this.#waiting.unshiftAll(requests.filter((request) => !request.isBulk || this.#bulk.add(request)));
   }
 
   /** Fails the waiting requests for which `matches` is true. */
@@ -204,13 +232,13 @@ export class RequestQueue {
       request.attempts++;
       request.xid = 0;
     }
-    this.#waiting.unshiftAll(requests);
+    this.#requeue(requests);
   }
 
   failAll(error: (request: Request) => Error): void {
     this.#ahead.drain();
     this.#isHeld = false;
-    const requests = [...this.interrupted, ...this.#inFlight.drain(), ...this.#waiting.drain()];
+    const requests = [...this.interrupted, ...this.#inFlight.drain(), ...this.#waiting.drain(), ...this.#bulk.reset()];
     this.interrupted = [];
     this.#earliestDeadlineMs = Number.POSITIVE_INFINITY;
     for (const request of requests) {

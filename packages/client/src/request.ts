@@ -71,6 +71,10 @@ export class Request {
   recordAt = 0;
   /** Whether this is a write with the `SEND_ONCE` options. */
   isSentOnce = false;
+  /** Whether this is a read with the `BULK` option. */
+  isBulk = false;
+  /** The size of the node's data, if the caller of a bulk read knows it. */
+  dataBytes: number | undefined = undefined;
   /** `Credentials.version` at the time of the call. */
   credentialsVersion = 0;
   /** Sizes on the wire without the length prefix; 0 until known. */

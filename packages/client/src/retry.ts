@@ -5,6 +5,7 @@
 import process from "node:process";
 import type { Clock, Random } from "@vivarium/core/runtime";
 import { Backoff } from "./backoff.ts";
+import type { CallOptions } from "./call-options.ts";
 import {
   ClosedError,
   ConnectionLossError,
@@ -40,6 +41,23 @@ export const sendOnce: unique symbol = Symbol("sendOnce");
  * a connection ends. It then fails with a `ConnectionLossError` whose `mayHaveHappened` is false. Reads are unaffected.
  */
 export const SEND_ONCE = { ...NO_TIMEOUT, [sendOnce]: true } as const;
+
+export const bulk: unique symbol = Symbol.for("vivarium.bulkRead");
+
+/**
+ * A call option for a `getData`, a listing or a multiRead of data that the library makes in large numbers. The read waits
+ * for room in the client's `BulkWindow`, so later calls can overtake it.
+ */
+export const BULK = bulkOfSize(undefined);
+
+/** Like `BULK`, for a `getData` of a node that cannot have grown since a Stat showed `dataBytes`. It needs no probe. */
+export function bulkOfSize(dataBytes: number | undefined): BulkOptions {
+  return { [bulk]: dataBytes };
+}
+
+export interface BulkOptions extends CallOptions {
+  readonly [bulk]?: number | undefined;
+}
 
 /** The parts of a `Deadline` that the retry loop uses. */
 interface RetryDeadline {

@@ -434,6 +434,7 @@ export class ZooKeeper implements AsyncDisposable {
       read: (operation, detail, readOptions) => {
         const request = this.#request(operation, path);
         request.detail = detail;
+        request.isBulk = true;
         this.#attachWatch(request, readOptions.watch);
         return this.#core.submit(request, readOptions);
       },

@@ -18,6 +18,7 @@ import type { DataCodec } from "../codec.ts";
 import { MarshallingError, NoNodeError, UnimplementedError } from "../errors.ts";
 import type { GetDataResult } from "../operations.ts";
 import type { Operation } from "../request.ts";
+import { BULK } from "../retry.ts";
 import { limitsOf, type TreeClient } from "../tree-operations.ts";
 
 /** Options for `getChildrenWithData`. */
@@ -70,6 +71,15 @@ export const listWithData: Operation = {
   feature: Feature.keeperReads,
   encode: (writer, { path }) => ListWithDataRequest.write(writer, listWithDataPart(path)),
   decode: (reader) => resultOf(ListWithDataResponse.read(reader)),
+};
+
+/** Lists the children with their Stats only, and stores the total size of their data in the request's `number`. */
+export const listDataBytes: Operation = {
+  ...listWithData,
+  encode: (writer, { path }) => ListWithDataRequest.write(writer, { ...listWithDataPart(path), withData: false }),
+  decode(reader, request) {
+    request.number = ListWithDataResponse.read(reader).stats.reduce((sum, { dataLength }) => sum + 4 + dataLength, 0);
+  },
 };
 
 /** The decoded result of a part from {@link listWithDataPart}. */
@@ -129,7 +139,7 @@ export async function getChildrenWithData(
   const limits = limitsOf(zk, options);
   const consistency = { linearizable: options.linearizable === true };
   try {
-    return await zk.listAtomically({ ...limits(), ...consistency });
+    return await zk.listAtomically({ ...limits(), ...consistency, ...BULK });
   } catch (error) {
     // MARSHALLINGERROR means that the list is too large for one response.
     const hasFallback = error instanceof UnimplementedError || error instanceof MarshallingError;
@@ -141,7 +151,7 @@ export async function getChildrenWithData(
   for (let start = 0; start < names.length; start += MAX_CONCURRENT_READS) {
     const reads = names
       .slice(start, start + MAX_CONCURRENT_READS)
-      .map(async (name) => ({ name, ...(await zk.getData(childPath(path, name), limits())) }));
+      .map(async (name) => ({ name, ...(await zk.getData(childPath(path, name), { ...limits(), ...BULK })) }));
     for (const read of await Promise.allSettled(reads)) {
       if (read.status === "fulfilled") children.push(read.value);
       else if (!(read.reason instanceof NoNodeError)) throw read.reason;

@@ -12,8 +12,8 @@ export interface CacheOptions<T> extends BackgroundOptions {
    */
   keepLast?: boolean | undefined;
   /**
-   * The maximum number of concurrent reads, 1 or more. Default 800, which leaves capacity for other calls within the
-   * client's default limit of 1,000 requests in flight.
+   * The maximum number of concurrent reads, 1 or more. Default 2,000. Whatever its value, the client limits the bytes
+   * that all its caches have in flight, so that pings and other calls do not wait for a load.
    */
   maxReads?: number | undefined;
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { acl, CodecError, CreateMode, json, NoAuthError, SessionExpiredError, text } from "@vivarium/client";
+import { acl, CodecError, CreateMode, json, NoAuthError, SessionExpiredError, text, type ZooKeeper } from "@vivarium/client";
 import { recipeTest } from "../testing/recipe-test.ts";
 import { ChildrenCache, NodeCache, type NodeChange, TreeCache } from "./index.ts";
 
@@ -221,3 +221,22 @@ recipeTest("a child is listed if its re-created parent changes again before it i
   assert.deepEqual(drainChanges(changes).sort(), ["created /parent", "created /parent/a", "deleted /parent"]);
   await cache.close();
 });
+
+const LATER_CHANGES: Record<string, (zk: ZooKeeper) => Promise<unknown>> = {
+  updated: (zk) => zk.setData("/app/p", "2"),
+  "updated with its child": (zk) => zk.multi().setData("/app/p/c", "2").setData("/app/p", "2").commit(),
+  "created again": (zk) => zk.multi().delete("/app/p/c").delete("/app/p").create("/app/p").create("/app/p/c").commit(),
+};
+
+for (const [name, change] of Object.entries(LATER_CHANGES)) {
+  recipeTest(`a cache reports a parent before its child if the parent is ${name} at once`, async ({ zk, advance }) => {
+    await zk.create("/app");
+    const cache = await new TreeCache(zk, "/app").start();
+    const created: string[] = [];
+    cache.onChange((all) => created.push(...all.filter(({ type }) => type === "created").map(({ path }) => path)));
+    await Promise.all([zk.create("/app/p", "1"), zk.create("/app/p/c", "1"), change(zk)]);
+    await advance();
+    assert.deepEqual(created.slice(0, 2), ["/app/p", "/app/p/c"]);
+    await cache.close();
+  });
+}

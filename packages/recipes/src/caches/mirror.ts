@@ -9,7 +9,7 @@ import {
 import { Deadline, isSessionReplaced, NO_TIMEOUT, onAuthAdded, retryInSession } from "@vivarium/client/internal";
 import { type ErrorSource, reportError } from "../core/background-errors.ts";
 import { awaitCleanUpBriefly } from "../core/clean-up.ts";
-import { checkChroot } from "../core/parents.ts";
+import { checkChroot, parentOf } from "../core/parents.ts";
 import { BusyNodes } from "./busy-nodes.ts";
 import type { CacheOptions } from "./cache-options.ts";
 import type { NodeChange } from "./changes/differences.ts";
@@ -37,7 +37,7 @@ interface SubtreeCopy<T> {
   since: number;
 }
 
-const MAX_READS = 800;
+const MAX_READS = 2000;
 
 /**
  * Maintains an in-memory copy of a subtree. The copy is consistent as of one zxid, unless waiting for that would
@@ -354,25 +354,27 @@ function set<T>({ nodes, problems }: SubtreeCopy<T>, path: string, reading: Read
 function apply<T>(copy: SubtreeCopy<T>, steps: readonly Step<T>[], keepsLast = false): NodeChange[] {
   const changes: NodeChange[] = [];
   const stats = new Map(steps.flatMap(({ path, reading }) => (reading ? [[path, reading.stat]] : [])));
-  /** Created nodes whose data a later step provides. They are inserted early, because a parent must precede its children. */
-  const placeholders = new Set<string>();
+  /** The nodes that were deleted before they could be read. They are not reported, so neither are their children. */
+  const vanished = new Set<string>();
   for (const { type, path, zxid, reading } of steps) {
     const change = { path, zxid, observed: true };
-    if (type === "deleted" || reading === null) {
+    if (type === "deleted" || reading === null || (vanished.size > 0 && vanished.has(parentOf(path)))) {
       copy.problems.delete(path);
-      const wasPlaceholder = placeholders.delete(path);
-      if (copy.nodes.delete(path) && !wasPlaceholder) changes.push({ type: "deleted", ...change });
+      if (copy.nodes.delete(path)) changes.push({ type: "deleted", ...change });
     } else if (reading !== undefined) {
-      const isNew = placeholders.delete(path) || !copy.nodes.has(path);
-      changes.push({ type: isNew ? "created" : "dataChanged", ...change });
+      changes.push({ type: copy.nodes.has(path) ? "dataChanged" : "created", ...change });
       const keepsOldValue = keepsLast && reading.problem !== undefined;
       set(copy, path, keepsOldValue ? { ...reading, data: copy.nodes.get(path)?.data } : reading);
     } else if (!copy.nodes.has(path)) {
+      // A later step provides the data. The node is inserted and reported now, because it must precede its children.
       const stat = stats.get(path);
-      if (stat === undefined) continue;
-      copy.nodes.set(path, undefined, stat);
-      placeholders.add(path);
+      if (stat !== undefined) {
+        copy.nodes.set(path, undefined, stat);
+        changes.push({ type: "created", ...change });
+      }
     }
+    if (type === "deleted" || copy.nodes.has(path)) vanished.delete(path);
+    else vanished.add(path);
   }
   return changes;
 }

@@ -10,7 +10,7 @@ import {
   type Stat,
   type ZooKeeper,
 } from "@vivarium/client";
-import { isTransient, NO_TIMEOUT, retryInSession } from "@vivarium/client/internal";
+import { BULK, isTransient, NO_TIMEOUT, retryInSession } from "@vivarium/client/internal";
 import { allChildren } from "./all-children.ts";
 import type { ReadResult } from "./timeline.ts";
 
@@ -66,7 +66,7 @@ export class NodeReader<T> {
 
   /**
    * Reads `paths` in one multiRead, and passes on the nodes for which `isWanted` is true after the response. Returns
-   * false if the request failed, in which case the caller must use `readAll`.
+   * false if the request failed or its response would be too large, in which case the caller must use `readAll`.
    */
   async readAtomically(
     paths: readonly string[],
@@ -76,7 +76,7 @@ export class NodeReader<T> {
     const reads = this.#zk.multiRead();
     for (const path of paths) reads.getData(path);
     try {
-      const results: PromiseSettledResult<GetDataResult>[] = await reads.commit(NO_TIMEOUT);
+      const results: PromiseSettledResult<GetDataResult>[] = await reads.commit({ ...NO_TIMEOUT, ...BULK });
       await Promise.all(
         results.map(async (result, index) => {
           const path = paths[index] as string;
@@ -103,15 +103,17 @@ export class NodeReader<T> {
     // The reads of an abandoned call must not remove the paths of this one.
     const pathsInFlight = new Set<string>();
     this.#pathsInFlight = pathsInFlight;
+    const abandoned = new AbortController();
+    const limits = { signal: abandoned.signal, ...NO_TIMEOUT, ...BULK };
     const readOne = (path: string): Promise<void> => {
       pathsInFlight.add(path);
-      return this.#read(path).then((reading) => {
+      return this.#read(path, limits).then((reading) => {
         pathsInFlight.delete(path);
         return onResult(path, reading);
       });
     };
-    return new Promise((resolve, reject) => {
-      let inFlight = 0;
+    let inFlight = 0;
+    return new Promise<boolean>((resolve, reject) => {
       const sendMore = (): void => {
         // Refill in batches. Sending one request per response would cost a packet each.
         const limit = inFlight <= this.#maxReads / 2 ? this.#maxReads : 0;
@@ -134,11 +136,14 @@ export class NodeReader<T> {
         sendMore();
       };
       sendMore();
+    }).finally(() => {
+      // The reads that still wait in the client would use the connection for nothing.
+      if (inFlight > 0) abandoned.abort();
     });
   }
 
-  #read(path: string): Promise<ReadResult<T> | null> {
-    return this.#zk.getData(path, NO_TIMEOUT).then((node) => this.#resultOf(path, node), resultOfError<T>);
+  #read(path: string, limits: CallOptions): Promise<ReadResult<T> | null> {
+    return this.#zk.getData(path, limits).then((node) => this.#resultOf(path, node), resultOfError<T>);
   }
 
   #resultOf(path: string, { data, stat }: GetDataResult): ReadResult<T> | Promise<ReadResult<T>> {

@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import process from "node:process";
 import type { GetDataResult } from "@vivarium/client";
-import { type Deadline, NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { BULK, type Deadline, NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
 import { compareSequence, type Member } from "./node-names.ts";
 import type { WaitQueue } from "./wait-queue.ts";
 
@@ -48,7 +48,7 @@ async function readContenders<Kind extends string>(
   const read = async (member: Member<Kind>) => {
     const node = await retryIgnoringNoNode(
       queue.zk,
-      () => queue.zk.getData(queue.pathOf(member), NO_TIMEOUT),
+      () => queue.zk.getData(queue.pathOf(member), { ...NO_TIMEOUT, ...BULK }),
       deadline,
     );
     if (node === null) return [];

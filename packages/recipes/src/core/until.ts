@@ -2,7 +2,7 @@
  * Waits for a condition on nodes by reading them with watches and evaluating the condition again after each change. The
  * watches survive reconnections, and a replaced session also counts as a change.
  */
-import type { GetDataResult, Stat, Timer, WaitOptions, WatchListener, ZooKeeper } from "@vivarium/client";
+import type { CallOptions, GetDataResult, Stat, Timer, WaitOptions, WatchListener, ZooKeeper } from "@vivarium/client";
 import {
   Deadline,
   type DeadlineContext,
@@ -61,12 +61,15 @@ export class WatchingReader {
     return stat;
   }
 
-  /** Lists a node's children. Returns an empty array and watches for its creation if the node does not exist. */
-  async children(path: string): Promise<string[]> {
+  /**
+   * Lists a node's children. Returns an empty array and watches for its creation if the node does not exist.
+   * @param options `BULK` for a list that can be long.
+   */
+  async children(path: string, options: CallOptions = {}): Promise<string[]> {
     for (;;) {
       const result = await retryIgnoringNoNode(
         this.#zk,
-        () => this.#zk.getChildren(path, this.#watching(path)),
+        () => this.#zk.getChildren(path, { ...options, ...this.#watching(path) }),
         this.deadline,
       );
       if (result !== null) return result.children;

@@ -41,6 +41,7 @@ interface NewEntry {
 interface Candidate<T> {
   readonly store: EntryStore<T>;
   readonly entry: Entry;
+  dataBytes?: number;
 }
 
 /** The size limit of one batch, chosen to stay well below jute.maxbuffer. */
@@ -362,6 +363,7 @@ export abstract class BaseQueue<T> {
       }
       const spread = this.#isStrict ? 1 : Math.min(misses + 1, SPREAD, this.#candidates.length);
       const [candidate] = this.#candidates.splice(this.settings.zk.environment.random.int(spread), 1);
+      this.#measureAhead();
       const claim = candidate === undefined ? null : await this.#claim(candidate, deadline, onDenied);
       if (claim === null) continue;
       // An entry with a higher priority may arrive before the next call.
@@ -371,14 +373,30 @@ export abstract class BaseQueue<T> {
     return null;
   }
 
+  /**
+   * Reads the size of the entry that a worker will reach one job later. Concurrent reads of entries need their sizes, and
+   * asking only then would add a round trip to each job. An entry keeps its size.
+   */
+  #measureAhead(): void {
+    const candidate = this.#candidates[this.#concurrency - 1];
+    if (candidate === undefined || this.#concurrency === 1 || this.#isStrict) return;
+    this.settings.zk.exists(candidate.store.pathOf(candidate.entry)).then(
+      (stat) => {
+        candidate.dataBytes = stat?.dataLength ?? 0;
+      },
+      // The read of the entry reports any lasting error.
+      () => undefined,
+    );
+  }
+
   /** Locks one entry. With `onDenied`, an entry whose own ACL excludes this client is reported and skipped. */
   async #claim(
-    { store, entry }: Candidate<T>,
+    { store, entry, dataBytes }: Candidate<T>,
     deadline: Deadline,
     onDenied?: DenialListener,
   ): Promise<Claim<T> | null> {
     try {
-      return await Claim.acquire(store, entry, deadline);
+      return await Claim.acquire(store, entry, deadline, dataBytes);
     } catch (error) {
       const { skipped } = this.settings;
       const path = store.pathOf(entry);

@@ -106,8 +106,9 @@ export class Claim<T> {
   /**
    * Reads and locks an entry. Returns null if it is locked or gone. Once the lock is requested, this no longer observes
    * the deadline, so a caller that stops waiting must release the result.
+   * @param dataBytes The size of the entry's data, if known.
    */
-  static async acquire<T>(store: EntryStore<T>, entry: Entry, deadline: Deadline): Promise<Claim<T> | null> {
+  static async acquire<T>(store: EntryStore<T>, entry: Entry, deadline: Deadline, dataBytes?: number): Promise<Claim<T> | null> {
     const { settings, locks } = store;
     const { zk } = settings;
     const entryPath = store.pathOf(entry);
@@ -115,7 +116,7 @@ export class Claim<T> {
     let holder: string | null = settings.holder;
     let newParent: ParentOptions | undefined;
     for (let parentCreations = 0; ; ) {
-      const node = await readNode(zk, entryPath, deadline);
+      const node = await readNode(zk, entryPath, deadline, dataBytes);
       if (node === null) return null;
       const wasAbandoned = Claim.isAbandoned(node.stat);
       const nodes = {

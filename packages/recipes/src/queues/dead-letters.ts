@@ -8,7 +8,7 @@
  */
 import { inspect } from "node:util";
 import { type ACL, CodecError, CreateMode, NoNodeError, type Transaction, type WaitOptions } from "@vivarium/client";
-import type { Deadline } from "@vivarium/client/internal";
+import { BULK, type Deadline } from "@vivarium/client/internal";
 import { bytesOf } from "../core/codec.ts";
 import { nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot } from "../core/parents.ts";
@@ -106,7 +106,7 @@ export async function listDeadLetters<T>(
   deadline: Deadline,
 ): Promise<DeadLetter<T>[]> {
   const { zk, deadLetterPath } = settings;
-  const listing = await deadline.retry((limits) => zk.getChildren(deadLetterPath, limits)).catch(nullIfMissing);
+  const listing = await deadline.retry((limits) => zk.getChildren(deadLetterPath, { ...limits, ...BULK })).catch(nullIfMissing);
   if (listing === null) await deadline.wait(checkChroot(zk));
   const names = (listing?.children ?? []).filter((name) => NAME.test(name) && name > after).sort();
   const letters: DeadLetter<T>[] = [];

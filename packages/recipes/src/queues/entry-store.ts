@@ -7,7 +7,7 @@ import {
   Perms,
   type ZooKeeper,
 } from "@vivarium/client";
-import type { Deadline } from "@vivarium/client/internal";
+import { BULK, bulkOfSize, type Deadline } from "@vivarium/client/internal";
 import { ForeignNodeError, nullIfMissing, RecipeError } from "../core/errors.ts";
 import { NodeNames } from "../core/node-names.ts";
 import { aclOption, type ParentOptions } from "../core/parents.ts";
@@ -77,9 +77,9 @@ export class EntryStore<T> {
    */
   async list(reader: WatchingReader): Promise<{ children: string[]; entries: Entry[] }> {
     const { names, format } = this.settings;
-    const children = await reader.children(this.path);
+    const children = await reader.children(this.path, BULK);
     if (children.length === 0) return { children, entries: [] };
-    const lockedNames = new Set(await reader.children(this.locks.path));
+    const lockedNames = new Set(await reader.children(this.locks.path, BULK));
     const entries: Entry[] = [];
     for (const name of children) {
       if (lockedNames.has(name)) continue;
@@ -91,9 +91,12 @@ export class EntryStore<T> {
   }
 }
 
-/** Reads a node. Returns null if it does not exist. */
-export function readNode(zk: ZooKeeper, path: string, deadline: Deadline): Promise<GetDataResult | null> {
-  return deadline.retry((limits) => zk.getData(path, limits)).catch(nullIfMissing);
+/**
+ * Reads an entry or a dead letter. Returns null if it does not exist.
+ * @param dataBytes The size of its data, if known.
+ */
+export function readNode(zk: ZooKeeper, path: string, deadline: Deadline, dataBytes?: number): Promise<GetDataResult | null> {
+  return deadline.retry((limits) => zk.getData(path, { ...limits, ...bulkOfSize(dataBytes) })).catch(nullIfMissing);
 }
 
 /**

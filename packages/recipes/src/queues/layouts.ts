@@ -2,7 +2,7 @@
 
 import { BadVersionError, NoAuthError, NoNodeError, NotEmptyError } from "@vivarium/client";
 import type { Deadline } from "@vivarium/client/internal";
-import { REPORT_QUOTA } from "@vivarium/client/internal";
+import { BULK, REPORT_QUOTA } from "@vivarium/client/internal";
 import { nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
@@ -48,7 +48,7 @@ export class SingleLayout<T> implements Layout<T> {
     const capacity = settings.maxItems - ((await this.#store.size(deadline)) ?? 0);
     if (capacity > 0) return capacity;
     return until(settings.zk, deadline, async (reader) => {
-      const freed = settings.maxItems - (await reader.children(path)).length;
+      const freed = settings.maxItems - (await reader.children(path, BULK)).length;
       return freed > 0 ? freed : undefined;
     });
   }
