@@ -188,7 +188,8 @@ export class RequestQueue {
   failTimedOut(nowMs: number): void {
     if (nowMs < this.#earliestDeadlineMs) return;
     this.#earliestDeadlineMs = Number.POSITIVE_INFINITY;
-    for (const request of [...this.interrupted, ...this.#inFlight, ...this.#bulk.requests()]) this.#checkDeadline(request, nowMs);
+    for (const request of [...this.interrupted, ...this.#inFlight, ...this.#bulk.requests()])
+      this.#checkDeadline(request, nowMs);
     for (const request of this.#waiting) this.#checkDeadline(request, nowMs);
     this.dropSettled();
   }

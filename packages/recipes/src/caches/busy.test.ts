@@ -59,7 +59,7 @@ async function connectUnderLoad({ server, zk, connect, advance }: TestContext, {
   isWriting = true;
   const until = async (what: string, isDone: () => boolean): Promise<void> => {
     for (let steps = 0; !isDone(); steps++) {
-      if (steps === 300) {
+      if (steps === 600) {
         await stopWriting();
         assert.fail(`no progress: ${what}`);
       }

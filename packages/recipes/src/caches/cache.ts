@@ -12,8 +12,9 @@ import { CacheSelection } from "./selection.ts";
 
 /**
  * A listener that receives the changes each time a cache publishes a new view (a copy of the cached nodes). It is not
- * called for the initial load. A node that was deleted and re-created is reported as a deletion and a creation. The list
- * is empty if the only change is that the view has become consistent; see {@link Cache.isConsistent}.
+ * called for the initial load. A node that was deleted and re-created is reported as a deletion and a creation. The
+ * creation of a parent precedes those of its children. The list is empty if the only change is that the view has become
+ * consistent; see {@link Cache.isConsistent}.
  */
 export type CacheListener = (changes: readonly NodeChange[]) => void;
 

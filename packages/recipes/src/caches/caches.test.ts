@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { acl, CodecError, CreateMode, json, NoAuthError, SessionExpiredError, text, type ZooKeeper } from "@vivarium/client";
+import {
+  acl,
+  CodecError,
+  CreateMode,
+  json,
+  NoAuthError,
+  SessionExpiredError,
+  text,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { recipeTest } from "../testing/recipe-test.ts";
 import { ChildrenCache, NodeCache, type NodeChange, TreeCache } from "./index.ts";
 

@@ -354,22 +354,26 @@ function set<T>({ nodes, problems }: SubtreeCopy<T>, path: string, reading: Read
 function apply<T>(copy: SubtreeCopy<T>, steps: readonly Step<T>[], keepsLast = false): NodeChange[] {
   const changes: NodeChange[] = [];
   const stats = new Map(steps.flatMap(({ path, reading }) => (reading ? [[path, reading.stat]] : [])));
+  /** Created nodes whose data a later step provides. They are inserted and reported early, to precede their children. */
+  const placeholders = new Set<string>();
   /** The nodes that were deleted before they could be read. They are not reported, so neither are their children. */
   const vanished = new Set<string>();
   for (const { type, path, zxid, reading } of steps) {
     const change = { path, zxid, observed: true };
     if (type === "deleted" || reading === null || (vanished.size > 0 && vanished.has(parentOf(path)))) {
       copy.problems.delete(path);
+      placeholders.delete(path);
       if (copy.nodes.delete(path)) changes.push({ type: "deleted", ...change });
     } else if (reading !== undefined) {
-      changes.push({ type: copy.nodes.has(path) ? "dataChanged" : "created", ...change });
+      const isNew = !copy.nodes.has(path);
+      if (!placeholders.delete(path) || isNew) changes.push({ type: isNew ? "created" : "dataChanged", ...change });
       const keepsOldValue = keepsLast && reading.problem !== undefined;
       set(copy, path, keepsOldValue ? { ...reading, data: copy.nodes.get(path)?.data } : reading);
     } else if (!copy.nodes.has(path)) {
-      // A later step provides the data. The node is inserted and reported now, because it must precede its children.
       const stat = stats.get(path);
       if (stat !== undefined) {
         copy.nodes.set(path, undefined, stat);
+        placeholders.add(path);
         changes.push({ type: "created", ...change });
       }
     }

@@ -108,7 +108,12 @@ export class Claim<T> {
    * the deadline, so a caller that stops waiting must release the result.
    * @param dataBytes The size of the entry's data, if known.
    */
-  static async acquire<T>(store: EntryStore<T>, entry: Entry, deadline: Deadline, dataBytes?: number): Promise<Claim<T> | null> {
+  static async acquire<T>(
+    store: EntryStore<T>,
+    entry: Entry,
+    deadline: Deadline,
+    dataBytes?: number,
+  ): Promise<Claim<T> | null> {
     const { settings, locks } = store;
     const { zk } = settings;
     const entryPath = store.pathOf(entry);

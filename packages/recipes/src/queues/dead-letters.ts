@@ -106,7 +106,9 @@ export async function listDeadLetters<T>(
   deadline: Deadline,
 ): Promise<DeadLetter<T>[]> {
   const { zk, deadLetterPath } = settings;
-  const listing = await deadline.retry((limits) => zk.getChildren(deadLetterPath, { ...limits, ...BULK })).catch(nullIfMissing);
+  const listing = await deadline
+    .retry((limits) => zk.getChildren(deadLetterPath, { ...limits, ...BULK }))
+    .catch(nullIfMissing);
   if (listing === null) await deadline.wait(checkChroot(zk));
   const names = (listing?.children ?? []).filter((name) => NAME.test(name) && name > after).sort();
   const letters: DeadLetter<T>[] = [];

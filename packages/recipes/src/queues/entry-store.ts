@@ -95,7 +95,12 @@ export class EntryStore<T> {
  * Reads an entry or a dead letter. Returns null if it does not exist.
  * @param dataBytes The size of its data, if known.
  */
-export function readNode(zk: ZooKeeper, path: string, deadline: Deadline, dataBytes?: number): Promise<GetDataResult | null> {
+export function readNode(
+  zk: ZooKeeper,
+  path: string,
+  deadline: Deadline,
+  dataBytes?: number,
+): Promise<GetDataResult | null> {
   return deadline.retry((limits) => zk.getData(path, { ...limits, ...bulkOfSize(dataBytes) })).catch(nullIfMissing);
 }
 
