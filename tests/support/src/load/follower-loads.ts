@@ -53,7 +53,8 @@ function busyNode(follow: Follow): Load {
 /** Many children change all the time, which must not hide the changes of a quiet one. */
 function busyChildren(follow: Follow, encode: (version: number, child: string) => string = String): Load {
   return {
-    roundTrips: 12,
+    // Each of up to six rounds of reads takes a further round trip to ask for the sizes of the nodes.
+    roundTrips: 18,
     async start(run) {
       const { writer, path, random } = run;
       let version = 0;
