@@ -19,6 +19,8 @@ export { ABORTED, markMayHaveHappened } from "./errors.ts";
 export { checkOptions, type OptionNames } from "./known-options.ts";
 export { registerErrors } from "./register-errors.ts";
 export {
+  BULK,
+  bulkOfSize,
   ignoring,
   isClientTerminated,
   isSessionReplaced,

@@ -2,7 +2,16 @@
  * Waits for a condition on nodes by reading them with watches and evaluating the condition again after each change. The
  * watches survive reconnections, and a replaced session also counts as a change.
  */
-import type { Clock, GetDataResult, Stat, Timer, WaitOptions, WatchListener, ZooKeeper } from "@vivarium/client";
+import type {
+  CallOptions,
+  Clock,
+  GetDataResult,
+  Stat,
+  Timer,
+  WaitOptions,
+  WatchListener,
+  ZooKeeper,
+} from "@vivarium/client";
 import {
   Deadline,
   type DeadlineContext,
@@ -55,8 +64,9 @@ export class WatchingReader {
     return (await this.#children(path)) !== null;
   }
 
-  #children(path: string): Promise<{ children: string[] } | null> {
-    return retryIgnoringNoNode(this.#zk, () => this.#zk.getChildren(path, this.#watching(path)), this.deadline);
+  #children(path: string, options: CallOptions = {}): Promise<{ children: string[] } | null> {
+    const list = () => this.#zk.getChildren(path, { ...options, ...this.#watching(path) });
+    return retryIgnoringNoNode(this.#zk, list, this.deadline);
   }
 
   #data(path: string): Promise<GetDataResult | null> {
@@ -70,10 +80,13 @@ export class WatchingReader {
     return stat;
   }
 
-  /** Lists a node's children. Returns an empty array and watches for its creation if the node does not exist. */
-  async children(path: string): Promise<string[]> {
+  /**
+   * Lists a node's children. Returns an empty array and watches for its creation if the node does not exist.
+   * @param options `BULK` for a list that can be long.
+   */
+  async children(path: string, options: CallOptions = {}): Promise<string[]> {
     for (;;) {
-      const result = await this.#children(path);
+      const result = await this.#children(path, options);
       if (result !== null) return result.children;
       if ((await this.stat(path)) === null) return [];
     }

@@ -8,7 +8,14 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { bindToCaller, copyAcl, copyData, Deadline, isClientTerminated, registerErrors } from "@vivarium/client/internal";
+import {
+  bindToCaller,
+  copyAcl,
+  copyData,
+  Deadline,
+  isClientTerminated,
+  registerErrors,
+} from "@vivarium/client/internal";
 import { untilAborted } from "../core/abort.ts";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type BackgroundOptions, type ErrorSource, reportError } from "../core/background-errors.ts";
