@@ -206,7 +206,8 @@ export class SessionMachine implements ExchangeOwner {
    * when it was made, and the event loop may have been blocked before it was sent.
    */
   get #confirmAtMs(): number {
-    return this.#exchange.hasUnansweredPing ? NEVER : Math.min(this.lockClock.pingAtMs, this.sleepDetector.pingAtMs);
+    if (this.#closing || this.#exchange.hasUnansweredPing) return NEVER;
+    return Math.min(this.lockClock.pingAtMs, this.sleepDetector.pingAtMs);
   }
 
   get #hasSession(): boolean {
@@ -305,7 +306,7 @@ export class SessionMachine implements ExchangeOwner {
    * every turn, a ping from the timer would be a whole block later.
    */
   pingIfOverdue(nowMs: number): boolean {
-    if (this.#phase !== "open" || this.#closing || nowMs < this.#confirmAtMs) return false;
+    if (this.#phase !== "open" || nowMs < this.#confirmAtMs) return false;
     this.#exchange.ping(nowMs);
     return true;
   }

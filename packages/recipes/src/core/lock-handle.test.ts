@@ -219,6 +219,18 @@ recipeTest("a holder pings at once after a slow response, which has used up part
   await lock.release();
 });
 
+recipeTest("a holder does not ping behind the request that closes its session", async (context) => {
+  const { server, advance } = context;
+  const { zk } = await setUp(context, { sessionTimeoutMs: 30_000 });
+  await new Mutex(zk, "/lock").acquire();
+  server.pause();
+  const closing = zk.close();
+  await advance(1000);
+  server.resume();
+  await server.advanceUntil(closing);
+  assert.equal(zk.counters.pings, 0);
+});
+
 for (const [sessionTimeoutMs, pingsWhileHeld, pingsAfterRelease] of [
   [30_000, 27, 2],
   [15_000, 4, 4],
