@@ -39,6 +39,7 @@ export class Contention {
   readonly #unusableQueues = new Set<string>();
   #ticket: Ticket | undefined;
   #attemptStartMs = 0;
+  #longestGapMs = 0;
 
   constructor(zk: ZooKeeper, options: JournalOptions) {
     this.#zk = zk;
@@ -108,7 +109,7 @@ export class Contention {
       this.#usableQueues(path).filter((queue, index) => index === 0 || this.#busyQueues.has(queue)),
     );
     if (queues.length === 0) return;
-    const ticket = new Ticket(this.#zk, [...new Set(queues)].slice(0, MAX_QUEUES), limitMs);
+    const ticket = new Ticket(this.#zk, [...new Set(queues)].slice(0, MAX_QUEUES), limitMs, this.#longestGapMs);
     this.#ticket = ticket;
     try {
       await ticket.wait(this.#options.acl, deadline);
@@ -124,6 +125,7 @@ export class Contention {
   leaveQueues(): void {
     if (this.#ticket === undefined) return;
     this.#ticket.leave();
+    this.#longestGapMs = this.#ticket.longestGapMs;
     this.#ticket = undefined;
     for (const state of this.#nodes.values()) state.probedAtMs = Number.NEGATIVE_INFINITY;
   }
@@ -131,6 +133,7 @@ export class Contention {
   /** Ends a retry loop. The instance can then serve another one. */
   finish(): void {
     this.leaveQueues();
+    this.#longestGapMs = 0;
     this.#contendedPaths.clear();
     this.#unusableQueues.clear();
   }

@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
-import { BadVersionError, json, type Network, Perms, type Stat, worldACL, type ZooKeeper } from "@vivarium/client";
+import {
+  BadVersionError,
+  type Clock,
+  json,
+  type Network,
+  Perms,
+  type Stat,
+  worldACL,
+  type ZooKeeper,
+} from "@vivarium/client";
 import { ignoring } from "@vivarium/client/internal";
 import type { TestServer } from "@vivarium/testkit";
 import { pause } from "../core/abort.ts";
@@ -128,6 +137,50 @@ recipeTest("a transaction with a slow callback does not starve", async (context)
     });
   await assertProgress(context, [20, 150], workload);
 });
+
+for (const roundTripMs of [1000, 2000]) {
+  recipeTest(`a client with a round trip of ${roundTripMs} ms does not starve`, async (context) => {
+    await context.zk.create("/app");
+    await assertProgress(context, [roundTripMs / 10, roundTripMs], counting);
+  });
+}
+
+for (const blockMs of [2000, 4000]) {
+  recipeTest(`a callback that blocks the event loop for ${blockMs} ms does not starve`, async (context) => {
+    const { server, zk, connect } = context;
+    await zk.create("/app");
+    const base = server.clientOptions.clock;
+    let blockedUntilMs = 0;
+    const clock: Clock = {
+      monotonicMs: () => base.monotonicMs(),
+      wallMs: () => base.wallMs(),
+      defer: (callback) => base.defer(callback),
+      setTimer(delayMs, callback, options) {
+        let timer = base.setTimer(delayMs, fire, options);
+        function fire(): void {
+          const restMs = blockedUntilMs - base.monotonicMs();
+          if (restMs > 0) timer = base.setTimer(restMs, fire, options);
+          else callback();
+        }
+        return { cancel: () => timer.cancel() };
+      },
+    };
+    const [busy, blocking] = [await connectAt(context, 100), await connect({ clock })];
+    let isBusy = true;
+    const keepWriting = async (): Promise<void> => {
+      while (isBusy) await transact(busy, increment);
+    };
+    const work = async (tx: OptimisticTransaction): Promise<void> => {
+      await increment(tx);
+      blockedUntilMs = base.monotonicMs() + blockMs;
+      await pause(base, blockMs, undefined);
+    };
+    const writing = transact(blocking, work, { maxAttempts: 4 }).finally(() => (isBusy = false));
+    await server.advanceUntil(Promise.allSettled([writing, keepWriting()]));
+    await server.advanceUntil(busy.close());
+    await writing;
+  });
+}
 
 recipeTest("a callback that hangs at the head of the queue does not block other writers", async (context) => {
   const { server, zk } = context;

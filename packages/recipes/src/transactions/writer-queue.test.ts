@@ -73,6 +73,13 @@ for (const [name, write] of Object.entries(writers)) {
   });
 }
 
+recipeTest("a dead ticket cannot ask for more than the longest lifetime", async (context) => {
+  const { server, zk } = context;
+  await addDeadTickets(context, 0);
+  await zk.create(`${queueOf(zk)}/ab-999999ms-`, null, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
+  await server.advanceUntil(new AtomicLong(zk, PATH).increment(), { limitMs: 10_500 });
+});
+
 recipeTest("dead tickets between live ones cost one short wait", async (context) => {
   const calls: Promise<unknown>[] = [];
   for (let index = 0; index < 10; index++) {

@@ -4,7 +4,7 @@
  * ```text
  * /counters/visits
  * /counters/_vivarium-<hash of the path>.waiters    a container, deleted by the last waiter
- *   <random>-0000000007                             an ephemeral ticket
+ *   <random>-<lifetime>ms-0000000007                an ephemeral ticket
  * ```
  *
  * A client has at most one ticket in a queue. Its other calls wait in memory.
@@ -37,8 +37,11 @@ import { until, type WatchingReader } from "../core/until.ts";
 export const QUEUE_SUFFIX = ".waiters";
 
 const RENEW_INTERVAL_MS = 250;
-/** A ticket that has not been renewed for this long is dead. Deleting a live one only costs its owner another attempt. */
-const DEAD_AFTER_MS = 1000;
+/**
+ * A ticket that has not been renewed for its lifetime is dead. Deleting a live one costs its owner another attempt. An owner
+ * that could not renew in time asks for a longer lifetime in that attempt, because it would otherwise starve.
+ */
+const LIFETIME_MS = { min: 1000, max: 10_000 } as const;
 
 /** The in-memory queues of a client, by the path of the queue on the servers. */
 const localQueuesOf = perClient(() => new KeyedMutex());
@@ -68,9 +71,15 @@ function ticketPaths(queue: string, names: readonly string[]): string[] {
   return tickets.sort((a, b) => (a.sequence - b.sequence) | 0).map(({ name }) => childPath(queue, name));
 }
 
+function boundedLifetimeMs(ms: number): number {
+  return Math.min(LIFETIME_MS.max, Math.max(LIFETIME_MS.min, Math.ceil(ms)));
+}
+
 /** Whether a ticket was dead at the time of the write `now`. The leader's clock may have jumped in either direction. */
-function isDead(ticket: Stat | null, now: Stat): boolean {
-  return ticket !== null && ticket.mzxid < now.mzxid && Math.abs(now.mtime - ticket.mtime) >= DEAD_AFTER_MS;
+function isDead(path: string, ticket: Stat | null, now: Stat): boolean {
+  const [, requestedMs = 0] = /-(\d+)ms--?\d+$/.exec(path) ?? [];
+  const lifetimeMs = boundedLifetimeMs(Number(requestedMs));
+  return ticket !== null && ticket.mzxid < now.mzxid && Math.abs(now.mtime - ticket.mtime) >= lifetimeMs;
 }
 
 /** The place of one attempt in one or more queues. */
@@ -78,6 +87,8 @@ export class Ticket {
   /** The queues that refused the ticket because of an ACL, a quota or a missing parent. */
   readonly refusedBy = new Set<string>();
   readonly queues: readonly string[];
+  /** The longest time for which a long round trip or a blocked event loop has prevented a renewal, in this or an earlier attempt. */
+  longestGapMs: number;
   readonly #zk: ZooKeeper;
   readonly #prefix: string;
   readonly #limitMs: number;
@@ -95,13 +106,16 @@ export class Ticket {
   #renewalTimer: Timer | undefined;
   #limitTimer: Timer | undefined;
   #needsDeletion = false;
+  #gapStartMs = 0;
 
   /** @param limitMs How long the ticket may stay at the head of its queues before it leaves them. */
-  constructor(zk: ZooKeeper, queues: readonly string[], limitMs: number) {
+  constructor(zk: ZooKeeper, queues: readonly string[], limitMs: number, longestGapMs: number) {
     this.#zk = zk;
     this.queues = queues;
     this.#limitMs = limitMs;
-    this.#prefix = `${Buffer.from(zk.environment.random.bytes(8)).toString("hex")}-`;
+    this.longestGapMs = longestGapMs;
+    const random = Buffer.from(zk.environment.random.bytes(8)).toString("hex");
+    this.#prefix = `${random}-${boundedLifetimeMs(2 * longestGapMs)}ms-`;
   }
 
   /**
@@ -121,6 +135,7 @@ export class Ticket {
     this.#waiting = new AbortController();
     const waiting = new Deadline(zk, { signal: this.#waiting.signal }, { op: "wait for other writers" });
     this.#needsDeletion = true;
+    this.#gapStartMs = zk.environment.clock.monotonicMs();
     this.#scheduleRenewal();
     const joining = this.#join(queueAcl(acl));
     this.#joining = joining.catch(() => undefined).then(() => (this.#joining = undefined));
@@ -213,6 +228,9 @@ export class Ticket {
     const zk = this.#zk;
     this.#renewalTimer = zk.environment.clock.setTimer(RENEW_INTERVAL_MS, () => {
       this.#scheduleRenewal();
+      // The first renewal must wait for the ticket's path.
+      if (this.#joining !== undefined) return;
+      this.#endGap();
       if (zk.state !== "connected") return;
       for (const [queue, path] of this.#paths) {
         const renew = async (): Promise<void> => {
@@ -224,10 +242,17 @@ export class Ticket {
     });
   }
 
+  #endGap(): void {
+    const nowMs = this.#zk.environment.clock.monotonicMs();
+    this.longestGapMs = Math.max(this.longestGapMs, nowMs - this.#gapStartMs);
+    this.#gapStartMs = nowMs;
+  }
+
   /** Deletes all dead tickets of a queue if the one at `suspectPath` is dead. */
   async #check(queue: string, suspectPath: string | undefined, now: Stat): Promise<void> {
     if (suspectPath === undefined || this.#checkedQueues.has(queue)) return;
-    const isDeadAt = async (path: string): Promise<boolean> => isDead(await this.#zk.exists(path, SEND_ONCE), now);
+    const isDeadAt = async (path: string): Promise<boolean> =>
+      isDead(path, await this.#zk.exists(path, SEND_ONCE), now);
     this.#checkedQueues.add(queue);
     try {
       if (!(await isDeadAt(suspectPath))) return;
@@ -265,6 +290,7 @@ export class Ticket {
       return;
     }
     if (this.#needsDeletion) {
+      this.#endGap();
       for (const queue of this.queues) retry(this.#zk, () => this.#leave(queue)).catch(ignoring(RequestError));
     }
     this.#needsDeletion = false;
