@@ -57,6 +57,7 @@ interface BulkRead {
  *   until the window is empty, and a read that finds it empty needs no probe.
  * - A size is used only while it is recent, because a node can grow. A read that has to wait for more than a few windows,
  *   or for another connection, is measured again.
+ * - A read that has planned bytes never waits for a deferred read, which may be waiting for those bytes.
  *
  * Bulk reads never overtake earlier calls, but later calls can overtake them.
  */
@@ -88,10 +89,7 @@ export class BulkWindow {
 
   /** Returns true if the caller must send or queue the read now. Otherwise `next` returns it later. */
   add(request: Request): boolean {
-    const { operation, detail, path } = request;
-    const paths = operation.code === OpCode.multiRead ? (detail as ReadPart[]).map((part) => part.path) : [path];
-    const lane = this.#new;
-    const read = { request, paths, lane, plannedBytes: 0, bytes: 0, children: 0, probesSent: 0, probesAnswered: 0 };
+    const read = this.#newRead(request);
     this.#releaseAnswered();
     if (this.#waiting.size === 0 && this.#needsNoProbe(read)) {
       this.#childBytes = CHILD_BYTES;
@@ -99,7 +97,7 @@ export class BulkWindow {
       return true;
     }
     this.#waiting.add(read);
-    if (request.dataBytes === undefined) lane.reads.push(read);
+    if (request.dataBytes === undefined) read.lane.reads.push(read);
     else this.#addBytes(read, request.dataBytes);
     return false;
   }
@@ -148,6 +146,13 @@ export class BulkWindow {
     this.#admitted.clear();
     this.#admittedBytes = 0;
     return requests;
+  }
+
+  #newRead(request: Request): BulkRead {
+    const { operation, detail, path } = request;
+    const paths = operation.code === OpCode.multiRead ? (detail as ReadPart[]).map((part) => part.path) : [path];
+    const lane = this.#new;
+    return { request, paths, lane, plannedBytes: 0, bytes: 0, children: 0, probesSent: 0, probesAnswered: 0 };
   }
 
   #hasRoomFor(bytes: number): boolean {
@@ -207,7 +212,8 @@ export class BulkWindow {
     return this.#admit(probe, OVERHEAD_BYTES);
   }
 
-  #onStat(read: BulkRead, { dataLength, numChildren }: Stat): void {
+  #onStat(read: BulkRead, stat: Stat): void {
+    const { dataLength, numChildren } = stat;
     const { operation, path, settled } = read.request;
     if (operation.code === OpCode.getData || operation.code === OpCode.multiRead) {
       this.#addBytes(read, dataLength);
@@ -221,7 +227,11 @@ export class BulkWindow {
       stats.number = MAX_BYTES;
       stats.promise.catch(() => undefined);
       stats.onSettled = () => this.#addBytes(read, stats.replyBytes + stats.number);
-      this.add(stats);
+      const statsRead = this.#newRead(stats);
+      // A read that holds its lane's turn must not wait for that lane. The Stats are part of the bytes that it has planned.
+      if (read.plannedBytes > 0) statsRead.lane = { reads: new Fifo(), plannedBytes: 0 };
+      this.#waiting.add(statsRead);
+      this.#onStat(statsRead, stat);
     }
   }
 

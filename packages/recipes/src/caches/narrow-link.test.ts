@@ -170,3 +170,29 @@ for (const [name, { prefixes, nodes, maxRoundTrips }] of Object.entries(SMALL_LO
     assert.ok(roundTrips <= maxRoundTrips, `${roundTrips} round trips`);
   });
 }
+
+/** The paths to list in each round trip. The first large list is measured again while later ones arrive. */
+const OVERLAPPING_LISTS: Record<string, string[][]> = {
+  "large children": [["/small", "/small", "/small", "/large"], [], ["/large"]],
+  "many children": [["/small", "/small", "/many"], ["/small"], ["/small"]],
+};
+
+for (const [name, rounds] of Object.entries(OVERLAPPING_LISTS)) {
+  recipeTest(`overlapping calls of getChildrenWithData finish for a node with ${name}`, async (context) => {
+    const { server, zk } = context;
+    await fill(zk, "/small/n", 1, 1);
+    await fill(zk, "/large/n", 2, 150_000);
+    await fill(zk, "/many/n", 1100, 200);
+    const client = await connectOver(context, { delayMs: 10 });
+    const list = async (): Promise<unknown> => {
+      await client.features();
+      const lists: Promise<unknown>[] = [];
+      for (const paths of rounds) {
+        lists.push(...paths.map((path) => client.getChildrenWithData(path)));
+        await client.exists("/");
+      }
+      return Promise.all(lists);
+    };
+    await server.advanceUntil(list().finally(() => client.close()));
+  });
+}
