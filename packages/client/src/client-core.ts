@@ -143,7 +143,7 @@ export class ClientCore {
     await withDeadline(this, options, { op: "drained" }, async (deadline) => {
       deadline.check();
       const { queue } = this.machine.exchange;
-      if (queue.canSendNow) return;
+      if (queue.isDrained) return;
       let unsubscribe = (): void => undefined;
       const drained = new Promise<void>((resolve) => {
         unsubscribe = queue.onceDrained(resolve);

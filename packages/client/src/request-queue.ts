@@ -58,6 +58,11 @@ export class RequestQueue {
     return isEmpty && !this.#isHeld && this.#inFlight.length < this.#options.maxInFlight;
   }
 
+  /** Whether a caller may make more calls. Bulk reads count only in large numbers, or a loading cache would stop every writer. */
+  get isDrained(): boolean {
+    return this.canSendNow && this.#bulk.waiting <= this.#options.maxQueued / 2;
+  }
+
   /** Whether the first waiting request has been in flight before. */
   get isResendNext(): boolean {
     return (this.#waiting.peek()?.attempts ?? 0) > 0;
@@ -78,10 +83,10 @@ export class RequestQueue {
   }
 
   notifyIfDrained(): void {
-    if (this.#drainWaiters.size > 0 && this.canSendNow) this.#notifyDrained();
+    if (this.#drainWaiters.size > 0 && this.isDrained) this.#notifyDrained();
   }
 
-  /** Calls `waiter` the next time that `canSendNow` becomes true. Returns a function that cancels this. */
+  /** Calls `waiter` the next time that `isDrained` becomes true. Returns a function that cancels this. */
   onceDrained(waiter: () => void): () => void {
     this.#drainWaiters.add(waiter);
     return () => this.#drainWaiters.delete(waiter);
@@ -183,7 +188,7 @@ export class RequestQueue {
   dropSettled(): void {
     this.#waiting.unshiftAll(this.#waiting.drain().filter((request) => !request.settled));
     this.#bulk.dropSettled();
-    if (this.canSendNow) this.#notifyDrained();
+    this.notifyIfDrained();
   }
 
   /** Fails the requests whose deadline has passed. */

@@ -791,7 +791,8 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /**
-   * Resolves when no calls are queued. Await it to apply backpressure when making many calls.
+   * Resolves when no calls are queued. Await it to apply backpressure when making many calls. Bulk reads, such as
+   * listings, count only while more than half of `maxQueuedRequests` of them are waiting.
    * @throws {@link AbortError} or {@link RequestTimeoutError} if `options` ends the wait.
    */
   drained(options: WaitOptions = {}): Promise<void> {
@@ -897,6 +898,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * Closes the session, including all chroot views, after earlier calls have completed. Deletes its ephemeral nodes.
+   * Await `listChildren` and other calls that need several requests first, or they can fail with {@link ClosedError}.
    *
    * Without a connection it resolves immediately. On a silent connection it waits for at most `hostTimeoutMs`. In both
    * cases the ephemeral nodes remain until the session expires on the server.

@@ -196,3 +196,15 @@ for (const [name, rounds] of Object.entries(OVERLAPPING_LISTS)) {
     await server.advanceUntil(list().finally(() => client.close()));
   });
 }
+
+recipeTest("drained() keeps a loop of listings from filling the queue", async ({ connect }) => {
+  const client = await connect({ maxInFlight: 10, maxQueuedRequests: 10 });
+  await client.features();
+  const lists: Promise<unknown>[] = [];
+  for (const _ of range(100)) {
+    const list = client.listChildren("/").all();
+    lists.push(list.then(() => "listed", String));
+    await client.drained();
+  }
+  assert.deepEqual(new Set(await Promise.all(lists)), new Set(["listed"]));
+});
