@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as recipes from "../index.ts";
 import { ENTRIES } from "./entries/index.ts";
+import { WAIT_AFTER_KILL } from "./neighbours/killed-contender.ts";
 import { findOmissions, readDeclarations } from "./public-api.ts";
 
 const declarations = readDeclarations();
@@ -14,6 +15,11 @@ test("every recipe has an entry that lists its asynchronous methods and those of
 test("every entry has a busy task for the fault sweep", () => {
   const idle = ENTRIES.filter(({ busy }) => Object.keys(busy).length === 0).map(({ name }) => name);
   assert.deepEqual(idle, []);
+});
+
+test("every recipe states how long a killed contender may delay the others", () => {
+  const names = new Set(ENTRIES.map(({ name }) => name.split(" ")[0]));
+  assert.deepEqual(new Set(Object.keys(WAIT_AFTER_KILL)), names);
 });
 
 test("a recipe or function without an entry is detected", () => {

@@ -109,6 +109,11 @@ export class Scenario {
     this.#controller = longLivedController();
   }
 
+  /** Waits in virtual time, but does not advance it. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.server.clientOptions.clock.setTimer(ms, resolve));
+  }
+
   nextNumber(): number {
     return ++this.#lastNumber;
   }
@@ -214,6 +219,8 @@ export class Instance implements Context<unknown> {
   readonly path: string;
   readonly server: TestServer;
   readonly recipe: unknown;
+  /** The timeout in `wait`. */
+  timeoutMs = STEP_LIMIT_MS;
   readonly #scenario: Scenario;
   readonly #options: { acl?: ACL[] };
   readonly #owned: AsyncDisposable[] = [];
@@ -229,7 +236,7 @@ export class Instance implements Context<unknown> {
   }
 
   get wait(): Context<unknown>["wait"] {
-    return { signal: this.#scenario.signal, timeoutMs: STEP_LIMIT_MS };
+    return { signal: this.#scenario.signal, timeoutMs: this.timeoutMs };
   }
 
   // These are arrow functions, so that entries can destructure the context.

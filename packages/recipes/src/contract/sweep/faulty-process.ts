@@ -51,6 +51,9 @@ const REPLY_ZXID_AT = 8;
 const REPLY_ERROR_AT = 16;
 const REPLY_HEADER_BYTES = 20;
 
+/** The phases of an iteration of the Node.js event loop: timers, I/O and `setImmediate`. */
+type Phase = "timers" | "io" | "immediates";
+
 /** The clock and the network of the client under test, with the controls that the faults need. */
 export class FaultyProcess {
   readonly clock: Clock;
@@ -64,13 +67,15 @@ export class FaultyProcess {
   readonly #realClock: Clock;
   #link: Link | undefined;
   /** While the process is paused, the callbacks that are overdue. */
-  #overdue: { readonly timers: (() => void)[]; readonly io: (() => void)[] } | undefined;
+  #overdue: { readonly phase: Phase; readonly callback: () => void }[] | undefined;
 
   constructor({ clock, network }: { clock: Clock; network: Network }) {
     this.#realClock = clock;
     const setTimer: Clock["setTimer"] = (delayMs, callback) => {
       let isCancelled = false;
-      const timer = clock.setTimer(delayMs, () => this.#run("timers", () => isCancelled || callback()));
+      // In Node.js, a timer takes at least 1 ms, so it does not run in the iteration that sets it.
+      const dueInMs = this.#overdue === undefined ? delayMs : Math.max(1, delayMs);
+      const timer = clock.setTimer(dueInMs, () => this.#run("timers", () => isCancelled || callback()));
       return {
         cancel: () => {
           isCancelled = true;
@@ -81,7 +86,10 @@ export class FaultyProcess {
     this.clock = {
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => clock.wallMs(),
-      defer: (callback) => void setTimer(0, callback),
+      defer: (callback) => {
+        if (this.#overdue === undefined) clock.defer(() => this.#run("immediates", callback));
+        else this.#run("immediates", callback);
+      },
       setTimer,
     };
     this.network = {
@@ -106,19 +114,42 @@ export class FaultyProcess {
 
   /** Stops all timers and network callbacks of the process. */
   pause(): void {
-    this.#overdue = { timers: [], io: [] };
+    this.#overdue ??= [];
+  }
+
+  /** Stops the process before its current request is sent. The server is not told, and keeps the session. */
+  kill(): void {
+    this.pause();
+    this.link.holdRequests();
   }
 
   /** Runs the overdue callbacks. As in Node.js, timers run before I/O. */
   resume(): void {
-    const { timers = [], io = [] } = this.#overdue ?? {};
+    const io = this.#take("io");
+    const others = this.#overdue ?? [];
     this.#overdue = undefined;
-    for (const callback of [...timers, ...io]) this.#realClock.defer(callback);
+    for (const { callback } of [...others, ...io]) this.#realClock.defer(callback);
   }
 
-  #run(kind: "timers" | "io", callback: () => void): void {
+  /** Lets the paused process run one phase of its event loop. Promise continuations run after each callback. */
+  async runPhase(phase: Phase): Promise<void> {
+    const nextTurn = (): Promise<void> => new Promise((resolve) => this.#realClock.defer(resolve));
+    await nextTurn();
+    for (const { callback } of this.#take(phase)) {
+      callback();
+      await nextTurn();
+    }
+  }
+
+  #take(phase: Phase): { readonly callback: () => void }[] {
+    const taken = this.#overdue?.filter((each) => each.phase === phase) ?? [];
+    this.#overdue &&= this.#overdue.filter((each) => each.phase !== phase);
+    return taken;
+  }
+
+  #run(phase: Phase, callback: () => void): void {
     if (this.#overdue === undefined) callback();
-    else this.#overdue[kind].push(callback);
+    else this.#overdue.push({ phase, callback });
   }
 }
 
@@ -215,7 +246,7 @@ class Link {
 }
 
 /** Splits a copy of `bytes` into packets. */
-function packetsOf(bytes: Uint8Array): Buffer[] {
+export function packetsOf(bytes: Uint8Array): Buffer[] {
   const copy = Buffer.from(bytes);
   const packets: Buffer[] = [];
   for (let at = 0; at < copy.length; ) {
