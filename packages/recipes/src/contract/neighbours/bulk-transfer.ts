@@ -8,8 +8,6 @@ import type { Check, Scenario } from "../scenario.ts";
 import { Holder } from "./holder.ts";
 
 const BULK = "/bulk";
-/** The link needs 23 s for this, which is longer than a lock lasts without a response. */
-const BULK_BYTES = 6_000_000;
 const TRANSFER_LIMIT_MS = 120_000;
 /** The longest time that another call may wait behind the transfer. */
 const CALL_LIMIT_MS = 5000;
@@ -24,17 +22,18 @@ interface Transfer {
   readonly onlyFor?: string;
 }
 
+/** The link needs 23 s for these nodes, which is longer than a lock lasts without a response. */
 async function createLargeNodes(zk: ZooKeeper): Promise<number> {
   const nodes = 120;
-  const data = Buffer.alloc(BULK_BYTES / nodes);
+  const data = Buffer.alloc(50_000);
   await Promise.all(Array.from({ length: nodes }, (_, index) => zk.create(`${BULK}/n${index}`, data)));
   return nodes;
 }
 
-/** Long names make large listings out of few nodes. */
+/** Long names make large listings out of few nodes. The link needs 12 s for these. */
 async function createLargeListings(zk: ZooKeeper): Promise<number> {
   const [parents, children] = [60, 50];
-  const prefix = "n".repeat(BULK_BYTES / parents / children);
+  const prefix = "n".repeat(1000);
   for (let parent = 0; parent < parents; parent++) {
     const tx = zk.multi();
     tx.create(`${BULK}/p${parent}`);

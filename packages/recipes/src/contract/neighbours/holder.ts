@@ -14,6 +14,8 @@ const START_MS = 500;
 const POLL_MS = 500;
 /** No call times out, because the checks have their own limits. */
 const CALL_TIMEOUT_MS = 3_600_000;
+/** The options that a slow process needs. The entry's `ClusterJob` would skip a tick that is 1 s late. */
+const USE_OPTIONS: Readonly<Record<string, object>> = { ClusterJob: { maxLatenessMs: 60_000 } };
 
 export class Holder {
   readonly zk: ZooKeeper;
@@ -86,7 +88,7 @@ export class Holder {
 
   /** Runs the typical use on a new instance. */
   use(): Promise<void> {
-    const instance = this.#scenario.instance(this.#clients);
+    const instance = this.#scenario.instance(this.#clients, PATH, USE_OPTIONS[this.#scenario.entry.name]);
     instance.timeoutMs = CALL_TIMEOUT_MS;
     return instance.useAndDispose();
   }
