@@ -8,6 +8,8 @@ import type { Check, Scenario } from "../scenario.ts";
 import { Holder } from "./holder.ts";
 
 const BULK = "/bulk";
+/** The large nodes have several parents, because one listing with data is one response, which the client cannot bound. */
+const PARENTS = Array.from({ length: 12 }, (_, index) => `${BULK}/p${index}`);
 const TRANSFER_LIMIT_MS = 120_000;
 /** The longest time that another call may wait behind the transfer. */
 const CALL_LIMIT_MS = 5000;
@@ -24,10 +26,13 @@ interface Transfer {
 
 /** The link needs 23 s for these nodes, which is longer than a lock lasts without a response. */
 async function createLargeNodes(zk: ZooKeeper): Promise<number> {
-  const nodes = 120;
+  const children = 10;
   const data = Buffer.alloc(50_000);
-  await Promise.all(Array.from({ length: nodes }, (_, index) => zk.create(`${BULK}/n${index}`, data)));
-  return nodes;
+  for (const parent of PARENTS) {
+    await zk.create(parent);
+    await Promise.all(Array.from({ length: children }, (_, index) => zk.create(`${parent}/n${index}`, data)));
+  }
+  return PARENTS.length * (1 + children);
 }
 
 /** Long names make large listings out of few nodes. The link needs 12 s for these. */
@@ -55,7 +60,10 @@ const TRANSFERS: Readonly<Record<string, Transfer>> = {
   },
   getChildrenWithData: {
     fill: createLargeNodes,
-    read: async (zk) => (await zk.getChildrenWithData(BULK)).children.length,
+    async read(zk) {
+      const lists = await Promise.all(PARENTS.map((parent) => zk.getChildrenWithData(parent)));
+      return lists.reduce((nodes, { children }) => nodes + 1 + children.length, 0);
+    },
   },
   // A scan reads no data, so only names can fill the link.
   changes: {
