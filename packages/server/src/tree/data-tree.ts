@@ -1,5 +1,5 @@
 import { internalSizes, invariant } from "@vivarium/core/base";
-import { utf8Length, utf8Write } from "@vivarium/core/jute";
+import { Reader, utf8Length, utf8Write, Writer } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
   CONTAINER_OWNER,
@@ -203,16 +203,9 @@ export class DataTree {
    * paths, and a slow reader of a report keeps them in memory for a long time.
    */
   *copyEphemerals(sessionId: bigint): Generator<string, void, void> {
-    const copy = Buffer.allocUnsafe(this.owned.ephemeralPathBytes(sessionId));
-    let size = 0;
-    for (const id of this.owned.ephemerals(sessionId)) {
-      const length = copy.write(this.nodes.path(id), size + 4);
-      size = copy.writeInt32BE(length, size) + length;
-    }
-    for (let start = 0, end = 0; start < size; start = end) {
-      end = start + 4 + copy.readInt32BE(start);
-      yield copy.toString("utf8", start + 4, end);
-    }
+    const copy = new Writer(this.owned.ephemeralPathBytes(sessionId));
+    for (const id of this.owned.ephemerals(sessionId)) copy.ustring(this.nodes.path(id));
+    for (const reader = new Reader(copy.written()); reader.remaining > 0; ) yield reader.ustring();
   }
 
   /** Paths that the reaper may delete now. */
