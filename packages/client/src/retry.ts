@@ -46,7 +46,7 @@ export const bulk: unique symbol = Symbol.for("vivarium.bulkRead");
 
 /**
  * A call option for a `getData`, a listing or a multiRead of data that the library makes in large numbers. The read waits
- * for room in the client's `BulkWindow`, so later calls can overtake it.
+ * for capacity in the client's `BulkWindow`, so later calls can overtake it.
  */
 export const BULK = bulkOfSize(undefined);
 

@@ -1,4 +1,4 @@
-// Tests that bulk reads leave room for the other calls of their client, and that small nodes still load quickly.
+// Tests that bulk reads do not hold up the other calls of their client, and that small nodes still load quickly.
 
 import assert from "node:assert/strict";
 import { CreateMode, text, type ZooKeeper } from "@vivarium/client";

@@ -145,8 +145,13 @@ for (const roundTripMs of [1000, 2000]) {
   });
 }
 
-for (const blockMs of [2000, 4000]) {
-  recipeTest(`a callback that blocks the event loop for ${blockMs} ms does not starve`, async (context) => {
+for (const [blockMs, starves] of [
+  [2000, false],
+  [4000, false],
+  [12_000, true],
+] as const) {
+  const outcome = starves ? "does not stall other writers" : "does not starve";
+  recipeTest(`a callback that blocks the event loop for ${blockMs} ms ${outcome}`, async (context) => {
     const { server, zk, connect } = context;
     await zk.create("/app");
     const base = server.clientOptions.clock;
@@ -165,10 +170,15 @@ for (const blockMs of [2000, 4000]) {
         return { cancel: () => timer.cancel() };
       },
     };
-    const [busy, blocking] = [await connectAt(context, 100), await connect({ clock })];
+    const [busy, blocking] = [await connectAt(context, 100), await connect({ clock, sessionTimeoutMs: 30_000 })];
     let isBusy = true;
+    let longestCallMs = 0;
     const keepWriting = async (): Promise<void> => {
-      while (isBusy) await transact(busy, increment);
+      while (isBusy) {
+        const startMs = base.monotonicMs();
+        await transact(busy, increment);
+        longestCallMs = Math.max(longestCallMs, base.monotonicMs() - startMs);
+      }
     };
     const work = async (tx: OptimisticTransaction): Promise<void> => {
       await increment(tx);
@@ -177,8 +187,40 @@ for (const blockMs of [2000, 4000]) {
     };
     const writing = transact(blocking, work, { maxAttempts: 4 }).finally(() => (isBusy = false));
     await server.advanceUntil(Promise.allSettled([writing, keepWriting()]));
-    await server.advanceUntil(busy.close());
-    await writing;
+    await server.advanceUntil(Promise.all([busy.close(), blocking.close()]));
+    if (!starves) return void (await writing);
+    await assert.rejects(writing, { name: "TooManyConflictsError" });
+    assert.ok(longestCallMs < 3000, `another call took ${longestCallMs} ms`);
+  });
+}
+
+for (const killAtMs of [210, 320, 440]) {
+  recipeTest(`an outage after ${killAtMs} ms does not make writers ask for a longer lifetime`, async (context) => {
+    const { server, zk, advance } = context;
+    await zk.create("/app");
+    const clients = await Promise.all([20, 30, 40, 50, 60].map((roundTripMs) => connectAt(context, roundTripMs)));
+    let isBusy = true;
+    const writers = clients.map(async (client) => {
+      const counter = new AtomicLong(client, "/app/count");
+      while (isBusy) await counter.increment();
+    });
+    await advance(killAtMs);
+    await server.kill();
+    await advance(5000);
+    await server.restart();
+    const lifetimes = new Set<string>();
+    for (let step = 0; step < 100; step++) {
+      await advance(20);
+      for (const [lifetime] of server
+        .leaks()
+        .ephemerals.join()
+        .matchAll(/\d+ms(?=-)/g))
+        lifetimes.add(lifetime);
+    }
+    isBusy = false;
+    await server.advanceUntil(Promise.all(writers));
+    await server.advanceUntil(Promise.all(clients.map((client) => client.close())));
+    assert.deepEqual([...lifetimes], ["1000ms"]);
   });
 }
 

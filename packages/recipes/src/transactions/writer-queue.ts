@@ -106,7 +106,7 @@ export class Ticket {
   #renewalTimer: Timer | undefined;
   #limitTimer: Timer | undefined;
   #needsDeletion = false;
-  #gapStartMs = 0;
+  #gapStart = { atMs: 0, connects: 0 };
 
   /** @param limitMs How long the ticket may stay at the head of its queues before it leaves them. */
   constructor(zk: ZooKeeper, queues: readonly string[], limitMs: number, longestGapMs: number) {
@@ -135,7 +135,7 @@ export class Ticket {
     this.#waiting = new AbortController();
     const waiting = new Deadline(zk, { signal: this.#waiting.signal }, { op: "wait for other writers" });
     this.#needsDeletion = true;
-    this.#gapStartMs = zk.environment.clock.monotonicMs();
+    this.#startGap();
     this.#scheduleRenewal();
     const joining = this.#join(queueAcl(acl));
     this.#joining = joining.catch(() => undefined).then(() => (this.#joining = undefined));
@@ -242,10 +242,17 @@ export class Ticket {
     });
   }
 
+  #startGap(): void {
+    this.#gapStart = { atMs: this.#zk.environment.clock.monotonicMs(), connects: this.#zk.counters.connects };
+  }
+
+  /** A longer lifetime would only delay the other writers if the gap was an outage, or is too long for any lifetime. */
   #endGap(): void {
-    const nowMs = this.#zk.environment.clock.monotonicMs();
-    this.longestGapMs = Math.max(this.longestGapMs, nowMs - this.#gapStartMs);
-    this.#gapStartMs = nowMs;
+    const start = this.#gapStart;
+    this.#startGap();
+    const gapMs = this.#gapStart.atMs - start.atMs;
+    const wasConnected = this.#zk.state === "connected" && this.#gapStart.connects === start.connects;
+    if (wasConnected && gapMs < LIFETIME_MS.max) this.longestGapMs = Math.max(this.longestGapMs, gapMs);
   }
 
   /** Deletes all dead tickets of a queue if the one at `suspectPath` is dead. */
