@@ -411,8 +411,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "an update is written to the node but forgotten when the session expires",
         file: "recipes/groups/persistent-node.ts",
-        from: 'this.#finish(update, "written");',
-        to: '{ this.#data = update.replaced; this.#finish(update, "written"); }',
+        from: 'this.#finish(write, "written");',
+        to: '{ this.#data = write.replaced; this.#finish(write, "written"); }',
         fails: /old data never replaces newer data/,
       },
     ],

@@ -37,8 +37,8 @@ const OVERLAP = /two holders|no session expires early/;
 const TRUSTS_RESPONSES: Mutant = {
   bug: "a holder relies on every response for nine tenths of the session timeout",
   file: "client/lock-clock.ts",
-  from: "timeoutMs < MIN_TIMEOUT_MS",
-  to: "true",
+  from: "if (timeoutMs < MIN_LOCK_TIMEOUT_MS)",
+  to: "if (true)",
   fails: OVERLAP,
 };
 
@@ -57,11 +57,17 @@ const HOLDERS: Record<string, (zk: ZooKeeper) => Promise<{ readonly signal: Abor
     }),
 };
 
-async function connect(cluster: SimulatedCluster, number: number, servers: readonly ServerNode[]) {
+async function connect(
+  cluster: SimulatedCluster,
+  number: number,
+  servers: readonly ServerNode[],
+  sessionTimeoutMs = 30_000,
+) {
   const name = `holder${number}`;
   const machine = new Machine(cluster.sim, { name, address: clientAddress(100 + number), clockRate: 1 });
   machine.boot();
   const zk = new ZooKeeper(servers.map((server) => `${server.machine.address}:${CLIENT_PORT}`).join(), {
+    sessionTimeoutMs,
     clock: machine.clock,
     network: machine.network,
     random: cluster.sim.stream("programs").fork(name),
@@ -71,10 +77,10 @@ async function connect(cluster: SimulatedCluster, number: number, servers: reado
 }
 
 /** Opens a cluster in which server 3 leads and server 4 observes, and connects the holder to the servers `ids`. */
-async function open(settings: readonly string[], ids: readonly number[]) {
+async function open(settings: readonly string[], ids: readonly number[], sessionTimeoutMs?: number) {
   const cluster = await SimulatedCluster.open({ observers: 1, config: () => ["tickTime=2000", ...settings] });
   const servers = cluster.servers.filter(({ id }) => ids.includes(id));
-  const zk = await connect(cluster, 1, servers);
+  const zk = await connect(cluster, 1, servers, sessionTimeoutMs);
   await cluster.waitFor(new Queue(zk, "/queue", { codec: text }).put("item"));
   return { cluster, servers, zk };
 }
@@ -93,12 +99,17 @@ const ACTIVITIES = [
   { idleMs: 0, heldMs: 19_500, isBusy: false },
   { idleMs: 0, heldMs: 3000, isBusy: true },
   // The leader has not heard of this session for almost a ping interval. The times differ in their phase of the tick.
-  { idleMs: 19_200, heldMs: 0, isBusy: false },
-  { idleMs: 19_700, heldMs: 0, isBusy: true },
+  { idleMs: 29_200, heldMs: 0, isBusy: false },
+  { idleMs: 29_700, heldMs: 0, isBusy: true },
 ];
 
-async function partitionHolders(settings: readonly string[], id: number, activity: (typeof ACTIVITIES)[number]) {
-  const { cluster, servers, zk } = await open(settings, [id]);
+async function partitionHolders(
+  settings: readonly string[],
+  id: number,
+  activity: (typeof ACTIVITIES)[number],
+  sessionTimeoutMs?: number,
+) {
+  const { cluster, servers, zk } = await open(settings, [id], sessionTimeoutMs);
   const successor = await connect(cluster, 2, [cluster.firstThree[1]]);
   await cluster.advance(activity.idleMs);
   const holders = await holdAll(cluster, zk);
@@ -146,6 +157,16 @@ async function partitionAndRestart(settings: readonly string[]): Promise<void> {
   await partitionEachRole(settings);
 }
 
+/**
+ * Partitions a follower just after an idle client has acquired, with the largest `syncLimit` that a session of 40 s allows. With
+ * the sample values, the rounding of the expiry to a tick hides whether the holder allows for its idle time.
+ */
+async function partitionAfterIdleTime(): Promise<void> {
+  for (const idleMs of [19_200, 19_700]) {
+    await partitionHolders(["syncLimit=7"], 1, { idleMs, heldMs: 0, isBusy: true }, 40_000);
+  }
+}
+
 const STOPS_AT_ONCE: Mutant = {
   bug: "a holder stops at every disconnection",
   file: "recipes/core/lock-handle.ts",
@@ -160,8 +181,14 @@ export const scenarios: readonly Scenario[] = [
     title: "holders outlast restarts, and stop in time in a partitioned zone, if sessions expire as in Apache",
     setupEdits: [APACHE_EXPIRY],
     run: () => partitionAndRestart([]),
+    mutants: [TRUSTS_RESPONSES],
+  },
+  {
+    about: [],
+    title: "a holder that was idle stops in time in a partitioned zone, if sessions expire as in Apache",
+    setupEdits: [APACHE_EXPIRY],
+    run: partitionAfterIdleTime,
     mutants: [
-      TRUSTS_RESPONSES,
       {
         bug: "a holder ignores that it was idle before it acquired the lock",
         file: "client/lock-clock.ts",
