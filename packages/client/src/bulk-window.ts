@@ -16,6 +16,8 @@ const OVERHEAD_BYTES = 112;
 const CHILD_BYTES = 256;
 /** A multiRead of up to this many nodes may have any size, like a single read. */
 const MAX_PATHS_OF_ANY_SIZE = 2;
+/** The size of a read that has not been measured. */
+const ANY_SIZE = Number.POSITIVE_INFINITY;
 
 /** Reads that wait to be measured. */
 interface Lane {
@@ -38,6 +40,12 @@ interface BulkRead {
   probesAnswered: number;
 }
 
+interface AdmittedRead {
+  readonly request: Request;
+  readonly bytes: number;
+  readonly children: number;
+}
+
 /**
  * Bounds the bytes in flight for the reads that the library makes in bulk. Responses arrive in order, so a ping or
  * another call waits for all of them. A client has one window, which its caches, listings and queues share.
@@ -53,8 +61,8 @@ interface BulkRead {
  * ```
  *
  * Invariants:
- * - All but the first of the reads and probes in flight have at most `MAX_BYTES` together. So a larger read waits
- *   until the window is empty, and a read that finds it empty needs no probe.
+ * - All but one of the reads and probes in flight have at most `MAX_BYTES` together. That one, the exempt read, may have
+ *   any size. So a read that finds the window empty needs no probe, and a large read does not have to drain it.
  * - A size is used only while it is recent, because a node can grow. A read that has to wait for more than a few windows,
  *   or for another connection, is measured again.
  * - A read that has planned bytes never waits for a deferred read, which may be waiting for those bytes.
@@ -71,8 +79,11 @@ export class BulkWindow {
   /** The read for which only some of the probes have been sent. */
   #probing: BulkRead | undefined;
   readonly #ready = new Fifo<BulkRead>();
-  readonly #admitted = new Fifo<{ readonly request: Request; readonly bytes: number; readonly children: number }>();
+  readonly #admitted = new Fifo<AdmittedRead>();
+  /** The bytes in flight, without those of the exempt read. */
   #admittedBytes = 0;
+  /** A read that is at least as large as every one that was admitted after it. */
+  #exempt: AdmittedRead | undefined;
   #childBytes = CHILD_BYTES;
 
   constructor(maxInFlight: number) {
@@ -93,7 +104,7 @@ export class BulkWindow {
     this.#releaseAnswered();
     if (this.#waiting.size === 0 && this.#needsNoProbe(read)) {
       this.#childBytes = CHILD_BYTES;
-      this.#admit(request, OVERHEAD_BYTES);
+      this.#admit(request, ANY_SIZE);
       return true;
     }
     this.#waiting.add(read);
@@ -107,8 +118,7 @@ export class BulkWindow {
     this.#releaseAnswered();
     while (this.#waiting.size > 0) {
       const ready = this.#ready.peek();
-      // Probes wait too. Otherwise the window would never be empty for a large read.
-      if (!this.#hasRoomFor(ready?.bytes ?? OVERHEAD_BYTES)) return undefined;
+      if (!this.#canAdmit(ready?.bytes ?? OVERHEAD_BYTES)) return undefined;
       const read = this.#ready.shift() ?? this.#probing ?? this.#nextToMeasure();
       if (read === undefined) return undefined;
       this.#probing = read === ready ? this.#probing : undefined;
@@ -116,7 +126,7 @@ export class BulkWindow {
       if (read !== ready && !request.settled && !this.#needsNoProbe(read)) return this.#probe(read);
       this.#waiting.delete(read);
       this.#plan(read, 0);
-      if (!request.settled) return this.#admit(request, read === ready ? read.bytes : OVERHEAD_BYTES, read.children);
+      if (!request.settled) return this.#admit(request, read === ready ? read.bytes : ANY_SIZE, read.children);
     }
     return undefined;
   }
@@ -145,6 +155,7 @@ export class BulkWindow {
     this.#ready.clear();
     this.#admitted.clear();
     this.#admittedBytes = 0;
+    this.#exempt = undefined;
     return requests;
   }
 
@@ -155,9 +166,13 @@ export class BulkWindow {
     return { request, paths, lane, plannedBytes: 0, bytes: 0, children: 0, probesSent: 0, probesAnswered: 0 };
   }
 
-  #hasRoomFor(bytes: number): boolean {
-    const { length } = this.#admitted;
-    return length === 0 || (length < this.#maxRequests && this.#admittedBytes + bytes <= MAX_BYTES);
+  #canAdmit(bytes: number): boolean {
+    return this.#admitted.length < this.#maxRequests && this.#admittedBytes + this.#costOf(bytes) <= MAX_BYTES;
+  }
+
+  /** Returns the bytes that a read adds to the window. If it is larger than the exempt read, it takes that one's place. */
+  #costOf(bytes: number): number {
+    return Math.min(bytes, this.#exempt?.bytes ?? 0);
   }
 
   #needsNoProbe({ paths, probesSent }: BulkRead): boolean {
@@ -168,7 +183,9 @@ export class BulkWindow {
     // The request takes time as well, and its path can be long.
     const admitted = { request, bytes: bytes + request.path.length, children };
     this.#admitted.push(admitted);
-    this.#admittedBytes += admitted.bytes;
+    const cost = this.#costOf(admitted.bytes);
+    this.#admittedBytes += cost;
+    if (cost < admitted.bytes) this.#exempt = admitted;
     return request;
   }
 
@@ -179,7 +196,8 @@ export class BulkWindow {
       if (request.replyBytes === 0 && !(request.settled && request.xid === 0)) return;
       if (children > 0) this.#childBytes = Math.max(this.#childBytes, request.replyBytes / children);
       this.#admitted.shift();
-      this.#admittedBytes -= bytes;
+      if (first === this.#exempt) this.#exempt = undefined;
+      else this.#admittedBytes -= bytes;
     }
   }
 

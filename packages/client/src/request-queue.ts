@@ -271,6 +271,7 @@ function queueFull(request: Request, limit: number): Error {
 
 function timedOut(request: Request, afterMs: number): () => Error {
   const sent = request.xid !== 0;
+  const obstacle = request.isBulk ? "earlier bulk reads filled the connection, or " : "";
   return () =>
     new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, {
       op: request.operation.name,
@@ -278,6 +279,6 @@ function timedOut(request: Request, afterMs: number): () => Error {
       mayHaveHappened: sent && request.operation.writes,
       detail: sent
         ? `no response after ${afterMs} ms`
-        : `not sent after ${afterMs} ms, because no server was ready for it`,
+        : `not sent after ${afterMs} ms, because ${obstacle}no server was ready for it`,
     });
 }

@@ -155,6 +155,7 @@ recipeTest("a small cache loads during a large one, which stops reading when it 
 const SMALL_LOADS: Record<string, { prefixes: string[]; nodes: number; maxRoundTrips: number }> = {
   "one directory": { prefixes: ["/app/n"], nodes: 9000, maxRoundTrips: 30 },
   "many directories": { prefixes: range(500).map((at) => `/app/d${at}/n`), nodes: 4, maxRoundTrips: 20 },
+  "large directories": { prefixes: range(10).map((at) => `/app/d${at}/n`), nodes: 1000, maxRoundTrips: 34 },
 };
 
 for (const [name, { prefixes, nodes, maxRoundTrips }] of Object.entries(SMALL_LOADS)) {
