@@ -189,6 +189,11 @@ export class Claim<T> {
     return this.#possibleEnds === 0 && this.#lock.isHeld;
   }
 
+  /** Whether there is a reason to believe that the claim is over. Unlike `isHeld`, this ignores a jump of the clock. */
+  get mayHaveEnded(): boolean {
+    return this.#possibleEnds > 0 || this.#lock.hasEnded;
+  }
+
   /** Aborted when the lock is lost or the claim is cancelled. It is created on first use, because it needs a watch. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {

@@ -196,7 +196,7 @@ export class Worker<T> {
     if (outcome.type !== "failed") return () => claim.acknowledge();
     const { error } = outcome;
     // An earlier delivery of this entry had the same lock path, so the error alone does not prove a loss.
-    const isLost = claim.isOwnLoss(error) && !claim.isHeld;
+    const isLost = claim.isOwnLoss(error) && claim.mayHaveEnded;
     return isLost ? null : () => this.#record(claim, error, claim.fail(error, claim.attempt, deadline));
   }
 
