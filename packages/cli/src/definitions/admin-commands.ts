@@ -296,6 +296,7 @@ function defineRecoveryCommands(root: LazyCommand): void {
     .option("--yes", yes)
     .option("--undo", "Cancel an unfinished repair and restore the member's old files from the quarantine directory")
     .option("--accept-data", "After a deliberate rollback of all servers, keep the files and give up the later writes")
+    .option("--allow-vote", "Let a member that may have lost writes vote without the missing voters. It may be running")
     .epilog({
       examples: ["vivarium repair zoo.cfg --yes", "vivarium repair zoo.cfg --accept-data"],
       exitCodes,

@@ -54,7 +54,7 @@ const FIELDS = {
   clusterId: { tag: 1, codec: ClusterId },
   /**
    * From a learner: the values that it will send in ACKEPOCH, so that the leader can check them before choosing the
-   * epoch. In the reply to `wantsReply`: how far the sender's data reaches, even if it abstains.
+   * epoch. In the reply to `wantsReply`, and with `isRestricted`: how far the sender's data reaches, even if it abstains.
    */
   history: { tag: 2, codec: record({ currentEpoch: int, lastZxid: number }) },
   /** From a learner: a permanent refusal that it received from an earlier leader. */
@@ -77,6 +77,8 @@ const FIELDS = {
   hasLearner: { tag: 15, codec: bool },
   /** In a notification: the sender is in a long synchronous step, and may be silent on its quorum connections. */
   isBusy: { tag: 16, codec: bool },
+  /** In a notification: the sender may have lost writes, and votes with `history` if all other voters take part. */
+  isRestricted: { tag: 17, codec: bool },
 } as const;
 
 type FieldName = keyof typeof FIELDS;

@@ -18,6 +18,7 @@ import { type EnsembleSettings, ensembleSettings } from "./ensemble-settings.ts"
 import { MemberIdentity } from "./integrity/member-identity.ts";
 import { MemberRepair } from "./integrity/member-repair.ts";
 import { loadWithoutUnusedStandaloneData } from "./integrity/unused-standalone-data.ts";
+import { VoteRestriction } from "./integrity/vote-restriction.ts";
 import { ForwardedCxids } from "./learner/forwarded-cxids.ts";
 import { MemberLog } from "./member-log.ts";
 import { checkAgainstData, configuredMembership } from "./membership/configured-membership.ts";
@@ -32,6 +33,7 @@ import { TermCycle } from "./term-cycle.ts";
 /** What a member has from the moment at which it has locked its data directory. */
 interface OpenedFiles {
   readonly repair: MemberRepair;
+  readonly restriction: VoteRestriction;
   readonly membershipApplier: MembershipApplier;
 }
 
@@ -81,7 +83,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
   status(): ServerStatus {
     const membership = this.#membership;
     const server = this.port.listener.service === null ? null : this.server;
-    const { repair, membershipApplier } = this.#files ?? {};
+    const { repair, restriction, membershipApplier } = this.#files ?? {};
     const { identity, sessionSecret, cycle } = this.#loaded ?? {};
     const { term, election } = cycle ?? {};
     return {
@@ -93,7 +95,8 @@ export class QuorumPeer extends BaseServer implements RunningServer {
         (this.isStopping ? "the server is stopping" : undefined) ??
         joinReasons(repair?.explanation, term?.syncDescription) ??
         identity?.exclusion ??
-        (server === null ? election?.foreignLeader : undefined),
+        (server === null ? election?.foreignLeader : undefined) ??
+        (server === null ? restriction?.explanation : undefined),
       clusterId: identity?.clusterId ?? null,
       sessionPasswords: sessionSecret?.status,
       ensemble: {
@@ -167,12 +170,21 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       checkBeforePurge: async (tree) => checkAgainstData(config, tree),
     });
     this.openDatabase = database;
+    const isUnanimous = (leader: number): boolean => this.#cycle?.election.isUnanimous(leader) ?? false;
+    const restriction = new VoteRestriction({
+      ...this.options,
+      database,
+      missingVoters: () => this.#cycle?.election.missingVoters ?? [],
+      isUnanimous,
+      onLifted: () => this.#cycle?.onRestrictionChanged(),
+      fail,
+    });
     const repair = new MemberRepair({
       ...this.options,
       membership,
       database,
       hasLeader: () => (this.#cycle?.term ?? null) !== null,
-      isUnanimous: (leader) => this.#cycle?.election.isUnanimous(leader) ?? false,
+      isUnanimous,
     });
     const membershipApplier = new MembershipApplier({
       membership,
@@ -188,11 +200,11 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       },
       fail,
     });
-    return { repair, membershipApplier };
+    return { repair, restriction, membershipApplier };
   }
 
   /** Loads the data, and builds the parts that depend on it. */
-  async #load({ repair, membershipApplier }: OpenedFiles, auth: ServerAuth): Promise<LoadedMember> {
+  async #load({ repair, restriction, membershipApplier }: OpenedFiles, auth: ServerAuth): Promise<LoadedMember> {
     const { config, environment, logger } = this.options;
     const { database } = this;
     const settings = this.#settings;
@@ -203,6 +215,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       () => repair.open(),
     );
     checkAgainstData(config, database.tree);
+    await restriction.load({ lastProcessedZxid, needsSnapshot });
     const hasNoTrustedData = lastProcessedZxid < 0;
     if (needsSnapshot && !hasNoTrustedData) await database.takeSnapshot();
     // Epoch files without a snapshot are left over from data that is gone.
@@ -252,6 +265,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       port: this.port,
       diskMonitor: this.diskMonitor,
       repair,
+      restriction,
       cxids: this.#cxids,
       hasNoTrustedData,
       hasSynced,
@@ -284,6 +298,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
     // A cycle that the startup creates from now on never starts.
     const cycle = this.#cycle;
     this.#files?.repair.close();
+    this.#files?.restriction.close();
     await cycle?.stop(transferLeadership);
     await this.port.close(async () => {
       await this.#files?.membershipApplier.drained();

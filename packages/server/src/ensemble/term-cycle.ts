@@ -7,11 +7,13 @@ import { TermWatch, type Vote } from "../zab/index.ts";
 import { ElectionBackoff } from "./election/election-backoff.ts";
 import { ElectionDriver } from "./election/election-driver.ts";
 import type { MemberRepair } from "./integrity/member-repair.ts";
+import type { VoteRestriction } from "./integrity/vote-restriction.ts";
 import { LeaderTerm } from "./leader/leader-term.ts";
 import type { ForwardedCxids } from "./learner/forwarded-cxids.ts";
 import { LearnerConnections } from "./learner/learner-connections.ts";
 import { LearnerTerm } from "./learner/learner-term.ts";
 import { ObserverMasters } from "./learner/observer-masters.ts";
+import type { Repair } from "./learner/syncing-learner.ts";
 import { LeaseMonitor } from "./lease/lease-monitor.ts";
 import { LongSteps } from "./long-steps.ts";
 import type { PeerHandshakes } from "./peer-handshakes.ts";
@@ -28,6 +30,7 @@ export interface TermCycleOptions {
   readonly port: ClientPort;
   readonly diskMonitor: DiskMonitor;
   readonly repair: MemberRepair;
+  readonly restriction: VoteRestriction;
   readonly cxids: ForwardedCxids;
   /** What the data on disk showed at startup. See the fields of the same names. */
   readonly hasNoTrustedData: boolean;
@@ -60,6 +63,8 @@ interface InTerm {
   readonly watchTimer: Pick<Timer, "cancel">;
   /** True if this server was excluded from the election of this term's leader. */
   readonly wasExcluded: boolean;
+  /** True if this server syncs under an alias, so that no quorum counts it. */
+  readonly usesAlias: boolean;
   isEstablished: boolean;
   /** Set once the term is established, if it needs a lease. */
   leaseMonitor?: LeaseMonitor;
@@ -147,6 +152,9 @@ export class TermCycle {
       },
       elected: (state, vote) => this.#onElected(state, vote),
       membershipChanged: () => member.membershipApplier.apply(),
+      received: (from, notification) => {
+        if (!repair.isActive && options.restriction.onNotification(from, notification)) this.onRestrictionChanged();
+      },
       notified: (from, notification) => {
         if (membership.members.has(from)) this.longSteps.onNotification(from, notification);
         if (this.#phase.name === "inTerm") this.#phase.watch.onNotification(from, notification);
@@ -222,19 +230,37 @@ export class TermCycle {
    * @param successor the next leader, if it is known without an election
    */
   #lookForLeader({ successor, wantsSnapshot = false }: Partial<EndOfTerm> = {}): void {
-    const { database, memberLog, identity, buffers, stats } = this.#member;
+    const { memberLog, identity, buffers, stats } = this.#member;
     const { repair } = this.#options;
     buffers.set(memberLog.committed.bytes);
     stats.lookingCount++;
     const sinceMs = this.#nowMs;
-    const basis = { zxid: memberLog.committed.last, peerEpoch: database.storage.epochs.currentEpoch };
     const isExcluded = !repair.isActive && identity.beginElection();
     const abstains = repair.isActive || isExcluded;
     const isHandover = successor !== undefined && !abstains;
     const readOnly = abstains || isHandover ? null : this.#startReadOnlyService();
     this.#phase = { name: "electing", sinceMs, isHandover, isExcluded, wantsSnapshot, readOnly };
-    if (isHandover) this.election.appoint(successor, basis);
-    else this.election.lookForLeader({ ...basis, abstains });
+    if (isHandover) this.election.appoint(successor, this.#history);
+    else this.#startElection(abstains);
+  }
+
+  #startElection(abstains: boolean): void {
+    this.election.lookForLeader({ ...this.#history, abstains, isRestricted: this.#options.restriction.isActive });
+  }
+
+  get #history(): { zxid: number; peerEpoch: number } {
+    const { database, memberLog } = this.#member;
+    return { zxid: memberLog.committed.last, peerEpoch: database.storage.epochs.currentEpoch };
+  }
+
+  /** Applies a restriction of this server's vote that has just begun or been lifted. */
+  onRestrictionChanged(): void {
+    const phase = this.#phase;
+    const { repair, restriction } = this.#options;
+    if (repair.isActive) return;
+    if (phase.name === "electing") this.#startElection(phase.isExcluded);
+    if (phase.name === "inTerm" && restriction.isActive)
+      this.#endTerm(phase, { reason: "this server has no data, and the cluster already exists", reload: false });
   }
 
   /** Returns null if read-only mode is disabled, or this server has no data that it may serve. */
@@ -277,15 +303,23 @@ export class TermCycle {
         if (this.#phase === phase) this.#endTerm(phase, end);
       },
     };
-    const term = leads ? this.#newLeaderTerm(options) : this.#newLearnerTerm(options, vote, electing);
+    const repair = this.#aliasRules;
+    const term = leads ? this.#newLeaderTerm(options) : this.#newLearnerTerm({ ...options, vote, repair }, electing);
     const { clock } = environment;
     if (electing.isHandover) watchHandover(term, { clock, config, endTerm: options.endTerm });
     const watch = this.#newWatch(vote);
     const watchTimer = watchTerm(term, { watch, clock, poll: (serverId) => this.election.poll(serverId) });
     const wasExcluded = electing.isExcluded;
-    const phase: InTerm = { name: "inTerm", term, watch, watchTimer, wasExcluded, isEstablished: false };
+    const usesAlias = repair !== null;
+    const phase: InTerm = { name: "inTerm", term, watch, watchTimer, wasExcluded, usesAlias, isEstablished: false };
     this.#phase = phase;
-    term.begin().catch((error: Error) => {
+    const { restriction } = this.#options;
+    // An accepted epoch hides that this server was empty, so the restriction must be durable first.
+    const begin = async (): Promise<void> => {
+      if (restriction.isActive) await restriction.saved();
+      if (this.#phase === phase) await term.begin();
+    };
+    begin().catch((error: Error) => {
       if (isProgrammingError(error)) termination.fault(error);
       else options.endTerm({ reason: error.message, reload: false });
     });
@@ -298,14 +332,23 @@ export class TermCycle {
     return new LeaderTerm({ ...options, listener: port.listener, diskMonitor, election: this.election });
   }
 
-  #newLearnerTerm(options: TermOptions, vote: Vote, { isHandover, wantsSnapshot }: Electing): Term {
-    const { repair, cxids } = this.#options;
+  /** The rules for syncing with the leader that was just found, if no quorum may count this server; otherwise null. */
+  get #aliasRules(): Repair | null {
+    const { repair, restriction } = this.#options;
+    if (repair.isActive) return repair;
+    return restriction.isActive && this.election.abstains ? restriction : null;
+  }
+
+  #newLearnerTerm(
+    options: TermOptions & { vote: Vote; repair: Repair | null },
+    { isHandover, wantsSnapshot }: Electing,
+  ): Term {
+    const { vote, repair } = options;
+    const { cxids } = this.#options;
     const { membership, identity } = this.#member;
     return new LearnerTerm({
       ...options,
-      vote,
-      role: repair.isActive ? Role.observer : membership.role,
-      repair: repair.isActive ? repair : null,
+      role: repair === null ? membership.role : Role.observer,
       wantsSnapshot,
       electedCluster: isHandover ? (identity.fencingId ?? undefined) : this.election.clusterIdOf(vote.leader),
       cxids,
@@ -340,13 +383,14 @@ export class TermCycle {
     { server, epoch, onServing }: { server: ZooKeeperServer; epoch: number; onServing: (() => void) | undefined },
   ): void {
     const { config, identity, stats } = this.#member;
-    const { logger, port, repair } = this.#options;
-    invariant(!repair.isActive, "a member under repair serves no clients");
+    const { logger, port, restriction } = this.#options;
+    invariant(!phase.usesAlias, "a member that syncs under an alias serves no clients");
     if (phase.wasExcluded) {
       const reason = "the cluster has accepted this server, so it may vote again";
       return this.#endTerm(phase, { reason, reload: false });
     }
     phase.isEstablished = true;
+    restriction.end();
     if (server.lease !== null) phase.leaseMonitor = this.#newLeaseMonitor(server.lease);
     this.#hasNoTrustedData = false;
     this.#hasSynced = true;
@@ -373,9 +417,9 @@ export class TermCycle {
     return null;
   }
 
-  #endTerm({ term, watchTimer, leaseMonitor, isEstablished }: InTerm, end: EndOfTerm): void {
+  #endTerm({ term, watchTimer, leaseMonitor, isEstablished, usesAlias }: InTerm, end: EndOfTerm): void {
     const { membership, identity, termination } = this.#member;
-    const { logger, port } = this.#options;
+    const { logger, port, restriction } = this.#options;
     this.#phase = IDLE;
     logger.warn("looking for a leader again", { server: membership.id, reason: end.reason });
     this.#member.environment.onEvent?.({ type: "termEnded" });
@@ -386,8 +430,12 @@ export class TermCycle {
     if (isEstablished) this.#unavailableSinceMs = this.#nowMs;
     port.listener.endService("this server has lost its quorum");
     if (end.successor !== undefined) port.listener.awaitSuccessor();
+    const wasRestricted = restriction.isActive;
     const beginElection = (): void => {
-      if (this.#phase.name !== "stopping") this.#lookForLeader(end);
+      // A restricted server needs an election, unless its roll call has already admitted it to this term.
+      const needsElection = usesAlias || (restriction.isActive && !wasRestricted);
+      const { successor, ...withoutSuccessor } = end;
+      if (this.#phase.name !== "stopping") this.#lookForLeader(needsElection ? withoutSuccessor : end);
     };
     // A shutdown waits for the cleanup, but not for the backoff, whose timer does not keep the process alive.
     this.#termCleanup = this.#cleanUpTerm(term, end)
@@ -398,7 +446,7 @@ export class TermCycle {
   /** Ends the term, and brings the tree and the log to the same zxid. */
   async #cleanUpTerm(term: Term, end: EndOfTerm): Promise<void> {
     const { database, memberLog, membershipApplier, identity } = this.#member;
-    const { repair } = this.#options;
+    const { repair, restriction } = this.#options;
     const { damage, repairedInEpoch } = end;
     await term.end();
     const reload = !repair.isWaiting && (end.reload || database.isTreeDiscarded);
@@ -409,10 +457,19 @@ export class TermCycle {
       await repair.start();
       await identity.load();
     }
-    if (reload) this.#hasNoTrustedData = (await repair.reload(damage)).lastProcessedZxid < 0;
-    else await memberLog.applyTail();
+    if (reload) {
+      this.#hasNoTrustedData = (await repair.reload(damage)).lastProcessedZxid < 0;
+      await restriction.read();
+    } else {
+      await memberLog.applyTail();
+    }
     memberLog.clearTail();
-    if (repairedInEpoch !== undefined) await repair.finish(repairedInEpoch);
+    if (repairedInEpoch !== undefined) {
+      await (repair.isActive
+        ? repair.finish(repairedInEpoch)
+        : database.storage.epochs.setCurrentEpoch(repairedInEpoch));
+      restriction.end();
+    }
     if (repair.isActive) this.#hasNoTrustedData = true;
     else if (database.tree.lastProcessedZxid > 0 || repairedInEpoch !== undefined) this.#hasNoTrustedData = false;
     const isOutdated = this.#hasNoTrustedData || memberLog.committed.last !== database.tree.lastProcessedZxid;
@@ -461,5 +518,6 @@ export class TermCycle {
     await this.#termCleanup;
     identity.endService();
     await identity.saved();
+    await this.#options.restriction.saved();
   }
 }

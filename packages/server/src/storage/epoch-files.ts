@@ -114,6 +114,11 @@ export class EpochFiles {
     this.#acceptedEpoch = await this.#write("acceptedEpoch", epoch);
   }
 
+  /** Sets currentEpoch to 0, because the history that it vouched for is gone. */
+  async forgetHistory(): Promise<void> {
+    this.#currentEpoch = await this.#write("currentEpoch", 0);
+  }
+
   /**
    * Sets currentEpoch, and lowers acceptedEpoch to it. Only a repair may do so, and only with epochs from a fork or from
    * damaged files, which were never acknowledged to this ensemble.

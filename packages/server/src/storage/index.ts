@@ -116,6 +116,13 @@ export { entryTimeMs, writeLogHeader, writeRecord } from "./txn-log-format.ts";
 export { type EpochBoundary, readTxnLog } from "./txn-log-reader.ts";
 export { TxnLogWriter, type TxnLogWriterOptions } from "./txn-log-writer.ts";
 export {
+  liftVoteRestriction,
+  readVoteRestriction,
+  removeVoteRestriction,
+  restrictVote,
+  type StoredRestriction,
+} from "./vote-restriction-file.ts";
+export {
   readWatermark,
   removeWatermark,
   type VersionDirectories,

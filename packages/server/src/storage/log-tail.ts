@@ -10,7 +10,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import { DAMAGE_ADVICE, Damage, DamagedDataError, ROLLBACK_ADVICE } from "./damaged-data-error.ts";
 import type { LogContinuity, LogEnd } from "./log-continuity.ts";
 import { type LogFileEnd, scanFile, withLogFile } from "./log-file-scanner.ts";
-import { findRecord } from "./torn-tail.ts";
+import { findRecord, zxidOfOnlyRecord } from "./torn-tail.ts";
 import { MAX_GROUP_BYTES } from "./txn-log-format.ts";
 
 /** Records with a correct checksum that follow unreadable bytes. */
@@ -33,6 +33,8 @@ export interface TornTail {
   /** True if the bytes look like a write of which only some sectors reached the disk. */
   readonly looksInterrupted: boolean;
   readonly intact: IntactRecords | null;
+  /** If the unreadable bytes are a single record that ends the file, the zxid in it, which may be damaged too. */
+  readonly onlyZxid: Zxid | null;
 }
 
 /** How far beyond unreadable bytes the next intact record is searched for. */
@@ -44,7 +46,8 @@ export async function tailOf(disk: Disk, path: string, end: LogFileEnd): Promise
   if (await hasGrown(disk, path, end.goodBytes)) return null;
   const looksInterrupted = end.kind === "torn" || end.kind === "headerless";
   const intact = await findIntactRecords(disk, path, end.goodBytes);
-  return { path, offset: end.goodBytes, reason: reasonOf(end), looksInterrupted, intact };
+  const onlyZxid = end.kind === "corrupt" ? zxidOfOnlyRecord(await readFrom(disk, path, end.goodBytes)) : null;
+  return { path, offset: end.goodBytes, reason: reasonOf(end), looksInterrupted, intact, onlyZxid };
 }
 
 /** Whether a running server has completed the record at `offset` since the scan. */
@@ -81,11 +84,15 @@ async function findIntactRecords(disk: Disk, path: string, damagedAt: number): P
   return records.count === 0 ? null : records;
 }
 
-function nextRecordOffset(disk: Disk, path: string, damagedAt: number): Promise<number | null> {
+async function nextRecordOffset(disk: Disk, path: string, damagedAt: number): Promise<number | null> {
+  const at = findRecord(await readFrom(disk, path, damagedAt));
+  return at === -1 ? null : damagedAt + at;
+}
+
+function readFrom(disk: Disk, path: string, offset: number): Promise<Uint8Array> {
   return withLogFile(disk, path, async (file) => {
-    const bytes = new Uint8Array(Math.max(0, Math.min(SEARCHED_BYTES, (await file.size()) - damagedAt)));
-    const at = findRecord(bytes.subarray(0, await file.read(bytes, damagedAt)));
-    return at === -1 ? null : damagedAt + at;
+    const bytes = new Uint8Array(Math.max(0, Math.min(SEARCHED_BYTES, (await file.size()) - offset)));
+    return bytes.subarray(0, await file.read(bytes, offset));
   });
 }
 
@@ -120,6 +127,17 @@ export function damageAtEnd(continuity: LogContinuity, ending: LogEnding): Damag
       hidesLaterRecords(continuity, tail, zxid) || (!tail.looksInterrupted && !mayTruncate(continuity, tail, zxid)),
   );
   return corrupt === undefined ? null : new DamagedDataError(Damage.corrupt, corrupt.path, tailText(corrupt));
+}
+
+/**
+ * Returns a tail whose truncation may lose a transaction that this server has acknowledged.
+ *
+ * @param snapshot the zxid of the snapshot if the log's readable records end before it; otherwise -1
+ */
+export function corruptTail({ tails, zxid }: LogEnding, snapshot: Zxid): TornTail | undefined {
+  const isCovered = ({ intact, onlyZxid }: TornTail): boolean =>
+    intact === null ? onlyZxid !== null && onlyZxid <= snapshot : intact.last <= zxid;
+  return tails.find((tail) => !tail.looksInterrupted && !isCovered(tail));
 }
 
 /** The advice for a log that ends early without unreadable bytes. An operator's manual changes can also cause that. */

@@ -23,6 +23,7 @@ import type { EpochFiles } from "./epoch-files.ts";
 import type { SnapshotFile } from "./file-names.ts";
 import { readSessionSecret, removeRefusal, writeClusterId, writeSessionSecret } from "./identity-files.ts";
 import { StorageError } from "./storage-error.ts";
+import { removeVoteRestriction } from "./vote-restriction-file.ts";
 
 /**
  * How far a new history raises the epoch by default. It exceeds the number of elections that this server or backup can
@@ -121,6 +122,7 @@ export async function startNewHistory(options: NewHistoryOptions): Promise<NewHi
   invariant(snapshot !== null, "the first snapshot of a history is not abandoned");
   await epochs.setCurrentEpoch(epoch);
   await removeRefusal(disk, directory);
+  await removeVoteRestriction(disk, directory);
   return { clusterId: id, epoch, baseZxid, expiredSessions, snapshotPath: snapshot.path };
 }
 

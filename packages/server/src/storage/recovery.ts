@@ -5,7 +5,7 @@
  *
  * Recovery reads and checks everything before it changes any file, so a refusal leaves the files untouched.
  */
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { internalSizes, invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import {
@@ -26,7 +26,7 @@ import { exists, unlinkDurably } from "./file-access.ts";
 import { listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import type { LogIndex } from "./log-index.ts";
-import { damageAtEnd, type TornTail, tailText } from "./log-tail.ts";
+import { corruptTail, damageAtEnd, type TornTail, tailText } from "./log-tail.ts";
 import { makeDurable } from "./make-durable.ts";
 import type { OnRecoveryProgress } from "./recovery-progress.ts";
 import { refuseUnfinishedRepair } from "./repair-state-file.ts";
@@ -36,6 +36,7 @@ import { StorageError } from "./storage-error.ts";
 import { removeLogFile, truncateTail } from "./truncated-logs.ts";
 import { LOG_HEADER_BYTES, MAX_GROUP_BYTES } from "./txn-log-format.ts";
 import { type EpochBoundary, LogScan, measureLog } from "./txn-log-reader.ts";
+import { restrictVote } from "./vote-restriction-file.ts";
 import { readWatermark, type Watermark } from "./watermark-file.ts";
 import { withEpochStart, withoutHistoryAfter, withReplacement } from "./watermark-keeper.ts";
 
@@ -62,7 +63,10 @@ export interface CheckOptions<State> {
   trustEmptySnapshot?: boolean;
   /** `db.autocreate`: a server without any file may start with an empty state that counts as up to date. Default true. */
   dbAutoCreate?: boolean;
-  /** Whether the epoch files are checked too, as an ensemble member requires. Default false. */
+  /**
+   * Whether the files are an ensemble member's. The epoch files are then checked too, and the truncation of a corrupt
+   * record restricts the member's vote. Default false.
+   */
   checksEpochs?: boolean;
   /** Whether the files are checked as if there were no watermark file. Default false. */
   ignoresWatermark?: boolean;
@@ -113,6 +117,8 @@ interface Inspection<State> {
   readonly continuity: LogContinuity;
   readonly scan: LogScan;
   readonly tails: readonly TornTail[];
+  /** The tail whose truncation may lose an acknowledged transaction, if any. */
+  readonly corrupt: TornTail | undefined;
 }
 
 const INITIALIZE_FILE = "initialize";
@@ -138,10 +144,14 @@ export async function recover<State>(
   const { disk, directories, truncatedLogRetainCount: retainCount, onWarning } = options;
   const mayBeEmpty = await hasInitializeFile(options);
   const inspection = await inspect(options, mayBeEmpty);
-  const { recovered, snapshotPath, scan, tails } = inspection;
+  const { recovered, snapshotPath, scan, tails, corrupt } = inspection;
   await options.beforeChange?.(recovered);
   if (mayBeEmpty) await removeInitializeFile(options);
   if (snapshotPath !== null) await makeDurable(disk, snapshotPath);
+  if (corrupt !== undefined && options.checksEpochs) {
+    const reason = `a corrupt record at the end of ${basename(corrupt.path)} was cut off`;
+    await restrictVote(disk, directories.snapshots, { reason, epochsLost: false });
+  }
   for (const tail of tails.toReversed()) {
     await truncateTail(tail, { disk, dataLogDir: directories.dataLogDir, retainCount, onWarning });
   }
@@ -233,7 +243,9 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
     damagedSnapshots,
     tornTail: ending.tails[0] ?? null,
   };
-  return { recovered, snapshotPath: snapshot?.file.path ?? null, continuity, scan, tails: ending.tails };
+  const endsBeforeSnapshot = after !== null && !scan.hasSeenStart && scan.files.every(({ zxid }) => zxid <= after);
+  const corrupt = corruptTail(ending, endsBeforeSnapshot ? after : -1);
+  return { recovered, snapshotPath: snapshot?.file.path ?? null, continuity, scan, tails: ending.tails, corrupt };
 }
 
 async function readContinuity<State>(options: CheckOptions<State>, mayBeEmpty: boolean): Promise<LogContinuity> {

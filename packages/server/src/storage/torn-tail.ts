@@ -6,8 +6,9 @@
  * shorter. A record is therefore torn if the file ends within it or its part of some sector is all zeros, unless a
  * single flipped bit or a corrupt length explains the mismatch.
  */
+import type { Zxid } from "@vivarium/core/protocol";
 import { ADLER32_START, adler32, adler32OfView } from "./adler32.ts";
-import { ENTRY_MIN_BYTES, RECORD_END, RECORD_HEADER_BYTES } from "./txn-log-format.ts";
+import { ENTRY_MIN_BYTES, entryZxid, RECORD_END, RECORD_HEADER_BYTES } from "./txn-log-format.ts";
 
 /** The unit that a disk writes atomically. */
 export const SECTOR_BYTES = 512;
@@ -48,6 +49,15 @@ export function looksTorn(bytes: Uint8Array, fileOffset: number): boolean {
  * another record has a corrupt length.
  */
 export const holdsRecord = (bytes: Uint8Array): boolean => findRecord(bytes) !== -1;
+
+/** The zxid in the invalid record at the start of `bytes`; null unless that record is complete, and only zeros follow. */
+export function zxidOfOnlyRecord(bytes: Uint8Array): Zxid | null {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const size = bytes.length < RECORD_HEADER_BYTES ? 0 : view.getInt32(8);
+  const end = RECORD_HEADER_BYTES + size;
+  const isOnly = size >= ENTRY_MIN_BYTES && end < bytes.length && isZero(bytes, end + 1, bytes.length);
+  return isOnly ? entryZxid(view, RECORD_HEADER_BYTES) : null;
+}
 
 /** The offset of the first intact record that starts after the first byte of `bytes`; -1 if there is none. */
 export function findRecord(bytes: Uint8Array): number {

@@ -86,6 +86,9 @@ export class WatermarkKeeper {
    * Call before writing an epoch file. Stores a watermark that accepts both the old and the new epoch. Otherwise, after
    * a crash, a higher epoch would look as if another program had written it, and an epoch lowered by a repair would
    * look like damage.
+   *
+   * The watermark also moves to the end of the log. A currentEpoch vouches for the whole history before it, so a member
+   * that lost a part of that history must not win an election with it.
    * @throws StorageError
    */
   async epochIntended(name: keyof Epochs, epoch: number): Promise<void> {
@@ -95,6 +98,7 @@ export class WatermarkKeeper {
     this.#state = { ...state, [name]: Math.min(state[name], epoch), intendedEpochs };
     const { disk, directories } = this.#options;
     await this.#enqueue(async () => {
+      await this.#followLog();
       if (this.#state !== null) await writeWatermark(disk, directories, this.#state);
     });
   }

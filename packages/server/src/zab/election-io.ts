@@ -28,14 +28,24 @@ export interface ElectionOptions {
   readonly minNotificationIntervalMs?: number;
   /** The maximum resend interval. Default 60,000. */
   readonly maxNotificationIntervalMs?: number;
+  /** How long a restricted member may take from the round of its roll call to a leader. Default: no limit. */
+  readonly rollCallTimeoutMs?: number;
+}
+
+export interface ElectionBasis {
+  readonly zxid: number;
+  readonly peerEpoch: number;
+  readonly abstains?: boolean;
+  readonly isRestricted?: boolean;
 }
 
 export type ElectionInput =
   /**
    * Starts an election round. `zxid` is this server's last logged zxid and `peerEpoch` is its currentEpoch. With
-   * `abstains`, the server casts no vote and only looks for a leader that the other voters have elected.
+   * `abstains`, the server casts no vote and only looks for a leader that the other voters have elected. With
+   * `isRestricted`, it does the same until every other voter has voted; see `RollCall`.
    */
-  | { readonly type: "look"; readonly zxid: number; readonly peerEpoch: number; readonly abstains?: boolean }
+  | ({ readonly type: "look" } & ElectionBasis)
   | {
       readonly type: "notification";
       readonly from: number;

@@ -1,9 +1,10 @@
 import { internalSizes, invariant } from "@vivarium/core/base";
 import { NO_VOTE, NOTIFICATION_VERSION, type Notification, ServerState } from "@vivarium/core/protocol";
-import type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
+import type { ElectionBasis, ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 import type { History } from "./foreign-history.ts";
 import type { ServerSet } from "./quorum-verifier.ts";
-import { isNewer, type ReceivedVote, receivedVote, supports } from "./vote.ts";
+import { RollCall } from "./roll-call.ts";
+import { type Candidate, isNewer, type ReceivedVote, receivedVote, supports } from "./vote.ts";
 
 const MIN_NOTIFICATION_INTERVAL_MS = 200;
 const MAX_NOTIFICATION_INTERVAL_MS = 60_000;
@@ -13,6 +14,9 @@ const MAX_NOTIFICATION_INTERVAL_MS = 60_000;
  * end of an election, so the member has to poll.
  */
 const MAX_ABSTAINING_BACKOFF = 4;
+
+/** The number of polls in a row that a voter may leave unanswered before a roll call takes it for missing. */
+const MAX_UNANSWERED_POLLS = 3;
 
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -35,8 +39,11 @@ const NEVER = Number.POSITIVE_INFINITY;
  * A member that is joining or under repair abstains: it only queries for the leader. Its notifications name no
  * candidate and never have the state FOLLOWING, so neither Vivarium nor Apache servers count them.
  *
- * Safety does not depend on the election, because the discovery phase verifies the leader. A wrong result only costs
- * time.
+ * A restricted member, which may have lost writes, abstains until its {@link RollCall} is complete. It then accepts no
+ * leader below the best vote of that round. See docs/internals/restricted-votes.md.
+ *
+ * For other members, safety does not depend on the election, because the discovery phase verifies the leader. A wrong
+ * result only costs time.
  *
  * @see Apache's FastLeaderElection
  */
@@ -47,7 +54,7 @@ export class FastLeaderElection {
   /** The current round (Apache's `logicalclock`). */
   #round = 0;
   /** This server's last logged zxid and currentEpoch at the start of the election. */
-  #basis = { zxid: NO_VOTE, peerEpoch: NO_VOTE };
+  #basis: ElectionBasis = { zxid: NO_VOTE, peerEpoch: NO_VOTE };
   #initial: Vote;
   /** The vote that this server sends: its proposal during the election, and the result afterwards. */
   #vote: Vote;
@@ -64,6 +71,9 @@ export class FastLeaderElection {
   /** When this server may next return to an earlier round of each voter; see `#returnsToRoundOf`. */
   readonly #nextReturnMs = new Map<number, number>();
   #abstains = false;
+  /** Set during the election of a restricted member. Its roll call is complete once the member no longer abstains. */
+  #rollCall: RollCall | null = null;
+  #rollCallEndsAtMs = NEVER;
   /** While abstaining: the leader that each voter has reported since this election began. */
   readonly #reportedLeaders = new Map<number, number>();
   /** When `#queryVoters` may send again. Each sync of a client can prompt a query, which dials the voters that are down. */
@@ -98,7 +108,30 @@ export class FastLeaderElection {
 
   /** When the next `tick` is due; infinity when none is. */
   get deadlineMs(): number {
-    return Math.min(this.#resendAtMs, this.#finalAtMs, this.#offerAtMs);
+    return Math.min(this.#resendAtMs, this.#finalAtMs, this.#offerAtMs, this.#rollCallEndsAtMs);
+  }
+
+  /** Whether this server abstains, or has found its leader that way. */
+  get abstains(): boolean {
+    return this.#abstains;
+  }
+
+  /** Whether this server is in an election as a restricted member. */
+  get isRestricted(): boolean {
+    return this.#rollCall !== null;
+  }
+
+  /** The voters that a restricted member waits for. */
+  missingVoters(nowMs: number): number[] {
+    return this.#rollCall?.missing(nowMs) ?? [];
+  }
+
+  /** A server that no known membership lets vote, or that votes alone, can outvote nobody. */
+  get #needsRollCall(): boolean {
+    const { abstains = false, isRestricted = false } = this.#basis;
+    const { id, membership } = this.#options;
+    const { allKnownVoters } = membership;
+    return isRestricted && !abstains && allKnownVoters.includes(id) && allKnownVoters.length > 1;
   }
 
   /** When to accept `#offer`. An election that already has a quorum finishes normally instead. */
@@ -116,7 +149,6 @@ export class FastLeaderElection {
     this.#outputs = [];
     switch (input.type) {
       case "look":
-        this.#abstains = input.abstains ?? false;
         this.#reportedLeaders.clear();
         this.#startElection(input, nowMs);
         break;
@@ -142,6 +174,7 @@ export class FastLeaderElection {
       case "withdraw":
         this.#state = ServerState.LOOKING;
         this.#abstains = true;
+        this.#endRollCall();
         this.#vote = { leader: NO_VOTE, zxid: NO_VOTE, electionEpoch: this.#round, peerEpoch: NO_VOTE };
         break;
       case "appointed":
@@ -160,10 +193,16 @@ export class FastLeaderElection {
     return this.#outputs;
   }
 
-  #startElection(basis: { zxid: number; peerEpoch: number }, nowMs: number): void {
+  #startElection(basis: ElectionBasis, nowMs: number): void {
     const { zxid, peerEpoch } = basis;
     this.#basis = basis;
     const { id, minNotificationIntervalMs, membership } = this.#options;
+    this.#endRollCall();
+    this.#abstains = this.#needsRollCall || (basis.abstains ?? false);
+    if (this.#needsRollCall) {
+      const validityMs = (MAX_UNANSWERED_POLLS + 1) * this.#maxIntervalMs;
+      this.#rollCall = new RollCall(membership, { leader: id, zxid, peerEpoch }, validityMs);
+    }
     if (membership.oracle !== null) membership.oracle.isAlone = true;
     this.#state = ServerState.LOOKING;
     this.#looking = true;
@@ -184,6 +223,8 @@ export class FastLeaderElection {
     if (!this.#looking) return;
     if (nowMs >= this.#finalAtMs) {
       this.#conclude(this.#vote);
+    } else if (nowMs >= this.#rollCallEndsAtMs) {
+      this.#startElection(this.#basis, nowMs);
     } else if (this.#offer !== null && nowMs >= this.#offerAtMs) {
       this.#lastOffer = this.#offer.vote;
       this.#join(this.#offer.vote);
@@ -211,9 +252,18 @@ export class FastLeaderElection {
     this.#recordHistory(from, notification);
     this.#updateMembership(from, notification, nowMs);
     const voter = membership.isVoter(from);
-    if (this.#abstains) return voter ? this.#onNotificationWhileAbstaining(from, notification, nowMs) : undefined;
+    if (this.#abstains) {
+      if (voter) this.#onNotificationWhileAbstaining(from, notification, nowMs);
+      if (this.#rollCall !== null) this.#continueRollCall(this.#rollCall, from, notification, nowMs);
+      return;
+    }
     if (this.#needsResponse(voter, notification)) this.#sendNotification(from);
     if (!this.#looking || !voter || !membership.allKnownVoters.includes(notification.leader)) return;
+    if (this.#rollCall !== null) {
+      const isLaterRound = notification.state === ServerState.LOOKING && notification.electionEpoch > this.#round;
+      if (isLaterRound && notification.zxid !== -1) return this.#startElection(this.#basis, nowMs);
+      if (!this.#respectsRollCall(this.#rollCall, notification)) return;
+    }
     // A server that sends a worse vote may have missed this server's vote, so its notification must not postpone the
     // resend. Neither must a leader's polls.
     const isLooking = notification.state === ServerState.LOOKING;
@@ -222,22 +272,63 @@ export class FastLeaderElection {
     else if (notification.state !== ServerState.OBSERVING) this.#onFollowingOrLeading(from, notification, nowMs);
   }
 
+  #continueRollCall(rollCall: RollCall, from: number, notification: Notification, nowMs: number): void {
+    const { state, electionEpoch } = notification;
+    const before = rollCall.round;
+    rollCall.onNotification(from, notification, nowMs);
+    if (rollCall.round !== before) {
+      this.#rollCallEndsAtMs = rollCall.round === 0 ? NEVER : nowMs + (this.#options.rollCallTimeoutMs ?? NEVER);
+      if (rollCall.round > 0) this.#broadcast();
+    } else if (state === ServerState.LOOKING && electionEpoch < before) {
+      this.#sendNotification(from);
+    }
+    if (rollCall.isComplete) this.#voteAfter(rollCall, nowMs);
+  }
+
+  /** Whether a notification cannot lead this server below the best vote of its roll call, which is `#initial`. */
+  #respectsRollCall(rollCall: RollCall, notification: Notification): boolean {
+    const { state, leader, electionEpoch } = notification;
+    if (rollCall.overstates(notification)) return false;
+    if (state === ServerState.LOOKING) return electionEpoch === this.#round;
+    return !isNewer({ ...this.#initial, leader }, notification);
+  }
+
+  /** Starts to vote, from the best vote of a complete roll call. */
+  #voteAfter(rollCall: RollCall, nowMs: number): void {
+    this.#abstains = false;
+    this.#round = rollCall.round;
+    const { zxid, peerEpoch } = this.#basis;
+    let best: Candidate = this.#isVoting ? { leader: this.#options.id, zxid, peerEpoch } : this.#initial;
+    for (const candidate of rollCall.candidates) if (this.#isNewer(candidate, best)) best = candidate;
+    this.#initial = { ...best, electionEpoch: this.#round };
+    this.#receivedVotes.clear();
+    for (const [from, notification] of rollCall.notifications)
+      this.#receivedVotes.set(from, receivedVote(notification));
+    this.#propose(best, nowMs);
+  }
+
+  #endRollCall(): void {
+    this.#rollCall = null;
+    this.#rollCallEndsAtMs = NEVER;
+  }
+
   /**
    * Handles a notification while abstaining. The member accepts only a leader that a quorum of the other voters
    * reports. It never responds and never adopts a vote.
    */
   #onNotificationWhileAbstaining(from: number, notification: Notification, nowMs: number): void {
     const { state, leader } = notification;
-    const hasLeader = state === ServerState.FOLLOWING || state === ServerState.LEADING;
     // Ignore reports that name this server as leader: they refer to the process that ran before this server restarted.
-    if (!hasLeader || leader === this.#options.id) {
-      this.#reportedLeaders.delete(from);
+    const hasLeader = state !== ServerState.LOOKING && leader !== this.#options.id;
+    if (hasLeader) this.#reportedLeaders.set(from, leader);
+    else this.#reportedLeaders.delete(from);
+    // A voter that is OBSERVING abstains too. It is no candidate, but neither is it part of the leader's quorum.
+    if (!hasLeader || state === ServerState.OBSERVING) {
       this.#receivedVotes.delete(from);
       this.#outOfElection.delete(from);
-      return;
+    } else if (this.#looking) {
+      this.#onFollowingOrLeading(from, notification, nowMs);
     }
-    this.#reportedLeaders.set(from, leader);
-    if (this.#looking) this.#onFollowingOrLeading(from, notification, nowMs);
   }
 
   /** Whether every other voter has reported this leader to an abstaining member since its election began. */
@@ -270,15 +361,17 @@ export class FastLeaderElection {
     const { membership } = this.#options;
     if (!this.#looking || config === null || !membership.members.has(from)) return;
     membership.recordPeerProposal(config);
-    if (!membership.adoptIfNewer(config)) return;
-    this.#outputs.unshift({ type: "membershipChanged" });
-    this.#startElection(this.#basis, nowMs);
+    const hasChanged = membership.adoptIfNewer(config);
+    if (hasChanged) this.#outputs.unshift({ type: "membershipChanged" });
+    if (hasChanged || (this.#rollCall === null && this.#needsRollCall)) this.#startElection(this.#basis, nowMs);
   }
 
   /** Records the sender's history. Every voter starts by voting for itself, and that vote carries its history. */
-  #recordHistory(from: number, { state, leader, zxid, peerEpoch }: Notification): void {
+  #recordHistory(from: number, { state, leader, zxid, peerEpoch, extension }: Notification): void {
     if (state !== ServerState.LOOKING || leader !== from) return;
-    this.#histories.set(from, { currentEpoch: peerEpoch, lastZxid: zxid });
+    // The vote of a restricted member can be blank.
+    const history = extension?.isRestricted ? extension.history : undefined;
+    this.#histories.set(from, history ?? { currentEpoch: peerEpoch, lastZxid: zxid });
   }
 
   /** The history that a voter reported in its last election, or undefined if it has reported none. */
@@ -340,7 +433,7 @@ export class FastLeaderElection {
     this.#sendNotification(to);
   }
 
-  #isNewer(vote: Omit<Vote, "electionEpoch">, current: Omit<Vote, "electionEpoch">): boolean {
+  #isNewer(vote: Candidate, current: Candidate): boolean {
     return this.#options.membership.weight(vote.leader) > 0 && isNewer(vote, current);
   }
 
@@ -421,7 +514,7 @@ export class FastLeaderElection {
     return { ...this.#vote, state: ServerState.LOOKING, version: NOTIFICATION_VERSION };
   }
 
-  #propose({ leader, zxid, peerEpoch }: Omit<Vote, "electionEpoch">, nowMs: number): void {
+  #propose({ leader, zxid, peerEpoch }: Candidate, nowMs: number): void {
     this.#vote = { leader, zxid, peerEpoch, electionEpoch: this.#round };
     this.#resentTo.clear();
     this.#finalAtMs = NEVER;
@@ -462,6 +555,7 @@ export class FastLeaderElection {
     this.#vote = { leader, zxid, peerEpoch, electionEpoch: this.#round };
     this.#state = state;
     this.#looking = false;
+    this.#endRollCall();
     this.#startingVoters.clear();
     this.#resendAtMs = NEVER;
     this.#finalAtMs = NEVER;
@@ -475,7 +569,15 @@ export class FastLeaderElection {
     for (const id of this.#options.membership.allKnownVoters) if (id !== this.#options.id) this.#sendNotification(id);
   }
 
-  #sendNotification(to: number, state = this.#state, vote = this.#vote): void {
+  /** The vote in this server's notifications. During a roll call it names no candidate, or is blank. */
+  get #announcedVote(): Vote {
+    if (this.#rollCall === null || !this.#abstains) return this.#vote;
+    const { round: electionEpoch } = this.#rollCall;
+    if (electionEpoch === 0) return { ...this.#vote, electionEpoch };
+    return { leader: this.#options.id, zxid: 0, peerEpoch: 0, electionEpoch };
+  }
+
+  #sendNotification(to: number, state = this.#state, vote = this.#announcedVote): void {
     const { leader, zxid, electionEpoch, peerEpoch } = vote;
     const config = this.#options.membership.notificationText;
     const version = NOTIFICATION_VERSION;

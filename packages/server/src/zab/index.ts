@@ -12,7 +12,7 @@
  * emitted before that.
  */
 export { COMMIT_LOG_COUNT, CommittedLog, isSuccessor, type LogEntry, MAX_CATCH_UP_BYTES } from "./committed-log.ts";
-export type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
+export type { ElectionBasis, ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./election-io.ts";
 export { canProposeEpoch, maxLeaderEpoch } from "./epoch-limits.ts";
 export { FastLeaderElection } from "./fast-leader-election.ts";
 export { FlowControl, type LearnerBacklog, THROTTLE_THRESHOLD } from "./flow-control.ts";

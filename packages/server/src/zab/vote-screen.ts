@@ -56,7 +56,9 @@ export class VoteScreen {
     const { state, leader, zxid, peerEpoch, electionEpoch, extension } = notification;
     if (extension?.clusterId === undefined) this.#clusterIds.delete(from);
     else this.#clusterIds.set(from, extension.clusterId);
-    const epoch = Math.max(peerEpoch, zxidEpoch(zxid));
+    // Other restricted members take the history of a restricted member as its vote.
+    const { currentEpoch = 0, lastZxid = 0 } = (extension?.isRestricted && extension.history) || {};
+    const epoch = Math.max(peerEpoch, zxidEpoch(zxid), currentEpoch, zxidEpoch(lastZxid));
     if (epoch > MAX_EPOCH || electionEpoch > MAX_ROUND) {
       const problem = `server ${from} votes with an invalid epoch (${epoch}) or round (${electionEpoch})`;
       return { notification: withoutHistory(notification), isSuspect: true, problem };

@@ -2,6 +2,9 @@
 import { type Notification, ServerState } from "@vivarium/core/protocol";
 import type { Vote } from "./election-io.ts";
 
+/** A proposed leader and its history. */
+export type Candidate = Omit<Vote, "electionEpoch">;
+
 /** A vote received in a notification. */
 export interface ReceivedVote extends Vote {
   readonly state: ServerState;
@@ -16,7 +19,7 @@ export function receivedVote({ leader, zxid, electionEpoch, peerEpoch, state, ve
  * Whether `vote` beats `current`: by higher epoch, then higher zxid, then higher server ID.
  * @see FastLeaderElection.totalOrderPredicate
  */
-export function isNewer(vote: Omit<Vote, "electionEpoch">, current: Omit<Vote, "electionEpoch">): boolean {
+export function isNewer(vote: Candidate, current: Candidate): boolean {
   if (vote.peerEpoch !== current.peerEpoch) return vote.peerEpoch > current.peerEpoch;
   if (vote.zxid !== current.zxid) return vote.zxid > current.zxid;
   return vote.leader > current.leader;

@@ -5,8 +5,10 @@ import { loadEnsembleModule } from "@vivarium/server/internal/startup";
 import {
   areEpochsLost,
   DataDirectories,
+  liftVoteRestriction,
   QUARANTINE_DIRECTORY,
   readRepairState,
+  readVoteRestriction,
   requestRepair,
   undoRepair,
 } from "@vivarium/server/internal/storage";
@@ -22,6 +24,7 @@ interface Plan {
   readonly isConfirmed: boolean;
   readonly isUndo: boolean;
   readonly acceptsData: boolean;
+  readonly allowsVote: boolean;
 }
 
 interface RepairContext extends Plan {
@@ -44,6 +47,9 @@ export async function repairCommand({ line, terminal }: Invocation): Promise<Exi
     const { config } = await loadServerConfig({ file: plan.file, ignoresImageVariables: true });
     if (plan.acceptsData) return await acceptDataCommand({ ...plan, config, terminal });
     const disk = new NodeDisk();
+    // It takes no lock, because the member may be running.
+    if (plan.allowsVote)
+      return await allowVote({ ...plan, config, disk, directories: new DataDirectories(config), terminal });
     const directories = await DataDirectories.open({ ...config, disk, autoCreate: false, holder: "vivarium repair" });
     try {
       const context = { ...plan, config, disk, directories, terminal };
@@ -61,9 +67,16 @@ export async function repairCommand({ line, terminal }: Invocation): Promise<Exi
 
 function readPlan(line: CommandLine): Plan {
   const [file = ""] = line.operands;
-  const plan = { file, isConfirmed: line.has("yes"), isUndo: line.has("undo"), acceptsData: line.has("accept-data") };
-  if (plan.isUndo && plan.acceptsData) throw new UsageError("--undo and --accept-data cannot be combined.");
-  return plan;
+  const modes = ["undo", "accept-data", "allow-vote"].filter((name) => line.has(name));
+  if (modes.length > 1) throw new UsageError(`--${modes[0]} and --${modes[1]} cannot be combined.`);
+  const [mode] = modes;
+  return {
+    file,
+    isConfirmed: line.has("yes"),
+    isUndo: mode === "undo",
+    acceptsData: mode === "accept-data",
+    allowsVote: mode === "allow-vote",
+  };
 }
 
 async function request(context: RepairContext): Promise<ExitCode> {
@@ -113,8 +126,30 @@ async function undo(context: RepairContext): Promise<ExitCode> {
   return ExitCode.ok;
 }
 
-function askForConfirmation({ file, isUndo, terminal }: RepairContext): ExitCode {
-  terminal.print(`\nNothing was changed. To go ahead: vivarium repair ${file}${isUndo ? " --undo" : ""} --yes\n`);
+async function allowVote(context: RepairContext): Promise<ExitCode> {
+  const { config, disk, directories, terminal } = context;
+  const restriction = await readVoteRestriction(disk, directories.snapshots);
+  if (restriction === null) {
+    return refuse(context, `the vote of server ${config.id} is not restricted. Run this on the member that names it.`);
+  }
+  if ((await readRepairState(disk, directories)) !== null) {
+    return refuse(context, `server ${config.id} is under repair or joining, so it needs a leader to copy from.`);
+  }
+  terminal.print(`Server ${config.id} may have lost writes, because ${restriction.reason}. This lets it vote with the data that it has.
+
+- Acknowledged writes that only the missing voters have are lost. Start those voters instead if you can.
+- The cluster ID and the sessions are kept.
+- A missing voter that returns with such writes is refused or discards them. Copy its data directory first.
+`);
+  if (!context.isConfirmed) return askForConfirmation(context);
+  await liftVoteRestriction(disk, directories.snapshots, restriction);
+  terminal.print("\nDone. A running server notices this within a second.\n");
+  return ExitCode.ok;
+}
+
+function askForConfirmation({ file, isUndo, allowsVote, terminal }: RepairContext): ExitCode {
+  const mode = isUndo ? " --undo" : allowsVote ? " --allow-vote" : "";
+  terminal.print(`\nNothing was changed. To go ahead: vivarium repair ${file}${mode} --yes\n`);
   return ExitCode.unexpected;
 }
 

@@ -16,6 +16,7 @@ import type { ServerConfig } from "../../config/index.ts";
 import { ElectionTransport, isHostName, UNLIMITED_ATTEMPTS } from "../../quorum-transport/index.ts";
 import type { ServerEnvironment } from "../../service/index.ts";
 import {
+  type ElectionBasis,
   type ElectionInput,
   type ElectionOutput,
   FastLeaderElection,
@@ -53,6 +54,8 @@ export interface ElectionDriverOptions {
   elected(state: Exclude<ServerState, 0>, vote: Vote): void;
   /** Called when the election has adopted a newer membership from another server. */
   membershipChanged(): void;
+  /** Called for each notification from a member, before the election handles it. */
+  received(from: number, notification: Notification): void;
   /** Called for each notification from a server whose history is compatible with this server's. */
   notified(from: number, notification: Notification): void;
   /** Returns what a notification to that server says about this server's disk and term. */
@@ -86,6 +89,7 @@ export class ElectionDriver {
   readonly #polled = new Set<number>();
   /** The server whose request for a reply is being answered. See `surveyMembers`. */
   #askingServer: number | null = null;
+  #isQuerying = false;
   #upgradePollTimer: Timer | null = null;
 
   constructor(options: ElectionDriverOptions) {
@@ -126,6 +130,7 @@ export class ElectionDriver {
       isReachable: (id) => this.#transport.mayBeReachable(id),
       minNotificationIntervalMs: config.minNotificationIntervalMs,
       maxNotificationIntervalMs: settings.maxNotificationIntervalMs,
+      rollCallTimeoutMs: settings.timeouts.initTimeoutMs,
     });
     this.#driver = new MachineDriver<ElectionInput, ElectionOutput>({
       machine: this.#machine,
@@ -155,7 +160,20 @@ export class ElectionDriver {
 
   /** Asks the voters that keep {@link isUnanimous} false for their leader again. */
   queryVoters(): void {
+    // A voter that abstains too responds only if it is asked to.
+    this.#isQuerying = true;
     this.#driver.input({ type: "queryVoters" });
+    this.#isQuerying = false;
+  }
+
+  /** Whether this server abstains, or has found its leader that way. */
+  get abstains(): boolean {
+    return this.#machine.abstains;
+  }
+
+  /** The voters that this server waits for, because it may have lost writes. */
+  get missingVoters(): number[] {
+    return this.#machine.missingVoters(this.#clock.monotonicMs());
   }
 
   /** The confirmed cluster ID in a server's latest notification. */
@@ -232,7 +250,7 @@ export class ElectionDriver {
   }
 
   /** Enters LOOKING and starts an election. `zxid` is the last zxid on this server's disk. */
-  lookForLeader(basis: { zxid: number; peerEpoch: number; abstains?: boolean }): void {
+  lookForLeader(basis: ElectionBasis): void {
     this.#driver.input({ type: "look", ...basis });
     this.#scheduleRedial();
   }
@@ -346,6 +364,7 @@ export class ElectionDriver {
     if (this.#membership.members.has(from)) this.#extensions.set(from, notification.extension ?? null);
     else this.#extensions.delete(from);
     this.#scheduleUpgradePoll();
+    if (this.#membership.members.has(from)) this.#options.received(from, notification);
     if (problem === null) this.#options.notified(from, screened.notification);
     this.#driver.input({ type: "notification", from, ...screened });
     // This reply cannot ask for another one, because its recipient has now answered.
@@ -356,12 +375,14 @@ export class ElectionDriver {
   }
 
   #notify(to: number, notification: Notification): void {
+    const { isRestricted } = this.#machine;
     const extension = {
       capabilities: ownCapabilities(this.#config),
       clusterId: this.#options.voter().clusterId ?? undefined,
       serverId: this.#membership.id,
-      history: to === this.#askingServer ? this.#options.history() : undefined,
-      wantsReply: this.#polled.delete(to) || this.unreachedVoters?.includes(to) || undefined,
+      history: isRestricted || to === this.#askingServer ? this.#options.history() : undefined,
+      isRestricted: isRestricted || undefined,
+      wantsReply: this.#polled.delete(to) || this.#isQuerying || this.unreachedVoters?.includes(to) || undefined,
       ...this.#options.termFields(to),
     };
     this.#transport.send(to, encodeNotification({ ...notification, extension }));

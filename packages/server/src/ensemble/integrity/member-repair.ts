@@ -29,6 +29,7 @@ import {
   removeRepairState,
   repairStatePath,
   requestRepair,
+  restrictVote,
   StorageError,
   writeRepairState,
 } from "../../storage/index.ts";
@@ -283,9 +284,12 @@ export class MemberRepair {
       throw new StorageError(repairStatePath(directories), problem, "Run that command again.");
     }
     if (state.cause === "join" && state.step === "sync" && !config.joinExistingCluster) {
-      logger.warn(
-        "joinExistingCluster was turned off before this server had joined; it votes with the data that it has",
-      );
+      logger.warn("joinExistingCluster was turned off before this server had joined");
+      // An accepted epoch shows that it has reached a leader, and hides that it was empty.
+      if ((await readEpochs(environment.disk, directories.snapshots)).acceptedEpoch > 0) {
+        const reason = "it has not finished joining the cluster";
+        await restrictVote(environment.disk, directories.snapshots, { reason, epochsLost: true });
+      }
       return removeRepairState(environment.disk, directories);
     }
     this.#storedState = state;

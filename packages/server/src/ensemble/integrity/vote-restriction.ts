@@ -1,0 +1,186 @@
+import type { Notification } from "@vivarium/core/protocol";
+import type { Logger, Timer } from "@vivarium/core/runtime";
+import type { ServerConfig } from "../../config/index.ts";
+import type { Database, ServerEnvironment } from "../../service/index.ts";
+import {
+  readVoteRestriction,
+  removeVoteRestriction,
+  restrictVote,
+  type StoredRestriction,
+} from "../../storage/index.ts";
+import type { Repair } from "../learner/syncing-learner.ts";
+import type { LoadedData } from "./member-repair.ts";
+
+export interface VoteRestrictionOptions {
+  readonly config: ServerConfig;
+  readonly environment: ServerEnvironment;
+  readonly logger: Logger;
+  readonly database: Database;
+  /** The voters that the current election waits for. */
+  missingVoters(): readonly number[];
+  /** Whether every other voter has named `leader` as its leader in an election notification. */
+  isUnanimous(leader: number): boolean;
+  /** Called when the operator has lifted the restriction. */
+  onLifted(): void;
+  fail(message: string, error: Error): void;
+}
+
+/** How often a restricted member checks whether the operator has lifted the restriction. */
+const CHECK_INTERVAL_MS = 1000;
+/** The number of checks after which a member that still waits for the same voters says so again. */
+const CHECKS_PER_REMINDER = 60;
+
+/**
+ * Knows whether this member may have lost writes, because it was emptied or has truncated a corrupt record. Such a member
+ * votes only after a `RollCall`. Otherwise it syncs under an alias, for which this class supplies the rules.
+ *
+ * @see docs/internals/restricted-votes.md
+ */
+export class VoteRestriction implements Repair {
+  readonly isWaiting = false;
+  readonly #options: VoteRestrictionOptions;
+  #stored: StoredRestriction | null = null;
+  /** The chain of pending file operations, which run one at a time in the order of the calls. */
+  #pending: Promise<void> = Promise.resolve();
+  #timer: Timer | null = null;
+  #isClosed = false;
+  /** The explanation at the last check, and the number of checks since it changed. */
+  #waiting: { explanation: string | undefined; checks: number } = { explanation: undefined, checks: 0 };
+
+  constructor(options: VoteRestrictionOptions) {
+    this.#options = options;
+  }
+
+  get isActive(): boolean {
+    return this.#stored !== null && this.#stored.isLifted !== true;
+  }
+
+  /** The reason why this member does not vote, without a final period; undefined if it waits for no voter. */
+  get explanation(): string | undefined {
+    const missing = this.#options.missingVoters();
+    if (this.#stored === null || missing.length === 0) return undefined;
+    const voters = `${missing.length === 1 ? "server" : "servers"} ${new Intl.ListFormat("en-GB").format(missing.map(String))}`;
+    const command = `vivarium repair ${this.#options.config.file ?? "zoo.cfg"} --allow-vote --yes`;
+    return `it may have lost writes (${this.#stored.reason}), and is waiting for ${voters} to take part in an election. To go on without ${voters}, which can lose acknowledged writes, run \`${command}\` on this server`;
+  }
+
+  /**
+   * Call this at startup, after the data is loaded and before a snapshot is taken.
+   * @throws StorageError
+   */
+  async load({ needsSnapshot, lastProcessedZxid }: LoadedData): Promise<void> {
+    const { environment, database } = this.#options;
+    const { currentEpoch } = database.storage.epochs;
+    // `snapshot.trust.empty` or an `initialize` file lets a member start like that.
+    if (needsSnapshot && lastProcessedZxid <= 0 && currentEpoch > 0) {
+      const reason = `it has no data, although it had that of epoch ${currentEpoch}`;
+      await restrictVote(environment.disk, this.#directory, { reason, epochsLost: false });
+      await database.storage.epochs.forgetHistory();
+    }
+    await this.read();
+  }
+
+  /** Reads the file, which each load of the data may write. @throws StorageError */
+  async read(): Promise<void> {
+    await this.#pending;
+    const stored = await readVoteRestriction(this.#options.environment.disk, this.#directory);
+    this.#stored = stored ?? this.#stored;
+    this.#scheduleCheck();
+  }
+
+  /**
+   * Restricts an empty member if a peer's notification shows that the cluster already exists.
+   * @returns whether that has just happened
+   */
+  onNotification(from: number, notification: Notification): boolean {
+    const { database, environment, logger } = this.#options;
+    const isEmpty = database.tree.lastProcessedZxid <= 0 && database.storage.epochs.acceptedEpoch === 0;
+    if (this.#stored !== null || !isEmpty || !showsEstablishedCluster(notification)) return false;
+    const reason = `it started without data, although server ${from} shows that the cluster exists`;
+    const stored = { reason, epochsLost: true };
+    this.#stored = stored;
+    this.#inOrder(() => restrictVote(environment.disk, this.#directory, stored));
+    this.#scheduleCheck();
+    logger.info("this server has no data, so until it has synced, it votes only if all other voters take part", {
+      peer: from,
+    });
+    return true;
+  }
+
+  /** Resolves when the file is up to date, or the server has failed. */
+  saved(): Promise<void> {
+    return this.#pending;
+  }
+
+  /** Ends the restriction, because this member has synced. */
+  end(): void {
+    if (this.#stored === null) return;
+    this.#stored = null;
+    this.#inOrder(() => removeVoteRestriction(this.#options.environment.disk, this.#directory));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  // The rules of a sync under an alias. See `MemberRepair`.
+
+  get minLeaderEpoch(): number {
+    return this.#options.database.storage.epochs.currentEpoch;
+  }
+
+  isLeaderCurrent(leader: number): boolean {
+    return this.#stored?.epochsLost === false || this.#options.isUnanimous(leader);
+  }
+
+  /** This member still has its identity, so the ordinary comparison with the leader applies. */
+  verifyCluster(): null {
+    return null;
+  }
+
+  get #directory(): string {
+    return this.#options.database.storage.directories.snapshots;
+  }
+
+  #inOrder(operation: () => Promise<void>): void {
+    this.#pending = this.#pending
+      .then(operation)
+      .catch((error: Error) => this.#options.fail("the file of the vote restriction cannot be used", error));
+  }
+
+  #scheduleCheck(): void {
+    if (!this.isActive || this.#isClosed || this.#timer !== null) return;
+    const check = async (): Promise<void> => {
+      if (this.isActive) await this.#check();
+      this.#timer = null;
+      this.#scheduleCheck();
+    };
+    const { clock } = this.#options.environment;
+    this.#timer = clock.setTimer(CHECK_INTERVAL_MS, () => this.#inOrder(check), { background: true });
+  }
+
+  async #check(): Promise<void> {
+    const { environment, logger, onLifted } = this.#options;
+    const stored = await readVoteRestriction(environment.disk, this.#directory);
+    if (!this.isActive || this.#isClosed) return;
+    if (stored?.isLifted !== true) return this.#remind();
+    this.#stored = stored;
+    logger.warn("the operator has allowed this server to vote with the data that it has");
+    onLifted();
+  }
+
+  /** Logs a wait once it has lasted from one check to the next, and then once a minute. */
+  #remind(): void {
+    const { explanation } = this;
+    const checks = explanation === this.#waiting.explanation ? this.#waiting.checks + 1 : 0;
+    this.#waiting = { explanation, checks };
+    if (explanation === undefined || checks % CHECKS_PER_REMINDER !== 1) return;
+    this.#options.logger.warn(`this server does not vote: ${explanation}. See docs/operations/repair.md`);
+  }
+}
+
+/** A cluster ID stays provisional while the ensemble has an Apache voter, so an epoch or any data counts too. */
+function showsEstablishedCluster({ extension, peerEpoch, zxid }: Notification): boolean {
+  return peerEpoch > 0 || zxid > 0 || extension?.clusterId !== undefined || extension?.isRestricted === true;
+}
