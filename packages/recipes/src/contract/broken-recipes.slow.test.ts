@@ -31,7 +31,11 @@ class Register {
     this.validate(zk, path, options);
     this.zk = zk;
     this.path = path;
-    this.acl = options.acl;
+    this.acl = this.keep(options.acl);
+  }
+
+  keep(acl: ACL[] | undefined): ACL[] | undefined {
+    return structuredClone(acl);
   }
 
   validate(zk: ZooKeeper, path: string, options: { acl?: ACL[] }): void {
@@ -244,6 +248,7 @@ const DEFECTS: [checkId: string, defect: string, expected: RegExp, overrides: Ov
     /shared ancestor/,
     beforeSet(({ zk, path, acl }) => withParent(zk, path, { acl, root: "/" }, () => zk.getData(path))),
   ],
+  ["changed options", "keeps the caller's ACL", /changed after the construction/, { keep: (acl) => acl }],
   ["no auth", "retries without a delay", /flooded/, retriesForever],
   ["no auth", "retries with a delay", /was retried/, retriesSlowly],
   ["no auth", "swallows errors", /expected NoAuthError/, swallowsErrors],
