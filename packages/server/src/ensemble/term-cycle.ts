@@ -259,7 +259,8 @@ export class TermCycle {
     const { repair, restriction } = this.#options;
     if (repair.isActive) return;
     if (phase.name === "electing") this.#startElection(phase.isExcluded);
-    if (phase.name === "inTerm" && restriction.isActive)
+    const { id, allKnownVoters } = this.#member.membership;
+    if (phase.name === "inTerm" && restriction.isActive && allKnownVoters.includes(id))
       this.#endTerm(phase, { reason: "this server has no data, and the cluster already exists", reload: false });
   }
 

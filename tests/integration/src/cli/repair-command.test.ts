@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { cp, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, recoverMember, startServer } from "@vivarium/server/internal/startup";
-import { listLogs, listSnapshots } from "@vivarium/server/internal/storage";
+import { listLogs, listSnapshots, restrictVote } from "@vivarium/server/internal/storage";
 import { ProcessEnsemble } from "@vivarium/test-support/processes";
 import { verifyData } from "../../../../packages/cli/dist/commands/migration/verify-data.js";
 import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
@@ -44,9 +45,11 @@ async function stoppedMember(t: TestContext, voters: number) {
 test("the commands of docs/operations/repair.md start a repair and undo it", async (t) => {
   const page = await readFile(new URL("../../../../docs/operations/repair.md", import.meta.url), "utf8");
   const { file, config, dataDir, files } = await stoppedMember(t, 3);
-  const [dryRunArgs = [], repairArgs = [], undoArgs = []] = [...page.matchAll(/^vivarium repair zoo\.cfg(.*)$/gm)].map(
-    ([, options = ""]) => [file, ...options.split(" ").filter(Boolean)],
-  );
+  const commands = page.slice(page.indexOf("## Repair a member manually")).matchAll(/^vivarium repair zoo\.cfg(.*)$/gm);
+  const [dryRunArgs = [], repairArgs = [], undoArgs = []] = [...commands].map(([, options = ""]) => [
+    file,
+    ...options.split(" ").filter(Boolean),
+  ]);
   const before = await files();
   assert.equal((await repair(...dryRunArgs)).code, 1);
   assert.deepEqual(await files(), before);
@@ -103,7 +106,29 @@ for (const { name, voters, expected } of [
   });
 }
 
+test("the command that a restricted member names lets it vote while it runs", async (t) => {
+  const { file, config, dataDir, files } = await stoppedMember(t, 3);
+  await restrictVote(new NodeDisk(), join(dataDir, "version-2"), { reason: "of a test", epochsLost: false });
+  const server = await startServer({ config, logger: silentLogger });
+  try {
+    const before = await files();
+    const reason = server.status().outOfService ?? "";
+    assert.match(reason, /waiting for servers 2 and 3/);
+    assert.ok(reason.includes(`vivarium repair ${file} --allow-vote --yes`), reason);
+    const preview = await repair(file, "--allow-vote");
+    assert.equal(preview.code, 1);
+    assert.match(preview.output, /only the missing voters have are lost/);
+    assert.doesNotMatch(await readFile(join(dataDir, "version-2", "voteRestriction"), "utf8"), /isLifted/);
+    assert.equal((await repair(file, "--allow-vote", "--yes")).code, 0);
+    while (server.status().outOfService !== undefined) await delay(10, undefined, { signal: t.signal });
+    assert.deepEqual(await files(), before);
+  } finally {
+    await server.stop();
+  }
+});
+
 const refusals = [
+  { name: "--allow-vote without a restriction", voters: 3, options: ["--allow-vote"], expected: /is not restricted/ },
   { name: "a standalone server", voters: 1, options: [], expected: /no quorum exists without it/ },
   { name: "one of two voters", voters: 2, options: [], expected: /no quorum exists without it/ },
   { name: "--undo without a repair", voters: 3, options: ["--undo"], expected: /has no unfinished repair/ },

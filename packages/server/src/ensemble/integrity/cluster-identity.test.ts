@@ -19,7 +19,7 @@ import {
   writeClusterId,
   writeSnapshot,
 } from "../../storage/index.ts";
-import { assertServes, corrupt, dataFiles, remove, VERSION_2, write } from "../testing/damaged-files.ts";
+import { allowVote, assertServes, corrupt, dataFiles, remove, VERSION_2, write } from "../testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "../testing/ensemble.ts";
 import { type Member, ZOO_CFG } from "../testing/member.ts";
 import { runStandalone } from "../testing/run-standalone.ts";
@@ -167,6 +167,7 @@ test("a fork is refused by a leader that received the common history as a snapsh
   await empty.kill();
   empty.wipe();
   for (const member of [behind, empty]) await member.start();
+  await allowVote(ensemble, empty);
   await ensemble.waitUntilServing();
   await write(ensemble, ["/more"]);
   await ensemble.assertConverged();

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { CreateMode } from "@vivarium/core/protocol";
 import { create, exists } from "@vivarium/test-support";
-import { liftVoteRestriction, readVoteRestriction } from "../../storage/index.ts";
 import {
+  allowVote,
   assertServes,
   dataFiles,
   ensembleWithData,
@@ -85,9 +85,7 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
         lose(damaged);
         await start(damaged, behind);
         await assertNobodyServes(ensemble);
-        const advice = new RegExp(
-          `waiting for server ${leader.id}\\b.*vivarium repair \\S*zoo.cfg --allow-vote --yes`,
-        );
+        const advice = new RegExp(`waiting for server ${leader.id}\\b.*vivarium repair \\S*zoo.cfg --allow-vote --yes`);
         assert.match(await ensemble.fourLetterWord(damaged, "srvr"), advice);
         assert.match(damaged.logged("warn").join("\n"), advice);
         await damaged.powerFailure();
@@ -156,9 +154,7 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
       lose(damaged);
       await start(damaged, behind);
       await assertNobodyServes(ensemble);
-      const { disk } = damaged;
-      const restriction = await ensemble.clock.runUntil(readVoteRestriction(disk, VERSION_2));
-      await ensemble.clock.runUntil(liftVoteRestriction(disk, VERSION_2, restriction ?? assert.fail("no file")));
+      await allowVote(ensemble, damaged);
       await ensemble.waitUntilServing();
       assert.equal(damaged.peer.status().clusterId?.id, clusterId?.id);
       assert.equal(await (await ensemble.client(damaged)).outcome(exists("/ephemeral")), "OK");

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { create, exists } from "@vivarium/test-support";
+import { liftVoteRestriction, readVoteRestriction } from "../../storage/index.ts";
 import { Ensemble, type EnsembleOptions } from "./ensemble.ts";
 import type { Member } from "./member.ts";
 
@@ -77,6 +78,14 @@ export async function restartDamaged(member: Member): Promise<void> {
   if (member.isUp) await member.stop();
   corrupt(member, /^snapshot\./);
   await member.start();
+}
+
+/** Does what `vivarium repair --allow-vote` does, once the running member has found that it may have lost writes. */
+export async function allowVote(ensemble: Ensemble, member: Member): Promise<void> {
+  const { disk } = member;
+  await ensemble.until("the vote is restricted", () => disk.contents().has(`${VERSION_2}/voteRestriction`));
+  const restriction = await ensemble.clock.runUntil(readVoteRestriction(disk, VERSION_2));
+  await ensemble.clock.runUntil(liftVoteRestriction(disk, VERSION_2, restriction ?? assert.fail("no restriction")));
 }
 
 export function repairStatus(member: Member): string | undefined {
