@@ -1,6 +1,7 @@
 /**
  * Vivarium's extension of the messages between servers. It follows the standard data of FOLLOWERINFO, OBSERVERINFO,
- * LEADERINFO and election notifications, where Apache ZooKeeper ignores extra bytes.
+ * LEADERINFO and election notifications, where Apache ZooKeeper ignores extra bytes. Between Vivarium servers, it can
+ * also be the data of SNAP and TRUNC.
  *
  *   standard data | "VIVA" | int capabilities | (int tag | int length | bytes)…
  *
@@ -77,6 +78,8 @@ const FIELDS = {
   hasLearner: { tag: 15, codec: bool },
   /** In a notification: the sender is in a long synchronous step, and may be silent on its quorum connections. */
   isBusy: { tag: 16, codec: bool },
+  /** In SNAP and TRUNC: the zxid of the sender's open digest alarm. */
+  digestAlarmZxid: { tag: 18, codec: number },
 } as const;
 
 type FieldName = keyof typeof FIELDS;

@@ -66,6 +66,11 @@ export class DigestAlarm {
     return this.#record !== null && !this.#record.isCopied;
   }
 
+  /** The zxid at which the alarm opened; undefined if it is closed. */
+  get zxid(): Zxid | undefined {
+    return this.#record?.zxid;
+  }
+
   get #directory(): string {
     return this.#options.storage.directories.snapshots;
   }
@@ -122,12 +127,17 @@ export class DigestAlarm {
   }
 
   #raise(record: DigestAlarmRecord): void {
-    const { disk, storage, logger } = this.#options;
+    const { disk, storage } = this.#options;
     if (this.#record === null) this.#removePreservedFiles();
     if (this.#record !== record) this.#store(record);
     this.#attempt("the files from before the digest alarm cannot be preserved; a purge will try again", () =>
       preserveIfAlarmIsOpen(disk, storage.directories),
     );
+    this.#logOpen(record);
+  }
+
+  #logOpen(record: DigestAlarmRecord): void {
+    const { storage, logger } = this.#options;
     const preserved = join(storage.directories.dataDir, PRESERVED_DIRECTORY);
     logger.error(DIGEST_ERRORS.alarm, { ...fieldsOf(record), reason: digestAlarmText(record), preserved });
   }
@@ -146,6 +156,28 @@ export class DigestAlarm {
     this.#options.logger.warn(
       "only the operator can close the digest alarm now, because a tree was copied to or from this server",
     );
+  }
+
+  /**
+   * Opens an alarm that only the operator can close, and preserves the files. Await it before a SNAP or TRUNC from a
+   * server with an open alarm changes them. See "A sync under a digest alarm" in docs/internals/quorum-protocol.md.
+   * @param zxid that of the other server's alarm
+   * @throws StorageError if the files are not protected, and must not be changed
+   */
+  async inherit(zxid: Zxid): Promise<void> {
+    const { disk, storage, isEnabled } = this.#options;
+    if (!isEnabled) return;
+    const isNew = this.#record === null;
+    const record = { ...(this.#record ?? { state: "mismatch", zxid, isInherited: true }), isCopied: true } as const;
+    this.#record = record;
+    const saved = storage.exclusively(async () => {
+      if (isNew) await removePreservedFiles(disk, storage.directories);
+      await writeDigestAlarm(disk, this.#directory, record);
+      await preserveIfAlarmIsOpen(disk, storage.directories);
+    });
+    this.#saved = saved.catch(() => {});
+    await saved;
+    if (isNew) this.#logOpen(record);
   }
 
   /** Call this before a learner syncs from this server. If its log ends before a possible gap, it copies that gap. */

@@ -26,6 +26,8 @@ export interface DigestAlarmRecord {
   readonly cause?: "quorum" | undefined;
   /** True if a tree was copied to or from this server during the alarm. Only the operator can then close it. */
   readonly isCopied?: boolean | undefined;
+  /** True if the alarm came with a SNAP or TRUNC sync. `zxid` is then that of the sender's alarm. */
+  readonly isInherited?: boolean | undefined;
   /** Where the difference was found. */
   readonly zxid: Zxid;
 }
@@ -42,14 +44,20 @@ export async function readDigestAlarm(disk: Disk, directory: string): Promise<Di
   const zxid = Number.parseInt(hex, 16);
   if (state === "mismatch" || state === "disputed" || (state === "quarantined" && cause === "gap")) {
     const causes = cause?.split("_") ?? [];
-    return { state: causes.includes("gap") ? "gap" : "mismatch", zxid, isCopied: causes.includes("copied") };
+    return {
+      state: causes.includes("gap") ? "gap" : "mismatch",
+      zxid,
+      isCopied: causes.includes("copied"),
+      ...(causes.includes("inherited") && { isInherited: true }),
+    };
   }
   return { state: "quarantined", cause: cause === "quorum" ? cause : undefined, zxid };
 }
 
 /** Describes an alarm, as a sentence without a full stop. */
-export function digestAlarmText({ state, cause, zxid }: DigestAlarmRecord): string {
+export function digestAlarmText({ state, cause, zxid, isInherited }: DigestAlarmRecord): string {
   const at = `at zxid 0x${zxidHex(zxid)}`;
+  if (state === "mismatch" && isInherited) return `it has synced from a server whose digest alarm opened ${at}`;
   if (state === "mismatch") return `the tree did not match the digest in the log ${at}`;
   if (state === "gap") return `its replay may have crossed a gap in the log before zxid 0x${zxidHex(zxid)}`;
   if (cause === "quorum") return `it is quarantined because a quorum agreed on a different digest ${at}`;
@@ -62,7 +70,10 @@ export async function writeDigestAlarm(disk: Disk, directory: string, alarm: Dig
   if (alarm === null) return removeFile(disk, path);
   // Builds that voted on digests accept any cause, but take an unknown state or line for a quarantine.
   const state = alarm.state === "gap" ? "mismatch" : alarm.state;
-  const causes = [alarm.cause, alarm.state === "gap" && "gap", alarm.isCopied && "copied"].filter(Boolean);
+  const { cause, isInherited, isCopied } = alarm;
+  const causes = [cause, alarm.state === "gap" && "gap", isInherited && "inherited", isCopied && "copied"].filter(
+    Boolean,
+  );
   const causeLine = causes.length === 0 ? "" : `cause=${causes.join("_")}\n`;
   return writeFileAtomically(disk, path, `state=${state}\nzxid=0x${zxidHex(alarm.zxid)}\n${causeLine}`);
 }

@@ -74,7 +74,12 @@ export {
   newHistoryEpoch,
   startNewHistory,
 } from "./new-history.ts";
-export { PRESERVED_DIRECTORY, preserveIfAlarmIsOpen, removePreservedFiles } from "./preserved-files.ts";
+export {
+  measurePreservedFiles,
+  PRESERVED_DIRECTORY,
+  preserveIfAlarmIsOpen,
+  removePreservedFiles,
+} from "./preserved-files.ts";
 export { findPurgeable, MIN_SNAP_RETAIN_COUNT, purgeFiles } from "./purge.ts";
 export {
   listQuarantines,

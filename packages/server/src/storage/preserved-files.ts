@@ -78,14 +78,32 @@ export function isPreserved(disk: Disk, path: string): Promise<boolean> {
   return exists(disk, preservedPath(path));
 }
 
+/**
+ * Measures the files that were preserved from a version-2 directory.
+ * @returns null if there are none
+ * @throws StorageError
+ */
+export async function measurePreservedFiles(
+  disk: Disk,
+  versionDirectory: string,
+): Promise<{ directory: string; count: number; sizeBytes: number } | null> {
+  const directory = placeOf(versionDirectory);
+  const files = await filesIn(disk, directory);
+  let sizeBytes = 0;
+  for (const { path } of files) sizeBytes += (await disk.stat(path))?.sizeBytes ?? 0;
+  return files.length === 0 ? null : { directory, count: files.length, sizeBytes };
+}
+
+async function filesIn(disk: Disk, place: string): Promise<{ path: string }[]> {
+  return (await exists(disk, place)) ? [...(await listSnapshots(disk, place)), ...(await listLogs(disk, place))] : [];
+}
+
 /** Deletes the preserved files, if there are any. @throws StorageError */
 export async function removePreservedFiles(disk: Disk, directories: DataDirectories): Promise<void> {
   const operation = "removing the files that an earlier digest alarm preserved";
   const note = notePath(directories);
   if (await exists(disk, note)) await unlinkDurably(disk, note, operation);
   for (const place of placesOf(directories)) {
-    if (!(await exists(disk, place))) continue;
-    const files = [...(await listSnapshots(disk, place)), ...(await listLogs(disk, place))];
-    for (const { path } of files) await unlinkDurably(disk, path, operation);
+    for (const { path } of await filesIn(disk, place)) await unlinkDurably(disk, path, operation);
   }
 }

@@ -19,6 +19,7 @@ import {
   RevalidateReply,
   RevalidateRequest,
   Role,
+  readExtension,
   readLeaderExtension,
   withExtension,
   type Zxid,
@@ -27,7 +28,7 @@ import {
 } from "@vivarium/core/protocol";
 import { LearnerHistory } from "./learner-history.ts";
 import type { LearnerInput, LearnerOptions, LearnerOutput, SyncStage } from "./learner-io.ts";
-import { checkZxid, designatedLeader, entryOf, isTxnPacket } from "./packet-content.ts";
+import { checkAlarmZxid, checkZxid, designatedLeader, entryOf, isTxnPacket } from "./packet-content.ts";
 import { checkLeaderCluster, checkLeaderEpoch } from "./refusal.ts";
 import { SyncRate } from "./sync-rate.ts";
 
@@ -70,6 +71,7 @@ export class Learner {
   #phase: LearnerPhase = LearnerPhase.discovery;
   #epoch = 0;
   #leaderExtension: QuorumExtension | null = null;
+  #masterAlarmZxid: Zxid | undefined;
   /** Whether both ends have announced `Capability.cumulativePackets`. */
   #isCumulative = false;
   /** The input that must arrive before queued packets are processed. */
@@ -124,6 +126,11 @@ export class Learner {
    */
   get leaderExtension(): QuorumExtension | null {
     return this.#leaderExtension;
+  }
+
+  /** The zxid of the digest alarm that SNAP or TRUNC has reported, if any. */
+  get masterAlarmZxid(): Zxid | undefined {
+    return this.#masterAlarmZxid;
   }
 
   get isServing(): boolean {
@@ -329,6 +336,8 @@ export class Learner {
     this.#phase = LearnerPhase.syncing;
     this.#target = zxid;
     if (type === QuorumPacketType.DIFF) return;
+    this.#masterAlarmZxid = readExtension(packet.data, 0)?.digestAlarmZxid;
+    checkAlarmZxid(this.#masterAlarmZxid);
     if (type === QuorumPacketType.TRUNC) {
       this.#busy = "truncated";
       this.#outputs.push({ type: "truncate", zxid });

@@ -76,3 +76,9 @@ export function newLeaderPacket(zxid: Zxid, membership: string): QuorumPacket {
   utf8Write(membership, bytes, 0);
   return quorumPacket(QuorumPacketType.NEWLEADER, zxid, bytes);
 }
+
+/** @throws ProtocolError if the zxid of a digest alarm is one that this server could not read back from its alarm file */
+export function checkAlarmZxid(zxid: Zxid | undefined): void {
+  if (zxid !== undefined && zxid < 0)
+    throw new ProtocolError(`the sync reports a digest alarm at invalid zxid ${zxid}`);
+}

@@ -1,3 +1,5 @@
+import type { Disk } from "@vivarium/core/runtime";
+import { measurePreservedFiles } from "@vivarium/server/internal/storage";
 import { bytesText, type Finding, plural } from "./finding.ts";
 
 export interface DirectoryInfo {
@@ -10,6 +12,21 @@ export interface DirectoryInfo {
   /** Whether autopurge is enabled. Undefined if no configuration file was given. */
   readonly isPurged: boolean | undefined;
   readonly nowMs: number;
+  /** The result of {@link describePreservedFiles}. */
+  readonly preserved?: readonly string[];
+}
+
+/** Describes the files that a digest alarm has preserved from these version-2 directories, which no purge deletes. */
+export async function describePreservedFiles(disk: Disk, directories: readonly string[]): Promise<string[]> {
+  const lines: string[] = [];
+  for (const directory of new Set(directories)) {
+    const preserved = await measurePreservedFiles(disk, directory);
+    if (preserved === null) continue;
+    lines.push(
+      `${preserved.directory} holds ${plural(preserved.count, "file")} (${bytesText(preserved.sizeBytes)}) that a digest alarm has preserved. They may be the only good copy, so move them to another disk if you need the space. See docs/operations/digests.md.`,
+    );
+  }
+  return lines;
 }
 
 const DAY_MS = 24 * 3600 * 1000;
@@ -26,7 +43,7 @@ const MANY_SNAPSHOTS = 20;
 
 /** Reports a disk that is filling up, with an estimate of when it will be full, and snapshots that are not purged. */
 export function diskFindings(info: DirectoryInfo): Finding[] {
-  const { directory, freeBytes, totalBytes, snapshotCount, isPurged, nowMs } = info;
+  const { directory, freeBytes, totalBytes, snapshotCount, isPurged, nowMs, preserved = [] } = info;
   const findings: Finding[] = [];
   const fullAt = isPurged === true ? undefined : fullAtMs(info);
   const isSoon = fullAt !== undefined && fullAt - nowMs < SOON_MS;
@@ -41,7 +58,11 @@ export function diskFindings(info: DirectoryInfo): Finding[] {
         date === undefined
           ? "The disk is nearly full. The server exits when it runs out of space."
           : `At the current rate, the disk will be full on ${date} UTC. The server exits when it runs out of space.`,
-      evidence: [space, ...(fullAt === undefined ? [] : [`${bytesText(rateOf(info) * DAY_MS)} are written per day.`])],
+      evidence: [
+        space,
+        ...(fullAt === undefined ? [] : [`${bytesText(rateOf(info) * DAY_MS)} are written per day.`]),
+        ...preserved,
+      ],
       remedy:
         "Set autopurge.purgeInterval=1 if purging is off, delete files that do not belong to ZooKeeper, or use a larger disk.",
     });

@@ -9,6 +9,7 @@ import { buffer, number, ustring } from "@vivarium/core/jute";
 import { OPEN_ACL_UNSAFE, type SnapshotSource, StatPersisted } from "@vivarium/core/protocol";
 import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Compression, writeSnapshot } from "@vivarium/server/internal/storage";
+import { run } from "../../run.ts";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { removeAtExit } from "../../testing/remove-at-exit.ts";
@@ -153,6 +154,26 @@ test("a disk that is filling up is reported with the date when it will be full",
   assert.deepEqual(diskFindings({ ...info, files, freeBytes: 99e9 }), []);
   assert.deepEqual(diskFindings({ ...info, files, freeBytes: 15e9, isPurged: true }), []);
   assert.match(diskFindings({ ...info, files, freeBytes: 5e9, isPurged: true })[0]?.cause ?? "", /nearly full/);
+  const [full] = diskFindings({ ...info, files, freeBytes: 0, isPurged: true, preserved: ["Preserved files."] });
+  assert.equal(full?.evidence.at(-1), "Preserved files.");
+});
+
+test("the doctor, and a server whose disk is full, name the preserved files and their size", async () => {
+  const dataDir = join(await folderWithData(), "data");
+  const preserved = join(dataDir, "preserved", "version-2");
+  await mkdir(preserved, { recursive: true });
+  for (const name of ["log.1", "snapshot.0"]) await writeFile(join(preserved, name), new Uint8Array(1024));
+  await writeFile(join(dataDir, "version-2", "digestAlarm"), "state=mismatch\nzxid=0x1\ncause=inherited_copied\n");
+  const expected = /preserved\W+version-2 holds 2 files \(2\.0 KiB\)/;
+  const { text } = await examine(dataDir);
+  assert.match(text, /synced from a server whose digest alarm opened at zxid 0x1/);
+  assert.match(text, expected);
+
+  const terminal = new FakeTerminal();
+  const startServer = () => Promise.reject(Object.assign(new Error("no space"), { code: "ENOSPC" }));
+  const args = ["server", "--port", "2181", "--data-dir", dataDir];
+  assert.equal(await run({ args, terminal, version: "0", program: "vivarium", startServer }), 75);
+  assert.match(terminal.errors, expected);
 });
 
 /** Problems that cannot be injected without harming the test machine. */

@@ -19,7 +19,7 @@ import {
   readWatermark,
   StorageError,
 } from "@vivarium/server/internal/storage";
-import { type DirectoryInfo, diskFindings } from "./disk-space.ts";
+import { type DirectoryInfo, describePreservedFiles, diskFindings } from "./disk-space.ts";
 import {
   couldNotCheck,
   DIGEST_ADVICE,
@@ -150,7 +150,7 @@ const COPIED_TREE = "A tree was copied to or from this server since then, so the
 const QUARANTINE_ADVICE =
   "Do not delete any files. Compare the other members by running vivarium doctor with their addresses. Then decide whether to keep their data or this server's, as docs/operations/digests.md describes.";
 
-async function digestAlarm({ snapshots }: Pick<ExaminedFiles, "snapshots">): Promise<Diagnosis> {
+async function digestAlarm({ snapshots, logs = snapshots }: { snapshots: string; logs?: string }): Promise<Diagnosis> {
   const alarm = await readDigestAlarm(disk, snapshots);
   if (alarm === null) return toDiagnosis();
   const isQuarantined = alarm.state === "quarantined";
@@ -161,7 +161,11 @@ async function digestAlarm({ snapshots }: Pick<ExaminedFiles, "snapshots">): Pro
     cause: isQuarantined
       ? "This server is quarantined, so it refuses to start."
       : "This server's digest alarm is open.",
-    evidence: [`${digestAlarmText(alarm)}.`, ...(alarm.isCopied ? [COPIED_TREE] : [])],
+    evidence: [
+      `${digestAlarmText(alarm)}.`,
+      ...(alarm.isCopied ? [COPIED_TREE] : []),
+      ...(await describePreservedFiles(disk, [snapshots, logs])),
+    ],
     remedy: isQuarantined ? QUARANTINE_ADVICE : DIGEST_ADVICE,
   });
 }
@@ -323,6 +327,7 @@ async function directoryInfoOf(directory: string, isPurged: boolean | undefined)
     totalBytes: blocks * bsize,
     files: stats.flatMap((stat) => (stat === null ? [] : [stat])),
     snapshotCount: (await listSnapshots(disk, directory)).length,
+    preserved: await describePreservedFiles(disk, [directory]),
   };
 }
 

@@ -5,6 +5,7 @@ import {
   type LogFields,
   type Logger,
   type LogLevel,
+  NodeDisk,
   openLogFile,
   textFormat,
 } from "@vivarium/core/runtime";
@@ -60,9 +61,11 @@ export async function serverCommand(
   };
   const signals = new StopSignals(terminal, logger, line.has("until-input-ends"));
   let describe: (() => LogFields) | undefined;
+  let directories: Pick<ServerConfig, "dataDir" | "dataLogDir"> | undefined;
   surviveSignals(terminal, { logger: loggerAt("info"), describe: () => ({ version, ...describe?.() }) });
   try {
     const { config, warnings, environmentFiles, kerberosVariables } = await readConfig(line);
+    directories = config;
     Object.assign(process.env, kerberosVariables);
     for (const file of environmentFiles) logger.info("read an environment file", { file });
     for (const problem of warnings) logger.warn(formatProblem(problem));
@@ -81,7 +84,10 @@ export async function serverCommand(
     logger.info("stopped");
     return ExitCode.ok;
   } catch (error) {
-    return reportFailure(error, report);
+    const exitCode = reportFailure(error, report);
+    if (exitCode === ExitCode.diskFull && directories !== undefined)
+      report(await preservedFilesIn(directories), undefined);
+    return exitCode;
   } finally {
     signals.unsubscribe();
   }
@@ -186,4 +192,12 @@ function reportFailure(error: unknown, report: Report): ExitCode {
   const diskFull = isDiskFull(error);
   report(lines, expected || diskFull ? undefined : error);
   return diskFull ? ExitCode.diskFull : exitCode;
+}
+
+/** Describes the files that a digest alarm has preserved. A failure to list them must not hide the server's error. */
+async function preservedFilesIn(directories: Pick<ServerConfig, "dataDir" | "dataLogDir">): Promise<string[]> {
+  const { DataDirectories } = await import("@vivarium/server/internal/storage");
+  const { describePreservedFiles } = await import("../doctor/disk-space.ts");
+  const { snapshots, logs } = new DataDirectories(directories);
+  return describePreservedFiles(new NodeDisk(), [snapshots, logs]).catch(() => []);
 }

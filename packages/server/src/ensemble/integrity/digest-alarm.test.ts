@@ -224,9 +224,23 @@ for (const [description, cause] of copies) {
   });
 }
 
-test("a truncation does not change a preserved log", async (t) => {
-  const ensemble = await start(t);
-  const { leader } = ensemble;
+/** Opens an alarm whose zxid no digest reaches, so that it also stays open on a follower. */
+const openAlarm = ({ peer }: Member) => peer.database.digestAlarm.mismatched(0x7f_0000_0001);
+const contains = (files: Iterable<[string, Uint8Array]>, text: string) =>
+  [...files].some(([, bytes]) => Buffer.from(bytes).includes(text));
+const SNAP_ONLY = { snapshotSizeFactor: -1, "observerMaster.sizeLimit": 1 };
+
+/** Stops a member, which then needs a SNAP sync. */
+async function fallBehind(ensemble: Ensemble, member: Member): Promise<void> {
+  await member.stop();
+  const client = await ensemble.client(ensemble.leader);
+  for (let count = 0; count < 600; count++) client.send(create("/a"));
+  await client.call(create("/while-away"));
+  await ensemble.settle();
+}
+
+/** Stops the leader with /truncated in its log only, so that it needs a TRUNC sync. */
+async function leaveUncommittedWrite(ensemble: Ensemble, leader: Member): Promise<void> {
   const client = await ensemble.client(leader);
   await ensemble.settle();
   ensemble.isolate(leader);
@@ -234,11 +248,124 @@ test("a truncation does not change a preserved log", async (t) => {
   await ensemble.settle();
   await leader.kill();
   ensemble.heal();
-  await leader.write(ALARM_FILE, "state=mismatch\nzxid=0x100000001\ncause=copied\n");
   await ensemble.run(SETTLE_MS);
+}
+
+for (const [description, options, id] of learners.filter(([, { hidesExtension }]) => !hidesExtension)) {
+  test(`${description} preserves its files once for all snapshots from a server with an alarm`, async (t) => {
+    const ensemble = await start(t, { ...options, settings: { ...options.settings, ...SNAP_ONLY } });
+    const member = ensemble.member(id);
+    await fallBehind(ensemble, member);
+    for (const other of ensemble.up) openAlarm(other);
+    await startAll(ensemble, [id]);
+    const preserved = preservedFiles(member);
+    assert.deepEqual([contains(preserved, "/a"), contains(preserved, "/while-away")], [true, false]);
+    assert.equal(await member.read(ALARM_FILE), "state=mismatch\nzxid=0x7f00000001\ncause=inherited_copied\n");
+
+    await fallBehind(ensemble, member);
+    await startAll(ensemble, [id]);
+    await write(ensemble, "/matches");
+    await ensemble.run(SETTLE_MS);
+    assert.deepEqual([alarmOf(member), preservedFiles(member)], ["mismatch", preserved]);
+    await member.stop();
+    await acceptData(ensemble, member);
+    assert.equal(alarmOf(member), "closed");
+  });
+}
+
+const harmlessSyncs: readonly [about: string, cause: (ensemble: Ensemble, member: Member) => Promise<unknown>][] = [
+  ["a DIFF sync", (ensemble, member) => member.stop().then(() => write(ensemble, "/b"))],
+  ["the sync of an empty member", (ensemble, member) => fallBehind(ensemble, member).then(() => member.wipe())],
+  ["an automatic repair", (ensemble, member) => fallBehind(ensemble, member).then(() => remove(member, /^snapshot\./))],
+  [
+    "a SNAP sync with digest.onMismatch=log",
+    (ensemble, member) => {
+      member.settings = { "digest.onMismatch": "log" };
+      return fallBehind(ensemble, member);
+    },
+  ],
+];
+
+for (const [description, cause] of harmlessSyncs) {
+  test(`${description} does not pass on the leader's alarm`, async (t) => {
+    const ensemble = await start(t, { settings: SNAP_ONLY });
+    const member = ensemble.member(1);
+    await cause(ensemble, member);
+    openAlarm(ensemble.leader);
+    await startAll(ensemble, [1]);
+    await ensemble.waitUntilServing();
+    assert.deepEqual([alarmOf(member), preservedFiles(member)], ["closed", []]);
+  });
+}
+
+test("an alarm that opens on the leader after LEADERINFO reaches the learner", async (t) => {
+  const ensemble = await start(t, { settings: SNAP_ONLY });
+  const member = ensemble.member(1);
+  await fallBehind(ensemble, member);
+  const { leader } = ensemble;
+  const source = leader.tree.snapshotSource.bind(leader.tree);
+  leader.tree.snapshotSource = () => {
+    ensemble.clock.defer(() => openAlarm(leader));
+    return source();
+  };
+  await startAll(ensemble, [1]);
+  assert.deepEqual(states(ensemble), [mismatch, healthy, mismatch]);
+  assert.equal(contains(preservedFiles(member), "/while-away"), false);
+});
+
+for (const [mode, leave, ownWrite] of [
+  ["SNAP", fallBehind, "/a"],
+  ["TRUNC", leaveUncommittedWrite, "/truncated"],
+] as const) {
+  /** Returns a stopped member whose next sync comes from a leader with an alarm. */
+  async function beforeSync(t: TestContext): Promise<[Ensemble, Member]> {
+    const ensemble = await start(t, { settings: SNAP_ONLY });
+    const member = mode === "SNAP" ? ensemble.member(1) : ensemble.leader;
+    await leave(ensemble, member);
+    openAlarm(ensemble.leader);
+    return [ensemble, member];
+  }
+
+  for (const [operation, path] of [
+    ["rename", /digestAlarm/],
+    ["link", /./],
+    ["rename", /README/],
+  ] as const) {
+    test(`a learner stores no ${mode} under an alarm until the ${operation} of ${path} has succeeded`, async (t) => {
+      const [ensemble, member] = await beforeSync(t);
+      const history = () => [...dataFiles(member)].filter(([name]) => /version-2\/(log|snapshot)\./.test(name));
+      let before: unknown;
+      member.disk.fault = (failing, file) => {
+        if (failing !== operation || !path.test(file)) return null;
+        before ??= history();
+        return "ENOSPC";
+      };
+      await startAll(ensemble, [member.id]);
+      await assert.rejects(member.peer.stopped, { name: "StorageError" });
+      assert.deepEqual(history(), before);
+
+      await member.powerFailure();
+      member.disk.fault = () => null;
+      await startAll(ensemble, [member.id]);
+      await write(ensemble, "/matches");
+      await ensemble.run(SETTLE_MS);
+      assert.deepEqual([alarmOf(member), member.tree.digest()], ["mismatch", ensemble.leader.tree.digest()]);
+      const preserved = preservedFiles(member);
+      assert.deepEqual([contains(preserved, ownWrite), contains(preserved, "/while-away")], [true, false]);
+    });
+  }
+}
+
+test("a truncation does not change a preserved log", async (t) => {
+  const ensemble = await start(t);
+  const { leader } = ensemble;
+  await leaveUncommittedWrite(ensemble, leader);
+  await leader.write(ALARM_FILE, "state=mismatch\nzxid=0x100000001\ncause=copied\n");
   await startAll(ensemble, [leader.id]);
-  const hasWrite = ([, bytes]: [string, Uint8Array]) => Buffer.from(bytes).includes("/truncated");
-  assert.deepEqual([[...dataFiles(leader)].some(hasWrite), preservedFiles(leader).some(hasWrite)], [false, true]);
+  assert.deepEqual(
+    [contains(dataFiles(leader), "/truncated"), contains(preservedFiles(leader), "/truncated")],
+    [false, true],
+  );
 });
 
 test("digest.onMismatch=log only counts a mismatch", async (t) => {

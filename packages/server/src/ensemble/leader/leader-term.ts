@@ -190,6 +190,8 @@ export class LeaderTerm implements Term {
         peer.stats.recordLearnerWrite(serverId, packets, waitedMs);
       },
     });
+    database.digestAlarm.onOpened = () =>
+      this.#streams.abandonSnapshots("a digest alarm has opened, which the next sync will report");
     this.#flow = new LeaderFlow({
       ...peer,
       clock,
@@ -245,6 +247,7 @@ export class LeaderTerm implements Term {
     this.#driver.stop();
     this.#flow.stop();
     this.#peer.database.computesDigests = false;
+    this.#peer.database.digestAlarm.onOpened = () => {};
     this.#server?.committer.stop();
     this.#forwardedQueue?.stop();
     this.#expiry?.stop();

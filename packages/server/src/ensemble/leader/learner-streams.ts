@@ -8,6 +8,7 @@ import {
   quorumPacketName,
   readLearnerExtension,
   readLearnerInfo,
+  withExtension,
   type Zxid,
   zxidCounter,
   zxidEpoch,
@@ -96,6 +97,8 @@ export class LearnerStreams {
   readonly #serverIds = new Map<Link, number>();
   /** The links that wait for a read of the log on disk. */
   readonly #reading = new Set<Link>();
+  /** The links on which a snapshot is being sent. */
+  readonly #sendingSnapshot = new Set<Link>();
   /** The links that `throttleNonVoters` has paused. */
   readonly #paused = new Set<Link>();
   /**
@@ -331,7 +334,8 @@ export class LearnerStreams {
 
   #send(to: readonly Link[], packet: BorrowedPacket): void {
     assertDurableBeforeSent(packet, this.#options.database.storage, zxidEpoch(packet.zxid));
-    for (const link of to) this.#streams.get(link)?.send(packet);
+    const overwrites = packet.type === QuorumPacketType.SNAP || packet.type === QuorumPacketType.TRUNC;
+    for (const link of to) this.#streams.get(link)?.send(overwrites ? this.#withDigestAlarm(link, packet) : packet);
     switch (packet.type) {
       case QuorumPacketType.DIFF:
       case QuorumPacketType.TRUNC:
@@ -345,6 +349,18 @@ export class LearnerStreams {
         for (const link of to) this.#syncs.get(link)?.upToDateQueued();
         return;
     }
+  }
+
+  /** Adds this server's open digest alarm to SNAP or TRUNC, so that a Vivarium learner preserves its files. */
+  #withDigestAlarm(link: Link, packet: BorrowedPacket): BorrowedPacket {
+    const digestAlarmZxid = this.#options.database.digestAlarm.zxid;
+    if (digestAlarmZxid === undefined || !this.#handlers.learners.hasExtension(link)) return packet;
+    return { ...packet, data: withExtension(new Uint8Array(0), { capabilities: 0, digestAlarmZxid }) };
+  }
+
+  /** Disconnects the learners to which a snapshot is being sent. They have not received NEWLEADER, and store nothing. */
+  abandonSnapshots(reason: string): void {
+    for (const link of this.#sendingSnapshot) this.close(link, reason);
   }
 
   /** @param type DIFF, TRUNC or SNAP */
@@ -393,7 +409,9 @@ export class LearnerStreams {
     const source = database.tree.snapshotSource();
     stats.snapshotsSent++;
     stats.snapshotSyncsInFlight.add(learners.counts.snapSyncsInProgress);
-    work.track(stream.sendSnapshot(source), {
+    this.#sendingSnapshot.add(link);
+    const sent = stream.sendSnapshot(source).finally(() => this.#sendingSnapshot.delete(link));
+    work.track(sent, {
       done: () => input({ type: "snapshotSent", link }),
       failed: (error) => stream.close(`the snapshot could not be sent: ${error.message}`),
     });

@@ -36,6 +36,8 @@ export class SyncingLearner {
   readonly progress: IncomingSync;
   readonly #options: SyncingLearnerOptions;
   readonly #marks: HistoryMarks;
+  /** Whether this server reports a history. One that is empty or under repair has no files that a sync could destroy. */
+  readonly #hasData: boolean;
   #hasSentInfo = false;
   #hasUnstoredSnapshot = false;
 
@@ -43,6 +45,7 @@ export class SyncingLearner {
     const { memberLog, input } = options;
     this.#options = options;
     this.#marks = memberLog.newMarks();
+    this.#hasData = memberLog.committed.last > 0;
     this.progress = new IncomingSync({ ...options, onReceived: (bytes) => input({ type: "syncProgress", bytes }) });
   }
 
@@ -64,12 +67,22 @@ export class SyncingLearner {
       case "refused":
         return this.#onRefused(output.refusal, { isAlarm: true });
       case "truncate":
-        return this.#truncate(output.zxid);
+        return this.#overwrite(() => this.#truncate(output.zxid));
       case "receiveSnapshot":
         return this.#receiveSnapshot(output.zxid);
       case "storeSnapshot":
-        return this.#storeSnapshot(output.zxid);
+        return this.#overwrite(() => this.#storeSnapshot(output.zxid));
     }
+  }
+
+  /** Runs a step that discards this server's data. If the master's data is in doubt, the files are preserved first. */
+  #overwrite(step: () => void): void {
+    const { machine, database, work } = this.#options;
+    const { masterAlarmZxid } = machine;
+    if (masterAlarmZxid === undefined || !this.#hasData) return step();
+    const problem =
+      "the leader or observer master has an open digest alarm, and this server's files cannot be preserved";
+    work.trackWrite(database.digestAlarm.inherit(masterAlarmZxid), problem, step);
   }
 
   #truncate(zxid: Zxid): void {
