@@ -212,13 +212,13 @@ export class Round {
 
   /**
    * An alarm for a wrong digest of an Apache leader closes within a tick. It stays open if the member becomes the leader
-   * or takes part in a snapshot sync before that (docs/operations/digests.md).
+   * or takes part in a snapshot sync before that, and SNAP and TRUNC pass it on (docs/operations/digests.md).
    */
   #mayKeepAlarm(member, leader) {
     const record = readFileSync(join(member.dataDir, "version-2", "digestAlarm"), "utf8");
     const zxid = /^state=mismatch\nzxid=(\w+)/.exec(record)?.[1];
     if (zxid === undefined || !this.#apacheEpochs.has(BigInt(zxid) >> 32n)) return false;
-    return member === leader || record.includes("cause=copied");
+    return member === leader || /^cause=(inherited_)?copied$/m.test(record);
   }
 
   async #compare() {
