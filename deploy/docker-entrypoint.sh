@@ -29,6 +29,7 @@ create() {
   (umask 027 && cat >"$1")
   # The server runs as user 1000. Ignore a failed chown: such a container cannot switch to that user either.
   [ "$(id -u)" != 0 ] || chown 1000 "$1" 2>/dev/null || true
+  sync "$1"
 }
 
 membership='^(server\.|group\.|weight\.|peerType|dynamicConfigFile)'
@@ -62,7 +63,6 @@ generate_on_data_volume() {
   else
     { echo "# membership: $(settings | checksum)" && settings; } | create "$file.new"
   fi
-  sync "$file.new"
   mv "$file.new" "$file"
 }
 

@@ -119,7 +119,7 @@ function isTruncated({ members, version }: VersionedMembership, { id, backup, va
 /** The message and hint for a truncated dynamic file. */
 export const TRUNCATED_DYNAMIC_FILE = {
   message: "the file lists this server as the only voter, but the ensemble had others: it appears to be truncated",
-  hint: "Restore it from another server. To run this server alone, replace dynamicConfigFile in zoo.cfg with its server line.",
+  hint: "Restore it from another server. To run this server alone, replace dynamicConfigFile in zoo.cfg with its server line, and run `vivarium recover`.",
 };
 
 /** Whether server `id` is the only voter. */

@@ -164,6 +164,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       onFlushed: supervised((zxid) => this.#cycle?.term?.flushed(zxid), this.termination.fault),
       whileBusy: () => this.#cycle?.longSteps.whileBusy(),
       onFatal: fail,
+      isServer: true,
       checkBeforePurge: async (tree) => checkAgainstData(config, tree),
     });
     this.openDatabase = database;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { describe, test } from "node:test";
 import { zxidEpoch } from "@vivarium/core/protocol";
+import { dataOf, getData, setData } from "@vivarium/test-support";
 import {
   assertServes,
   corrupt,
@@ -15,6 +16,7 @@ import {
 } from "../ensemble/testing/damaged-files.ts";
 import type { Ensemble } from "../ensemble/testing/ensemble.ts";
 import type { Member } from "../ensemble/testing/member.ts";
+import { Compression, writeSnapshot } from "../storage/index.ts";
 import { acceptData } from "./accept-data.ts";
 
 type Files = ReadonlyMap<string, Uint8Array>;
@@ -220,3 +222,83 @@ for (const directory of [VERSION_2, "/logs/version-2"]) {
     await ensemble.end();
   });
 }
+
+/**
+ * A stopped ensemble in which member 1 wrote two snapshots during writes to `/n0`, and then got an older log back.
+ * @param unlogged how many writes that log lacks from before the snapshots began
+ */
+async function snapshotsAheadOfLog(unlogged: number, rollback: Rollback) {
+  const ensemble = await ensembleWithData({ settings: { dataLogDir: "/logs" } });
+  const { clock } = ensemble;
+  const member = ensemble.member(1);
+  const client = await ensemble.client(member);
+  await client.call(setData("/n0", "logged"));
+  await ensemble.assertConverged();
+  const before = ensemble.members.map(dataFiles);
+  const loggedZxid = member.tree.lastProcessedZxid;
+  for (let count = 0; count < unlogged; count++) await client.call(setData("/n0", "not logged"));
+  for (let count = 0; count < 2; count++) {
+    const source = member.tree.snapshotSource();
+    await client.call(setData("/n0", "only in the snapshot"));
+    const location = { disk: member.disk, clock, directory: VERSION_2, unfinishedSuffix: "0" };
+    const format = { compression: Compression.none, lastProcessedZxid: true };
+    const { signal } = new AbortController();
+    await clock.runUntil(writeSnapshot(source, { ...location, ...format, signal, onComplete() {} }));
+  }
+  for (const each of ensemble.members) await each.stop();
+  const after = dataFiles(member);
+  for (const each of ensemble.members) putBack(each, before[each.id - 1] as Files);
+  putBack(member, rollback(before[0] as Files, after));
+  return { ensemble, member, loggedZxid };
+}
+
+const isSnapshot = (path: string) => basename(path).startsWith("snapshot.");
+
+describe("snapshots that are ahead of the log give way to an older one, also after a crash at any disk operation", () => {
+  const cases = [
+    { name: "they began at the end of the log", unlogged: 0, rollback: older(isInLogDir) },
+    { name: "they began after the end of the log", unlogged: 2, rollback: older(isInLogDir) },
+    { name: "no other file shows the rollback", unlogged: 0, rollback: older((path) => !isSnapshot(path)) },
+  ];
+  for (const { name, unlogged, rollback } of cases) {
+    test(name, async () => {
+      const { ensemble, member, loggedZxid } = await snapshotsAheadOfLog(unlogged, rollback);
+      const files = ensemble.members.map(dataFiles);
+      const preview = await accept(ensemble, member, false);
+      assert.deepEqual([preview.lastZxid, preview.isFuzzy, preview.setAside.length], [loggedZxid, false, 2]);
+      assert.deepEqual(dataFiles(member), files[0]);
+      const options = { ...(await member.toolOptions()), isConfirmed: true };
+      for (let changes = 0, isDone = false; !isDone; changes++) {
+        for (const each of ensemble.members) putBack(each, files[each.id - 1] as Files);
+        let remaining = changes;
+        member.disk.fault = (operation) => (/sync|rename|unlink/i.test(operation) && remaining-- <= 0 ? "EIO" : null);
+        await ensemble.clock.runUntil(acceptData(options)).catch((error) => assert.equal(error.name, "StorageError"));
+        isDone = remaining >= 0;
+        member.disk.fault = () => null;
+        member.disk.crash();
+        if (!isDone) await ensemble.clock.runUntil(acceptData(options));
+        if (isDone) for (const { to } of preview.setAside) assert.ok(dataFiles(member).has(to));
+        for (const each of ensemble.members) await each.start();
+        await ensemble.assertConverged();
+        assert.equal(dataOf(await (await ensemble.client(member)).call(getData("/n0"))), "logged");
+        await ensemble.end();
+      }
+    });
+  }
+});
+
+describe("a snapshot that is ahead of the log is kept and reported", () => {
+  const cases: Record<string, RegExp> = {
+    "if there is no log": /\/log\./,
+    "if no older snapshot is complete": /\/snapshot\.(0|100000000)$/,
+  };
+  for (const [name, deleted] of Object.entries(cases)) {
+    test(name, async () => {
+      const rollback: Rollback = (before, after) =>
+        new Map(only(older(isInLogDir)(before, after), (path) => !deleted.test(path)));
+      const { ensemble, member, loggedZxid } = await snapshotsAheadOfLog(0, rollback);
+      const { lastZxid, isFuzzy, setAside } = await accept(ensemble, member);
+      assert.deepEqual([lastZxid, isFuzzy, setAside], [loggedZxid + 1, true, []]);
+    });
+  }
+});

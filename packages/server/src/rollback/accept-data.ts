@@ -1,4 +1,4 @@
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { type Member, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
 import type { Disk, Logger } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
@@ -12,6 +12,8 @@ import {
   DamagedDataError,
   DataDirectories,
   LogContinuity,
+  listLogs,
+  listSnapshots,
   namesIn,
   readClusterId,
   readCommitPoint,
@@ -21,6 +23,7 @@ import {
   removeCommitPoint,
   removeWatermark,
   StorageError,
+  storageErrorFrom,
   tailText,
   WATERMARK_FILE,
   watermarkPaths,
@@ -46,26 +49,34 @@ export interface OtherMember {
   readonly lastZxid: Zxid | "unknown" | "unreachable";
 }
 
+/** A snapshot, and the name under which no server reads or purges it. */
+export interface SetAsideSnapshot {
+  readonly from: string;
+  readonly to: string;
+}
+
 export type Acceptance =
   /** The server starts from these files as they are. */
   | { readonly outcome: "not needed" }
   | {
       /** "refused" if a running member has, or may have, later data. Only "accepted" has changed any file. */
       readonly outcome: "refused" | "not confirmed" | "accepted";
-      /** Why the server does not start from these files as they are. */
+      /** Why the server does not start from these files as they are, or not with an exact tree. */
       readonly problem: string;
       /** The last transaction of the data; 0 if there is none. */
       readonly lastZxid: Zxid;
       /** The last transaction that the server is known to have had. Those after `lastZxid` are given up. */
       readonly durableZxid: Zxid;
-      /** Whether the newest snapshot contains parts of transactions that the log does not have. */
+      /** Whether the data contains parts of transactions after `lastZxid`, because no snapshot gives an exact tree. */
       readonly isFuzzy: boolean;
+      /** The snapshots that give way to an older one, oldest first. */
+      readonly setAside: readonly SetAsideSnapshot[];
       readonly others: readonly OtherMember[];
     };
 
 /**
- * Makes a stopped server accept snapshots and logs that end before what it once had. It changes no snapshot and no log.
- * After a crash, call it again.
+ * Makes a stopped server accept snapshots and logs that end before what it once had. It changes no log and deletes no
+ * snapshot, but sets aside snapshots that are ahead of the log. After a crash, call it again.
  *
  * @throws DamagedDataError if the data is corrupt or has a gap, in which case nothing is changed
  * @throws StorageError, DirectoryLockedError, ConfigError
@@ -81,11 +92,17 @@ export async function acceptData(options: AcceptDataOptions): Promise<Acceptance
   try {
     await refuseUnfinishedRepair(disk, directories);
     const files = { disk, directories, config };
-    const problem = await startupProblem(files);
-    if (problem === null) return { outcome: "not needed" };
-    await refuseEmptyDirectory(disk, directories);
-    const { lastZxid, isFuzzy } = await checkData(files);
-    const { durableZxid, highestEpoch } = await readHighestValues(files, lastZxid);
+    const { damage, isAheadOfLog } = await checkStartup(files);
+    if (damage === null && !isAheadOfLog) return { outcome: "not needed" };
+    if (damage !== null) await refuseEmptyDirectory(disk, directories);
+    const newest = await checkData(files);
+    const isNewestFuzzy = newest.reachedZxid > newest.lastZxid;
+    const older = isNewestFuzzy ? await findExactData(files) : null;
+    if (damage === null && older === null) return { outcome: "not needed" };
+    const problem = damage ?? "the newest snapshot was written during writes that the log does not have";
+    const { lastZxid } = older ?? newest;
+    const setAside = older?.setAside ?? [];
+    const { durableZxid, highestEpoch } = await readHighestValues(files, newest.reachedZxid);
     const others = config.isDistributed ? await askOthers(options, environment) : [];
     const isRefused = others.some(
       (other) => other.lastZxid === "unknown" || (other.lastZxid !== "unreachable" && other.lastZxid > lastZxid),
@@ -94,10 +111,11 @@ export async function acceptData(options: AcceptDataOptions): Promise<Acceptance
     if (outcome === "accepted") {
       if (config.isDistributed) await rewindMember(files, lastZxid, highestEpoch);
       await removeCommitPoint(disk, directories.snapshots);
+      for (const snapshot of setAside) await setSnapshotAside(disk, snapshot);
       // Last, so that an interrupted run is not mistaken for a complete one.
       await removeWatermark(disk, directories);
     }
-    return { outcome, problem, lastZxid, durableZxid, isFuzzy, others };
+    return { outcome, problem, lastZxid, durableZxid, isFuzzy: isNewestFuzzy && older === null, setAside, others };
   } finally {
     await directories.release();
   }
@@ -140,25 +158,39 @@ function checkOptions({ disk, directories, config }: ServerFiles) {
   return { disk, directories, trustEmptySnapshot: config.snapshotTrustEmpty, onWarning: () => {} };
 }
 
-/** The damage that the server would find at startup; null if there is none. */
-async function startupProblem(files: ServerFiles): Promise<string | null> {
+/** The damage that the server would find at startup, or else whether its snapshot would be ahead of its log. */
+async function checkStartup(files: ServerFiles): Promise<{ damage: string | null; isAheadOfLog?: boolean }> {
   const { disk, directories, config } = files;
   try {
     if (config.isDistributed) await checkForMissingFiles(disk, directories, { mayBeEmpty: config.snapshotTrustEmpty });
     const state = await DigestReplay.of({ disk, ...directories });
-    await checkDataDirectory({ ...checkOptions(files), state, checksEpochs: config.isDistributed });
-    return null;
+    const recovered = await checkDataDirectory({ ...checkOptions(files), state, checksEpochs: config.isDistributed });
+    return { damage: null, isAheadOfLog: recovered.state.digests.awaited !== undefined };
   } catch (error) {
-    if (error instanceof DamagedDataError) return `${error.file}: ${error.problem}`;
+    if (error instanceof DamagedDataError) return { damage: `${error.file}: ${error.problem}` };
     throw error;
   }
 }
 
+interface CheckedData {
+  readonly lastZxid: Zxid;
+  /** The last transaction of which the tree may hold a part. */
+  readonly reachedZxid: Zxid;
+  /** Whether the tree is known to hold nothing after `lastZxid`. */
+  readonly isExact: boolean;
+  readonly snapshotZxid: Zxid;
+}
+
 /** Checks that the data is intact up to where it ends. @throws DamagedDataError */
-async function checkData(files: ServerFiles): Promise<{ lastZxid: Zxid; isFuzzy: boolean }> {
+async function checkData(files: ServerFiles, ignoresSnapshotsAfter = Number.POSITIVE_INFINITY): Promise<CheckedData> {
   const { disk, directories } = files;
   const replay = await DigestReplay.of({ disk, ...directories });
-  const recovered = await checkDataDirectory({ ...checkOptions(files), state: replay, ignoresWatermark: true });
+  const recovered = await checkDataDirectory({
+    ...checkOptions(files),
+    state: replay,
+    ignoresWatermark: true,
+    ignoresSnapshotsAfter,
+  });
   const { state: tree, tornTail, unprovenBoundaries } = recovered;
   // A copy from a running server can end in the middle of a record, but nothing follows that record.
   if (tornTail?.intact != null) throw new DamagedDataError(Damage.corrupt, tornTail.path, tailText(tornTail));
@@ -170,7 +202,39 @@ async function checkData(files: ServerFiles): Promise<{ lastZxid: Zxid; isFuzzy:
   if (gap !== undefined && outcome !== "healthy") {
     throw new DamagedDataError(Damage.gap, directories.logs, `transactions are missing before ${zxidText(gap.next)}`);
   }
-  return { lastZxid: Math.max(0, recovered.lastProcessedZxid), isFuzzy: tree.digests.awaited !== undefined };
+  const lastZxid = Math.max(0, recovered.lastProcessedZxid);
+  const reachedZxid = tree.digests.awaited?.zxid ?? lastZxid;
+  return { lastZxid, reachedZxid, isExact: !tree.digests.isFuzzy, snapshotZxid: recovered.snapshot?.zxid ?? 0 };
+}
+
+/**
+ * Finds the newest snapshot from which the log gives an exact tree. Without any log, the operator has chosen the
+ * snapshots alone, and an older one could lack far more writes.
+ */
+async function findExactData(files: ServerFiles): Promise<{ lastZxid: Zxid; setAside: SetAsideSnapshot[] } | null> {
+  const { disk, directories } = files;
+  if ((await listLogs(disk, directories.logs)).length === 0) return null;
+  const snapshots = await listSnapshots(disk, directories.snapshots);
+  for (const candidate of snapshots.slice(1)) {
+    const data = await checkData(files, candidate.zxid).catch((error: unknown) => {
+      if (!(error instanceof DamagedDataError)) throw error;
+    });
+    if (!data?.isExact || data.lastZxid === 0) continue;
+    // The newest goes last, so that the next run after a crash makes the same choice.
+    const later = snapshots.filter(({ zxid }) => zxid > data.snapshotZxid).toReversed();
+    const setAside = later.map(({ path }) => ({ from: path, to: join(dirname(path), `set-aside.${basename(path)}`) }));
+    return { lastZxid: data.lastZxid, setAside };
+  }
+  return null;
+}
+
+async function setSnapshotAside(disk: Disk, { from, to }: SetAsideSnapshot): Promise<void> {
+  try {
+    await disk.rename(from, to);
+    await disk.syncDirectory(dirname(to));
+  } catch (error) {
+    throw storageErrorFrom(error, from, "setting the snapshot aside");
+  }
 }
 
 /** The highest zxid and epoch that any file records. @throws DamagedDataError if a member's epoch file is invalid */

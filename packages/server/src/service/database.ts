@@ -27,6 +27,7 @@ import {
   SnapshotLoader,
 } from "../tree/index.ts";
 import { DIGEST_ERRORS, DigestAlarm } from "./digest-alarm.ts";
+import { isConfiguredAlone, refuseMemberDirectory } from "./member-directory.ts";
 import type { ServerEnvironment } from "./server-environment.ts";
 import { storageConfig } from "./server-limits.ts";
 
@@ -41,8 +42,8 @@ export interface DatabaseOptions {
   whileBusy?: () => void;
   /** Called on a fatal write error. Must shut the server down. */
   onFatal(message: string, error: Error): void;
-  /** Checks the loaded data before `load` changes a file. If it throws, `load` fails with that error. */
-  checkBeforeChange?(tree: DataTree, directories: DataDirectories): Promise<void>;
+  /** Whether a server starts from this data, rather than a tool. The first `load` then refuses to fork an ensemble. */
+  isServer?: boolean;
   /**
    * Checks the loaded data before the first `load` changes a file. Unless it throws, autopurge runs at that point.
    * Default: `load` does not purge.
@@ -312,10 +313,11 @@ export class Database {
    * Rebuilds the tree from the files. An unresolved mismatch is on disk when it returns, so a snapshot cannot hide it.
    * @param isOnlyCopy true if no other member has the data, so that a possible gap is refused. Default: whether this
    *   is the start of a server that has no other voter.
-   * @throws StorageError
+   * @throws StorageError, or ConfigError if a server that is configured alone starts on a member's data
    */
   async load({ isOnlyCopy = this.#startsAlone } = {}): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
-    const { environment, logger, stats } = this.#options;
+    const { config, environment, logger, stats, isServer } = this.#options;
+    const startsAlone = isServer === true && this.#replayedLogs === null && isConfiguredAlone(config);
     const startMs = environment.clock.monotonicMs();
     let txnsMs = 0;
     this.discardTree();
@@ -334,7 +336,9 @@ export class Database {
           },
           this.#progressReporter(startMs),
           async (inspected) => {
-            await this.#options.checkBeforeChange?.(inspected.state, this.storage.directories);
+            const { directories } = this.storage;
+            if (startsAlone)
+              await refuseMemberDirectory(config, { disk: environment.disk, directories, tree: inspected.state });
             return this.#mayPurge(inspected, evidence, isOnlyCopy);
           },
         ),
@@ -351,6 +355,7 @@ export class Database {
     this.tree = recovered.state;
     this.digestAlarm.replayed(recovered.verdict);
     await this.digestAlarm.saved();
+    if (startsAlone) await this.storage.recordMembership({ hasOtherVoters: false });
     this.lastSnapshot = recovered.snapshot;
     if (recovered.lastProcessedZxid > 0) {
       logger.info("recovered", {

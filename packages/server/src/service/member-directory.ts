@@ -1,6 +1,6 @@
-/** Keeps a standalone server from forking the history of an ensemble. See docs/operations/cluster-identity.md. */
+/** Keeps a server that runs alone from forking the history of an ensemble. See docs/operations/cluster-identity.md. */
 import { join } from "node:path";
-import { CONFIG_PATH, makeZxid, parseMembership, zxidCounter } from "@vivarium/core/protocol";
+import { CONFIG_PATH, type Member, makeZxid, parseMembership, zxidCounter } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { ConfigError, isOnlyVoter, type ServerConfig } from "../config/index.ts";
 import { type DataDirectories, LogContinuity, readClusterId, readEpochs, readSmallFile } from "../storage/index.ts";
@@ -13,13 +13,24 @@ interface LoadedDirectory {
 }
 
 /**
- * Checks that a standalone server may use a directory. It changes no file.
+ * Whether the operator has configured this server to commit alone: it is standalone, or the only voter of a static
+ * membership. That is also what remains of a member's configuration that has lost the other `server.N` lines.
+ */
+export function isConfiguredAlone({ isDistributed, id, membership, nextMembership, given }: ServerConfig): boolean {
+  if (!isDistributed) return true;
+  const isStatic = membership.version === 0 || !given.has("dynamicConfigFile");
+  return isStatic && isOnlyVoter(membership.members, id) && isOnlyVoter((nextMembership ?? membership).members, id);
+}
+
+/**
+ * Checks that a server that is configured alone may use a directory. It changes no file.
  * @throws ConfigError if the directory's latest membership had other voters
  * @throws StorageError
  */
-export async function refuseMemberDirectory({ file }: ServerConfig, loaded: LoadedDirectory): Promise<void> {
-  if (!(await hadOtherVoters(loaded))) return;
-  const message = `${loaded.directories.dataDir} belongs to a member of an ensemble, but no other server is configured; a standalone server would fork the ensemble's history`;
+export async function refuseMemberDirectory(config: ServerConfig, loaded: LoadedDirectory): Promise<void> {
+  if (!(await hadOtherVoters(config, loaded))) return;
+  const { file } = config;
+  const message = `${loaded.directories.dataDir} belongs to a member of an ensemble, but no other voter is configured; this server alone would fork the ensemble's history`;
   const remedy =
     file === undefined
       ? "put this server's settings in a zoo.cfg and run `vivarium recover zoo.cfg`"
@@ -28,7 +39,7 @@ export async function refuseMemberDirectory({ file }: ServerConfig, loaded: Load
   throw new ConfigError([{ file, line: undefined, key: "dataDir", message, hint }]);
 }
 
-async function hadOtherVoters(loaded: LoadedDirectory): Promise<boolean> {
+async function hadOtherVoters({ isDistributed, id }: ServerConfig, loaded: LoadedDirectory): Promise<boolean> {
   const { disk, directories, tree } = loaded;
   const { acceptedEpoch, currentEpoch } = await readEpochs(disk, directories.snapshots);
   const { watermark, hasForeignEpoch } = await LogContinuity.read(disk, directories);
@@ -42,7 +53,13 @@ async function hadOtherVoters(loaded: LoadedDirectory): Promise<boolean> {
   }
   if (watermark?.hasOtherVoters !== undefined) return watermark.hasOtherVoters;
   // The watermark file was removed, or is from a build before 1.0.
-  return (await hasIdFromLeader(loaded, currentEpoch)) && !(await isOnlyVoterInTree(loaded));
+  if (!(await hasIdFromLeader(loaded, currentEpoch))) return false;
+  const members = membersInTree(tree);
+  if (!isDistributed) return !isOnlyVoter(members, (await readMyId(loaded)) ?? members[0]?.id);
+  // An ensemble of one has such files too, so only the tree can show other voters. After `recover` or `restore`, it may
+  // still list those of the old history.
+  const origin = (await readClusterId(disk, directories.snapshots))?.origin;
+  return members.length > 0 && !isOnlyVoter(members, id) && (origin?.baseZxid ?? 0) <= 0;
 }
 
 /** Whether the cluster ID was stored in the latest term, rather than by `vivarium restore` or `vivarium recover`. */
@@ -56,10 +73,13 @@ async function hasIdFromLeader({ disk, directories, tree }: LoadedDirectory, cur
 }
 
 /** Only a reconfig logs `/zookeeper/config`, so a static membership is missing from it until the next snapshot. */
-async function isOnlyVoterInTree({ disk, directories, tree: { nodes } }: LoadedDirectory): Promise<boolean> {
+function membersInTree({ nodes }: DataTree): readonly Member[] {
   const node = nodes.findPath(CONFIG_PATH);
   const membership = parseMembership(Buffer.from((node < 0 ? null : nodes.data(node)) ?? []).toString());
-  if ("problem" in membership) return false;
+  return "problem" in membership ? [] : membership.members;
+}
+
+async function readMyId({ disk, directories }: LoadedDirectory): Promise<number | undefined> {
   const myid = await readSmallFile(disk, join(directories.dataDir, "myid"));
-  return isOnlyVoter(membership.members, myid === null ? membership.members[0]?.id : Number.parseInt(myid, 10));
+  return myid === null ? undefined : Number.parseInt(myid, 10);
 }

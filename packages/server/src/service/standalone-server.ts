@@ -8,7 +8,6 @@ import { readClusterId, refuseUnfinishedRepair } from "../storage/index.ts";
 import { BaseServer } from "./base-server.ts";
 import { ContainerReaper } from "./container-reaper.ts";
 import { crc32, Database } from "./database.ts";
-import { refuseMemberDirectory } from "./member-directory.ts";
 import type { RunningServer } from "./running-server.ts";
 import type { ServerStatus } from "./server-status.ts";
 import { SessionSecret } from "./session-secret.ts";
@@ -59,14 +58,12 @@ export class StandaloneServer extends BaseServer implements RunningServer {
       stats: this.stats,
       onFlushed: supervised((zxid) => this.#commit(zxid), this.termination.fault),
       onFatal: (message, error) => this.termination.fail(message, error),
-      checkBeforeChange: (tree, directories) =>
-        refuseMemberDirectory(config, { disk: environment.disk, directories, tree }),
+      isServer: true,
       checkBeforePurge: async (_, { snapshots }) => void (await readClusterId(environment.disk, snapshots)),
     });
     this.openDatabase = database;
     await refuseUnfinishedRepair(environment.disk, database.storage.directories);
     const { needsSnapshot } = await database.load({ isOnlyCopy: true });
-    await database.storage.recordMembership({ hasOtherVoters: false });
     database.computesDigests = true;
     await database.adoptFuzzyTree();
     database.tree.markExact();

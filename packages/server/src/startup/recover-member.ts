@@ -4,7 +4,7 @@ import { CLUSTER_ID_BYTES, Role } from "@vivarium/core/protocol";
 import type { Disk, Logger } from "@vivarium/core/runtime";
 import { type ServerConfig, withOnlyServer } from "../config/index.ts";
 import { ServerStats } from "../metrics/index.ts";
-import { createEnvironment, Database, type ServerEnvironment } from "../service/index.ts";
+import { createEnvironment, Database, isConfiguredAlone, type ServerEnvironment } from "../service/index.ts";
 import {
   checkDataDirectory,
   DamagedDataError,
@@ -31,7 +31,7 @@ export interface RecoverMemberOptions extends NewHistorySettings {
 }
 
 export interface RecoveredMember extends NewHistory {
-  /** The backup copies of the previous configuration; empty if the server is standalone or has no configuration file. */
+  /** The backup copies of the previous configuration; empty if it has not changed, or if there is no file. */
   readonly keptFiles: readonly string[];
   /**
    * True if the recovered tree may contain parts of transactions after `baseZxid`. In that case a warning has been
@@ -42,7 +42,8 @@ export interface RecoveredMember extends NewHistory {
 
 /**
  * Makes a stopped member a single-server cluster with a new history. The configuration is written last, so the server
- * never runs alone with the old history. After a crash, call it again. A standalone configuration is left as it is.
+ * never runs alone with the old history. After a crash, call it again. A configuration without other servers is
+ * left as it is.
  *
  * @throws StorageError, DirectoryLockedError
  */
@@ -131,8 +132,13 @@ async function exactTree(database: Database, disk: Disk): Promise<DataTree | nul
   }
 }
 
-async function writeConfiguration(disk: Disk, { file, id, membership, joiner }: ServerConfig): Promise<string[]> {
+async function writeConfiguration(disk: Disk, config: ServerConfig): Promise<string[]> {
+  const { file, id, membership, joiner } = config;
   if (file === undefined) return [];
+  const next = `${file}.dynamic.next`;
+  const hasNext = (await disk.stat(next)) !== null;
+  const hasOnlyOwnLine = isConfiguredAlone(config) && membership.members.length === 1 && membership.version === 0;
+  if (hasOnlyOwnLine && !hasNext) return [];
   const self =
     membership.members.find((member) => member.id === id) ??
     joiner ??
@@ -142,8 +148,7 @@ async function writeConfiguration(disk: Disk, { file, id, membership, joiner }: 
   await writeFileAtomically(disk, copy, text, { like: file });
   const backupFiles = [copy];
   // The recovered server must not wait for a pending reconfig of the old ensemble.
-  const next = `${file}.dynamic.next`;
-  if ((await disk.stat(next)) !== null) {
+  if (hasNext) {
     const backupPath = await unusedName(disk, `${next}.${BACKUP_SUFFIX}`);
     await disk.rename(next, backupPath);
     backupFiles.push(backupPath);

@@ -1,7 +1,9 @@
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import type { Disk, DiskLock } from "@vivarium/core/runtime";
+import { exists } from "./file-access.ts";
 import { listLogs, listSnapshots, namesIn, VERSION_DIRECTORY } from "./file-names.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
+import { WATERMARK_FILE } from "./watermark-file.ts";
 
 export interface DataDirectoryOptions {
   disk: Disk;
@@ -39,7 +41,10 @@ export class DataDirectories {
     const directories = new DataDirectories(options);
     const { dataDir, dataLogDir, snapshots, logs } = directories;
     try {
-      for (const directory of new Set([snapshots, logs])) await ensureDirectory(disk, directory, autoCreate);
+      for (const directory of new Set([snapshots, logs])) {
+        await ensureDirectory(disk, directory, autoCreate);
+        if (!(await exists(disk, join(directory, WATERMARK_FILE)))) await syncParents(disk, directory);
+      }
       for (const directory of new Set([dataDir, dataLogDir])) {
         directories.#locks.push(await lock(disk, directory, holder));
       }
@@ -80,10 +85,25 @@ async function ensureDirectory(disk: Disk, directory: string, autoCreate: boolea
       );
     }
     await disk.makeDirectory(directory);
-    await disk.syncDirectory(join(directory, ".."));
   } catch (error) {
     throw storageErrorFrom(error, directory, "creating the directory");
   }
+}
+
+/** The errors of a directory that this user may not read, or whose file system has nothing to sync. */
+const CANNOT_SYNC = new Set(["EACCES", "EPERM", "EROFS", "ENOTSUP"]);
+
+/**
+ * Makes the whole path of a directory durable, before a server first stores data there. Any part of it may be new: made
+ * by this process, by one that was killed, or by the operator.
+ */
+async function syncParents(disk: Disk, directory: string): Promise<void> {
+  const parent = dirname(directory);
+  if (parent === directory) return;
+  await disk.syncDirectory(parent).catch((error) => {
+    if (!CANNOT_SYNC.has(error?.code)) throw storageErrorFrom(error, parent, "syncing the directory");
+  });
+  await syncParents(disk, parent);
 }
 
 async function lock(disk: Disk, directory: string, holder: string): Promise<DiskLock> {

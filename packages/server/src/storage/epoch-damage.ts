@@ -5,7 +5,8 @@ import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
-import type { Epochs } from "./epoch-files.ts";
+import { CREATING_EPOCHS_FILE, type Epochs } from "./epoch-files.ts";
+import { exists } from "./file-access.ts";
 import { listLogs, listSnapshots } from "./file-names.ts";
 import type { VersionDirectories } from "./watermark-file.ts";
 
@@ -42,7 +43,8 @@ export async function areEpochsLost(disk: Disk, { snapshots }: DataDirectories):
 
 /**
  * Checks that a member that has been part of an epoch still has both epoch files and some data. A directory without
- * either epoch file passes: it is new, or comes from a standalone server.
+ * either epoch file passes: it is new, or comes from a standalone server. So does one in which their creation was
+ * interrupted.
  * @param mayBeEmpty the operator has declared that having no data is intended
  * @throws DamagedDataError
  */
@@ -59,6 +61,7 @@ export async function checkForMissingFiles(
   ] as const;
   for (const [name, epoch, otherName, other] of pairs) {
     if (epoch !== "missing" || orZero(other) === 0) continue;
+    if (name === ACCEPTED_EPOCH_FILE && (await exists(disk, join(snapshots, CREATING_EPOCHS_FILE)))) continue;
     throw new DamagedDataError(
       Damage.epoch,
       join(snapshots, name),

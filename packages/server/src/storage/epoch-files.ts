@@ -2,8 +2,11 @@ import { join } from "node:path";
 import { invariant } from "@vivarium/core/base";
 import { MAX_EPOCH, type Zxid, zxidEpoch } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
-import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
+import { readSmallFile, removeFile, writeFileAtomically } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
+
+/** Exists while both epoch files are created. After a crash, it shows that the missing one has not been lost. */
+export const CREATING_EPOCHS_FILE = "creatingEpochs";
 
 export interface Epochs {
   readonly acceptedEpoch: number;
@@ -70,9 +73,10 @@ export class EpochFiles {
     const lastEpoch = zxidEpoch(Math.max(lastZxid, 0));
     const { currentEpoch = 0, acceptedEpoch = 0 } = recorded ?? {};
     this.#currentEpoch =
-      (await this.#read("currentEpoch")) ?? (await this.#write("currentEpoch", Math.max(lastEpoch, currentEpoch)));
+      (await this.#read("currentEpoch")) ?? (await this.#createCurrent(Math.max(lastEpoch, currentEpoch)));
     this.#acceptedEpoch =
       (await this.#read("acceptedEpoch")) ?? (await this.#createAccepted(Math.max(lastEpoch, acceptedEpoch)));
+    if (!this.#isReadOnly) await removeFile(this.#disk, join(this.#directory, CREATING_EPOCHS_FILE));
     if (this.#currentEpoch < currentEpoch) {
       throw this.#error("currentEpoch", `it says ${this.#currentEpoch}, but it had reached ${currentEpoch}`);
     }
@@ -121,6 +125,12 @@ export class EpochFiles {
   async resetTo(leaderEpoch: number): Promise<void> {
     this.#currentEpoch = await this.#write("currentEpoch", leaderEpoch);
     if (this.#acceptedEpoch > leaderEpoch) this.#acceptedEpoch = await this.#write("acceptedEpoch", leaderEpoch);
+  }
+
+  async #createCurrent(epoch: number): Promise<number> {
+    if (epoch > 0 && !this.#isReadOnly)
+      await writeFileAtomically(this.#disk, join(this.#directory, CREATING_EPOCHS_FILE), "");
+    return this.#write("currentEpoch", epoch);
   }
 
   /**

@@ -65,8 +65,12 @@ export async function listLogs(disk: Disk, directory: string): Promise<LogFile[]
   return files.sort((a, b) => a.zxid - b.zxid);
 }
 
-/** Snapshot files, newest first. */
-export async function listSnapshots(disk: Disk, directory: string): Promise<SnapshotFile[]> {
+/** Snapshot files up to `maxZxid`, newest first. */
+export async function listSnapshots(
+  disk: Disk,
+  directory: string,
+  maxZxid: Zxid = Number.POSITIVE_INFINITY,
+): Promise<SnapshotFile[]> {
   const files: SnapshotFile[] = [];
   for (const name of await namesIn(disk, directory)) {
     const match = SNAPSHOT_NAME.exec(name);
@@ -78,7 +82,7 @@ export async function listSnapshots(disk: Disk, directory: string): Promise<Snap
       compression: (match[2] as Compression | undefined) ?? Compression.none,
     });
   }
-  return files.sort((a, b) => b.zxid - a.zxid);
+  return files.filter(({ zxid }) => zxid <= maxZxid).sort((a, b) => b.zxid - a.zxid);
 }
 
 function parseZxid(hex: string, path: string): Zxid {

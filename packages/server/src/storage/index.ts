@@ -110,7 +110,7 @@ export {
 export { writeSnapshot } from "./snapshot-writer.ts";
 export { Storage, type StorageOptions } from "./storage.ts";
 export { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
-export { StorageError } from "./storage-error.ts";
+export { StorageError, storageErrorFrom } from "./storage-error.ts";
 export { findRecord } from "./torn-tail.ts";
 export { entryTimeMs, writeLogHeader, writeRecord } from "./txn-log-format.ts";
 export { type EpochBoundary, readTxnLog } from "./txn-log-reader.ts";

@@ -68,12 +68,17 @@ test("without files, the state is empty at zxid 0, or at -1 if db.autocreate is 
   assert.deepEqual([distrusted.last, distrusted.recovered.needsSnapshot], [-1, true]);
 });
 
-test("the file `initialize` makes an empty state trusted, once", async () => {
+test("the file `initialize` makes an empty state trusted until there is a snapshot", async () => {
   const env = createTestEnvironment();
   await env.settle(env.disk.makeDirectory(DATA_DIR));
   await env.settle(putContent(env.disk, `${DATA_DIR}/initialize`, new Uint8Array(0)));
   assert.equal((await recoverServer(env, { dbAutoCreate: false })).last, 0);
   env.disk.kill();
+  const { last, storage, state } = await recoverServer(env, { dbAutoCreate: false });
+  assert.equal(last, 0);
+  await env.settle(storage.takeSnapshot(state.source()));
+  env.disk.crash();
+  env.disk.setContent(`${VERSION_DIR}/snapshot.0`, null);
   assert.equal((await recoverServer(env, { dbAutoCreate: false })).last, -1);
 });
 
@@ -181,6 +186,30 @@ test("with a separate dataLogDir, logs among the snapshots and snapshots among t
   await env.settle((await env.settle(DataDirectories.open(other))).release());
   await putSnapshot(env, 3);
   await assert.rejects(env.settle(DataDirectories.open(other)), /snapshot\.3: a snapshot file outside \/logs/);
+});
+
+test("the parents of new directories are synced, also if an earlier attempt was killed at any disk operation", async () => {
+  for (let operations = 0, isDone = false; !isDone; operations++) {
+    const { disk, settle } = createTestEnvironment();
+    const options = { disk, dataDir: "/a/b/data", dataLogDir: "/c/logs", autoCreate: true, holder: "us" };
+    const unsynced = new Set(["/", "/a", "/a/b", "/a/b/data", "/c", "/c/logs"]);
+    let remaining = operations;
+    disk.fault = (operation, path) => {
+      if (remaining-- === 0) return "EIO";
+      if (operation === "syncDirectory") unsynced.delete(path);
+      return null;
+    };
+    isDone = await settle(DataDirectories.open(options)).then(Boolean, () => false);
+    disk.kill();
+    if (!isDone) await settle(DataDirectories.open(options));
+    assert.deepEqual([...unsynced], [], `after ${operations} operations`);
+  }
+});
+
+test("a parent directory that the server may not read does not prevent a start", async () => {
+  const env = createTestEnvironment();
+  env.disk.fault = (operation, path) => (operation === "syncDirectory" && path === "/" ? "EACCES" : null);
+  await recoverServer(env);
 });
 
 test("a locked or missing directory is refused, and closing the storage releases the lock", async () => {

@@ -19,10 +19,11 @@ import {
   zxidHex,
 } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
+import { removeFile } from "./atomic-file.ts";
 import { Damage, DamagedDataError } from "./damaged-data-error.ts";
 import type { DataDirectories } from "./data-directories.ts";
 import { EpochFiles, readEpochs } from "./epoch-files.ts";
-import { exists, unlinkDurably } from "./file-access.ts";
+import { exists } from "./file-access.ts";
 import { listLogs, listSnapshots } from "./file-names.ts";
 import { LogContinuity } from "./log-continuity.ts";
 import type { LogIndex } from "./log-index.ts";
@@ -66,6 +67,8 @@ export interface CheckOptions<State> {
   checksEpochs?: boolean;
   /** Whether the files are checked as if there were no watermark file. Default false. */
   ignoresWatermark?: boolean;
+  /** With `ignoresWatermark`: the files are checked as if there were no snapshot after this zxid. */
+  ignoresSnapshotsAfter?: Zxid;
   onWarning(message: string): void;
   onProgress?: OnRecoveryProgress | undefined;
   /** Receives the positions of the records that are read. */
@@ -140,8 +143,8 @@ export async function recover<State>(
   const inspection = await inspect(options, mayBeEmpty);
   const { recovered, snapshotPath, scan, tails } = inspection;
   await options.beforeChange?.(recovered);
-  if (mayBeEmpty) await removeInitializeFile(options);
   if (snapshotPath !== null) await makeDurable(disk, snapshotPath);
+  if (snapshotPath !== null && mayBeEmpty) await removeInitializeFile(disk, directories);
   for (const tail of tails.toReversed()) {
     await truncateTail(tail, { disk, dataLogDir: directories.dataLogDir, retainCount, onWarning });
   }
@@ -165,6 +168,7 @@ async function inspect<State>(options: CheckOptions<State>, mayBeEmpty: boolean)
   const snapshot = await loadNewestSnapshot({
     disk,
     directory: directories.snapshots,
+    maxZxid: options.ignoresSnapshotsAfter,
     createSink: (zxid) => builder.createSink(zxid),
     onWarning,
     onProgress,
@@ -246,7 +250,8 @@ async function readContinuity<State>(options: CheckOptions<State>, mayBeEmpty: b
     if (files.length === 0) return new LogContinuity();
   }
   if (!options.ignoresWatermark) return LogContinuity.read(disk, directories);
-  return new LogContinuity({ snapshots: (await listSnapshots(disk, directories.snapshots)).map(({ zxid }) => zxid) });
+  const snapshots = await listSnapshots(disk, directories.snapshots, options.ignoresSnapshotsAfter);
+  return new LogContinuity({ snapshots: snapshots.map(({ zxid }) => zxid) });
 }
 
 async function refuseLogWithoutSnapshot<State>({ disk, directories }: CheckOptions<State>): Promise<void> {
@@ -309,16 +314,19 @@ function isAbsentFromLog(snapshot: Zxid, scan: LogScan, { epochStarts }: Waterma
 }
 
 /**
- * Whether the `initialize` file exists. With it the operator confirms, for one start, that an empty directory is
- * intended.
+ * Whether the `initialize` file exists. With it the operator confirms that an empty directory is intended.
  */
 async function hasInitializeFile<State>({ disk, directories }: CheckOptions<State>): Promise<boolean> {
   return exists(disk, join(directories.dataLogDir, INITIALIZE_FILE), "looking for the file that allows an empty start");
 }
 
-async function removeInitializeFile<State>({ disk, directories }: CheckOptions<State>): Promise<void> {
-  const path = join(directories.dataLogDir, INITIALIZE_FILE);
-  await unlinkDurably(disk, path, "removing the file that allows an empty start");
+/**
+ * Removes the `initialize` file, if there is one. Call it only once a snapshot is durable: after a crash before that,
+ * the next start needs the file again.
+ * @throws StorageError
+ */
+export function removeInitializeFile(disk: Disk, { dataLogDir }: Pick<DataDirectories, "dataLogDir">): Promise<void> {
+  return removeFile(disk, join(dataLogDir, INITIALIZE_FILE));
 }
 
 function decodeTxn(entry: Parameters<typeof readTxn>[0], zxid: Zxid, directory: string): Txn {

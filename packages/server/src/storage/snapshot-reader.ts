@@ -32,6 +32,8 @@ export interface LoadSnapshotOptions<State> {
   disk: Disk;
   /** The version-2 directory of dataDir. */
   directory: string;
+  /** Later snapshots are ignored. Default: no limit. */
+  maxZxid?: Zxid | undefined;
   /**
    * Creates a sink for one snapshot. It is discarded unless `finish` is called. The sink and `finish` throw
    * ProtocolError for invalid content.
@@ -55,7 +57,7 @@ export async function loadNewestSnapshot<State>(
   options: LoadSnapshotOptions<State>,
 ): Promise<LoadedSnapshot<State> | null> {
   const { disk, directory, createSink, onWarning, onProgress } = options;
-  const files = await listSnapshots(disk, directory);
+  const files = await listSnapshots(disk, directory, options.maxZxid);
   if (files.length === 0) return null;
   const damaged: DamagedSnapshot[] = [];
   for (const file of files.slice(0, MAX_CANDIDATES)) {

@@ -10,7 +10,7 @@ import type { SnapshotFile } from "./file-names.ts";
 import { expectedSuccessor, LogContinuity } from "./log-continuity.ts";
 import { LogIndex } from "./log-index.ts";
 import { purge } from "./purge.ts";
-import { type Recovered, recover, type StateBuilder } from "./recovery.ts";
+import { type Recovered, recover, removeInitializeFile, type StateBuilder } from "./recovery.ts";
 import type { OnRecoveryProgress } from "./recovery-progress.ts";
 import { SnapshotSchedule } from "./snapshot-schedule.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
@@ -92,6 +92,8 @@ export class Storage {
   /** True from the time that the schedule asks for a snapshot until one starts, and again if that is abandoned. */
   #isScheduledDue = false;
   #needsCatchUp = false;
+  /** True from a recovery that found no snapshot until one is durable. */
+  #needsFirstSnapshot = false;
   /** The last zxid of the log that the previous snapshot ended; -1 after a recovery or a truncation. */
   #rolledAfter: Zxid = -1;
   /** The snapshots that the last recovery could not read. */
@@ -196,11 +198,12 @@ export class Storage {
     this.#schedule.restart({ txns: recovered.replayed, bytes: recovered.replayedBytes });
     this.#isScheduledDue = false;
     this.#needsCatchUp = recovered.replayed > 0;
+    this.#needsFirstSnapshot = recovered.needsSnapshot;
     this.#rolledAfter = -1;
     return recovered;
   }
 
-  /** Records whether other servers vote on this data. If they do, a standalone server refuses the directory. */
+  /** Records whether other servers vote on this data. If they do, a server that is configured alone refuses it. */
   recordMembership({ hasOtherVoters }: { readonly hasOtherVoters: boolean }): Promise<void> {
     return this.#watermark.recordMembership(hasOtherVoters);
   }
@@ -308,7 +311,7 @@ export class Storage {
     this.#schedule.restart();
     this.#isScheduledDue = false;
     const controller = new AbortController();
-    const file = writeSnapshot(source, {
+    const written = writeSnapshot(source, {
       disk: this.#options.disk,
       clock: this.#options.clock,
       directory: this.directories.snapshots,
@@ -326,13 +329,22 @@ export class Storage {
         this.#log.roll();
         this.#rolledAfter = this.#last;
       },
-    }).finally(() => {
+    });
+    const file = (this.#needsFirstSnapshot ? this.#finishFirstSnapshot(written) : written).finally(() => {
       if (this.#snapshot !== running) return;
       this.#snapshot = null;
       if (running.isCatchUp) this.#needsCatchUp = false;
     });
     const running: RunningSnapshot = { file, controller, isCatchUp: this.#needsCatchUp, isComplete: false };
     this.#snapshot = running;
+    return file;
+  }
+
+  async #finishFirstSnapshot(written: Promise<SnapshotFile | null>): Promise<SnapshotFile | null> {
+    const file = await written;
+    if (file === null) return null;
+    await removeInitializeFile(this.#options.disk, this.directories);
+    this.#needsFirstSnapshot = false;
     return file;
   }
 

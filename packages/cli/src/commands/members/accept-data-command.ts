@@ -62,16 +62,22 @@ vivarium repair: refused, because a running member has or may have later data. N
 }
 
 function describe(result: Exclude<Acceptance, { outcome: "not needed" }>, config: ServerConfig): string {
-  const { problem, lastZxid, durableZxid, isFuzzy, others } = result;
+  const { problem, lastZxid, durableZxid, isFuzzy, setAside, others } = result;
   const lines = [
     lastZxid === 0 ? "The server starts empty." : `The server keeps the data up to ${zxidText(lastZxid)}.`,
     durableZxid > lastZxid
       ? `It gives up the transactions from ${zxidText(lastZxid + 1)} to ${zxidText(durableZxid)}, and any later ones.`
       : `It gives up any transactions after ${zxidText(lastZxid)}; its files record none.`,
   ];
+  if (setAside.length > 0) {
+    const names = setAside.map(({ to }) => to).join(", ");
+    lines.push(
+      `It uses an older snapshot, because the newest holds parts of writes that the log does not have. The later snapshots are kept as ${names} until you delete them.`,
+    );
+  }
   if (isFuzzy) {
     lines.push(
-      "The newest snapshot was written during writes that the log does not have, so the tree may hold parts of them. To use an older snapshot instead, move that file away first.",
+      "The newest snapshot was written during writes that the log does not have, so the tree may hold parts of them. No older snapshot and log can replace it.",
     );
     if (config.isDistributed)
       lines.push("Otherwise this member's tree can differ from the others', which opens a digest alarm.");
@@ -80,7 +86,7 @@ function describe(result: Exclude<Acceptance, { outcome: "not needed" }>, config
     lines.push("New writes use those zxids again. Restart the clients, and take a full backup.");
   lines.push(...others.map((other) => describeMember(other, lastZxid)));
   const directories = [...new Set([config.dataDir, config.dataLogDir])].join(" and ");
-  return `The server does not start from its files: ${problem}.
+  return `The server cannot use its files as they are: ${problem}.
 Before you go on, check that everything is mounted in ${directories}.
 
 If the data is accepted:

@@ -53,7 +53,7 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
   const disk = new NodeDisk();
   const directories = new DataDirectories(config);
   const others = config.isDistributed ? config.membership.members.filter(({ id }) => id !== config.id) : [];
-  if (others.length === 0 && (config.isDistributed || !(await mayBelongToMember(disk, directories)))) {
+  if (others.length === 0 && !(await mayBelongToMember(disk, directories))) {
     throw new UsageError(
       `${file} lists no other servers, so there is no quorum to recover. Start it: vivarium server ${file}.`,
     );
@@ -108,7 +108,7 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
   return ExitCode.ok;
 }
 
-/** True for every directory that a standalone server refuses as a member's. It does not load the data. */
+/** True for every directory that a server without other voters refuses as a member's. It does not load the data. */
 async function mayBelongToMember(disk: Disk, directories: DataDirectories): Promise<boolean> {
   const { acceptedEpoch, currentEpoch } = await readEpochs(disk, directories.snapshots);
   const { watermark } = await readWatermark(disk, directories);

@@ -1,4 +1,4 @@
-/** Tests which directories of former members start as a standalone server. */
+/** Tests which directories of former members start as a standalone server, or as the only voter of a static membership. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reconfig } from "@vivarium/test-support";
@@ -14,7 +14,7 @@ import {
   write,
 } from "../testing/damaged-files.ts";
 import type { Ensemble, EnsembleOptions } from "../testing/ensemble.ts";
-import { ELECTION_PORT, hostOf, type Member, QUORUM_PORT } from "../testing/member.ts";
+import { ELECTION_PORT, hostOf, type Member, QUORUM_PORT, type Settings } from "../testing/member.ts";
 import { runStandalone, standaloneConfig } from "../testing/run-standalone.ts";
 
 type Step = (member: Member, ensemble: Ensemble) => unknown;
@@ -52,8 +52,40 @@ async function stoppedMember({ options, id = 1, whileRunning, afterStop }: Case)
 /** Starts twice, because the first start rewrites the files on which the decision depends. */
 async function assertStarts(ensemble: Ensemble, member: Member): Promise<void> {
   for (let start = 0; start < 2; start++) {
-    await runStandalone(ensemble, member, () => assertServes(ensemble, member, PATHS));
+    await runStandalone(ensemble, member, async (server) => {
+      await ensemble.until("the server serves", () => server.status().server !== null);
+      await assertServes(ensemble, member, PATHS);
+    });
   }
+}
+
+const ownLine = (id: number): Settings => ({
+  standaloneEnabled: false,
+  initLimit: 10,
+  syncLimit: 5,
+  [`server.${id}`]: addressOf(id),
+});
+
+/** The configurations in which a server needs no other one to commit. */
+const ALONE: Record<string, (id: number) => Settings> = {
+  standalone: () => ({}),
+  "with only its own line": ownLine,
+  "with its own line and an observer": (id) => ({ ...ownLine(id), "server.9": `${addressOf(9)}:observer` }),
+  "with its own line and weights": (id) => ({ ...ownLine(id), "group.1": "1:2:3", [`weight.${id}`]: 2 }),
+  "with its own line and a version": (id) => ({ ...ownLine(id), version: "100000000" }),
+};
+
+async function assertRefusedUntilRecovered(testCase: Case, settings: (id: number) => Settings): Promise<void> {
+  const { ensemble, member } = await stoppedMember(testCase);
+  member.settings = { ...member.settings, ...settings(member.id) };
+  const before = dataFiles(member);
+  for (let start = 0; start < 2; start++) {
+    await assert.rejects(assertStarts(ensemble, member), { name: "ConfigError", message: /vivarium recover/ });
+    assert.deepEqual(dataFiles(member), before);
+    member.disk.kill();
+  }
+  await ensemble.clock.runUntil(recoverMember({ ...(await member.toolOptions()), config: standaloneConfig(member) }));
+  await assertStarts(ensemble, member);
 }
 
 const refused: readonly Case[] = [
@@ -63,7 +95,11 @@ const refused: readonly Case[] = [
   { name: "a member with a dynamic configuration", options: DYNAMIC },
   { name: "the observer of a single voter", options: { ...DYNAMIC, servers: 1, observers: 1 }, id: 2 },
   { name: "a removed member", options: DYNAMIC, whileRunning: keepOnlyServer3 },
-  { name: "a member without a watermark", afterStop: removeWatermark },
+  {
+    name: "a member without a watermark whose snapshot has the membership",
+    options: { settings: { snapCount: 2, snapLogRatio: 0 } },
+    afterStop: removeWatermark,
+  },
   { name: "a member without epoch files", afterStop: (member) => remove(member, /Epoch$/) },
   {
     name: "a member that kept only its own server line",
@@ -103,16 +139,15 @@ const refused: readonly Case[] = [
   },
 ];
 
-for (const testCase of refused) {
-  test(`the directory of ${testCase.name} starts standalone only after recover`, async () => {
-    const { ensemble, member } = await stoppedMember(testCase);
-    const before = dataFiles(member);
-    await assert.rejects(assertStarts(ensemble, member), { name: "ConfigError", message: /vivarium recover/ });
-    assert.deepEqual(dataFiles(member), before);
-    await ensemble.clock.runUntil(recoverMember({ ...(await member.toolOptions()), config: standaloneConfig(member) }));
-    await assertStarts(ensemble, member);
-  });
+for (const [mode, settings] of Object.entries(ALONE)) {
+  for (const testCase of refused) {
+    test(`the directory of ${testCase.name} starts ${mode} only after recover`, () =>
+      assertRefusedUntilRecovered(testCase, settings));
+  }
 }
+
+test("the directory of a member without a watermark starts standalone only after recover", () =>
+  assertRefusedUntilRecovered({ name: "a member", afterStop: removeWatermark }, () => ({})));
 
 const shrunk = { options: DYNAMIC, id: 3, whileRunning: keepOnlyServer3 };
 
@@ -165,9 +200,45 @@ const accepted: readonly Case[] = [
   },
 ];
 
-for (const testCase of accepted) {
-  test(`the directory of ${testCase.name} starts standalone`, async () => {
-    const { ensemble, member } = await stoppedMember(testCase);
-    await assertStarts(ensemble, member);
-  });
+for (const [mode, settings] of Object.entries(ALONE).slice(0, 2)) {
+  for (const testCase of accepted) {
+    test(`the directory of ${testCase.name} starts ${mode}`, async () => {
+      const { ensemble, member } = await stoppedMember(testCase);
+      member.settings = settings(member.id);
+      await assertStarts(ensemble, member);
+    });
+  }
 }
+
+test("an ensemble of one starts without its watermark", async () => {
+  const options = { servers: 1, settings: { standaloneEnabled: false } };
+  const { ensemble, member } = await stoppedMember({ name: "the only voter", options, afterStop: removeWatermark });
+  member.settings = ownLine(1);
+  await assertStarts(ensemble, member);
+});
+
+test("a recovered member starts without its watermark, although its snapshot has the old membership", async () => {
+  const { ensemble, member } = await stoppedMember({ name: "a member" });
+  await ensemble.clock.runUntil(recoverMember(await member.toolOptions()));
+  member.settings = ownLine(1);
+  await runStandalone(ensemble, member, () => ensemble.run(1000));
+  removeWatermark(member, ensemble);
+  await assertStarts(ensemble, member);
+});
+
+test("a directory that Apache has used alone starts again after a start without an election", async () => {
+  const { ensemble, member } = await stoppedMember({ name: "a member" });
+  for (const name of ["acceptedEpoch", "currentEpoch"]) await member.write(`${VERSION_2}/${name}`, "9");
+  member.settings = ownLine(1);
+  await runStandalone(ensemble, member, async () => {});
+  await assertStarts(ensemble, member);
+});
+
+test("a server that started alone and has grown can reload its data", async () => {
+  const ensemble = await ensembleWithData({ ...DYNAMIC, servers: 1, joiners: 1 });
+  await ensemble.member(2).start();
+  await ensemble.waitUntilServing();
+  await reconfigure(ensemble, { joiningServers: `server.2=${addressOf(2)}:participant;2181` });
+  await ensemble.clock.runUntil(ensemble.member(1).peer.database.load());
+  await ensemble.end();
+});

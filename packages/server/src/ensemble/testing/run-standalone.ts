@@ -15,7 +15,7 @@ export function standaloneConfig(member: Member) {
     ...member.settings,
   };
   const overrides = Object.entries(settings).map(([name, value]) => ({ name, value: String(value) }));
-  return parseConfig({ overrides }).config;
+  return parseConfig({ overrides, myid: { file: "/data/myid", text: `${member.id}` } }).config;
 }
 
 /** Runs a standalone server with the disk, the address and the own settings of a stopped member while `use` runs. */
