@@ -6,6 +6,7 @@
 //   --ensemble --reconfig  kills servers during dynamic reconfiguration
 //   --resolution           kills the leader, and checks the outcomes that the client reports for interrupted writes
 //   --power-loss ext4|xfs  cuts the power of the disks too, of one server or with --ensemble of three; needs root
+//   --log-disk             with --power-loss: puts dataLogDir on a second disk
 //   --control              with --power-loss: sets forceSync=no, and passes only if acknowledged writes are lost
 import { existsSync } from "node:fs";
 import process from "node:process";
@@ -20,6 +21,7 @@ const { values } = parseArgs({
     reconfig: { type: "boolean" },
     resolution: { type: "boolean" },
     "power-loss": { type: "string" },
+    "log-disk": { type: "boolean" },
     control: { type: "boolean" },
     rounds: { type: "string" },
     seed: { type: "string", default: String(Date.now() % 1_000_000) },
@@ -32,7 +34,7 @@ const MKFS_PACKAGES = { ext4: "e2fsprogs", xfs: "xfsprogs" };
 const fileSystem = values["power-loss"];
 const isInvalid =
   fileSystem === undefined
-    ? values.control || (values.reconfig && !values.ensemble)
+    ? values.control || values["log-disk"] || (values.reconfig && !values.ensemble)
     : !Object.hasOwn(MKFS_PACKAGES, fileSystem) || values.backup || values.reconfig || values.resolution;
 const hasValidNumbers =
   /^[1-9]\d*$/.test(values.rounds ?? "1") && /^\d+$/.test(values.seed) && Number(values["seconds-per-round"]) > 0;
@@ -40,7 +42,9 @@ if (values.help || isInvalid || !hasValidNumbers) {
   console.log(
     "usage: npm run crash -- [--backup | --ensemble [--reconfig] | --resolution] [--rounds 200] [--seed S] [--seconds-per-round 0.4]",
   );
-  console.log("       npm run crash -- --power-loss ext4|xfs [--ensemble] [--control] [--rounds 200] [--seed S]");
+  console.log(
+    "       npm run crash -- --power-loss ext4|xfs [--ensemble] [--log-disk] [--control] [--rounds 200] [--seed S]",
+  );
   process.exit(values.help ? 0 : 2);
 }
 
@@ -128,10 +132,12 @@ const resolutionSummary = (report) => [
 
 const cutCounts = (cuts) => `${Object.values(cuts).reduce((sum, count) => sum + count, 0)}: ${counts(cuts)}`;
 /** @param {Awaited<ReturnType<typeof runPowerLossTest>>} report */
-const powerLossSummary = ({ cuts, caches, ...report }) => [
+const powerLossSummary = ({ cuts, caches, firstStarts, withOneOff, ...report }) => [
   ...commonSummary(report),
   `cuts of all servers    ${cutCounts(cuts.all)}`,
   ...(values.ensemble ? [`cuts of one member     ${cutCounts(cuts.one)}`] : []),
+  ...(values.ensemble ? [`one member stayed off  after ${withOneOff} cuts of all servers`] : []),
+  `cuts of a first start  ${cutCounts(firstStarts)}`,
   `unflushed sectors      all lost ${caches.dropped} times, partly lost (torn) ${caches.torn} times`,
 ];
 const controlSummary = ({ lostWrite }) => [`forceSync=no lost acknowledged writes, as it must: ${lostWrite}`];
@@ -144,6 +150,7 @@ const TESTS = {
         ...options,
         fileSystem,
         isEnsemble: values.ensemble === true,
+        hasLogDisk: values["log-disk"] === true,
         isControl: values.control === true,
       }),
     summary: values.control ? controlSummary : powerLossSummary,

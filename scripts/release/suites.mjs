@@ -62,11 +62,16 @@ export const suites = [
   },
   {
     name: "power-loss",
-    // At least 202 cuts, of which 110 are of three servers at once.
+    // At least 314 cuts under load, of which 176 are of three servers at once, and 84 during a first start.
     commands: ["ext4", "xfs"].flatMap((fileSystem) =>
-      ["--control", "--ensemble --control", "--rounds 24", "--ensemble --rounds 77"].map(
-        (options) => `npm run crash -- --power-loss ${fileSystem} ${options}`,
-      ),
+      [
+        "--control",
+        "--ensemble --control",
+        "--rounds 24",
+        "--ensemble --rounds 77",
+        "--log-disk --rounds 12",
+        "--log-disk --ensemble --rounds 44",
+      ].map((options) => `npm run crash -- --power-loss ${fileSystem} ${options}`),
     ),
   },
   // The long deadline keeps the speed of the machine out of the result.

@@ -20,6 +20,8 @@ export interface ServerToVerify {
   /** The current client port. */
   readonly port: number;
   readonly dataDir: string;
+  /** Default: `dataDir`. */
+  readonly dataLogDir?: string;
   readonly process: ServerProcess | null;
 }
 
@@ -157,9 +159,9 @@ export class EnsembleLoad {
   async finish(servers: readonly ServerToVerify[]): Promise<number> {
     const expected = this.#compare(servers, await Promise.all(servers.map(({ port }) => this.#treeAt(port))));
     await Promise.all(servers.map(({ id, process }) => stopCleanly(`server ${id}`, process)));
-    for (const { id, dataDir } of servers) {
+    for (const { id, dataDir, dataLogDir } of servers) {
       const compare = async (port: number) => checkSame("the recovered tree", await this.#treeAt(port), expected);
-      await checkStandaloneRecovery({ name: `server ${id}`, dataDir, compare });
+      await checkStandaloneRecovery({ name: `server ${id}`, dataDir, dataLogDir, compare });
     }
     return expected.size;
   }

@@ -15,6 +15,8 @@ export interface StandaloneRecoveryOptions {
   readonly name: string;
   /** The data directory of a stopped server. It is not changed. */
   readonly dataDir: string;
+  /** Default: `dataDir`. */
+  readonly dataLogDir?: string | undefined;
   /**
    * Compares the tree served on this port with the acknowledged history, and throws InvariantViolation if they differ.
    */
@@ -27,12 +29,14 @@ export interface StandaloneRecoveryOptions {
  *
  * @throws InvariantViolation
  */
-export async function checkStandaloneRecovery({ name, dataDir, compare }: StandaloneRecoveryOptions): Promise<void> {
-  await verifyLogs(name, dataDir);
+export async function checkStandaloneRecovery(options: StandaloneRecoveryOptions): Promise<void> {
+  const { name, dataDir, dataLogDir = dataDir, compare } = options;
+  await verifyLogs(name, dataDir, dataLogDir);
   const copy = mkdtempSync(join(tmpdir(), "vivarium-files-alone-"));
   let server: ServerProcess | undefined;
   try {
-    cpSync(join(dataDir, "version-2"), join(copy, "version-2"), { recursive: true });
+    for (const directory of new Set([dataDir, dataLogDir]))
+      cpSync(join(directory, "version-2"), join(copy, "version-2"), { recursive: true });
     // With its epoch files or its cluster ID, the copy would be refused as a member's directory.
     for (const name of ["acceptedEpoch", "currentEpoch", CLUSTER_ID_FILE])
       rmSync(join(copy, "version-2", name), { force: true });
@@ -55,8 +59,9 @@ export async function checkStandaloneRecovery({ name, dataDir, compare }: Standa
 /**
  * @throws InvariantViolation if a log file of the stopped server is corrupt, or transactions are missing between files.
  */
-export async function verifyLogs(name: string, dataDir: string): Promise<void> {
-  const { status, output } = await runVivarium("log", "verify", dataDir).ended;
+export async function verifyLogs(name: string, dataDir: string, dataLogDir = dataDir): Promise<void> {
+  const snapshots = dataLogDir === dataDir ? [] : ["--data-dir", dataDir];
+  const { status, output } = await runVivarium("log", "verify", dataLogDir, ...snapshots).ended;
   if (status === "exit code 0") return;
   const problems = output.split("\n").filter((line) => !line.endsWith("; complete"));
   throw new InvariantViolation(

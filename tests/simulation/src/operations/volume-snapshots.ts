@@ -9,7 +9,7 @@ import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { BOTH_VOLUMES, DATA_VOLUME, LOG_VOLUME } from "../ensemble/zoo-cfg.ts";
 import type { Files } from "../environment/offline-disk.ts";
-import { snapshotsOf } from "../faults/damage.ts";
+import { logsOf, snapshotsOf } from "../faults/damage.ts";
 import type { Survivors } from "./disaster-recovery.ts";
 import type { PhaseOptions } from "./phase-options.ts";
 import { ProbeClient } from "./probe-client.ts";
@@ -116,8 +116,11 @@ async function acceptAll({ sim, time, servers, committedHistory }: PhaseOptions)
         `the data of ${name} is accepted`,
         server.withDisk(() => acceptData({ config, logger, environment, isConfirmed })),
       );
-    for (let preview = await run(false); "isFuzzy" in preview && preview.isFuzzy; preview = await run(false)) {
-      sim.trace.add(name, "fault", "its newest snapshot is ahead of its log, so the operator moves it away as advised");
+    // Without any log, the command leaves the choice of the snapshot to the operator.
+    while (logsOf(disk.contents()).length === 0) {
+      const preview = await run(false);
+      if (!("isFuzzy" in preview && preview.isFuzzy)) break;
+      sim.trace.add(name, "fault", "it has no log that completes its newest snapshot, so the operator moves that away");
       disk.setContent(snapshotsOf(disk.contents())[0] as string, null);
     }
     const result = await run(true);

@@ -1,8 +1,6 @@
-import { execFile } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { promisify } from "node:util";
 import { ErrorCode, OpCode, ReconfigRequest, Role } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import {
@@ -18,6 +16,7 @@ import { joining } from "../membership-changes.ts";
 import { InvariantViolation, LostWrite } from "../reconcile.ts";
 import { membershipOf, readMembership } from "../reconfig-crash.ts";
 import { memberEntryOf } from "../reconfigurable-ensemble.ts";
+import { dataDirectoriesOf, dataLogDirOf, syncFileSystem } from "./volumes.ts";
 
 const DEADLINE_MS = 120_000;
 const RETRY_MS = 10;
@@ -32,6 +31,8 @@ export class Cluster {
   damaged: EnsembleMember | null = null;
   /** The member whose role the test changes in this round. */
   reconfigured: EnsembleMember | null = null;
+  /** Additional settings for the next starts. */
+  settings: Readonly<Record<string, string>> = {};
   readonly #random: SeededRandom;
   readonly #failure: AbortController;
   /** The clients that a situation has added to the load. */
@@ -50,6 +51,8 @@ export class Cluster {
   start(member: EnsembleMember): void {
     this.#failure.signal.throwIfAborted();
     const settings = {
+      ...this.settings,
+      dataLogDir: dataLogDirOf(member),
       snapCount: pickOne(this.#random, 400, 1000),
       preAllocSize: pickOne(this.#random, 300, 4096),
       "snapshot.compression.method": pickOne(this.#random, "", "", "gz", "snappy"),
@@ -98,12 +101,11 @@ export class Cluster {
   }
 
   /**
-   * Checks that all servers have the acknowledged writes and the same membership.
+   * Checks that these servers accept writes, and have the acknowledged writes and the same membership.
    *
    * @throws InvariantViolation
    */
-  async check(): Promise<void> {
-    const { members } = this.ensemble;
+  async check(members = this.ensemble.members): Promise<void> {
     await this.load.waitForNextAck("the restart");
     await until("all servers can be read", () => this.load.check(members).then(() => true));
     if (members.length === 1) return;
@@ -122,7 +124,7 @@ export class Cluster {
     if (damaged !== null) {
       if (existsSync(join(damaged.dataDir, "version-2", "repair")))
         throw new InvariantViolation(`server ${damaged.id} serves clients before its repair has finished`);
-      rmSync(join(damaged.dataDir, "quarantine"), { recursive: true });
+      for (const directory of dataDirectoriesOf(damaged)) rmSync(join(directory, "quarantine"), { recursive: true });
       await syncFileSystem(damaged);
     }
     if (reconfigured !== null) {
@@ -157,11 +159,6 @@ export class Cluster {
 /** Whether the member has served clients since it was started. */
 export function hasServed({ process }: EnsembleMember): boolean {
   return process?.output.includes("serving clients") ?? false;
-}
-
-/** Makes the test's own changes to a member's files durable. */
-export async function syncFileSystem({ directory }: EnsembleMember): Promise<void> {
-  await promisify(execFile)("sync", ["--file-system", directory]);
 }
 
 /** Retries until `attempt` returns true, also after a connection loss. */

@@ -1,16 +1,21 @@
 import { once } from "node:events";
 import process from "node:process";
+import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { type EnsembleMember, ProcessEnsemble } from "@vivarium/test-support/processes";
+import { CheckingClient, type EnsembleMember, ProcessEnsemble } from "@vivarium/test-support/processes";
 import { type BaseReport, type CrashOptions, type CrashTest, pickOne, runInTempDirectory } from "../harness.ts";
 import { InvariantViolation, LostWrite } from "../reconcile.ts";
-import { Cluster, hasServed, syncFileSystem } from "./cluster.ts";
+import { BEGINNINGS, type Beginning } from "./beginnings.ts";
+import { Cluster, hasServed, until } from "./cluster.ts";
 import { Disk } from "./disk.ts";
 import { ENSEMBLE_SITUATIONS, type Situation, STANDALONE_SITUATIONS } from "./situations.ts";
+import { dataLogDirOf, logVolumeOf, syncFileSystem } from "./volumes.ts";
 
 export interface PowerLossOptions extends CrashOptions<PowerLossReport> {
   readonly fileSystem: "ext4" | "xfs";
   readonly isEnsemble: boolean;
+  /** Whether `dataLogDir` is on a second disk, which loses its unflushed sectors independently. */
+  readonly hasLogDisk: boolean;
   /** Runs with `forceSync=no`, and passes only if an acknowledged write is lost. */
   readonly isControl: boolean;
 }
@@ -21,6 +26,10 @@ type Scope = "all" | "one";
 export interface PowerLossReport extends BaseReport {
   /** Number of cuts by the situation that was observed at the cut. */
   readonly cuts: Record<Scope, Record<string, number>>;
+  /** Number of cuts during a first start, by the state of the directories. */
+  readonly firstStarts: Record<string, number>;
+  /** How often two members served all acknowledged writes while the third stayed off after a cut of all. */
+  withOneOff: number;
   /** How often a disk lost all of its unflushed sectors, and how often only some. */
   readonly caches: { dropped: number; torn: number };
   /** The loss that the negative control found. */
@@ -48,11 +57,18 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"];
 const SCOPES: readonly Scope[] = ["all", "one", "all", "all"];
 const SITUATION_DEADLINE_MS = 60_000;
 const RECONNECT_MS = 100;
+/** Each beginning is tried once for this many rounds. */
+const ROUNDS_PER_FIRST_START = 12;
+/** About the number of flushes of a disk until a new server has joined its first leader. */
+const FIRST_START_FLUSHES = 24;
+/** A starting member that has not flushed for this many polls is waiting for a member whose flush is held. */
+const IDLE_POLLS = 10;
 const ATTEMPTS_PER_SITUATION = 5;
 
 /**
  * The power-loss crash test. Each server has its own disk. A round causes a situation on one server, the target, and
  * cuts the power during one of its disk's flushes. The servers must then restart with all acknowledged writes.
+ * Before these rounds, the power of all servers is cut during their first start.
  *
  * @throws InvariantViolation with the seed, the round and the directory of the disk images, which is kept.
  */
@@ -70,7 +86,8 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
   readonly #ensemble: ProcessEnsemble;
   readonly #random: SeededRandom;
   readonly #cluster: Cluster;
-  readonly #disks: readonly Disk[];
+  /** The disks of each member. The last one has its log. */
+  readonly #disks: readonly (readonly Disk[])[];
   readonly #failure = new AbortController();
   readonly #onSignal = (signal: string) => this.#failure.abort(new Error(`interrupted by ${signal}`));
   #description = "startup";
@@ -81,16 +98,22 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
     inDoubt: 0,
     applied: 0,
     cuts: { all: {}, one: {} },
+    firstStarts: {},
+    withOneOff: 0,
     caches: { dropped: 0, torn: 0 },
   };
 
   constructor(options: PowerLossOptions, ensemble: ProcessEnsemble) {
-    const { fileSystem, seed } = options;
+    const { fileSystem, seed, hasLogDisk } = options;
     this.#options = options;
     this.#ensemble = ensemble;
     this.#random = new SeededRandom(seed);
     this.#cluster = new Cluster(ensemble, this.#random.fork("cluster"), this.#failure);
-    this.#disks = ensemble.members.map(({ id, directory }) => new Disk({ directory, fileSystem, seed: seed + id }));
+    this.#disks = ensemble.members.map((member) =>
+      [member.directory, ...(hasLogDisk ? [logVolumeOf(member)] : [])].map(
+        (directory, index) => new Disk({ directory, fileSystem, seed: seed + member.id + 10 * index }),
+      ),
+    );
   }
 
   get diagnostics(): string {
@@ -112,7 +135,7 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
   async end(): Promise<void> {
     this.#failure.abort();
     this.#cluster.load.end();
-    await Promise.all([this.#ensemble.killAll(), ...this.#disks.map((disk) => disk.close())]);
+    await Promise.all([this.#ensemble.killAll(), ...this.#disks.flat().map((disk) => disk.close())]);
     for (const name of SIGNALS) process.off(name, this.#onSignal);
   }
 
@@ -120,19 +143,87 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
     const { members } = this.#ensemble;
     const { load } = this.#cluster;
     await Promise.all(members.map((member) => this.#install(member)));
+    if (!this.#options.isControl) await this.#firstStarts();
     await this.#cluster.startAndWait(members);
     await load.prepare(this.#random);
     load.pauseWriters();
     await Promise.all([this.#options.isControl ? this.#control() : this.#rounds(), load.run(RECONNECT_MS)]);
-    await load.finish(members);
+    await load.finish(members.map((member) => ({ ...member, dataLogDir: dataLogDirOf(member) })));
   }
 
   async #install(member: EnsembleMember): Promise<void> {
-    await this.#diskOf(member).call("format");
-    await this.#diskOf(member).call("mount");
+    for (const disk of this.#disksOf(member)) {
+      await disk.call("format");
+      await disk.call("mount");
+    }
+    await this.#configure(member);
+  }
+
+  async #configure(member: EnsembleMember): Promise<void> {
     const roles = this.#options.isEnsemble ? { 1: "participant", 2: "participant", 3: "participant" } : {};
     this.#ensemble.configure(member.id, roles, this.#options.isEnsemble);
     await syncFileSystem(member);
+  }
+
+  async #firstStarts(): Promise<void> {
+    for (let round = 0; round < this.#options.rounds; round += ROUNDS_PER_FIRST_START) {
+      for (const beginning of BEGINNINGS) await this.#firstStart(beginning, this.#random.int(FIRST_START_FLUSHES));
+    }
+  }
+
+  /** Cuts the power of all servers at the same flush of their first start, and again after their first write. */
+  async #firstStart(beginning: Beginning, skippedFlushes: number): Promise<void> {
+    const { name, settings = {}, keepsData = false } = beginning;
+    const { members } = this.#ensemble;
+    const cluster = this.#cluster;
+    this.#description = `first start with ${name}, cut after ${skippedFlushes} flushes`;
+    await this.#ensemble.killAll();
+    for (const member of members) {
+      beginning.prepare(member);
+      await this.#configure(member);
+    }
+    cluster.settings = settings;
+    const diskIndex = pickOne(this.#random, 0, -1);
+    for (const member of members) cluster.start(member);
+    await Promise.all(members.map((member) => this.#holdStartingFlush(member, diskIndex, skippedFlushes)));
+    await this.#cut(members);
+    await cluster.startAndWait(members);
+    if (keepsData) await this.#assertExists("/first-write");
+    const path = keepsData ? "/first-write/copied" : "/first-write";
+    await this.#create(path);
+    await this.#cut(members);
+    await cluster.startAndWait(members);
+    await this.#assertExists(path);
+    cluster.settings = {};
+    this.report.firstStarts[name] = (this.report.firstStarts[name] ?? 0) + 1;
+  }
+
+  /** Returns without holding a flush if the member has fewer of them. */
+  async #holdStartingFlush(member: EnsembleMember, diskIndex: number, skippedFlushes: number): Promise<void> {
+    const disk = this.#disksOf(member).at(diskIndex) as Disk;
+    const deadline = performance.now() + SITUATION_DEADLINE_MS;
+    for (let flushes = 0, idlePolls = 0; flushes <= skippedFlushes && idlePolls < IDLE_POLLS; ) {
+      if (hasServed(member) || performance.now() > deadline) return;
+      if ((await disk.call("holdNextFlush")) !== null) flushes++;
+      else if (flushes > 0) idlePolls++;
+    }
+  }
+
+  /** Creates a znode, unless it exists. Returns whether it existed. */
+  async #create(path: string): Promise<boolean> {
+    const request = { path, data: new Uint8Array(0), acl: OPEN_ACL_UNSAFE, flags: 0 };
+    let hasExisted = false;
+    await until(`${path} is created`, async () => {
+      const client = await CheckingClient.connect({ port: this.#ensemble.member(1).port });
+      const { err } = await client.request(OpCode.create, CreateRequest, request).finally(() => client.destroy());
+      hasExisted = err === ErrorCode.NODEEXISTS;
+      return hasExisted || err === ErrorCode.OK;
+    });
+    return hasExisted;
+  }
+
+  async #assertExists(path: string): Promise<void> {
+    if (!(await this.#create(path))) throw new LostWrite(`${path} was acknowledged, but does not exist`);
   }
 
   async #control(): Promise<void> {
@@ -194,9 +285,11 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
   async #holdFlushIn(situation: Situation, target: EnsembleMember, skippedFlushes: number): Promise<boolean> {
     const detect = await situation.begin(this.#cluster, target);
     const deadline = performance.now() + SITUATION_DEADLINE_MS;
+    const side = situation.disk ?? pickOne(this.#random, "data", "log");
+    const disk = this.#disksOf(target).at(side === "log" ? -1 : 0) as Disk;
     let remaining = skippedFlushes;
     while (performance.now() < deadline) {
-      const flush = await this.#diskOf(target).call("holdNextFlush");
+      const flush = await disk.call("holdNextFlush");
       const isInSituation = flush !== null && (await detect(flush));
       if (situation.isBeforeServing && hasServed(target)) return false;
       if (isInSituation && remaining-- === 0) return true;
@@ -205,31 +298,42 @@ class PowerLossTest implements CrashTest<PowerLossReport> {
   }
 
   async #cutAndRecover(victims: readonly EnsembleMember[], target: EnsembleMember): Promise<void> {
-    const exited = this.#ensemble.members.find((member) => member.process?.ended);
-    if (exited !== undefined) throw new InvariantViolation(`server ${exited.id} exited before the power was cut`);
-    this.#hasCutPower = true;
     const cluster = this.#cluster;
-    const disks = victims.map((victim) => this.#diskOf(victim));
-    for (const { kept, dropped } of await Promise.all(disks.map((disk) => disk.call("cut")))) {
-      if (dropped > 0) this.report.caches[kept > 0 ? "torn" : "dropped"]++;
-    }
-    // A process that waits for a flush cannot exit until `unmount` releases that flush.
-    const exits = victims.map(({ id }) => this.#ensemble.kill(id));
-    const clientsStopped = cluster.stopClients();
-    cluster.load.pauseWriters();
-    await Promise.all([...exits, ...disks.map((disk) => disk.call("unmount"))]);
-    await Promise.all(disks.map((disk) => disk.call("mount")));
+    let clientsStopped = Promise.resolve();
+    await this.#cut(victims, () => {
+      clientsStopped = cluster.stopClients();
+      cluster.load.pauseWriters();
+    });
     if (victims.length > 1 && cluster.damaged === null && cluster.reconfigured === null) {
-      // Every quorum must have the acknowledged writes, so two servers elect a leader without the third.
-      const other = pickOne(this.#random, ...victims.filter((victim) => victim !== target));
-      await cluster.startAndWait([target, other]);
+      // Every quorum must have the acknowledged writes, so two servers serve them while the third stays off.
+      const quorum = [target, pickOne(this.#random, ...victims.filter((victim) => victim !== target))];
+      await cluster.startAndWait(quorum);
+      await clientsStopped;
+      await cluster.check(quorum);
+      this.report.withOneOff++;
     }
     await cluster.startAndWait(victims);
     await clientsStopped;
     await cluster.check();
   }
 
-  #diskOf({ id }: EnsembleMember): Disk {
-    return this.#disks[id - 1] as Disk;
+  /** Cuts the power of these servers, and mounts their disks again. */
+  async #cut(victims: readonly EnsembleMember[], onCut?: () => void): Promise<void> {
+    const exited = this.#ensemble.members.find((member) => member.process?.ended);
+    if (exited !== undefined) throw new InvariantViolation(`server ${exited.id} exited before the power was cut`);
+    this.#hasCutPower = true;
+    const disks = victims.flatMap((victim) => this.#disksOf(victim));
+    for (const { kept, dropped } of await Promise.all(disks.map((disk) => disk.call("cut")))) {
+      if (dropped > 0) this.report.caches[kept > 0 ? "torn" : "dropped"]++;
+    }
+    // A process that waits for a flush cannot exit until `unmount` releases that flush.
+    const exits = victims.map(({ id }) => this.#ensemble.kill(id));
+    onCut?.();
+    await Promise.all([...exits, ...disks.map((disk) => disk.call("unmount"))]);
+    await Promise.all(disks.map((disk) => disk.call("mount")));
+  }
+
+  #disksOf({ id }: EnsembleMember): readonly Disk[] {
+    return this.#disks[id - 1] as readonly Disk[];
   }
 }

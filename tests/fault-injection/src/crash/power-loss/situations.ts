@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { CreateRequest, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
 import { CheckingClient, type EnsembleMember, fourLetterWord } from "@vivarium/test-support/processes";
-import { type Cluster, syncFileSystem, until } from "./cluster.ts";
+import { type Cluster, until } from "./cluster.ts";
+import { dataLogDirOf, syncFileSystem } from "./volumes.ts";
 
 /** Whether the target is in the situation. It is called while the target's disk holds back a flush. */
 export type Detector = (flush: { zeroBytes: number }) => boolean | Promise<boolean>;
@@ -14,6 +15,8 @@ export interface Situation {
   readonly name: string;
   /** The approximate number of disk flushes during the situation. The cut interrupts a random one. */
   readonly flushes: number;
+  /** The disk whose flushes show the situation, if the log has its own. Default: either. */
+  readonly disk?: "data" | "log";
   /** The role that the target must have. Default: any. */
   readonly role?: "leader" | "follower";
   /** Whether the situation can occur only until the target serves clients. */
@@ -31,6 +34,7 @@ const LIST_TIMEOUT_MS = 100;
 export const STANDALONE_SITUATIONS: readonly Situation[] = [
   {
     name: "single writes",
+    disk: "log",
     flushes: 40,
     async begin(cluster, target) {
       await cluster.flood(target, 10, SMALL_WRITES);
@@ -39,6 +43,7 @@ export const STANDALONE_SITUATIONS: readonly Situation[] = [
   },
   {
     name: "zeros ahead",
+    disk: "log",
     flushes: 2,
     async begin(cluster, target) {
       await cluster.flood(target, 10, SMALL_WRITES);
@@ -47,6 +52,7 @@ export const STANDALONE_SITUATIONS: readonly Situation[] = [
   },
   {
     name: "pipelined writes",
+    disk: "log",
     flushes: 40,
     async begin({ load }) {
       const before = load.counts.acknowledged;
@@ -56,6 +62,7 @@ export const STANDALONE_SITUATIONS: readonly Situation[] = [
   },
   {
     name: "snapshot",
+    disk: "data",
     flushes: 6,
     async begin({ load }, target) {
       load.resumeWriters();
@@ -64,12 +71,12 @@ export const STANDALONE_SITUATIONS: readonly Situation[] = [
   },
   {
     name: "log roll",
+    disk: "log",
     flushes: 4,
     async begin({ load }, target) {
-      const before = readdirSync(filesOf(target));
+      const before = readdirSync(logsOf(target));
       load.resumeWriters();
-      return async () =>
-        (await list(filesOf(target))).some((name) => name.startsWith("log.") && !before.includes(name));
+      return async () => (await list(logsOf(target))).some((name) => name.startsWith("log.") && !before.includes(name));
     },
   },
   {
@@ -127,7 +134,7 @@ export const ENSEMBLE_SITUATIONS: readonly Situation[] = [
       const request = { path, data: new Uint8Array(2000), acl: OPEN_ACL_UNSAFE, flags: 0 };
       client.request(OpCode.create, CreateRequest, request).catch(() => {});
       await until("the leader logs a write", () =>
-        pathsOf(target, "log.").some((log) => readFileSync(log).includes(path)),
+        pathsOf(logsOf(target), "log.").some((log) => readFileSync(log).includes(path)),
       );
       await cluster.ensemble.killAll();
       await cluster.startAndWait(followers);
@@ -137,6 +144,7 @@ export const ENSEMBLE_SITUATIONS: readonly Situation[] = [
   },
   {
     name: "reconfig",
+    disk: "data",
     flushes: 30,
     async begin(cluster, target) {
       cluster.load.resumeWriters();
@@ -146,13 +154,14 @@ export const ENSEMBLE_SITUATIONS: readonly Situation[] = [
   },
   {
     name: "repair",
+    disk: "data",
     flushes: 30,
     role: "follower",
     isBeforeServing: true,
     async begin(cluster, target) {
       await cluster.ensemble.kill(target.id);
       cluster.damaged = target;
-      for (const path of pathsOf(target, "snapshot.")) writeFileSync(path, "damaged");
+      for (const path of pathsOf(filesOf(target), "snapshot.")) writeFileSync(path, "damaged");
       await syncFileSystem(target);
       cluster.start(target);
       return () => hasFile(filesOf(target), /^repair$/);
@@ -170,10 +179,11 @@ async function rejoin(cluster: Cluster, target: EnsembleMember, metric: string):
 }
 
 const filesOf = ({ dataDir }: EnsembleMember) => join(dataDir, "version-2");
+const logsOf = (member: EnsembleMember) => join(dataLogDirOf(member), "version-2");
 
-function pathsOf(member: EnsembleMember, prefix: string): string[] {
-  const names = readdirSync(filesOf(member)).filter((name) => name.startsWith(prefix));
-  return names.map((name) => join(filesOf(member), name));
+function pathsOf(directory: string, prefix: string): string[] {
+  const names = readdirSync(directory).filter((name) => name.startsWith(prefix));
+  return names.map((name) => join(directory, name));
 }
 
 /** Returns no names if the directory is locked by an operation that waits for the held flush. */
