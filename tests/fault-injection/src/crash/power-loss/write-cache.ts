@@ -6,6 +6,9 @@ const ZERO_SECTOR = Buffer.alloc(SECTOR_BYTES);
 /** The share of unflushed sectors that a cut keeps. Each cut draws one of these. */
 const KEPT_PERCENTAGES = [0, 20, 50, 80, 98, 100];
 
+/** The two sectors of the ext4 superblock. They have one checksum, so ext4 cannot be mounted if only one is written. */
+const SUPERBLOCK_OFFSETS = [1024, 1536];
+
 /** What a power cut did with the unflushed sectors. */
 export interface SectorCounts {
   readonly kept: number;
@@ -53,7 +56,9 @@ export class WriteCache {
   cut(random: SeededRandom): SectorCounts {
     this.#hasPower = false;
     const percentage = KEPT_PERCENTAGES[random.int(KEPT_PERCENTAGES.length)] ?? 0;
-    const kept = [...this.#sectors].filter(() => random.int(100) < percentage);
+    const isKept = () => random.int(100) < percentage;
+    const keepsSuperblock = isKept();
+    const kept = [...this.#sectors].filter(([at]) => (SUPERBLOCK_OFFSETS.includes(at) ? keepsSuperblock : isKept()));
     this.#store(kept);
     return { kept: kept.length, dropped: this.#sectors.size - kept.length };
   }
