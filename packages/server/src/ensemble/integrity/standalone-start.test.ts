@@ -67,9 +67,9 @@ const ownLine = (id: number): Settings => ({
 });
 
 /** The configurations in which a server needs no other one to commit. */
-const ALONE: Record<string, (id: number) => Settings> = {
-  standalone: () => ({}),
-  "with only its own line": ownLine,
+const ALONE: Record<string, (id: number) => Settings> = { standalone: () => ({}), "with only its own line": ownLine };
+
+const ALONE_WITH_MORE_LINES: typeof ALONE = {
   "with its own line and an observer": (id) => ({ ...ownLine(id), "server.9": `${addressOf(9)}:observer` }),
   "with its own line and weights": (id) => ({ ...ownLine(id), "group.1": "1:2:3", [`weight.${id}`]: 2 }),
   "with its own line and a version": (id) => ({ ...ownLine(id), version: "100000000" }),
@@ -146,6 +146,11 @@ for (const [mode, settings] of Object.entries(ALONE)) {
   }
 }
 
+for (const [mode, settings] of Object.entries(ALONE_WITH_MORE_LINES)) {
+  test(`the directory of a member starts ${mode} only after recover`, () =>
+    assertRefusedUntilRecovered({ name: "a member" }, settings));
+}
+
 test("the directory of a member without a watermark starts standalone only after recover", () =>
   assertRefusedUntilRecovered({ name: "a member", afterStop: removeWatermark }, () => ({})));
 
@@ -200,7 +205,7 @@ const accepted: readonly Case[] = [
   },
 ];
 
-for (const [mode, settings] of Object.entries(ALONE).slice(0, 2)) {
+for (const [mode, settings] of Object.entries(ALONE)) {
   for (const testCase of accepted) {
     test(`the directory of ${testCase.name} starts ${mode}`, async () => {
       const { ensemble, member } = await stoppedMember(testCase);
