@@ -49,14 +49,15 @@ for (const { name, settings, isWiped } of limits) {
 test("the limits on concurrent syncs do not apply to followers", async () => {
   const settings = { "leader.maxConcurrentSnapSyncs": 1, "leader.maxConcurrentDiffSyncs": 1, snapshotSizeFactor: -1 };
   const ensemble = await Ensemble.start({ servers: 5, settings, latencyMs: 3 });
-  await writeMany(ensemble, WRITES_BEYOND_COMMITTED_LOG);
   const { leader, followers } = ensemble;
   const [one, two] = followers as [Member, Member];
   for (const member of [one, two]) await member.kill();
-  for (const member of [one, two]) member.wipe();
+  await writeMany(ensemble, WRITES_BEYOND_COMMITTED_LOG);
+  const warnings = leader.logged("warn").length;
   for (const member of [one, two]) await member.start();
   await ensemble.assertConverged();
-  assert.ok(!leader.logged("warn").includes("closed the connection of a learner"), "no follower was disconnected");
+  assert.ok(!leader.logged("warn").slice(warnings).includes("closed the connection of a learner"));
+  assert.equal(leader.peer.status().stats.snapshotsSent, 2);
   await ensemble.end();
 });
 
