@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { superUser } from "../lib/dump-tree.mjs";
 import { freePort, until } from "../lib/net.mjs";
-import { rollback } from "./remedies.mjs";
+import { missingVoter, rollback } from "./remedies.mjs";
 import { DEADLINE } from "./site.mjs";
 import { apacheTool, logsOf } from "./tools.mjs";
 
@@ -110,7 +110,7 @@ export const backupDrills = [
       await site.stop();
       await site.sh("rm $SNAPSHOTS/*");
       await first.sh("cp ../backup/* $SNAPSHOTS");
-      await site.start({ hosts: [first, second] });
+      await site.start({ hosts: [first, second], refusal: missingVoter });
       await site.start();
     },
   },

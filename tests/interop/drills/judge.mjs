@@ -8,6 +8,7 @@ export const Risk = {
   lostWrites: "lose acknowledged writes",
   mergedHistories: "merge histories",
   forkedHistory: "fork the history of an ensemble",
+  missingVoter: "vote without a voter that may have the only copy of some writes",
   damagedData: "serve damaged data",
   weakSecurity: "weaken security",
   resourceLimit: "exceed a resource limit",

@@ -1,8 +1,10 @@
 // Drills that set up, resize and rebuild an ensemble by editing zoo.cfg and myid, as provisioning tools do.
 
+import assert from "node:assert/strict";
+import { IndependentClient } from "../lib/independent-client.mjs";
 import { freePort } from "../lib/net.mjs";
 import { Risk } from "./judge.mjs";
-import { memberAsStandalone } from "./remedies.mjs";
+import { allowVote, EPOCH_FILES, memberAsStandalone, missingVoter } from "./remedies.mjs";
 
 /** @import { Site } from "./site.mjs" */
 
@@ -20,10 +22,11 @@ async function runStandaloneFirst(site, use) {
 
 /**
  * Starts the first two hosts before the third, so that the empty ones cannot form a quorum without the first.
+ * Vivarium serves only once the third runs too.
  * @param {Site} site
  */
 async function startFromFirst(site) {
-  await site.start({ hosts: site.hosts.slice(0, 2) });
+  await site.start({ hosts: site.hosts.slice(0, 2), refusal: missingVoter });
   await site.start();
 }
 
@@ -49,11 +52,11 @@ export const provisioningDrills = [
         async follow() {
           await site.stop();
           await site.sh("mv $SNAPSHOTS aside", [first, second]);
-          await site.start({ hosts: [chosen, second] });
+          await site.start({ hosts: [chosen, second], refusal: missingVoter });
         },
       };
       const found = /history is incompatible/;
-      await site.start({ refusal: { risk: Risk.mergedHistories, found, remedy, isFirstStartAsMember: true } });
+      await site.start({ refusal: { risk: Risk.mergedHistories, found, remedy, createdFiles: EPOCH_FILES } });
     },
   },
   {
@@ -114,6 +117,41 @@ export const provisioningDrills = [
       await site.stop();
       await site.sh("rm -r data; cp -a ../1/data data; echo 3 > data/myid", hosts);
       await site.start();
+    },
+  },
+  {
+    name: "start the third server for the first time while the second is down",
+    isSample: true,
+    servers: 3,
+    async run(site) {
+      const [first, second, third] = site.hosts;
+      await site.start({ hosts: [first, second] });
+      await site.write(5);
+      const client = await IndependentClient.connect({ port: first.port, timeOut: 60_000 });
+      client.destroy();
+      await site.kill([second]);
+      await site.start({ hosts: [first, third], refusal: { ...missingVoter, remedy: allowVote } });
+      if (site.kind === "vivarium") assert.match(third.process.output, /is waiting for server 2 /);
+      const { sessionId, passwd } = client;
+      const resumed = await IndependentClient.connect({ port: third.port, timeOut: 60_000, sessionId, passwd });
+      assert.equal(resumed.sessionId, sessionId);
+      await resumed.close();
+      await site.start();
+    },
+  },
+  {
+    name: "replace the disk of a member while one voter is down and the other is behind",
+    servers: 3,
+    async run(site) {
+      const [behind, down, emptied] = site.hosts;
+      await site.start();
+      await site.write(5);
+      await site.kill([behind]);
+      await site.write(5);
+      await site.kill();
+      await emptied.sh("rm -r $SNAPSHOTS");
+      await site.start({ hosts: [behind, emptied], refusal: { ...missingVoter, risk: Risk.lostWrites } });
+      await site.start({ hosts: [down] });
     },
   },
   {

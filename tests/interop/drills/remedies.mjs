@@ -60,3 +60,26 @@ export const memberAsStandalone = {
     },
   },
 };
+
+/** The files that a standalone server creates or changes when it first starts as a member. */
+export const EPOCH_FILES = ["acceptedEpoch", "currentEpoch", "vivarium.watermark"];
+
+/** @type {import("./site.mjs").Refusal} an empty member waits for a voter that is down, and the operator starts it */
+export const missingVoter = {
+  risk: Risk.missingVoter,
+  found: /it started without data, although server \d+ shows that the cluster exists/,
+  createdFiles: [...EPOCH_FILES, "snapshot.0", "voteRestriction"],
+  blocksQuorum: true,
+  remedy: {
+    printed: /is waiting for server (\d+) to take part in an election/,
+    follow: (site, { match: [, id] }) => site.hosts[Number(id) - 1].launch(),
+  },
+};
+
+/** @type {import("./site.mjs").Remedy} lets the waiting member vote without the missing voter */
+export const allowVote = {
+  printed: /To go on without server \d+, which can lose acknowledged writes, run `([^`]*)` on this server/,
+  async follow(_site, { hosts: [waiting], match: [, command] }) {
+    await waiting.sh(command);
+  },
+};

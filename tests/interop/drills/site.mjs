@@ -18,8 +18,9 @@ import { Host } from "./host.mjs";
  * @property {string} risk why the rule allows it: a value of `Risk`
  * @property {RegExp} found the part of the message that says what was found
  * @property {Remedy} remedy
- * @property {boolean} [isFirstStartAsMember] whether the server ran standalone before. It then creates its epoch files,
- *   and records them in its watermark, before it can learn from a peer that it must refuse.
+ * @property {string[]} [createdFiles] the files that a server creates at its first start as a member, before it can
+ *   learn from a peer that it must refuse
+ * @property {boolean} [blocksQuorum] whether the refusal of one server keeps the others from serving too
  *
  * @typedef {object} Reactions what the operator does if a step fails. The step is then repeated, and must succeed.
  * @property {Refusal} [refusal] applies to Vivarium
@@ -115,8 +116,9 @@ export class Site {
     return this.attempt({ hosts, ...reactions }, async (refusal) => {
       for (const host of hosts) if (!host.isRunning) await host.launch(wrapper);
       const hasFailed = (host) => !host.isRunning || refusal?.remedy.printed.test(host.process.output);
+      const isBlocked = (host) => (refusal?.blocksQuorum ? hosts.some(hasFailed) : hasFailed(host));
       const settle = (host) =>
-        until(`server ${host.id} to serve`, async () => hasFailed(host) || (await host.mode()), DEADLINE);
+        until(`server ${host.id} to serve`, async () => isBlocked(host) || (await host.mode()), DEADLINE);
       await Promise.all(hosts.map(settle));
       if (hosts.some((host) => host.isRunning && hasFailed(host))) await sleep(REFUSAL_WATCH_MS);
       const failures = [];
@@ -135,7 +137,7 @@ export class Site {
    */
   async attempt({ hosts = this.hosts, refusal, runbook }, action) {
     const isControl = this.kind === "apache";
-    const ignored = refusal?.isFirstStartAsMember ? ["acceptedEpoch", "currentEpoch", "vivarium.watermark"] : [];
+    const ignored = refusal?.createdFiles ?? [];
     const hashesBefore = new Map();
     if (!isControl && (refusal ?? runbook)) {
       for (const host of hosts) hashesBefore.set(host, await host.hashDataFiles(ignored));

@@ -5,6 +5,7 @@ import { PREVIOUS_APACHE_VERSION } from "../lib/apache.mjs";
 import { until } from "../lib/net.mjs";
 import { oracle } from "./oracle.mjs";
 import { repair } from "./repair.mjs";
+import { restrictedVotes } from "./restricted-votes.mjs";
 import { EnsembleScenario } from "./scenario.mjs";
 
 const title = (description) => `mixed: ${description}`;
@@ -182,4 +183,5 @@ export const mixed = [
   severalAddresses,
   oracle,
   ...repair,
+  ...restrictedVotes,
 ];
