@@ -24,6 +24,11 @@ export const oracle = {
           setOracle(follower, "0");
           await scenario.killAndRestart(follower);
         });
+        if (follower.kind === "vivarium") {
+          await scenario.step("apache keeps leading alone, and the wiped follower rejoins", () =>
+            scenario.wipeAndRestart(follower),
+          );
+        }
         await scenario.step(`${follower.kind} takes over alone, and the old leader rejoins`, async () => {
           setOracle(leader, "0");
           setOracle(follower, "1");
