@@ -1,0 +1,134 @@
+/** Tests restricted votes together with repair, db.autocreate=false, read-only mode and a configuration mistake. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { assertServes, corrupt, dataFiles, ensembleWithData, PATHS, remove, write } from "../testing/damaged-files.ts";
+import { Ensemble, type EnsembleOptions } from "../testing/ensemble.ts";
+import { ELECTION_PORT, hostOf, type Member, QUORUM_PORT } from "../testing/member.ts";
+import { runStandalone } from "../testing/run-standalone.ts";
+
+/** Several times initLimit and syncLimit of the test ensemble. */
+const LONG_MS = 15_000;
+const LAST = "/acknowledged";
+const NO_AUTOCREATE = { "db.autocreate": false };
+
+/** A killed ensemble whose members, except those that are `behind`, have {@link LAST} above their watermarks. */
+async function afterLastWrite(options: EnsembleOptions = {}, behind: readonly number[] = []): Promise<Ensemble> {
+  const ensemble = await ensembleWithData({ ...options, settings: { watermarkInterval: 60_000, ...options.settings } });
+  for (const id of behind) await ensemble.member(id).stop();
+  await write(ensemble, [LAST]);
+  await ensemble.end();
+  return ensemble;
+}
+
+function corruptLastRecord(member: Member): void {
+  const logs = [...dataFiles(member)].filter(([path]) => path.includes("/log."));
+  const [path, content] = logs.find(([, bytes]) => Buffer.from(bytes).includes(LAST)) ?? assert.fail("not logged");
+  const log = Buffer.from(content);
+  const at = log.lastIndexOf(LAST);
+  member.disk.setContent(path, log.fill(log.readUInt8(at) ^ 1, at, at + 1));
+}
+
+async function start(ensemble: Ensemble, ...ids: readonly number[]): Promise<void> {
+  for (const id of ids) await ensemble.member(id).start();
+}
+
+const outOfService = (member: Member): string => member.peer.status().outOfService ?? "";
+
+for (const wasRestricted of [false, true]) {
+  test(`an emptied member that ran with only its own line outvotes nobody; wasRestricted=${wasRestricted}`, async () => {
+    const ensemble = await afterLastWrite({}, [2]);
+    const emptied = ensemble.member(1);
+    emptied.wipe();
+    await start(ensemble, 2);
+    if (wasRestricted) {
+      await emptied.start();
+      await ensemble.run(1000);
+      await emptied.stop();
+    }
+    const ownLine = { "server.1": `${hostOf(1)}:${QUORUM_PORT}:${ELECTION_PORT}` };
+    emptied.settings = { ...ownLine, standaloneEnabled: false, initLimit: 10, syncLimit: 5 };
+    await runStandalone(ensemble, emptied, () => ensemble.run(1000)).catch((error: Error) =>
+      assert.equal(error.name, "ConfigError"),
+    );
+    emptied.settings = {};
+    await emptied.start();
+    await ensemble.run(LONG_MS);
+    await start(ensemble, 3);
+    await ensemble.run(LONG_MS);
+    await assertServes(ensemble, ensemble.leader, [LAST]);
+    await ensemble.end();
+  });
+}
+
+test("emptied members form no new cluster while they hear a member that waits for a repair", async () => {
+  const ensemble = await afterLastWrite();
+  corrupt(ensemble.member(3), /^snapshot\./);
+  for (const id of [1, 2]) ensemble.member(id).wipe();
+  for (const id of [3, 2, 1]) {
+    await start(ensemble, id);
+    await ensemble.run(2000);
+  }
+  assert.deepEqual(
+    ensemble.up.map(({ role }) => role),
+    [null, null, null],
+  );
+  await ensemble.end();
+});
+
+test("a standalone server grows to three if one of the new servers has joinExistingCluster", async () => {
+  const ensemble = new Ensemble();
+  const first = ensemble.member(1);
+  await runStandalone(ensemble, first, () => write(ensemble, PATHS, first));
+  ensemble.member(3).settings = { joinExistingCluster: true };
+  await start(ensemble, 1, 2, 3);
+  await ensemble.waitUntilServing();
+  await assertServes(ensemble, ensemble.member(3), PATHS);
+  await ensemble.end();
+});
+
+test("two empty members with db.autocreate=false do not wait for each other", async () => {
+  const ensemble = await afterLastWrite({ servers: 5 });
+  corruptLastRecord(ensemble.member(3));
+  for (const member of ensemble.members.slice(0, 2)) {
+    member.wipe();
+    member.settings = NO_AUTOCREATE;
+  }
+  await start(ensemble, 5, 4, 3, 2, 1);
+  await ensemble.waitUntilServing();
+  await assertServes(ensemble, ensemble.member(1), [LAST]);
+  await ensemble.end();
+});
+
+test("the blank vote of a member that cannot lead does not win the roll call", async () => {
+  const ensemble = await afterLastWrite();
+  for (const member of ensemble.members) member.settings = NO_AUTOCREATE;
+  ensemble.member(3).wipe();
+  for (const member of ensemble.members.slice(0, 2)) {
+    remove(member, /^(log\.|snapshot\.|vivarium\.watermark)/);
+    member.disk.setContent("/data/initialize", new Uint8Array(0));
+  }
+  await start(ensemble, 1, 2, 3);
+  await ensemble.waitUntilServing();
+  await ensemble.end();
+});
+
+test("a member that serves read-only clients names the voter that it waits for", async () => {
+  const ensemble = await afterLastWrite({ settings: { "readonlymode.enabled": true } }, [2]);
+  corruptLastRecord(ensemble.member(1));
+  await start(ensemble, 1, 2);
+  await ensemble.run(LONG_MS);
+  assert.match(outOfService(ensemble.member(1)), /waiting for server 3\b.*--allow-vote/);
+  await ensemble.end();
+});
+
+test("an emptied member that has copied the data names the voter that delays it", async () => {
+  const ensemble = await ensembleWithData({ servers: 5 });
+  const emptied = ensemble.member(1);
+  await ensemble.member(2).stop();
+  await emptied.kill();
+  emptied.wipe();
+  await emptied.start();
+  await ensemble.run(2000);
+  if (emptied.role === null) assert.match(outOfService(emptied), /server 2\b/);
+  await ensemble.end();
+});
