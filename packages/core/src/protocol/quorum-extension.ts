@@ -62,7 +62,7 @@ const FIELDS = {
   refused: { tag: 3, codec: EarlierRefusal },
   /** From a leader: the transaction at which the learner must compare its log with the leader's. */
   commonPoint: { tag: 4, codec: CommonPoint },
-  /** From a leader: whether a quorum already follows it. */
+  /** From a leader: whether a quorum already follows it. In a notification: the sender is under repair, so it had data. */
   isEstablished: { tag: 5, codec: bool },
   /** From a leader: why it refuses the learner. The LEADERINFO packet that carries this field has epoch 0. */
   refusal: { tag: 6, codec: Refusal },

@@ -96,7 +96,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
         joinReasons(repair?.explanation, term?.syncDescription) ??
         identity?.exclusion ??
         (server === null ? election?.foreignLeader : undefined) ??
-        (server === null ? restriction?.explanation : undefined),
+        restriction?.explanation,
       clusterId: identity?.clusterId ?? null,
       sessionPasswords: sessionSecret?.status,
       ensemble: {
@@ -171,12 +171,12 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       checkBeforePurge: async (tree) => checkAgainstData(config, tree),
     });
     this.openDatabase = database;
-    const isUnanimous = (leader: number): boolean => this.#cycle?.election.isUnanimous(leader) ?? false;
     const restriction = new VoteRestriction({
       ...this.options,
       database,
-      missingVoters: () => this.#cycle?.election.missingVoters ?? [],
-      isUnanimous,
+      membership,
+      election: () => this.#cycle?.election,
+      leaderId: () => this.#cycle?.term?.leaderId,
       onLifted: () => this.#cycle?.onRestrictionChanged(),
       fail,
     });
@@ -185,7 +185,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       membership,
       database,
       hasLeader: () => (this.#cycle?.term ?? null) !== null,
-      isUnanimous,
+      isUnanimous: (leader) => this.#cycle?.election.isUnanimous(leader) ?? false,
     });
     const membershipApplier = new MembershipApplier({
       membership,

@@ -163,6 +163,7 @@ export class TermCycle {
         isDiskStalled: diskMonitor.isStalled || undefined,
         hasLearner: this.term?.hasLearner(to),
         isBusy: this.longSteps.isAnnounced || undefined,
+        isEstablished: repair.status.state === "repairing" || undefined,
       }),
     });
   }

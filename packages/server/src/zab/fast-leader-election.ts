@@ -333,10 +333,11 @@ export class FastLeaderElection {
 
   /** Whether every other voter has reported this leader to an abstaining member since its election began. */
   isUnanimous(leader: number): boolean {
-    return this.#votersNotReporting(leader).length === 0;
+    return this.votersNotReporting(leader).length === 0;
   }
 
-  #votersNotReporting(leader: number): number[] {
+  /** The voters that keep {@link isUnanimous} false. */
+  votersNotReporting(leader: number): number[] {
     const { id, membership } = this.#options;
     return membership.voters.filter((voter) => voter !== id && this.#reportedLeaders.get(voter) !== leader);
   }
@@ -349,7 +350,7 @@ export class FastLeaderElection {
     invariant(this.#abstains, "only an abstaining member queries the voters");
     if (nowMs < this.#nextQueryMs) return;
     this.#nextQueryMs = nowMs + this.#maxIntervalMs;
-    for (const voter of this.#votersNotReporting(this.#vote.leader))
+    for (const voter of this.votersNotReporting(this.#vote.leader))
       this.#sendNotification(voter, ServerState.LOOKING, this.#initial);
   }
 

@@ -58,22 +58,27 @@ export class RollCall {
   /** Records a notification, which may change `round`. */
   onNotification(from: number, notification: Notification, nowMs: number): void {
     if (!this.#others.includes(from)) return;
+    const { state, zxid, electionEpoch: round, extension } = notification;
     const candidates = this.#candidatesIn(from, notification);
-    if (candidates.length === 0) {
+    // A zxid of -1 stands for a sender that `VoteScreen` has rejected, or for an unrestricted one without data.
+    const takesPart =
+      state === ServerState.LOOKING && zxid !== -1 && (candidates.length > 0 || extension?.isRestricted);
+    if (!takesPart) {
       this.#lookingUntilMs.delete(from);
-      if (notification.state !== ServerState.LOOKING) this.#enter(0);
+      if (state !== ServerState.LOOKING) this.#enter(0);
       return;
     }
-    const round = notification.electionEpoch;
     this.#lookingUntilMs.set(from, nowMs + this.#validityMs);
     this.#highestRound = Math.max(this.#highestRound, round);
     if (this.#round === 0) {
       // Only a vote in a later round is known to have been cast after all earlier terms have ended.
-      if (this.missing(nowMs).length === 0) this.#enter(++this.#highestRound);
+      if (this.#own.zxid >= 0 && this.missing(nowMs).length === 0) this.#enter(++this.#highestRound);
       return;
     }
     if (round > this.#round) this.#enter(round);
-    if (round === this.#round && !candidates.some((candidate) => this.overstates(candidate)))
+    // An empty member with `db.autocreate=false` has no history to offer. It never votes, so it only polls.
+    const hasVoted = round === this.#round || candidates.length === 0;
+    if (hasVoted && !candidates.some((candidate) => this.overstates(candidate)))
       this.#notifications.set(from, notification);
   }
 
@@ -91,10 +96,7 @@ export class RollCall {
     return this.#membership.allKnownVoters.filter((id) => id !== this.#own.leader);
   }
 
-  /** Returns no candidate if the sender cannot vote. */
-  #candidatesIn(from: number, { state, leader, zxid, peerEpoch, extension }: Notification): Candidate[] {
-    // A zxid of -1 stands for a sender without data, or for one that `VoteScreen` has rejected.
-    if (state !== ServerState.LOOKING || zxid === -1) return [];
+  #candidatesIn(from: number, { leader, zxid, peerEpoch, extension }: Notification): Candidate[] {
     const candidates = [{ leader, zxid, peerEpoch }];
     const history = extension?.isRestricted ? extension.history : undefined;
     if (history !== undefined)

@@ -59,7 +59,7 @@ export interface ElectionDriverOptions {
   /** Called for each notification from a server whose history is compatible with this server's. */
   notified(from: number, notification: Notification): void;
   /** Returns what a notification to that server says about this server's disk and term. */
-  termFields(to: number): Pick<QuorumExtension, "isDiskStalled" | "hasLearner" | "isBusy">;
+  termFields(to: number): Pick<QuorumExtension, "isDiskStalled" | "hasLearner" | "isBusy" | "isEstablished">;
 }
 
 /**
@@ -156,6 +156,11 @@ export class ElectionDriver {
    */
   isUnanimous(leader: number): boolean {
     return this.#machine.isUnanimous(leader);
+  }
+
+  /** The voters that keep {@link isUnanimous} false. */
+  votersNotReporting(leader: number): number[] {
+    return this.#machine.votersNotReporting(leader);
   }
 
   /** Asks the voters that keep {@link isUnanimous} false for their leader again. */

@@ -1,7 +1,16 @@
 /** Tests restricted votes together with repair, db.autocreate=false, read-only mode and a configuration mistake. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { assertServes, corrupt, dataFiles, ensembleWithData, PATHS, remove, write } from "../testing/damaged-files.ts";
+import {
+  allowVote,
+  assertServes,
+  corrupt,
+  corruptRecord,
+  ensembleWithData,
+  PATHS,
+  remove,
+  write,
+} from "../testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "../testing/ensemble.ts";
 import { ELECTION_PORT, hostOf, type Member, QUORUM_PORT } from "../testing/member.ts";
 import { runStandalone } from "../testing/run-standalone.ts";
@@ -18,14 +27,6 @@ async function afterLastWrite(options: EnsembleOptions = {}, behind: readonly nu
   await write(ensemble, [LAST]);
   await ensemble.end();
   return ensemble;
-}
-
-function corruptLastRecord(member: Member): void {
-  const logs = [...dataFiles(member)].filter(([path]) => path.includes("/log."));
-  const [path, content] = logs.find(([, bytes]) => Buffer.from(bytes).includes(LAST)) ?? assert.fail("not logged");
-  const log = Buffer.from(content);
-  const at = log.lastIndexOf(LAST);
-  member.disk.setContent(path, log.fill(log.readUInt8(at) ^ 1, at, at + 1));
 }
 
 async function start(ensemble: Ensemble, ...ids: readonly number[]): Promise<void> {
@@ -75,12 +76,15 @@ test("emptied members form no new cluster while they hear a member that waits fo
   await ensemble.end();
 });
 
-test("a standalone server grows to three if one of the new servers has joinExistingCluster", async () => {
+test("a joining member casts no vote, so a restricted member that the quorum needs names it", async () => {
   const ensemble = new Ensemble();
   const first = ensemble.member(1);
   await runStandalone(ensemble, first, () => write(ensemble, PATHS, first));
   ensemble.member(3).settings = { joinExistingCluster: true };
   await start(ensemble, 1, 2, 3);
+  await ensemble.run(LONG_MS);
+  assert.match(outOfService(ensemble.member(2)), /waiting for server 3 to vote/);
+  await allowVote(ensemble, ensemble.member(2));
   await ensemble.waitUntilServing();
   await assertServes(ensemble, ensemble.member(3), PATHS);
   await ensemble.end();
@@ -88,7 +92,7 @@ test("a standalone server grows to three if one of the new servers has joinExist
 
 test("two empty members with db.autocreate=false do not wait for each other", async () => {
   const ensemble = await afterLastWrite({ servers: 5 });
-  corruptLastRecord(ensemble.member(3));
+  corruptRecord(ensemble.member(3), LAST);
   for (const member of ensemble.members.slice(0, 2)) {
     member.wipe();
     member.settings = NO_AUTOCREATE;
@@ -114,7 +118,7 @@ test("the blank vote of a member that cannot lead does not win the roll call", a
 
 test("a member that serves read-only clients names the voter that it waits for", async () => {
   const ensemble = await afterLastWrite({ settings: { "readonlymode.enabled": true } }, [2]);
-  corruptLastRecord(ensemble.member(1));
+  corruptRecord(ensemble.member(1), LAST);
   await start(ensemble, 1, 2);
   await ensemble.run(LONG_MS);
   assert.match(outOfService(ensemble.member(1)), /waiting for server 3\b.*--allow-vote/);
@@ -129,6 +133,6 @@ test("an emptied member that has copied the data names the voter that delays it"
   emptied.wipe();
   await emptied.start();
   await ensemble.run(2000);
-  if (emptied.role === null) assert.match(outOfService(emptied), /server 2\b/);
+  assert.match(outOfService(emptied), /server 2\b/);
   await ensemble.end();
 });

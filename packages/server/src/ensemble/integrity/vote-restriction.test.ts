@@ -6,7 +6,8 @@ import { create, exists } from "@vivarium/test-support";
 import {
   allowVote,
   assertServes,
-  dataFiles,
+  corruptRecord,
+  damageRecord,
   ensembleWithData,
   PATHS,
   quarantinedFiles,
@@ -24,16 +25,7 @@ const LAST = "/acknowledged";
 const roles = (ensemble: Ensemble) => [ensemble.leader, ...ensemble.followers] as [Member, Member, Member, ...Member[]];
 const FILE = `${VERSION_2}/voteRestriction`;
 
-/** Changes the log file that holds {@link LAST}, starting from the offset of its data. */
-function damageLastRecord(member: Member, change: (log: Buffer, at: number) => Buffer): void {
-  const logs = [...dataFiles(member)].filter(([path]) => path.includes("/log."));
-  const [path, content] = logs.find(([, bytes]) => Buffer.from(bytes).includes(LAST)) ?? assert.fail("not logged");
-  const log = Buffer.from(content);
-  member.disk.setContent(path, change(log, log.lastIndexOf(LAST)));
-}
-
-const flipBit = (member: Member): void =>
-  damageLastRecord(member, (log, at) => log.fill(log.readUInt8(at) ^ 1, at, at + 1));
+const flipBit = (member: Member): void => corruptRecord(member, LAST);
 
 const LOSSES: Record<string, { lose(member: Member): void; settings?: Member["settings"] }> = {
   "a corrupt last record": { lose: flipBit },
@@ -224,7 +216,7 @@ test("a record that looks like an interrupted write restricts nothing", async ()
   const ensemble = await ensembleWith();
   const [, damaged, other] = roles(ensemble);
   await writeWithout(ensemble, []);
-  damageLastRecord(damaged, (log, at) => log.subarray(0, at));
+  damageRecord(damaged, LAST, (log, at) => log.subarray(0, at));
   await start(damaged, other);
   await assertRecovers(ensemble);
   await ensemble.end();

@@ -4,10 +4,13 @@ import type { ServerConfig } from "../../config/index.ts";
 import type { Database, ServerEnvironment } from "../../service/index.ts";
 import {
   readVoteRestriction,
+  readWatermark,
   removeVoteRestriction,
   restrictVote,
   type StoredRestriction,
 } from "../../storage/index.ts";
+import type { Membership } from "../../zab/index.ts";
+import type { ElectionDriver } from "../election/election-driver.ts";
 import type { Repair } from "../learner/syncing-learner.ts";
 import type { LoadedData } from "./member-repair.ts";
 
@@ -16,10 +19,11 @@ export interface VoteRestrictionOptions {
   readonly environment: ServerEnvironment;
   readonly logger: Logger;
   readonly database: Database;
-  /** The voters that the current election waits for. */
-  missingVoters(): readonly number[];
-  /** Whether every other voter has named `leader` as its leader in an election notification. */
-  isUnanimous(leader: number): boolean;
+  readonly membership: Membership;
+  /** Undefined while the data loads. */
+  election(): Pick<ElectionDriver, "abstains" | "missingVoters" | "isUnanimous" | "votersNotReporting"> | undefined;
+  /** The leader of the current term, if there is one. */
+  leaderId(): number | undefined;
   /** Called when the operator has lifted the restriction. */
   onLifted(): void;
   fail(message: string, error: Error): void;
@@ -57,11 +61,20 @@ export class VoteRestriction implements Repair {
 
   /** The reason why this member does not vote, without a final period; undefined if it waits for no voter. */
   get explanation(): string | undefined {
-    const missing = this.#options.missingVoters();
-    if (this.#stored === null || missing.length === 0) return undefined;
-    const voters = `${missing.length === 1 ? "server" : "servers"} ${new Intl.ListFormat("en-GB").format(missing.map(String))}`;
-    const command = `vivarium repair ${this.#options.config.file ?? "zoo.cfg"} --allow-vote --yes`;
-    return `it may have lost writes (${this.#stored.reason}), and is waiting for ${voters} to take part in an election. To go on without ${voters}, which can lose acknowledged writes, run \`${command}\` on this server`;
+    const { config } = this.#options;
+    const election = this.#options.election();
+    const leader = this.#options.leaderId();
+    if (this.#stored === null || !election?.abstains) return undefined;
+    const cause = `it may have lost writes (${this.#stored.reason})`;
+    if (leader !== undefined) {
+      if (this.isLeaderCurrent(leader)) return undefined;
+      const voters = serversText(election.votersNotReporting(leader));
+      return `${cause}, and serves once ${voters} can confirm the leader, or initLimit plus syncLimit ticks after its sync`;
+    }
+    if (election.missingVoters.length === 0) return undefined;
+    const voters = serversText(election.missingVoters);
+    const command = `vivarium repair ${config.file ?? "zoo.cfg"} --allow-vote --yes`;
+    return `${cause}, and is waiting for ${voters} to vote. To go on without ${voters}, which can lose acknowledged writes, run \`${command}\` on this server`;
   }
 
   /**
@@ -69,13 +82,19 @@ export class VoteRestriction implements Repair {
    * @throws StorageError
    */
   async load({ needsSnapshot, lastProcessedZxid }: LoadedData): Promise<void> {
-    const { environment, database } = this.#options;
-    const { currentEpoch } = database.storage.epochs;
+    const { environment, database, membership } = this.#options;
+    const { epochs, directories } = database.storage;
+    if (lastProcessedZxid === 0 && epochs.acceptedEpoch > 0 && membership.hasOtherVoters) {
+      // The epochs of a server that has led alone without a transaction would only hide that it is empty.
+      const { watermark } = await readWatermark(environment.disk, directories);
+      if (watermark?.hasOtherVoters === false) await epochs.resetTo(0);
+    }
+    const { currentEpoch } = epochs;
     // `snapshot.trust.empty` or an `initialize` file lets a member start like that.
     if (needsSnapshot && lastProcessedZxid <= 0 && currentEpoch > 0) {
       const reason = `it has no data, although it had that of epoch ${currentEpoch}`;
       await restrictVote(environment.disk, this.#directory, { reason, epochsLost: false });
-      await database.storage.epochs.forgetHistory();
+      await epochs.forgetHistory();
     }
     await this.read();
   }
@@ -131,7 +150,7 @@ export class VoteRestriction implements Repair {
   }
 
   isLeaderCurrent(leader: number): boolean {
-    return this.#stored?.epochsLost === false || this.#options.isUnanimous(leader);
+    return this.#stored?.epochsLost === false || this.#options.election()?.isUnanimous(leader) === true;
   }
 
   /** This member still has its identity, so the ordinary comparison with the leader applies. */
@@ -182,5 +201,10 @@ export class VoteRestriction implements Repair {
 
 /** A cluster ID stays provisional while the ensemble has an Apache voter, so an epoch or any data counts too. */
 function showsEstablishedCluster({ extension, peerEpoch, zxid }: Notification): boolean {
-  return peerEpoch > 0 || zxid > 0 || extension?.clusterId !== undefined || extension?.isRestricted === true;
+  const { clusterId, isEstablished = false, isRestricted = false } = extension ?? {};
+  return peerEpoch > 0 || zxid > 0 || clusterId !== undefined || isEstablished || isRestricted;
+}
+
+function serversText(ids: readonly number[]): string {
+  return `${ids.length === 1 ? "server" : "servers"} ${new Intl.ListFormat("en-GB").format(ids.map(String))}`;
 }

@@ -63,6 +63,19 @@ export function corrupt(member: Member, name: RegExp): void {
   }
 }
 
+/** Changes the log file that holds `text`, given the offset of its last occurrence. */
+export function damageRecord(member: Member, text: string, change: (log: Buffer, at: number) => Buffer): void {
+  const logs = [...dataFiles(member)].filter(([path]) => path.includes("/log."));
+  const [path, content] = logs.find(([, bytes]) => Buffer.from(bytes).includes(text)) ?? assert.fail("not logged");
+  const log = Buffer.from(content);
+  member.disk.setContent(path, change(log, log.lastIndexOf(text)));
+}
+
+/** Flips a bit in the log record that holds `text`. */
+export function corruptRecord(member: Member, text: string): void {
+  damageRecord(member, text, (log, at) => log.fill(log.readUInt8(at) ^ 1, at, at + 1));
+}
+
 export function remove(member: Member, name: RegExp): void {
   for (const path of pathsOf(member, name)) member.disk.setContent(path, null);
 }
