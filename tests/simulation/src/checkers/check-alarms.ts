@@ -2,9 +2,9 @@ import { basename } from "node:path";
 import type { ServerStatus } from "@vivarium/server/internal/service";
 import type { QuorumPeer } from "@vivarium/server/internal/startup";
 import { DamagedDataError } from "@vivarium/server/internal/storage";
-import type { AlarmCause, ServerNode } from "../ensemble/server-node.ts";
+import { type AlarmCause, RESTRICTION_PATH, type ServerNode } from "../ensemble/server-node.ts";
 import type { Simulation } from "../environment/simulation.ts";
-import { DATA_FILE, LOG, SNAPSHOT } from "../faults/damage.ts";
+import { DATA_FILE, LOG, logsOf, SNAPSHOT } from "../faults/damage.ts";
 import { describeDamage } from "./server-errors.ts";
 import { type Report, violation } from "./violation.ts";
 
@@ -28,7 +28,7 @@ const ALARMS: Readonly<Record<string, Alarm>> = {
 
 /**
  * Checks for the rest of a run that the servers raise no false alarm. Crashes, partitions, I/O errors and full disks
- * explain errors in a server's log, but never a refusal, a repair or a digest alarm.
+ * explain errors in a server's log, but never a refusal, a repair, a digest alarm or a restricted vote.
  *
  * It also checks that a member moves no log or snapshot away unless there has been a leader to copy from since that
  * member started, or since the start that began its repair.
@@ -53,6 +53,8 @@ export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], rep
     let isRepairing = false;
     machine.disk.onPerformed = (operation, path) => {
       if (operation === "unlink" && basename(path) === REPAIR_STATE_FILE) isRepairing = false;
+      if (operation === "rename" && path === `${RESTRICTION_PATH}.tmp` && !mayHaveLostWrites(server))
+        fail("no false alarms", "restricts its vote");
       if (operation !== "rename" || alarmCauses.has("standalone files")) return;
       const hasHadLeader = servers.some(({ ledUntilMs }) => ledUntilMs >= server.startedMs);
       if (basename(path) === `${REPAIR_STATE_FILE}.tmp`) isRepairing ||= hasHadLeader;
@@ -61,6 +63,10 @@ export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], rep
       else if (!isRepairing) fail("no file moves without a leader", `moves ${path} away`);
     };
   }
+}
+
+function mayHaveLostWrites({ isDamaged, alarmCauses, machine }: ServerNode): boolean {
+  return isDamaged || alarmCauses.has("corrupt tail") || logsOf(machine.disk.contents()).length === 0;
 }
 
 /**

@@ -18,6 +18,7 @@ import {
   scanLogFile,
 } from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
+import { RESTRICTION_PATH } from "../ensemble/server-node.ts";
 import { type Files, offlineClock, offlineDisk } from "../environment/offline-disk.ts";
 import type { Rng } from "../environment/rng.ts";
 import { drawDamage, isBeyondWatermark } from "../faults/damage.ts";
@@ -37,13 +38,18 @@ export interface MemberFiles {
   readonly hasWrongDigests: boolean;
 }
 
+interface Recovered {
+  readonly tree: DataTree;
+  readonly isRestricted: boolean;
+}
+
 const RULE = "a member recovers from its files alone";
 
 /** Checks the files of a member that is down and has logged every committed transaction. */
 export async function checkFiles(member: MemberFiles, committedHistory: CommittedHistory): Promise<void> {
   const { name } = member;
   try {
-    checkRecovered(name, await recoverFromFiles(member), committedHistory);
+    checkRecovered(name, (await recoverFromFiles(member)).tree, committedHistory);
     if (!member.isDamaged) await checkLogs(member, committedHistory);
   } catch (error) {
     if (member.isDamaged && error instanceof DamagedDataError) return;
@@ -57,7 +63,7 @@ export async function checkFiles(member: MemberFiles, committedHistory: Committe
  *
  * The exception is damage to log records beyond the watermark (the zxid up to which the server has recorded that its
  * log is durable). Such records exist only after an unclean stop. The recovered history may then end early, but not
- * before the watermark.
+ * before the watermark. If a flipped bit has shortened it, a member must restrict its vote.
  *
  * @param rng Chooses the file and the damage.
  */
@@ -73,9 +79,11 @@ export async function checkDamagedFiles(
   if (damage.content === null) files.delete(damage.path);
   else files.set(damage.path, damage.content);
   try {
-    const tree = await recoverFromFiles({ ...member, files });
+    const { tree, isRestricted } = await recoverFromFiles({ ...member, files });
     const { watermark } = await readWatermark(offlineDisk(member.files), new DataDirectories(member.config));
-    const mayBeShort = watermark?.isClean !== true && (await isBeyondWatermark(damage, member.files));
+    const mustNotice = damage.isBitFlip === true && member.config.isDistributed;
+    const mayBeShort =
+      watermark?.isClean !== true && (isRestricted || !mustNotice) && (await isBeyondWatermark(damage, member.files));
     if (mayBeShort) checkReaches(name, tree, committedHistory.last(watermark?.zxid ?? 0), committedHistory);
     else checkRecovered(name, tree, committedHistory);
   } catch (error) {
@@ -91,12 +99,13 @@ export async function checkDamagedFiles(
  *
  * @throws Error if recovery fails or logs an error.
  */
-async function recoverFromFiles({ config, files, hasWrongDigests }: MemberFiles): Promise<DataTree> {
+async function recoverFromFiles({ config, files, hasWrongDigests }: MemberFiles): Promise<Recovered> {
   const errors: string[] = [];
+  const disk = offlineDisk(files);
   const database = await Database.open({
     config,
     environment: createEnvironment({
-      disk: offlineDisk(files),
+      disk,
       clock: offlineClock,
       random: new SeededRandom(0),
       memory: unlimitedMemory,
@@ -114,7 +123,7 @@ async function recoverFromFiles({ config, files, hasWrongDigests }: MemberFiles)
   const { lastProcessedZxid } = await database.load();
   if (config.isDistributed) await database.storage.epochs.load(lastProcessedZxid);
   if (errors.length > 0) throw new Error(errors[0]);
-  return database.tree;
+  return { tree: database.tree, isRestricted: disk.contents().has(RESTRICTION_PATH) };
 }
 
 const UNREAD_STATS = new ServerStats();

@@ -60,7 +60,7 @@ export class MembershipChecker {
  * Whether `holders` form a quorum: they must have more than half of the weight in more than half of the groups. Without
  * groups, all voters form one group.
  */
-function isQuorum({ members, groups, weights }: VersionedMembership, holders: readonly number[]): boolean {
+export function isQuorum({ members, groups, weights }: VersionedMembership, holders: readonly number[]): boolean {
   const voters = members.filter(({ role }) => role === Role.participant).map(({ id }) => id);
   const weigh = (ids: readonly number[]): number =>
     ids.reduce((sum, id) => sum + (voters.includes(id) ? (weights.get(id) ?? 1) : 0), 0);

@@ -10,7 +10,12 @@ import {
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 import type { RunningServer, ServerEvent } from "@vivarium/server/internal/service";
 import { loadConfig, loadEnsembleModule, type QuorumPeer, startServer } from "@vivarium/server/internal/startup";
-import { StorageError, writeFileAtomically } from "@vivarium/server/internal/storage";
+import {
+  readVoteRestriction,
+  StorageError,
+  type StoredRestriction,
+  writeFileAtomically,
+} from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import type { LeaderChecker } from "../checkers/leaders.ts";
@@ -19,10 +24,12 @@ import { ServerView } from "../checkers/server-view.ts";
 import { violation } from "../checkers/violation.ts";
 import type { Process } from "../environment/event-loop.ts";
 import { Machine } from "../environment/machine.ts";
+import { offlineDisk } from "../environment/offline-disk.ts";
 import type { Simulation } from "../environment/simulation.ts";
 import { BOTH_VOLUMES, LOG_VOLUME } from "./zoo-cfg.ts";
 
 const FOLDER = "/data/version-2";
+export const RESTRICTION_PATH = `${FOLDER}/voteRestriction`;
 const JOIN_SETTING = "joinExistingCluster=true";
 const ZOO_CFG = "/conf/zoo.cfg";
 
@@ -50,11 +57,12 @@ export interface ServerNodeOptions {
 
 /**
  * - `damage`: a file is corrupt or missing.
+ * - `corrupt tail`: a log record beyond the watermark is corrupt.
  * - `wrong digest`: a log has a wrong digest for a correct transaction.
  * - `other history`: a member with a different history is running.
  * - `standalone files`: the files are those of a standalone server that never had a znode.
  */
-export type AlarmCause = "damage" | "wrong digest" | "other history" | "standalone files";
+export type AlarmCause = "damage" | "corrupt tail" | "wrong digest" | "other history" | "standalone files";
 
 /** The contents of a data directory, by file name. */
 export type DataFiles = ReadonlyMap<string, Uint8Array>;
@@ -153,6 +161,11 @@ export class ServerNode {
   /** Whether the server is up, but is kept out of the cluster because of its history, its cluster ID or its epochs. */
   get isRefused(): boolean {
     return this.isUp && !this.#isStandalone && (this.running as QuorumPeer).isRefused;
+  }
+
+  /** Reads the restriction of the server's vote from its disk, in no simulated time. Returns null if there is none. */
+  readRestriction(): Promise<StoredRestriction | null> {
+    return readVoteRestriction(offlineDisk(this.machine.disk.contents()), FOLDER);
   }
 
   get isDown(): boolean {

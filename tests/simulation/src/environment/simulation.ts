@@ -34,6 +34,7 @@ export type StreamName =
   | "shutdown"
   | "incidents"
   | "liveness"
+  | "losses"
   | "apache";
 
 /** The environment of a simulation: time, network, randomness and the trace. */

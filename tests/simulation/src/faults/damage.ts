@@ -14,6 +14,8 @@ export interface FileDamage {
   readonly content: Uint8Array | null;
   /** A description for traces, such as "bit 3 of byte 17 flipped in log.1". */
   readonly description: string;
+  /** Set if no power failure can leave a file like that. */
+  readonly isBitFlip?: true;
 }
 
 const SECTOR_BYTES = 512;
@@ -25,7 +27,7 @@ type Corruption = (content: Uint8Array, offset: number, rng: Rng) => Omit<FileDa
 const flipBit: Corruption = (original, offset, rng) => {
   const bit = rng.int(8);
   const content = original.with(offset, (original[offset] as number) ^ (1 << bit));
-  return { content, description: `bit ${bit} of byte ${offset} flipped in` };
+  return { content, description: `bit ${bit} of byte ${offset} flipped in`, isBitFlip: true };
 };
 
 const zeroSector: Corruption = (original, within) => {
@@ -75,10 +77,26 @@ export function drawDamage(rng: Rng, files: Files): FileDamage | null {
   return { ...damage, path, description: `${description} ${basename(path)}` };
 }
 
+/** Flips a bit in the last intact record of the log. Returns null if there is no record. */
+export async function corruptLastRecord(rng: Rng, files: Files): Promise<FileDamage | null> {
+  const disk = offlineDisk(files);
+  for (const path of logsOf(files)) {
+    const last = { start: 0, bytes: 0 };
+    await scanLogFile(await disk.open(path, "read"), (entry, _zxid, start) => {
+      Object.assign(last, { start, bytes: RECORD_OVERHEAD_BYTES + entry.remaining });
+      return true;
+    });
+    if (last.bytes === 0) continue;
+    const { description, ...damage } = flipBit(files.get(path) as Uint8Array, last.start + rng.int(last.bytes), rng);
+    return { ...damage, path, description: `${description} ${basename(path)}` };
+  }
+  return null;
+}
+
 /**
  * Whether the damage affects a log record beyond the watermark, the zxid up to which the server has recorded that its
- * log is durable. After an unclean stop, recovery cannot distinguish such damage from a torn write. This is the only
- * case in which a member's log may lose acknowledged transactions.
+ * log is durable. After an unclean stop, recovery truncates such a record. It cannot distinguish a lost sector there from
+ * a torn write, but a flipped bit must restrict a member's vote.
  *
  * @param files The files before the damage.
  */

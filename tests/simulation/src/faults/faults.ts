@@ -66,6 +66,8 @@ const INCIDENTS = [
   "commonDamage",
   /** A member of a minority restarts with an empty disk and `joinExistingCluster`. */
   "diskReplacement",
+  /** A member is emptied, without `joinExistingCluster`, or its last log record is corrupted, while others are down. */
+  "lostWrites",
   /** A cron job deletes old snapshots and logs, by count or by age. */
   "cronPurge",
   /** Servers restart from files that look as if Apache ZooKeeper had written them. */

@@ -61,11 +61,13 @@ const FIXED_WAITS_MS = 5000;
 /** How long the phase waits for the packet that a fault is aimed at. */
 const AIM_MS = 1000;
 const WRITES = 3;
+/** The phase waits for the probation of an emptied voter only up to this `initLimit`. */
+const SHORT_INIT_LIMIT = 10;
 
 /**
  * Leaves a minority of the voters faulty for as long as the others need to recover, as TigerBeetle's liveness mode
  * does. A healthy quorum then exists, so all healthy servers must serve and accept writes within a few ticks, however
- * large `initLimit` is. Call it right after the fault phase.
+ * large `initLimit` is. The exceptions are those of {@link mustServe}. Call it right after the fault phase.
  */
 export async function checkLiveness(options: LivenessOptions): Promise<void> {
   const { sim, time, servers, swarm, slowestMs } = options;
@@ -81,16 +83,40 @@ export async function checkLiveness(options: LivenessOptions): Promise<void> {
   const probe = new ProbeClient(sim, 3, healthy);
   probe.write(WRITES);
   const limitMs = SYNC_LIMITS * swarm.syncLimit * swarm.tickTimeMs + FIXED_WAITS_MS + slowestMs;
-  const areServing = (): boolean => probe.createdPaths.length === WRITES && healthy.every(({ isServing }) => isServing);
-  await time.advance(limitMs, areServing);
-  if (!areServing()) {
-    const what = `${healthy.map(({ name }) => name).join(", ")} serve without the others`;
+  const areServing = (group: readonly ServerNode[]): boolean =>
+    probe.createdPaths.length === WRITES && group.every(({ isServing }) => isServing);
+  let required = await mustServe(options, healthy);
+  // The time starts again for a member whose restriction has ended.
+  for (let hasGrown = true; hasGrown; ) {
+    await time.advance(limitMs, () => areServing(healthy));
+    const restrictions = await Promise.all(required.map((server) => server.readRestriction()));
+    if (restrictions.some((restriction) => restriction?.epochsLost))
+      await time.advance((SHORT_INIT_LIMIT + swarm.syncLimit) * swarm.tickTimeMs, () => areServing(healthy));
+    const before = required;
+    required = await mustServe(options, healthy);
+    hasGrown = required.some((server) => !before.includes(server));
+  }
+  if (required.length > 0 && !areServing(required)) {
+    const what = `${required.map(({ name }) => name).join(", ")} serve without the others`;
     time.report(violation("the system makes progress", `${what}: not within ${limitMs} ms`));
     time.throwIfViolated();
   }
   probe.kill();
   sim.trace.add("-", "phase", "the remaining faults end");
   for (const end of endFaults) end();
+}
+
+/**
+ * The healthy servers that may not wait for a faulty voter. There are none if the quorum needs a member with a restricted
+ * vote. Otherwise only an emptied voter may wait, for `initLimit` and `syncLimit` after its sync.
+ */
+async function mustServe({ swarm }: PhaseOptions, healthy: readonly ServerNode[]): Promise<ServerNode[]> {
+  const restrictions = await Promise.all(healthy.map((server) => server.readRestriction()));
+  const isVoter = ({ id }: ServerNode): boolean => id <= swarm.servers;
+  const voting = healthy.filter((server, at) => isVoter(server) && restrictions[at] === null);
+  if (2 * voting.length <= swarm.servers) return [];
+  const isProbationLong = swarm.initLimit > SHORT_INIT_LIMIT;
+  return healthy.filter((server, at) => !(isProbationLong && isVoter(server) && restrictions[at]?.epochsLost));
 }
 
 /** Chooses the leader, a random server, or a server that is in the middle of a sync. */

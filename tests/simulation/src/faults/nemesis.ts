@@ -11,6 +11,7 @@ import { ApacheFiles, CLUSTER_ID_PATH } from "./apache-files.ts";
 import { CommonDamage } from "./common-damage.ts";
 import { cronPurge } from "./cron-purge.ts";
 import { ENVIRONMENT_FAULTS, FAULTS, type FaultKind } from "./faults.ts";
+import { LostWrites } from "./lost-writes.ts";
 import { Operator } from "./operator.ts";
 import { StorageFaults } from "./storage-faults.ts";
 import type { SwarmOptions } from "./swarm.ts";
@@ -74,6 +75,7 @@ export class Nemesis {
   readonly #incidentRng: Rng;
   readonly #commonDamage: CommonDamage;
   readonly #apacheFiles: ApacheFiles;
+  readonly #lostWrites: LostWrites;
   readonly #backups: Backups | null;
   #active = false;
   /** The clients that have duplicated a session. */
@@ -92,6 +94,7 @@ export class Nemesis {
     this.#incidentRng = sim.rng("incidents");
     this.#commonDamage = new CommonDamage({ sim, servers, voters: swarm.servers, report: committedHistory.report });
     this.#apacheFiles = new ApacheFiles({ sim, servers, committedHistory });
+    this.#lostWrites = new LostWrites(sim, servers, swarm.servers);
     this.#backups = backups;
   }
 
@@ -239,6 +242,9 @@ export class Nemesis {
       case "diskReplacement":
         this.#startLater(this.#storageFaults.replaceDisk());
         return true;
+      case "lostWrites":
+        this.#prepareLostWrites();
+        return false;
       case "cronPurge":
         return this.#runCronPurge(this.#incidentRng.pick(this.#servers));
       case "apacheFiles":
@@ -287,6 +293,36 @@ export class Nemesis {
     this.#revertAfter(this.#durationMs(2000, 8000), () => {
       for (const server of this.#commonDamage.undo()) this.#startLater(server);
     });
+  }
+
+  /** Takes a minority down, so that the writes that are lost a little later have as few copies as possible. */
+  #prepareLostWrites(): void {
+    const rng = this.#sim.rng("losses");
+    const behind = Array.from({ length: this.#swarm.servers >> 1 }, () => rng.pick(this.#servers));
+    for (const server of behind) if (!server.isDown) this.#kill(server);
+    this.#sim.loop.after(rng.ms(0, 4 * this.#swarm.thinkMs), null, () => {
+      if (this.#active) void this.#loseWrites(behind);
+    });
+  }
+
+  /**
+   * Often also kills the members that still have the writes, and starts the others first. Like `#damageFile`, this
+   * method updates the fault count itself.
+   */
+  async #loseWrites(behind: readonly ServerNode[]): Promise<void> {
+    const rng = this.#sim.rng("losses");
+    const victims =
+      this.#swarm.faults.memberChange === undefined && rng.chance(1 / 4)
+        ? await this.#lostWrites.injectInAllButOne()
+        : await this.#lostWrites.injectInOne(rng.pick(this.#servers));
+    if (victims.length === 0) return;
+    this.counts.lostWrites = (this.counts.lostWrites ?? 0) + 1;
+    const killsOthers = rng.chance(2 / 3);
+    for (const server of this.#servers) {
+      if (victims.includes(server) || behind.includes(server))
+        this.#sim.loop.after(rng.ms(0, 300 * this.#swarm.pace), null, () => server.start());
+      else if (killsOthers && !server.isDown) this.#kill(server);
+    }
   }
 
   #runCronPurge(server: ServerNode): boolean {

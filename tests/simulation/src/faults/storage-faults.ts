@@ -1,23 +1,26 @@
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/server/internal/storage";
-import type { ServerNode } from "../ensemble/server-node.ts";
+import { RESTRICTION_PATH, type ServerNode } from "../ensemble/server-node.ts";
 import type { Rng } from "../environment/rng.ts";
 import type { Simulation } from "../environment/simulation.ts";
 import { drawDamage, type FileDamage, isBeyondWatermark, leavesPlausibleEpoch, logsOf, usedPart } from "./damage.ts";
 
 interface InjectedDamage extends FileDamage {
   readonly original: Uint8Array;
+  /** Whether it affects a log record beyond the watermark. */
+  readonly isInTail: boolean;
 }
 
 /**
  * Damages files of running and stopped servers. Only a fixed minority of the voters, and the observers, are ever
  * affected, so the ensemble must lose nothing and recover by itself. A standalone server must refuse to start instead.
  *
- * Three cases cannot be detected by design, and are not injected:
+ * Four cases cannot be detected by design, and are not injected:
  *
- * - Damage to log records beyond the watermark (the zxid up to which the log is recorded as durable) looks like a write
- *   torn by a power failure, and is truncated.
+ * - Lost sectors beyond the watermark (the zxid up to which the log is recorded as durable) look like a write torn by a
+ *   power failure, and are truncated. A standalone server also truncates a record with a flipped bit there.
+ * - A deleted `voteRestriction` file looks like the end of the restriction.
  * - Damage to the watermark file is harmless alone, but hides any other damage.
  * - An epoch file that turns into a higher number looks like one that Apache ZooKeeper wrote. One that falls back
  *   before the watermark has recorded its new value looks like an interrupted update. The format has no checksum.
@@ -54,7 +57,11 @@ export class StorageFaults {
     const { disk } = server.machine;
     const files = disk.contents();
     const damage = drawDamage(this.#rng, files);
-    if (damage === null || (await isBeyondWatermark(damage, files))) return null;
+    if (damage === null || (damage.path === RESTRICTION_PATH && damage.content === null)) return null;
+    const isInTail = await isBeyondWatermark(damage, files);
+    if (isInTail && !(damage.isBitFlip && server.config.isDistributed)) return null;
+    // More damage could make a corrupt record look torn, or remove it.
+    if (injected.some((earlier) => earlier.isInTail && earlier.path === damage.path)) return null;
     if (await leavesPlausibleEpoch(damage, files)) return null;
     const paths = [...injected, damage].map(({ path }) => basename(path));
     if (paths.length > 1 && paths.includes(WATERMARK_FILE)) return null;
@@ -62,7 +69,7 @@ export class StorageFaults {
     // older version.
     for (const [path, content] of files) if (basename(path) === WATERMARK_FILE) disk.setContent(path, content);
     this.#sim.trace.add(server.name, "fault", `now has ${damage.description}`);
-    injected.push({ ...damage, original: files.get(damage.path) as Uint8Array });
+    injected.push({ ...damage, isInTail, original: files.get(damage.path) as Uint8Array });
     server.alarmCauses.add("damage");
     disk.setContent(damage.path, damage.content);
     return { server, isNewestLog: damage.path === logsOf(files)[0] };

@@ -171,7 +171,17 @@ export function drawSwarm(
   const knobs = drawKnobs(sim.rng("knobs"));
   const drawn = { ...swarm, ...NO_INCIDENTS, faults, ending, localSessions, readers, knobs };
   if (workload !== "calls") return forRecipes(sim, drawn);
-  return { ...withIncidents(sim.rng("incidents"), drawn), apacheMember: drawApacheRole(sim.rng("apache"), drawn) };
+  const complete = withLostWrites(sim.rng("losses"), withIncidents(sim.rng("incidents"), drawn));
+  return { ...complete, apacheMember: drawApacheRole(sim.rng("apache"), drawn) };
+}
+
+/** Faults that destroy data too. Together with `lostWrites`, they could destroy the last copy of a write. */
+const DESTRUCTIVE_FAULTS = ["damagedFile", "commonDamage", "apacheFiles", "diskReplacement"] as const;
+
+function withLostWrites(rng: Rng, swarm: SwarmOptions): SwarmOptions {
+  const { servers, faults, chaosMs } = swarm;
+  if (servers === 1 || DESTRUCTIVE_FAULTS.some((kind) => kind in faults) || !rng.chance(1 / 2)) return swarm;
+  return { ...swarm, faults: { ...faults, lostWrites: chaosMs / rng.between(2, 6) } };
 }
 
 /** The timing of the sample zoo.cfg and of a default client, with enough time for a session to expire. */

@@ -219,7 +219,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the log's tail is not replayed before the next vote",
         file: "ensemble/term-cycle.ts",
-        from: "else await memberLog.applyTail();",
+        from: "await memberLog.applyTail();",
         to: "",
         fails: /log\.1/,
       },

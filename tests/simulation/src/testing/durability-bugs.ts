@@ -177,6 +177,24 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     isSuitable: ({ apacheMember }) => apacheMember === "follower",
   },
   {
+    title: "a member votes after it has truncated a corrupt record",
+    edits: [
+      { file: "storage/recovery.ts", from: "if (corrupt !== undefined && options.checksEpochs)", to: "if (false)" },
+    ],
+    from: 1,
+    fails: /committed transactions survive: s\d serves/,
+    isSuitable: ({ faults }) => faults.lostWrites !== undefined,
+  },
+  {
+    title: "an emptied member votes although a peer shows that the cluster exists",
+    edits: [
+      { file: "ensemble/integrity/vote-restriction.ts", from: "!showsEstablishedCluster(notification)", to: "true" },
+    ],
+    from: 1,
+    fails: /committed transactions survive: s\d serves/,
+    isSuitable: ({ faults }) => faults.lostWrites !== undefined,
+  },
+  {
     title: "a restore ignores the requested zxid and continues to the end of the backup",
     edits: [
       {
