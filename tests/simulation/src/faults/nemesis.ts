@@ -298,9 +298,14 @@ export class Nemesis {
   /** Takes a minority down, so that the writes that are lost a little later have as few copies as possible. */
   #prepareLostWrites(): void {
     const rng = this.#sim.rng("losses");
-    const behind = Array.from({ length: this.#swarm.servers >> 1 }, () => rng.pick(this.#servers));
+    const others = this.#servers.slice(0, this.#swarm.servers).filter(({ role }) => role !== "leader");
+    const behind: ServerNode[] = [];
+    while (behind.length < this.#swarm.servers >> 1 && others.length > 0)
+      behind.push(...others.splice(rng.int(others.length), 1));
     for (const server of behind) if (!server.isDown) this.#kill(server);
-    this.#sim.loop.after(rng.ms(0, 4 * this.#swarm.thinkMs), null, () => {
+    rng.pick(this.#clients).burst?.();
+    const { latencyMs, syncMs } = this.#swarm;
+    this.#sim.loop.after(rng.ms(0, 10 * (latencyMs.toMs + syncMs.toMs)), null, () => {
       if (this.#active) void this.#loseWrites(behind);
     });
   }
@@ -314,7 +319,7 @@ export class Nemesis {
     const victims =
       this.#swarm.faults.memberChange === undefined && rng.chance(1 / 4)
         ? await this.#lostWrites.injectInAllButOne()
-        : await this.#lostWrites.injectInOne(rng.pick(this.#servers));
+        : await this.#lostWrites.injectInOne(rng.pick(this.#servers.filter((server) => !behind.includes(server))));
     if (victims.length === 0) return;
     this.counts.lostWrites = (this.counts.lostWrites ?? 0) + 1;
     const killsOthers = rng.chance(2 / 3);

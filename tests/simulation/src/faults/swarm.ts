@@ -43,7 +43,7 @@ export type Ending =
  *
  * - `empty`: all members start with empty data directories.
  * - `standaloneFirst`: they first run standalone, as after the installation of a package, and answer health checks.
- * - `growth`: a standalone server with data becomes a member, and the others join it. A minority joins during the faults.
+ * - `growth`: a standalone server with data becomes a member, and the others join it.
  */
 export type Beginning = "empty" | "standaloneFirst" | "growth";
 

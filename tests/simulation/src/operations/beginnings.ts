@@ -25,6 +25,14 @@ export async function beginEnsemble(options: BeginningOptions, prepareTree: () =
   if (beginning === "standaloneFirst") await runStandaloneFirst(options);
   for (const server of options.servers) server.start();
   await prepareTree();
+  // A member under repair does not vote, so it and a voter that has never synced could wait for each other.
+  const { damagedFile, diskReplacement } = options.swarm.faults;
+  if (damagedFile !== undefined || diskReplacement !== undefined) await untilVotersServe(options);
+}
+
+function untilVotersServe({ time, servers, swarm }: PhaseOptions): Promise<void> {
+  const voters = servers.slice(0, swarm.servers);
+  return time.until("the first voters serve", LIMIT_MS, () => voters.every(({ isServing }) => isServing));
 }
 
 /** Runs most servers standalone for a few health checks. The power may fail during their first start as members. */
@@ -52,16 +60,19 @@ async function runStandaloneFirst(options: BeginningOptions): Promise<void> {
 }
 
 /**
- * Grows a standalone server into an ensemble. As the documentation requires, the operator starts only as many empty
- * members as that server needs for a quorum. The others start during the fault phase.
+ * Grows a standalone server into an ensemble. The operator starts the empty voters one at a time, so that they cannot
+ * form a cluster among themselves. They vote only when all run. The observers start during the fault phase.
  */
 async function grow(options: BeginningOptions, prepareTree: () => Promise<void>): Promise<void> {
   const { sim, time, servers, swarm } = options;
   await runStandalone(options, servers[0] as ServerNode, prepareTree);
-  const quorum = servers.slice(0, (swarm.servers >> 1) + 1);
-  for (const server of quorum) server.start();
-  await time.until("the first members serve", LIMIT_MS, () => quorum.every(({ isServing }) => isServing));
-  for (const server of servers.slice(quorum.length)) {
+  for (const server of servers.slice(0, swarm.servers)) {
+    server.start();
+    await time.until(`${server.name} is up`, LIMIT_MS, () => server.isUp);
+    await time.advance(sim.rng("incidents").between(1, 3) * swarm.tickTimeMs);
+  }
+  await untilVotersServe(options);
+  for (const server of servers.slice(swarm.servers)) {
     sim.loop.after(sim.rng("incidents").ms(0, swarm.chaosMs), null, () => server.start());
   }
 }

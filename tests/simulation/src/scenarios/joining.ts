@@ -163,8 +163,12 @@ export const scenarios: readonly Scenario[] = [
       await cluster.writeMany(s2, "/in-the-snapshot", 5);
       cluster.kill(s3);
       await cluster.disks.wipe(s3);
-      cluster.start(s3);
+      // The emptied server needs the vote of s1, which must not sync yet.
+      cluster.startHoldingBefore(s2, s1, ({ type }) => type === QuorumPacketType.LEADERINFO);
+      cluster.start(s1, s3);
       await cluster.waitUntilServing(s2, s3);
+      cluster.kill(s1);
+      cluster.heal();
       await cluster.writeMany(s2, "/in-the-log", 5);
       cluster.kill(s2, s3);
       cluster.start(s1, s3);

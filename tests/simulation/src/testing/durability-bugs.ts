@@ -181,7 +181,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     edits: [
       { file: "storage/recovery.ts", from: "if (corrupt !== undefined && options.checksEpochs)", to: "if (false)" },
     ],
-    from: 1,
+    from: 205,
     fails: /committed transactions survive: s\d serves/,
     isSuitable: ({ faults }) => faults.lostWrites !== undefined,
   },
@@ -190,7 +190,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     edits: [
       { file: "ensemble/integrity/vote-restriction.ts", from: "!showsEstablishedCluster(notification)", to: "true" },
     ],
-    from: 1,
+    from: 34,
     fails: /committed transactions survive: s\d serves/,
     isSuitable: ({ faults }) => faults.lostWrites !== undefined,
   },
