@@ -1,6 +1,7 @@
 /**
  * Vivarium's extension of the messages between servers. It follows the standard data of FOLLOWERINFO, OBSERVERINFO,
- * LEADERINFO and election notifications, where Apache ZooKeeper ignores extra bytes.
+ * LEADERINFO and election notifications, where Apache ZooKeeper ignores extra bytes. Between Vivarium servers, it can
+ * also be the data of SNAP and TRUNC.
  *
  *   standard data | "VIVA" | int capabilities | (int tag | int length | bytes)…
  *
@@ -79,6 +80,8 @@ const FIELDS = {
   isBusy: { tag: 16, codec: bool },
   /** In a notification: the sender may have lost writes, and votes with `history` if all other voters take part. */
   isRestricted: { tag: 17, codec: bool },
+  /** In SNAP and TRUNC: the zxid of the sender's open digest alarm. */
+  digestAlarmZxid: { tag: 18, codec: number },
 } as const;
 
 type FieldName = keyof typeof FIELDS;

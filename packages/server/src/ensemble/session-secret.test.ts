@@ -136,10 +136,8 @@ test("a standalone server with a znode that grows into an ensemble keeps its ses
   const { session } = await ensemble.client(first);
   await write(ensemble, ["/n"], first);
   await clock.runUntil(standalone.stop());
-  for (const member of ensemble.members) {
-    await member.start();
-    if (member !== first) await ensemble.waitUntilServing();
-  }
+  for (const member of ensemble.members) await member.start();
+  await ensemble.waitUntilServing();
   for (const member of ensemble.members) assert.ok(await resume(ensemble, member, session));
   await assertPasswords(ensemble, { isPredictable: false });
   await ensemble.end();

@@ -74,7 +74,12 @@ export {
   newHistoryEpoch,
   startNewHistory,
 } from "./new-history.ts";
-export { PRESERVED_DIRECTORY, preserveIfAlarmIsOpen, removePreservedFiles } from "./preserved-files.ts";
+export {
+  measurePreservedFiles,
+  PRESERVED_DIRECTORY,
+  preserveIfAlarmIsOpen,
+  removePreservedFiles,
+} from "./preserved-files.ts";
 export { findPurgeable, MIN_SNAP_RETAIN_COUNT, purgeFiles } from "./purge.ts";
 export {
   listQuarantines,
@@ -110,7 +115,7 @@ export {
 export { writeSnapshot } from "./snapshot-writer.ts";
 export { Storage, type StorageOptions } from "./storage.ts";
 export { defaultStorageConfig, type StorageConfig } from "./storage-config.ts";
-export { StorageError } from "./storage-error.ts";
+export { StorageError, storageErrorFrom } from "./storage-error.ts";
 export { findRecord } from "./torn-tail.ts";
 export { entryTimeMs, writeLogHeader, writeRecord } from "./txn-log-format.ts";
 export { type EpochBoundary, readTxnLog } from "./txn-log-reader.ts";
