@@ -174,7 +174,6 @@ export class QuorumPeer extends BaseServer implements RunningServer {
     const restriction = new VoteRestriction({
       ...this.options,
       database,
-      membership,
       election: () => this.#cycle?.election,
       leaderId: () => this.#cycle?.term?.leaderId,
       onLifted: () => this.#cycle?.onRestrictionChanged(),

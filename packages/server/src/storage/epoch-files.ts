@@ -124,8 +124,8 @@ export class EpochFiles {
   }
 
   /**
-   * Sets currentEpoch, and lowers acceptedEpoch to it. Only a repair may do so, and only with epochs from a fork or from
-   * damaged files, which were never acknowledged to this ensemble.
+   * Sets currentEpoch, and lowers acceptedEpoch to it. That is safe only for epochs that were never acknowledged to this
+   * ensemble: those of a fork, of damaged files, or of a server that ran alone.
    */
   async resetTo(leaderEpoch: number): Promise<void> {
     this.#currentEpoch = await this.#write("currentEpoch", leaderEpoch);

@@ -45,6 +45,11 @@ export function writeClusterId(disk: Disk, directory: string, stored: StoredClus
   return writeChecked(disk, join(directory, CLUSTER_ID_FILE), { id, isConfirmed, origin, epoch, startedEmpty });
 }
 
+/** @throws StorageError */
+export function removeClusterId(disk: Disk, directory: string): Promise<void> {
+  return removeFile(disk, join(directory, CLUSTER_ID_FILE));
+}
+
 /** Records that the cluster refused this member. It no longer applies once the member's zxid or epoch changes. */
 export interface StoredRefusal {
   readonly lastZxid: Zxid;

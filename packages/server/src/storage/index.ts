@@ -41,6 +41,7 @@ export {
   readCommitPoint,
   readRefusal,
   readSessionSecret,
+  removeClusterId,
   removeCommitPoint,
   removeRefusal,
   type StoredClusterId,

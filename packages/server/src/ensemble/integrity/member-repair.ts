@@ -26,6 +26,7 @@ import {
   readRefusal,
   readRepairState,
   readWatermark,
+  removeClusterId,
   removeRepairState,
   repairStatePath,
   requestRepair,
@@ -158,6 +159,7 @@ export class MemberRepair {
       if (this.isWaiting) return NO_TRUSTED_DATA;
       await checkForMissingFiles(environment.disk, directories, { mayBeEmpty: await this.#mayBeEmpty() });
       const data = await this.#load();
+      await this.#forgetEmptyHistory(data);
       if (this.isActive || !config.joinExistingCluster || !(await this.#isEmpty(data))) return data;
       await this.#join();
       return NO_TRUSTED_DATA;
@@ -305,6 +307,20 @@ export class MemberRepair {
       reason: state.reason,
       ...this.#quarantineLogFields,
     });
+  }
+
+  /**
+   * Forgets the epochs and the cluster ID of a server that has led alone without a transaction, for example after its
+   * other `server.N` lines were missing. They would only hide that it is empty.
+   */
+  async #forgetEmptyHistory({ lastProcessedZxid }: LoadedData): Promise<void> {
+    const { environment, database, membership } = this.#options;
+    const { epochs, directories } = database.storage;
+    if (lastProcessedZxid !== 0 || epochs.acceptedEpoch === 0 || !membership.hasOtherVoters) return;
+    const { watermark } = await readWatermark(environment.disk, directories);
+    if (watermark?.hasOtherVoters !== false) return;
+    await removeClusterId(environment.disk, directories.snapshots);
+    await epochs.resetTo(0);
   }
 
   /**

@@ -9,6 +9,7 @@ import {
   ensembleWithData,
   PATHS,
   remove,
+  repairStatus,
   write,
 } from "../testing/damaged-files.ts";
 import { Ensemble, type EnsembleOptions } from "../testing/ensemble.ts";
@@ -33,6 +34,13 @@ async function start(ensemble: Ensemble, ...ids: readonly number[]): Promise<voi
   for (const id of ids) await ensemble.member(id).start();
 }
 
+async function runWithOwnLine(ensemble: Ensemble, member: Member): Promise<void> {
+  const ownLine = { [`server.${member.id}`]: `${hostOf(member.id)}:${QUORUM_PORT}:${ELECTION_PORT}` };
+  member.settings = { ...ownLine, standaloneEnabled: false, initLimit: 10, syncLimit: 5 };
+  await runStandalone(ensemble, member, () => ensemble.run(1000));
+  member.settings = {};
+}
+
 const outOfService = (member: Member): string => member.peer.status().outOfService ?? "";
 
 for (const wasRestricted of [false, true]) {
@@ -46,12 +54,7 @@ for (const wasRestricted of [false, true]) {
       await ensemble.run(1000);
       await emptied.stop();
     }
-    const ownLine = { "server.1": `${hostOf(1)}:${QUORUM_PORT}:${ELECTION_PORT}` };
-    emptied.settings = { ...ownLine, standaloneEnabled: false, initLimit: 10, syncLimit: 5 };
-    await runStandalone(ensemble, emptied, () => ensemble.run(1000)).catch((error: Error) =>
-      assert.equal(error.name, "ConfigError"),
-    );
-    emptied.settings = {};
+    await runWithOwnLine(ensemble, emptied);
     await emptied.start();
     await ensemble.run(LONG_MS);
     await start(ensemble, 3);
@@ -60,6 +63,17 @@ for (const wasRestricted of [false, true]) {
     await ensemble.end();
   });
 }
+
+test("joinExistingCluster applies to an emptied member that ran with only its own line", async () => {
+  const ensemble = await afterLastWrite();
+  const emptied = ensemble.member(1);
+  emptied.wipe();
+  await runWithOwnLine(ensemble, emptied);
+  emptied.settings = { joinExistingCluster: true };
+  await emptied.start();
+  assert.deepEqual([repairStatus(emptied), emptied.peer.status().clusterId], ["joining", null]);
+  await ensemble.end();
+});
 
 test("emptied members form no new cluster while they hear a member that waits for a repair", async () => {
   const ensemble = await afterLastWrite();
@@ -97,7 +111,10 @@ test("two empty members with db.autocreate=false do not wait for each other", as
     member.wipe();
     member.settings = NO_AUTOCREATE;
   }
-  await start(ensemble, 5, 4, 3, 2, 1);
+  await start(ensemble, 5, 4, 3, 2);
+  await ensemble.run(1000);
+  assert.match(outOfService(ensemble.member(2)), /db.autocreate=false, so it is waiting for a leader/);
+  await start(ensemble, 1);
   await ensemble.waitUntilServing();
   await assertServes(ensemble, ensemble.member(1), [LAST]);
   await ensemble.end();

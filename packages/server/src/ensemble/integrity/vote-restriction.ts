@@ -4,12 +4,10 @@ import type { ServerConfig } from "../../config/index.ts";
 import type { Database, ServerEnvironment } from "../../service/index.ts";
 import {
   readVoteRestriction,
-  readWatermark,
   removeVoteRestriction,
   restrictVote,
   type StoredRestriction,
 } from "../../storage/index.ts";
-import type { Membership } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
 import type { Repair } from "../learner/syncing-learner.ts";
 import type { LoadedData } from "./member-repair.ts";
@@ -19,7 +17,6 @@ export interface VoteRestrictionOptions {
   readonly environment: ServerEnvironment;
   readonly logger: Logger;
   readonly database: Database;
-  readonly membership: Membership;
   /** Undefined while the data loads. */
   election(): Pick<ElectionDriver, "abstains" | "missingVoters" | "isUnanimous" | "votersNotReporting"> | undefined;
   /** The leader of the current term, if there is one. */
@@ -48,6 +45,8 @@ export class VoteRestriction implements Repair {
   #pending: Promise<void> = Promise.resolve();
   #timer: Timer | null = null;
   #isClosed = false;
+  /** True for an empty member with `db.autocreate=false`, which does not vote even without a restriction. */
+  #startedWithoutVote = false;
   /** The explanation at the last check, and the number of checks since it changed. */
   #waiting: { explanation: string | undefined; checks: number } = { explanation: undefined, checks: 0 };
 
@@ -61,7 +60,7 @@ export class VoteRestriction implements Repair {
 
   /** The reason why this member does not vote, without a final period; undefined if it waits for no voter. */
   get explanation(): string | undefined {
-    const { config } = this.#options;
+    const { config, database } = this.#options;
     const election = this.#options.election();
     const leader = this.#options.leaderId();
     if (this.#stored === null || !election?.abstains) return undefined;
@@ -71,6 +70,8 @@ export class VoteRestriction implements Repair {
       const voters = serversText(election.votersNotReporting(leader));
       return `${cause}, and serves once ${voters} can confirm the leader, or initLimit plus syncLimit ticks after its sync`;
     }
+    if (this.#startedWithoutVote && database.tree.lastProcessedZxid <= 0)
+      return "it has no data and db.autocreate=false, so it is waiting for a leader that the other voters elect";
     if (election.missingVoters.length === 0) return undefined;
     const voters = serversText(election.missingVoters);
     const command = `vivarium repair ${config.file ?? "zoo.cfg"} --allow-vote --yes`;
@@ -82,13 +83,9 @@ export class VoteRestriction implements Repair {
    * @throws StorageError
    */
   async load({ needsSnapshot, lastProcessedZxid }: LoadedData): Promise<void> {
-    const { environment, database, membership } = this.#options;
-    const { epochs, directories } = database.storage;
-    if (lastProcessedZxid === 0 && epochs.acceptedEpoch > 0 && membership.hasOtherVoters) {
-      // The epochs of a server that has led alone without a transaction would only hide that it is empty.
-      const { watermark } = await readWatermark(environment.disk, directories);
-      if (watermark?.hasOtherVoters === false) await epochs.resetTo(0);
-    }
+    const { environment, database } = this.#options;
+    const { epochs } = database.storage;
+    this.#startedWithoutVote = lastProcessedZxid < 0;
     const { currentEpoch } = epochs;
     // `snapshot.trust.empty` or an `initialize` file lets a member start like that.
     if (needsSnapshot && lastProcessedZxid <= 0 && currentEpoch > 0) {
