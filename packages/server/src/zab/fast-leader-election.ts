@@ -126,7 +126,7 @@ export class FastLeaderElection {
     return this.#rollCall?.missing(nowMs) ?? [];
   }
 
-  /** A server that no known membership lets vote, or that votes alone, can outvote nobody. */
+  /** A server that no known membership lets vote, or that votes alone, cannot outvote another. */
   get #needsRollCall(): boolean {
     const { abstains = false, isRestricted = false } = this.#basis;
     const { id, membership } = this.#options;

@@ -44,7 +44,7 @@ async function runWithOwnLine(ensemble: Ensemble, member: Member): Promise<void>
 const outOfService = (member: Member): string => member.peer.status().outOfService ?? "";
 
 for (const wasRestricted of [false, true]) {
-  test(`an emptied member that ran with only its own line outvotes nobody; wasRestricted=${wasRestricted}`, async () => {
+  test(`an emptied member that ran with only its own line outvotes no other; wasRestricted=${wasRestricted}`, async () => {
     const ensemble = await afterLastWrite({}, [2]);
     const emptied = ensemble.member(1);
     emptied.wipe();

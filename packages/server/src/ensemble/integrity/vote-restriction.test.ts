@@ -51,7 +51,7 @@ async function start(...members: readonly Member[]): Promise<void> {
   for (const member of members) await member.start();
 }
 
-async function assertNobodyServes(ensemble: Ensemble): Promise<void> {
+async function assertNoMemberServes(ensemble: Ensemble): Promise<void> {
   for (let waitedMs = 0; waitedMs < LONG_MS; waitedMs += 100) {
     await ensemble.run(100);
     for (const { id, role } of ensemble.up) assert.equal(role, null, `server ${id} serves`);
@@ -76,13 +76,13 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
         await writeWithout(ensemble, [behind]);
         lose(damaged);
         await start(damaged, behind);
-        await assertNobodyServes(ensemble);
+        await assertNoMemberServes(ensemble);
         const advice = new RegExp(`waiting for server ${leader.id}\\b.*vivarium repair \\S*zoo.cfg --allow-vote --yes`);
         assert.match(await ensemble.fourLetterWord(damaged, "srvr"), advice);
         assert.match(damaged.logged("warn").join("\n"), advice);
         await damaged.powerFailure();
         await damaged.start();
-        await assertNobodyServes(ensemble);
+        await assertNoMemberServes(ensemble);
         await leader.start();
         await assertRecovers(ensemble);
         await ensemble.end();
@@ -130,7 +130,7 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
       lose(damaged);
       await damaged.start();
       await ensemble.run(2000);
-      await assertNobodyServes(ensemble);
+      await assertNoMemberServes(ensemble);
       await behind.start();
       await assertRecovers(ensemble);
       await ensemble.end();
@@ -145,7 +145,7 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
       await writeWithout(ensemble, [behind]);
       lose(damaged);
       await start(damaged, behind);
-      await assertNobodyServes(ensemble);
+      await assertNoMemberServes(ensemble);
       await allowVote(ensemble, damaged);
       await ensemble.waitUntilServing();
       assert.equal(damaged.peer.status().clusterId?.id, clusterId?.id);
@@ -174,7 +174,7 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
       await writeWithout(ensemble, behind);
       lose(damaged);
       await start(damaged, ...behind);
-      await assertNobodyServes(ensemble);
+      await assertNoMemberServes(ensemble);
       assert.match(await ensemble.fourLetterWord(damaged, "srvr"), /waiting for servers \d and \d/);
       await second.start();
       await ensemble.waitUntilServing([second, ...behind]);
@@ -245,7 +245,7 @@ test("a restriction survives damage to its file, and the absence of the evidence
   first.disk.setContent(FILE, Buffer.from("x"));
   second.wipe();
   await start(first, second);
-  await assertNobodyServes(ensemble);
+  await assertNoMemberServes(ensemble);
   await leader.start();
   await assertRecovers(ensemble);
   await ensemble.end();
@@ -287,7 +287,7 @@ describe("a first start", () => {
     await ensemble.member(2).stop();
     await ensemble.run(2000);
     await ensemble.member(3).start();
-    await assertNobodyServes(ensemble);
+    await assertNoMemberServes(ensemble);
     await ensemble.member(2).start();
     await ensemble.assertConverged();
     await ensemble.end();
