@@ -6,7 +6,8 @@ import { create, exists } from "@vivarium/test-support";
 import {
   allowVote,
   assertServes,
-  dataFiles,
+  corruptRecord,
+  damageRecord,
   ensembleWithData,
   PATHS,
   quarantinedFiles,
@@ -24,16 +25,7 @@ const LAST = "/acknowledged";
 const roles = (ensemble: Ensemble) => [ensemble.leader, ...ensemble.followers] as [Member, Member, Member, ...Member[]];
 const FILE = `${VERSION_2}/voteRestriction`;
 
-/** Changes the log file that holds {@link LAST}, starting from the offset of its data. */
-function damageLastRecord(member: Member, change: (log: Buffer, at: number) => Buffer): void {
-  const logs = [...dataFiles(member)].filter(([path]) => path.includes("/log."));
-  const [path, content] = logs.find(([, bytes]) => Buffer.from(bytes).includes(LAST)) ?? assert.fail("not logged");
-  const log = Buffer.from(content);
-  member.disk.setContent(path, change(log, log.lastIndexOf(LAST)));
-}
-
-const flipBit = (member: Member): void =>
-  damageLastRecord(member, (log, at) => log.fill(log.readUInt8(at) ^ 1, at, at + 1));
+const flipBit = (member: Member): void => corruptRecord(member, LAST);
 
 const LOSSES: Record<string, { lose(member: Member): void; settings?: Member["settings"] }> = {
   "a corrupt last record": { lose: flipBit },
@@ -59,7 +51,7 @@ async function start(...members: readonly Member[]): Promise<void> {
   for (const member of members) await member.start();
 }
 
-async function assertNobodyServes(ensemble: Ensemble): Promise<void> {
+async function assertNoMemberServes(ensemble: Ensemble): Promise<void> {
   for (let waitedMs = 0; waitedMs < LONG_MS; waitedMs += 100) {
     await ensemble.run(100);
     for (const { id, role } of ensemble.up) assert.equal(role, null, `server ${id} serves`);
@@ -84,13 +76,13 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
         await writeWithout(ensemble, [behind]);
         lose(damaged);
         await start(damaged, behind);
-        await assertNobodyServes(ensemble);
+        await assertNoMemberServes(ensemble);
         const advice = new RegExp(`waiting for server ${leader.id}\\b.*vivarium repair \\S*zoo.cfg --allow-vote --yes`);
         assert.match(await ensemble.fourLetterWord(damaged, "srvr"), advice);
         assert.match(damaged.logged("warn").join("\n"), advice);
         await damaged.powerFailure();
         await damaged.start();
-        await assertNobodyServes(ensemble);
+        await assertNoMemberServes(ensemble);
         await leader.start();
         await assertRecovers(ensemble);
         await ensemble.end();
@@ -138,7 +130,7 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
       lose(damaged);
       await damaged.start();
       await ensemble.run(2000);
-      await assertNobodyServes(ensemble);
+      await assertNoMemberServes(ensemble);
       await behind.start();
       await assertRecovers(ensemble);
       await ensemble.end();
@@ -153,7 +145,7 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
       await writeWithout(ensemble, [behind]);
       lose(damaged);
       await start(damaged, behind);
-      await assertNobodyServes(ensemble);
+      await assertNoMemberServes(ensemble);
       await allowVote(ensemble, damaged);
       await ensemble.waitUntilServing();
       assert.equal(damaged.peer.status().clusterId?.id, clusterId?.id);
@@ -182,7 +174,7 @@ for (const [name, { lose, settings = {} }] of Object.entries(LOSSES)) {
       await writeWithout(ensemble, behind);
       lose(damaged);
       await start(damaged, ...behind);
-      await assertNobodyServes(ensemble);
+      await assertNoMemberServes(ensemble);
       assert.match(await ensemble.fourLetterWord(damaged, "srvr"), /waiting for servers \d and \d/);
       await second.start();
       await ensemble.waitUntilServing([second, ...behind]);
@@ -224,7 +216,7 @@ test("a record that looks like an interrupted write restricts nothing", async ()
   const ensemble = await ensembleWith();
   const [, damaged, other] = roles(ensemble);
   await writeWithout(ensemble, []);
-  damageLastRecord(damaged, (log, at) => log.subarray(0, at));
+  damageRecord(damaged, LAST, (log, at) => log.subarray(0, at));
   await start(damaged, other);
   await assertRecovers(ensemble);
   await ensemble.end();
@@ -253,7 +245,7 @@ test("a restriction survives damage to its file, and the absence of the evidence
   first.disk.setContent(FILE, Buffer.from("x"));
   second.wipe();
   await start(first, second);
-  await assertNobodyServes(ensemble);
+  await assertNoMemberServes(ensemble);
   await leader.start();
   await assertRecovers(ensemble);
   await ensemble.end();
@@ -295,7 +287,7 @@ describe("a first start", () => {
     await ensemble.member(2).stop();
     await ensemble.run(2000);
     await ensemble.member(3).start();
-    await assertNobodyServes(ensemble);
+    await assertNoMemberServes(ensemble);
     await ensemble.member(2).start();
     await ensemble.assertConverged();
     await ensemble.end();
