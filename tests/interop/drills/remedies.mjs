@@ -71,7 +71,7 @@ export const missingVoter = {
   createdFiles: [...EPOCH_FILES, "snapshot.0", "voteRestriction"],
   blocksQuorum: true,
   remedy: {
-    printed: /is waiting for server (\d+) to take part in an election/,
+    printed: /is waiting for server (\d+) to vote/,
     follow: (site, { match: [, id] }) => site.hosts[Number(id) - 1].launch(),
   },
 };

@@ -49,7 +49,7 @@ async function writeAndKill({ ensemble }, path) {
  */
 async function expectToWait(scenario, { members, missing, path }) {
   for (const member of members) await scenario.start(member, { wait: false });
-  const message = `is waiting for server ${missing.sid} to take part`;
+  const message = `is waiting for server ${missing.sid} to vote`;
   await until(`the message "${message}"`, () => members.at(-1).process.output.includes(message), DEADLINE);
   for (const member of members) assert.equal(await member.mode(), undefined, `server ${member.sid} serves`);
   await scenario.start(missing, { wait: false });
