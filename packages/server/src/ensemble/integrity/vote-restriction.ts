@@ -75,7 +75,7 @@ export class VoteRestriction implements Repair {
     if (election.missingVoters.length === 0) return undefined;
     const voters = serversText(election.missingVoters);
     const command = `vivarium repair ${config.file ?? "zoo.cfg"} --allow-vote --yes`;
-    return `${cause}, and is waiting for ${voters} to vote. To go on without ${voters}, which can lose acknowledged writes, run \`${command}\` on this server`;
+    return `${cause}, and is waiting for ${voters} to vote. Start or repair ${voters} if you can. To go on without ${voters}, which can lose acknowledged writes, run \`${command}\` on this server`;
   }
 
   /**
