@@ -59,6 +59,8 @@ export function checkAlarms(sim: Simulation, servers: readonly ServerNode[], rep
       const hasHadLeader = servers.some(({ ledUntilMs }) => ledUntilMs >= server.startedMs);
       if (basename(path) === `${REPAIR_STATE_FILE}.tmp`) isRepairing ||= hasHadLeader;
       if (!DATA_FILE.test(path) || !(LOG.test(path) || SNAPSHOT.test(path))) return;
+      // The operator's `repair --accept-data` sets aside the snapshots of a stopped server that are ahead of its log.
+      if (server.isDown && server.isDamaged && SNAPSHOT.test(path)) return;
       if (!server.isDamaged) fail("no false alarms", `moves ${path} away`);
       else if (!isRepairing) fail("no file moves without a leader", `moves ${path} away`);
     };
