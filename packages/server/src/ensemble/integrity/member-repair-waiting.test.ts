@@ -150,9 +150,9 @@ describe("a damaged member writes nothing under a leader that cannot have its wr
       const [damaged, ...others] = ensemble.members as [Member, Member, Member];
       await prepare(ensemble, others);
       const changes = watchChanges(damaged);
-      await restartDamaged(damaged);
       for (const member of others) await member.start();
       await ensemble.waitUntilServing(others);
+      await restartDamaged(damaged);
       await ensemble.run(LONG_MS);
       assert.deepEqual([damaged.role, changes], [null, []]);
       await ensemble.end();

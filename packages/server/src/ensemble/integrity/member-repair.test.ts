@@ -457,8 +457,9 @@ test("an automatic repair does not copy from another cluster until the operator 
   await damaged.stop();
   await ensemble.end();
   for (const member of emptied) member.wipe();
-  await restartDamaged(damaged);
   for (const member of emptied) await member.start();
+  await ensemble.waitUntilServing(emptied);
+  await restartDamaged(damaged);
   await ensemble.run(LONG_MS);
   await ensemble.restart(damaged);
   await ensemble.run(LONG_MS);
