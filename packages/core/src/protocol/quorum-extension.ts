@@ -46,8 +46,14 @@ export const Capability = {
   cumulativePackets: 1 << 6,
   /** Always announced, because a server of commit 3a2c9eb9 otherwise uses another checksum at the common point. */
   stableChecksums: 1 << 7,
-  /** The server has `fastFailover` enabled: it grants leases to its learners, and requests one as a learner. */
-  leases: 1 << 8,
+  // Bit 8 is retired.
+  /** The server has `fastFailover` enabled: it sends HEARTBEAT, and as a new leader adds syncLimit to each session. */
+  fastFailover: 1 << 9,
+  /**
+   * The server holds client connections across a leader change, and understands DRAIN. As a leader, it logs every
+   * resumption of a session. From an observer master, it means that the leader has it too.
+   */
+  heldConnections: 1 << 10,
 } as const;
 
 /** The optional fields. Never reuse a tag. */
@@ -82,6 +88,8 @@ const FIELDS = {
   isRestricted: { tag: 17, codec: bool },
   /** In SNAP and TRUNC: the zxid of the sender's open digest alarm. */
   digestAlarmZxid: { tag: 18, codec: number },
+  /** In a notification: nothing has arrived from the sender's leader for the short timeout of `fastFailover`. */
+  isLeaderSilent: { tag: 19, codec: bool },
 } as const;
 
 type FieldName = keyof typeof FIELDS;
@@ -94,10 +102,15 @@ export type QuorumExtension = { readonly capabilities: number } & {
 export const OWN_CAPABILITIES = Object.values(Capability).reduce((all: number, bit) => all | bit, 0);
 
 /** The capabilities that a server with these settings announces. */
-export function ownCapabilities(settings: { extensionsEnabled: boolean; fastFailover: boolean }): number {
+export function ownCapabilities(settings: {
+  extensionsEnabled: boolean;
+  fastFailover: boolean;
+  connectionHoldMs: number;
+}): number {
   const withoutExtensions = settings.extensionsEnabled ? 0 : Capability.protocolExtensions;
-  const withoutLeases = settings.fastFailover ? 0 : Capability.leases;
-  return OWN_CAPABILITIES & ~withoutExtensions & ~withoutLeases;
+  const withoutFailover = settings.fastFailover ? 0 : Capability.fastFailover;
+  const withoutHold = settings.connectionHoldMs > 0 ? 0 : Capability.heldConnections;
+  return OWN_CAPABILITIES & ~withoutExtensions & ~withoutFailover & ~withoutHold;
 }
 
 /** The ASCII bytes "VIVA", which mark the start of the extension. */

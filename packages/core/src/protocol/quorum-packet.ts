@@ -40,7 +40,10 @@ export const QuorumPacketType = {
    * learner.
    */
   PING: 5,
-  /** zxid: echoed by the leader. data: RevalidateRequest from a learner, RevalidateReply from the leader. */
+  /**
+   * zxid: -1, or in a reply that of the transaction that records the resumption. data: RevalidateRequest from a learner,
+   * RevalidateReply from the leader.
+   */
   REVALIDATE: 6,
   /** zxid: 0. No data. */
   SYNC: 7,
@@ -68,19 +71,27 @@ export const QuorumPacketType = {
   ACKEPOCH: 18,
   /** zxid: the transaction. data: the designated leader, then the log entry. */
   INFORMANDACTIVATE: 19,
-  // The remaining types are Vivarium extensions. Type 100 is retired: never reuse it.
+  // The remaining types are Vivarium extensions. Types 100 and 103 are retired: never reuse them.
   /**
    * Sent only to peers with `Capability.clusterIdentity`. zxid: -1. data: the ClusterId, which the leader has confirmed
    * since LEADERINFO.
    */
   CLUSTERID: 101,
   /**
-   * From a leader that is shutting down, only to learners with `Capability.leadershipTransfer`. zxid: -1. data: the
+   * From a leader that hands over, only to learners with `Capability.leadershipTransfer`. zxid: -1. data: the
    * server ID of the next leader.
    */
   HANDOVER: 102,
-  /** Sent only if both ends have announced `Capability.leases`. zxid: -1. data: LeaseRequest or LeaseGrant. */
-  LEASE: 103,
+  /**
+   * Sent after UPTODATE if both ends have announced `Capability.fastFailover`. zxid: -1. data: none from a learner; from
+   * its master, a boolean that says whether the short timeout applies.
+   */
+  HEARTBEAT: 104,
+  /**
+   * Sent only if both ends have announced `Capability.heldConnections`. zxid: -1. data: from a leader that is about to
+   * hand over, for how many milliseconds the learner takes no writes; none from a learner that has answered all requests.
+   */
+  DRAIN: 105,
 } as const;
 
 const names = new Map<number, string>(Object.entries(QuorumPacketType).map(([name, type]) => [type, name]));
@@ -191,6 +202,10 @@ export function readSessionTouches(data: BorrowedBytes | null): SessionTouch[] {
   const reader = new BorrowedReader(data ?? new Uint8Array(0));
   while (reader.remaining > 0) touches.push(SessionTouch.read(reader));
   return touches;
+}
+
+export function encodeSessionTouches(touches: readonly SessionTouch[]): Uint8Array {
+  return encode(vector(SessionTouch), touches).subarray(4);
 }
 
 /** @alias */

@@ -36,7 +36,6 @@ export class Probes {
       ...this.live(),
       serving: serving(status),
       lag: lag(status),
-      ...(status.config.fastFailover && { lease: lease(status) }),
       ...(status.config.adminReachabilityTimeoutMs > 0 && { reachable: reachable(status) }),
       // The test write is made only while the server is serving.
       ...((status.server !== null || status.diskMonitor.stall !== undefined) && { disk: await this.#disk.problem() }),
@@ -57,11 +56,6 @@ function reachable({ ensemble }: ServerStatus): string | null {
   const voters = ensemble?.awaitedVoters ?? [];
   if (voters.length === 0) return null;
   return `no election connection to server ${voters.join(", ")} yet; it is down, or a DNS answer is stale`;
-}
-
-function lease({ ensemble }: ServerStatus): string | null {
-  if (!ensemble?.isLeaseMissing) return null;
-  return "the server has had no lease for several seconds, so it responds to no client (fastFailover)";
 }
 
 function lag({ ensemble }: ServerStatus): string | null {

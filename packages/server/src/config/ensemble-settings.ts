@@ -209,15 +209,23 @@ export const ensembleSettings = {
     form: "both",
     kind: strictFlag,
     default: "false",
-    doc: "Whether a hung or partitioned server is replaced after 2 seconds instead of syncLimit. It applies once every voter and observer has it. A server then responds to clients only under a lease.",
+    doc: "Whether a hung or partitioned leader is replaced after 2 seconds instead of syncLimit. It applies once every voter and observer has it. Each new leader then adds syncLimit ticks to the first timeout of every session.",
     whenToChange:
-      "Set it on every server if no server pauses for seconds or falls a second behind the leader, even in a burst of writes (docs/operations/failure-detection.md).",
+      "Set it on every server, unless a leader can pause for 2 seconds in normal operation (docs/operations/failure-detection.md).",
+  }),
+  connectionHoldMs: withDefault("connectionHoldMs", {
+    form: "both",
+    kind: integer({ min: 0, unit: "ms" }),
+    default: "2000",
+    doc: "Longest time for which a member keeps a client's connection open while the leader changes. A third of the session timeout is the limit too. It applies while every voter has a value above 0. With 0, every leader change disconnects all clients, as in Apache ZooKeeper.",
+    whenToChange:
+      "Raise it if elections take longer, as between distant regions. Set it to 0 if clients must learn at once that their server has lost its quorum.",
   }),
   leaderTransferTimeoutMs: withDefault("leaderTransferTimeoutMs", {
     form: "both",
     kind: integer({ min: 0, unit: "ms" }),
     default: "500",
-    doc: "Time that a leader waits after SIGTERM for a follower to catch up and take over. Without a successor, the other servers hold an election. 0 disables the transfer.",
+    doc: "Time that a leader waits after SIGTERM for the requests in progress, and then for a follower to catch up and take over. Without a successor, the other servers hold an election. 0 disables the transfer.",
     whenToChange:
       "Raise it if followers on a slow network cannot catch up in time. Set it to 0 if a script expects the server to exit at once.",
     isExperimental: true,

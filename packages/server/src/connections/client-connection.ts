@@ -1,5 +1,14 @@
+import { invariant } from "@vivarium/core/base";
 import { Writer } from "@vivarium/core/jute";
-import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/core/protocol";
+import {
+  formatHostAndPort,
+  type Id,
+  KeeperState,
+  SpecialXid,
+  sessionHex,
+  WatcherEvent,
+  type Zxid,
+} from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
 import { ipId } from "../auth/index.ts";
 import type { Dialect, ExtendedCaller, WriteStream } from "../extensions/index.ts";
@@ -9,7 +18,10 @@ import { bytesOfIds, type WatchEvent, type Watcher } from "../tree/index.ts";
 import { ConnectionMemory, type ConnectionMemoryHost } from "./connection-memory.ts";
 import { PauseReason } from "./read-control.ts";
 import { ReceiveBuffer } from "./receive-buffer.ts";
-import { SendBuffer, type SendBufferHost } from "./send-buffer.ts";
+import { OUTPUT_LIMIT_BYTES, SendBuffer, type SendBufferHost } from "./send-buffer.ts";
+
+/** The memory of the objects of a queued event, excluding its packet. */
+const HELD_EVENT_BYTES = 128;
 
 /** The parts of the server that a connection uses. */
 export interface ConnectionHost extends SendBufferHost, ConnectionMemoryHost {
@@ -25,7 +37,8 @@ export interface ConnectionHost extends SendBufferHost, ConnectionMemoryHost {
  *   socket ─► receive buffer ─► pending requests, in order ─► send buffer ─► socket (one write per event-loop turn)
  *
  * A watch event is written to the send buffer when its transaction is applied. It therefore precedes every reply that
- * reflects that transaction.
+ * reflects that transaction. While the connection is held, the transaction may not be committed, so the event waits
+ * outside that buffer, which `close` would flush.
  */
 export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
   readonly id: number;
@@ -44,7 +57,16 @@ export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
   #authInfo: readonly Id[];
   #identityBytes = 0;
   #isShed = false;
+  /** The packets of the events that wait for the end of a hold; null if the connection is not held. */
+  #heldEvents: Uint8Array[] | null = null;
+  #heldEventBytes = 0;
   session: Session | null = null;
+  /** The session that the ConnectRequest has named or created, maintained by `SessionConnections`. */
+  claimedSessionId: bigint | null = null;
+  /** The zxid of the record of this connection's own resumption; 0 or less if it has none. */
+  resumptionZxid: Zxid = 0;
+  /** The zxid of the session's latest such record since the ConnectRequest; -1 if there is none. */
+  latestResumptionZxid: Zxid = -1;
   /**
    * "new" until the first message arrives. Then either "answering" (a four-letter word), or "establishing" until the
    * ConnectResponse is sent and "open" afterwards. Finally "closed".
@@ -113,6 +135,49 @@ export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
     );
   }
 
+  /** Whether the session has been resumed on another connection since this one was opened. */
+  get hasMoved(): boolean {
+    return this.latestResumptionZxid > this.resumptionZxid;
+  }
+
+  /** Whether the connection is open, and has neither a request nor an authentication in progress. */
+  get isIdle(): boolean {
+    const { pending, readControl } = this.receiveBuffer;
+    const isAuthenticating = readControl.isPausedBy(PauseReason.auth) || this.memory.saslBytes > 0;
+    return this.state === "open" && pending.length === 0 && !isAuthenticating;
+  }
+
+  get isHeld(): boolean {
+    return this.#heldEvents !== null;
+  }
+
+  /** The memory of the events that wait for the end of a hold. */
+  get heldEventBytes(): number {
+    return this.#heldEventBytes;
+  }
+
+  /** Stops reading requests and sending events, until `endHold` or `close`. */
+  hold(): void {
+    this.#heldEvents = [];
+    this.receiveBuffer.readControl.pause(PauseReason.hold);
+  }
+
+  /** Sends the events that have waited, and resumes reading. */
+  endHold(): void {
+    const { pending, readControl } = this.receiveBuffer;
+    invariant(pending.length === 0, "a held connection takes no request");
+    for (const packet of this.#takeHeldEvents()) this.sendBuffer.notify(packet);
+    readControl.clear(PauseReason.hold);
+    readControl.resumeIfClear();
+  }
+
+  #takeHeldEvents(): readonly Uint8Array[] {
+    const events = this.#heldEvents ?? [];
+    this.#heldEvents = null;
+    this.#heldEventBytes = 0;
+    return events;
+  }
+
   countReceived(): void {
     this.stats.received++;
     this.#host.stats.received++;
@@ -126,12 +191,18 @@ export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
     event.packet ??= notification(event);
     // A client that sets many watches and never reads must not exhaust the server's memory.
     if (this.sendBuffer.isOverLimit) return this.close("the client is not reading its watch events");
-    this.sendBuffer.notify(event.packet);
+    if (this.#heldEvents === null) return this.sendBuffer.notify(event.packet);
+    if (this.#heldEventBytes > OUTPUT_LIMIT_BYTES)
+      return this.close("too many watch events waited for the next leader");
+    this.#heldEvents.push(event.packet);
+    this.#heldEventBytes += event.packet.length + HELD_EVENT_BYTES;
+    this.memory.update();
   }
 
   /** Flushes pending output, then closes the connection. */
   close(reason: string): void {
     if (this.state === "closed") return;
+    this.#takeHeldEvents();
     this.sendBuffer.close();
     this.state = "closed";
     this.closeReason = reason;
@@ -155,6 +226,8 @@ export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
   shed(): void {
     this.sendBuffer.shed();
     this.#isShed = true;
+    this.#heldEvents?.splice(0);
+    this.#heldEventBytes = 0;
     this.receiveBuffer.readControl.pause(PauseReason.closing);
     this.socket.destroy(new Error("the memory budget is exhausted and this connection was its largest consumer"));
   }

@@ -12,18 +12,20 @@ import {
   type Network,
   TurnClock,
 } from "@vivarium/core/runtime";
-import type { ServerStats } from "../metrics/index.ts";
+import { CredentialExpiry } from "../auth/index.ts";
+import type { NotKeptReason, ServerStats } from "../metrics/index.ts";
 import { Scheduler, type Task } from "../scheduler/index.ts";
 import type { ListeningTime } from "../sessions/index.ts";
 import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 import { ConnectionExpiry, type IdleLimits } from "./connection-expiry.ts";
-import type { Lease } from "./lease.ts";
+import { type EndedTerm, HeldConnections } from "./held-connections.ts";
 import { ListenerHeartbeat } from "./listener-heartbeat.ts";
 import { OutputQueue } from "./output-queue.ts";
 import { ParkedConnections } from "./parked-connections.ts";
 import { PauseReason } from "./read-control.ts";
 import type { SendBuffer } from "./send-buffer.ts";
+import { SessionConnections } from "./session-connections.ts";
 
 export interface ListenerLimits extends IdleLimits {
   /** Maximum connections per client address; 0 or less means no limit. */
@@ -42,8 +44,6 @@ export interface ListenerLimits extends IdleLimits {
 export interface ClientService {
   readonly mayReceiveEvent: ConnectionHost["mayReceiveEvent"];
   readonly watchBytesOf: ConnectionHost["watchBytesOf"];
-  /** Null if this term needs no lease to serve. */
-  readonly lease: Lease | null;
   /**
    * Checks the first frame for a variant of the ConnectRequest. Returns false if the connection has been refused, or if
    * more bytes must arrive first.
@@ -57,6 +57,8 @@ export interface ClientService {
   drained(connection: ClientConnection, nowMs: number): void;
   /** Called when the connection closes. Discards its pending requests. */
   closing(connection: ClientConnection): void;
+  /** Called when the term has ended and the connection is held. Its watches stay. */
+  holding(connection: ClientConnection): void;
   /**
    * Called for a throttled connection. If the client is waiting for the server, keeps its session alive for `forMs` and
    * returns true. Returns false if the client itself causes the delay.
@@ -115,6 +117,9 @@ export class ClientListener implements ConnectionHost {
   readonly scheduler: Scheduler;
   /** Monotonic time minus this server's stalls. All client timeouts are measured with it. */
   readonly listening: ListeningTime;
+  readonly held: HeldConnections;
+  readonly bySession = new SessionConnections();
+  readonly credentialExpiry: CredentialExpiry<ClientConnection>;
   readonly #heartbeat: ListenerHeartbeat;
   readonly #host: ListenerOptions;
   readonly #connections = new Map<number, ClientConnection>();
@@ -128,6 +133,11 @@ export class ClientListener implements ConnectionHost {
   readonly #deferredInput: Task;
   readonly #parked: ParkedConnections;
   #service: ClientService | null = null;
+  /**
+   * The service that looks after the connections' watches: the current one, or the previous one while it has left held
+   * connections. It is not kept longer, because its tree may have to make way for another.
+   */
+  #watchOwner: ClientService | null = null;
   /** The open ports, keyed by `isSecure`. */
   readonly #endpoints = new Map<boolean, { readonly listener: Listener; readonly handshakes: HandshakeStage }>();
   #nextId = 1;
@@ -146,6 +156,9 @@ export class ClientListener implements ConnectionHost {
       () => this.flush(),
     );
     this.#parked = new ParkedConnections(clock, (connection) => this.postpone(connection));
+    this.held = new HeldConnections(host);
+    const onExpired = (connection: ClientConnection) => connection.close("the client's credentials expired");
+    this.credentialExpiry = new CredentialExpiry({ clock, onExpired });
     const { tickTimeMs } = host.limits;
     this.#heartbeat = new ListenerHeartbeat({
       clock,
@@ -164,6 +177,7 @@ export class ClientListener implements ConnectionHost {
 
   set service(service: ClientService | null) {
     this.#service = service;
+    this.#watchOwner = service;
     this.#parked.release();
   }
 
@@ -245,15 +259,40 @@ export class ClientListener implements ConnectionHost {
   }
 
   mayReceiveEvent(...args: Parameters<ConnectionHost["mayReceiveEvent"]>): boolean {
-    return this.service?.mayReceiveEvent(...args) ?? false;
+    return this.#watchOwner?.mayReceiveEvent(...args) ?? false;
   }
 
   watchBytesOf(watcher: Watcher): number {
-    return this.service?.watchBytesOf(watcher) ?? 0;
+    return this.#watchOwner?.watchBytesOf(watcher) ?? 0;
   }
 
   closing(connection: ClientConnection): void {
-    this.service?.closing(connection);
+    this.#watchOwner?.closing(connection);
+    this.credentialExpiry.forget(connection);
+    this.bySession.forget(connection);
+    this.held.forget(connection, "closed");
+    this.#releaseEndedService();
+  }
+
+  #releaseEndedService(): void {
+    if (this.#service === null && this.held.size === 0) this.#watchOwner = null;
+  }
+
+  /**
+   * Ends the current term of a member. Holds the connections that can continue in a later term, and closes the others.
+   * @param term the term that has ended, or the reason why none of its connections is held
+   */
+  suspendService(reason: string, term: EndedTerm | NotKeptReason): void {
+    const withSessions: ClientConnection[] = [];
+    for (const connection of [...this.#connections.values()]) {
+      if (connection.isHeld || this.#parked.has(connection)) continue;
+      if (connection.state === "open" || connection.state === "establishing") withSessions.push(connection);
+      else connection.close(reason);
+    }
+    this.held.holdOrClose(withSessions, term, reason);
+    for (const connection of this.held.connections()) this.#service?.holding(connection);
+    this.#service = null;
+    this.#releaseEndedService();
   }
 
   /** Ends the current term and closes all connections, so that clients fail over to another server. */
@@ -466,7 +505,7 @@ export class ClientListener implements ConnectionHost {
       const first = connection.receiveBuffer.frames.peekInt();
       if (first === undefined || this.#host.fourLetterWord(connection, first)) return;
       if (first >>> 16 === TLS_HANDSHAKE) throw new ProtocolError(TLS_REFUSED);
-      if (this.#parked.tryPark(connection) || this.service?.lease?.holdsBack(connection, nowMs)) return;
+      if (this.#parked.tryPark(connection)) return;
       if (!connection.receiveBuffer.frames.next()) return;
       if (this.service?.readHandshake(connection) === false) return;
       connection.countReceived();

@@ -31,6 +31,7 @@ interface ChargedConnection extends Watcher {
   readonly stats: ConnectionStats;
   readonly authInfo: readonly Id[];
   readonly identityBytes: number;
+  readonly heldEventBytes: number;
   shed(): void;
 }
 
@@ -114,7 +115,7 @@ export class ConnectionMemory implements MemoryConsumer {
    * (disconnected).
    */
   update(): void {
-    const { receiveBuffer, sendBuffer, authInfo, identityBytes, stats } = this.#connection;
+    const { receiveBuffer, sendBuffer, authInfo, identityBytes, heldEventBytes, stats } = this.#connection;
     const inputBytes = receiveBuffer.frames.heldBytes;
     const { socketBytes } = sendBuffer;
     if (inputBytes === 0) this.#inputSinceMs = NOT_WAITING;
@@ -131,7 +132,8 @@ export class ConnectionMemory implements MemoryConsumer {
     // TLS holds a second copy of the unsent output.
     const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;
     const authBytes = IDENTITY_BYTES * authInfo.length + 2 * identityBytes + this.saslBytes;
-    const bufferBytes = inputBytes + receiveBuffer.load.memoryBytes + sendBuffer.out.bytes.length + socketBytes;
+    const outputBytes = heldEventBytes + sendBuffer.out.bytes.length + socketBytes;
+    const bufferBytes = inputBytes + receiveBuffer.load.memoryBytes + outputBytes;
     const transportBytes = this.#connection.socket.heldBytes ?? 0;
     this.#account.set(CONNECTION_BYTES + transportBytes + tlsBytes + authBytes + bufferBytes + this.#watchBytes);
   }

@@ -3,7 +3,7 @@
 export { ClientConnection } from "./client-connection.ts";
 export { ClientListener, type ClientService } from "./client-listener.ts";
 export { type ConnectionKind, ConnectionThrottle, type ConnectionThrottleOptions } from "./connection-throttle.ts";
-export { Lease } from "./lease.ts";
+export type { EndedTerm } from "./held-connections.ts";
 export { RESERVED_XID_REST, withSignOf } from "./long-xids.ts";
 export { PauseReason } from "./read-control.ts";
 export { NO_BODY, newRequest, type PendingRequest, type RequestBody } from "./receive-buffer.ts";

@@ -35,6 +35,10 @@ export class ParkedConnections {
     return true;
   }
 
+  has(connection: ClientConnection): boolean {
+    return this.#waiting.has(connection);
+  }
+
   /** Releases all parked connections, because the next term has started or the wait has timed out. */
   release(): void {
     this.#timer?.cancel();

@@ -7,7 +7,7 @@ export const PauseReason = {
   auth: 4,
   rate: 8,
   closing: 16,
-  lease: 32,
+  hold: 32,
 } as const;
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
 
@@ -20,7 +20,7 @@ export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
  *   admission   Admission             the limits on requests in flight and unsent output admit the next request
  *   auth        ClientAuthenticator   an auth packet has been verified
  *   rate        TrafficMonitor        the rate limit allows another request
- *   lease       Lease                 this server's lease is renewed (`fastFailover`)
+ *   hold        ClientConnection      a later term continues the connection
  *   closing     (never cleared)       the server is shutting down, or the memory budget has dropped the connection
  *
  * A closed connection is always read, because the client's FIN arrives after all its other data.
@@ -50,7 +50,7 @@ export class ReadControl {
   }
 
   get waitsForCapacity(): boolean {
-    return (this.#reasons & (PauseReason.admission | PauseReason.lease | PauseReason.closing)) !== 0;
+    return (this.#reasons & (PauseReason.admission | PauseReason.hold | PauseReason.closing)) !== 0;
   }
 
   /**

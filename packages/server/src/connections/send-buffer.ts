@@ -14,7 +14,7 @@ export interface SendBufferHost {
 /** Above this much unsent output the server stops reading a connection until its client has caught up. */
 const OUTPUT_HIGH_WATER_BYTES = 1 << 20;
 /** Above this much unsent output, the next watch event closes the connection. */
-const OUTPUT_LIMIT_BYTES = 64 << 20;
+export const OUTPUT_LIMIT_BYTES = 64 << 20;
 const REPLY_START_BYTES = 4 + REPLY_HEADER_BYTES;
 /** Node.js's overhead for each write that is queued in a socket. */
 const WRITE_OVERHEAD_BYTES = 256;

@@ -1,5 +1,5 @@
 import type { ServerConfig } from "../config/index.ts";
-import { type LeaseTiming, leaseTiming } from "./lease/lease-timing.ts";
+import { heartbeatMsFor } from "./failover/silence.ts";
 
 /**
  * The lowest limit on the size of a packet from another server. A closeSession transaction lists all ephemeral nodes of
@@ -30,8 +30,8 @@ export interface EnsembleSettings {
   readonly maxNotificationIntervalMs: number;
   /** The largest packet accepted from another server. */
   readonly maxPacketBytes: number;
-  /** Null without `fastFailover`. */
-  readonly leaseTiming: LeaseTiming | null;
+  /** The time between two heartbeats of `fastFailover`; null without that setting. */
+  readonly heartbeatMs: number | null;
   readonly timeouts: {
     readonly initTimeoutMs: number;
     readonly syncTimeoutMs: number;
@@ -64,7 +64,7 @@ export function ensembleSettings(config: ServerConfig): EnsembleSettings {
     redialAfterMs: config.reachabilityCheckEnabled ? config.reachabilityCheckTimeoutMs : Number.POSITIVE_INFINITY,
     maxNotificationIntervalMs: maxNotificationIntervalMs(config),
     maxPacketBytes: Math.max(MAX_PACKET_BYTES, 2 * config.maxBufferBytes + PACKET_HEADER_BYTES),
-    leaseTiming: config.fastFailover ? leaseTiming(syncLimit * tickTimeMs) : null,
+    heartbeatMs: config.fastFailover ? heartbeatMsFor(syncLimit * tickTimeMs) : null,
     timeouts: {
       initTimeoutMs: initLimit * tickTimeMs,
       syncTimeoutMs: syncLimit * tickTimeMs,

@@ -360,15 +360,15 @@ async function blockWithHeldWrites(
   return ensemble;
 }
 
+// No announcement excuses a silence of syncLimit, because the members go on serving their clients.
 for (const { description, settings, toleratedMs, fatalMs } of [
   {
     description: "fastFailover and TLS",
     settings: { fastFailover: true, ...MAY_USE_TLS },
-    toleratedMs: 8000,
-    fatalMs: 13_000,
+    toleratedMs: 4000,
+    fatalMs: 6000,
   },
   { description: "fastFailover", settings: { fastFailover: true }, toleratedMs: 1000, fatalMs: 3000 },
-  // A follower without a lease would go on serving its clients.
   { description: "TLS", settings: MAY_USE_TLS, toleratedMs: 3000, fatalMs: 6000 },
 ]) {
   for (const heldMs of [toleratedMs, fatalMs]) {
@@ -387,28 +387,15 @@ for (const [master, settings] of [
   ["the leader", {}],
   ["an observer master", OBSERVER_MASTERS.settings],
 ] as const) {
-  test(`no learner reports a missing lease during a long step of the leader, with an observer of ${master}`, async () => {
+  test(`no learner leaves during a long step of the leader, with an observer of ${master}`, async () => {
     const allSettings = { fastFailover: true, ...MAY_USE_TLS, ...settings };
-    const ensemble = await blockWithHeldWrites(8000, allSettings, { observers: 1, blocksOnlyLeader: true });
-    await ensemble.run(7000);
-    for (const { peer } of ensemble.members)
-      assert.ok(Number(peer.server.lease?.untilMs) < peer.server.nowMs, "the lease has ended");
-    await ensemble.run(2000);
+    const ensemble = await blockWithHeldWrites(4000, allSettings, { observers: 1, blocksOnlyLeader: true });
+    await ensemble.run(6000);
     const warnings = [...ensemble.followers, ensemble.member(4)].flatMap((learner) => learner.logged("warn"));
-    assert.doesNotMatch(warnings.join("\n"), /has no lease|looking for a leader again/);
+    assert.doesNotMatch(warnings.join("\n"), /looking for a leader again/);
     await ensemble.end();
   });
 }
-
-test("a member reports no missing lease after its own long step", async () => {
-  const target = await member(({ leader }) => leader, { settings: { fastFailover: true } });
-  const writer = await writerOf(target);
-  const bystander = await slowWatcher(target, "n");
-  writer.send(createAll("n"));
-  await assertSurvives(target, bystander, NODES);
-  assert.doesNotMatch(target.member.logged("warn").join("\n"), /has no lease/);
-  await target.end();
-});
 
 test("short steps do not prolong the announcement of a long one", async () => {
   const ensemble = await blockWithHeldWrites(0, { fastFailover: true, ...MAY_USE_TLS });

@@ -8,7 +8,7 @@ const MAX_INTERVAL_MS = 250;
 export interface LongStepsOptions {
   readonly clock: Clock;
   readonly config: Pick<ServerConfig, "tickTimeMs" | "fastFailover" | "sslQuorum" | "portUnification">;
-  readonly initTimeoutMs: number;
+  readonly syncTimeoutMs: number;
   /** Sends a heartbeat on each quorum connection. */
   sendHeartbeat(): void;
   /** Sends an election notification to the members that may be waiting for this server. */
@@ -23,8 +23,8 @@ export interface LongStepsOptions {
  * turn of the event loop, and holds back all writes behind it.
  *
  * With `fastFailover`, the server therefore also announces the step on its election connections. These are idle, so at
- * least the first notification leaves at once. Without a lease, a server must not wait for longer than syncLimit, because
- * it serves its clients meanwhile.
+ * least the first notification leaves at once. An announcement suspends only the short timeout. A server must not wait for
+ * longer than syncLimit, because it serves its clients meanwhile.
  */
 export class LongSteps {
   readonly #options: LongStepsOptions;
@@ -40,10 +40,10 @@ export class LongSteps {
   #withdrawal: Timer | null = null;
 
   constructor(options: LongStepsOptions) {
-    const { config, initTimeoutMs } = options;
+    const { config, syncTimeoutMs } = options;
     this.#options = options;
     this.#intervalMs = Math.min(config.tickTimeMs / 8, MAX_INTERVAL_MS);
-    this.#excuseMs = config.sslQuorum || config.portUnification ? initTimeoutMs : 2 * MAX_INTERVAL_MS;
+    this.#excuseMs = config.sslQuorum || config.portUnification ? syncTimeoutMs : 2 * MAX_INTERVAL_MS;
   }
 
   /** Whether this server's notifications announce a long step. */

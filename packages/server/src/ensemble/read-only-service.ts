@@ -45,6 +45,8 @@ export class ReadOnlyService {
   }
 
   #serve(): void {
+    // The tree may have uncommitted transactions, of which these clients must not learn.
+    this.#options.listener.held.closeAll("read_only");
     this.#server = this.#options.newServer();
     this.#expiry = new SessionExpiry(this.#server);
     this.#expiry.start();

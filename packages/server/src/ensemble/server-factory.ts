@@ -28,8 +28,6 @@ interface TermOptions {
   readonly writeWindowBytes: number;
   /** Whether the leader accepts the protocol extensions' writes. */
   readonly hasCapableLeader: boolean;
-  /** Whether the server takes requests only under a lease. */
-  readonly needsLease: boolean;
 }
 
 /**
@@ -87,12 +85,7 @@ export class ServerFactory {
   #newServer(
     epoch: number,
     sessions: Sessions,
-    {
-      isReadOnly = false,
-      writeWindowBytes = Number.POSITIVE_INFINITY,
-      hasCapableLeader = false,
-      needsLease = false,
-    } = {},
+    { isReadOnly = false, writeWindowBytes = Number.POSITIVE_INFINITY, hasCapableLeader = false } = {},
   ): ZooKeeperServer {
     const { config, environment, logger, stats, listener, auth, audit, database } = this.#options;
     const { clock } = environment;
@@ -110,7 +103,6 @@ export class ServerFactory {
       sessions,
       isReadOnly,
       writeWindowBytes,
-      needsLease,
       outcomes: database.outcomes,
       support: { hasCapableLeader, hasIncapableVoter: () => this.#options.hasVoterWithoutExtensions() },
       clusterId: () => this.#options.clusterId(),

@@ -1,9 +1,9 @@
 import { invariant, isProgrammingError, unreachable } from "@vivarium/core/base";
-import { Capability, Role, ServerState } from "@vivarium/core/protocol";
+import { Role, ServerState } from "@vivarium/core/protocol";
 import type { Logger, Timer } from "@vivarium/core/runtime";
-import type { Lease } from "../connections/index.ts";
 import type { ClientPort, DiskMonitor, ZooKeeperServer } from "../service/index.ts";
 import { TermWatch, type Vote } from "../zab/index.ts";
+import { ConnectionHold } from "./connection-hold.ts";
 import { ElectionBackoff } from "./election/election-backoff.ts";
 import { ElectionDriver } from "./election/election-driver.ts";
 import type { MemberRepair } from "./integrity/member-repair.ts";
@@ -14,7 +14,6 @@ import { LearnerConnections } from "./learner/learner-connections.ts";
 import { LearnerTerm } from "./learner/learner-term.ts";
 import { ObserverMasters } from "./learner/observer-masters.ts";
 import type { Repair } from "./learner/syncing-learner.ts";
-import { LeaseMonitor } from "./lease/lease-monitor.ts";
 import { LongSteps } from "./long-steps.ts";
 import type { PeerHandshakes } from "./peer-handshakes.ts";
 import { ReadOnlyService } from "./read-only-service.ts";
@@ -66,8 +65,6 @@ interface InTerm {
   /** True if this server syncs under an alias, so that no quorum counts it. */
   readonly usesAlias: boolean;
   isEstablished: boolean;
-  /** Set once the term is established, if it needs a lease. */
-  leaseMonitor?: LeaseMonitor;
 }
 
 /** The last term still finishes its writes, but it can neither start to serve nor cause another election. */
@@ -89,7 +86,7 @@ const STATE_NAMES = { 1: "following", 2: "leading", 3: "observing" } as const;
  *     ▼                                         │
  *   idle ─ backoff ─► electing ─ elected ─► in a term          any phase ─ stop ─► stopping
  *
- * Before the next election, the member disconnects its clients, drains the log, and applies the entries that are logged
+ * Before the next election, the member holds or closes its client connections, drains the log, and applies the entries that are logged
  * but not yet in the tree. Every vote therefore reflects exactly what is on disk.
  */
 export class TermCycle {
@@ -100,6 +97,7 @@ export class TermCycle {
   readonly #observerMasters: ObserverMasters;
   readonly #connections: LearnerConnections;
   readonly #backoff: ElectionBackoff;
+  readonly #hold: ConnectionHold;
   #phase: Idle | Electing | InTerm | Stopping = IDLE;
   /**
    * True if the tree cannot be trusted, because there are no data files or a repair is unfinished. The server then
@@ -133,7 +131,7 @@ export class TermCycle {
     this.longSteps = new LongSteps({
       clock: environment.clock,
       config,
-      initTimeoutMs: settings.timeouts.initTimeoutMs,
+      syncTimeoutMs: settings.timeouts.syncTimeoutMs,
       sendHeartbeat: () => this.term?.sendHeartbeat(),
       notifyPeers: () => this.#notifyPeers(),
     });
@@ -157,15 +155,19 @@ export class TermCycle {
       },
       notified: (from, notification) => {
         if (membership.members.has(from)) this.longSteps.onNotification(from, notification);
-        if (this.#phase.name === "inTerm") this.#phase.watch.onNotification(from, notification);
+        if (this.#phase.name !== "inTerm") return;
+        this.#phase.watch.onNotification(from, notification);
+        if (membership.members.has(from)) this.#phase.term.onNotification?.(from, notification);
       },
       termFields: (to) => ({
         isDiskStalled: diskMonitor.isStalled || undefined,
         hasLearner: this.term?.hasLearner(to),
         isBusy: this.longSteps.isAnnounced || undefined,
+        isLeaderSilent: this.term?.isMasterSilent || undefined,
         isEstablished: repair.status.state === "repairing" || undefined,
       }),
     });
+    this.#hold = new ConnectionHold({ config, membership, listener: options.port.listener, election: this.election });
   }
 
   /** Null during an election and between terms. */
@@ -183,11 +185,6 @@ export class TermCycle {
   /** The server of the established term or of read-only mode; null if there is neither. */
   get server(): ZooKeeperServer | null {
     return (this.#phase.name === "electing" ? this.#phase.readOnly : this.term)?.server ?? null;
-  }
-
-  /** See `EnsembleStatus.isLeaseMissing`. */
-  get isLeaseMissing(): boolean {
-    return this.#phase.name === "inTerm" && this.#phase.leaseMonitor?.isMissing === true;
   }
 
   get #nowMs(): number {
@@ -209,17 +206,13 @@ export class TermCycle {
     this.#lookForLeader();
   }
 
-  /**
-   * Sends a notification to the Vivarium servers with which the current term has a quorum connection, and to the other
-   * members with leases, because those can depend on this server indirectly.
-   */
+  /** Sends a notification to the Vivarium servers with which the current term has a quorum connection. */
   #notifyPeers(): void {
     const { term, election } = this;
     const { id: ownId, members } = this.#member.membership;
     for (const id of members.keys()) {
       const isPeer = id !== ownId && (term?.masterId === id || term?.hasLearner(id));
-      const mayLoseLease = id !== ownId && this.role !== null && election.hasAnnounced(id, Capability.leases);
-      if (mayLoseLease || (isPeer && election.isPollable(id))) election.announce(id);
+      if (isPeer && election.isPollable(id)) election.announce(id);
     }
   }
 
@@ -315,6 +308,7 @@ export class TermCycle {
     const usesAlias = repair !== null;
     const phase: InTerm = { name: "inTerm", term, watch, watchTimer, wasExcluded, usesAlias, isEstablished: false };
     this.#phase = phase;
+    this.#hold.onElected();
     const { restriction } = this.#options;
     // An accepted epoch hides that this server was empty, so the restriction must be durable first.
     const begin = async (): Promise<void> => {
@@ -331,7 +325,14 @@ export class TermCycle {
 
   #newLeaderTerm(options: TermOptions): Term {
     const { port, diskMonitor } = this.#options;
-    return new LeaderTerm({ ...options, listener: port.listener, diskMonitor, election: this.election });
+    const drainTimeoutMs = (): number => this.#hold.drainTimeoutMs;
+    return new LeaderTerm({
+      ...options,
+      listener: port.listener,
+      diskMonitor,
+      election: this.election,
+      drainTimeoutMs,
+    });
   }
 
   /** The rules for syncing with the leader that was just found, if no quorum may count this server; otherwise null. */
@@ -369,17 +370,6 @@ export class TermCycle {
     });
   }
 
-  #newLeaseMonitor(lease: Lease): LeaseMonitor {
-    const { environment, membership } = this.#member;
-    const { longSteps } = this;
-    return new LeaseMonitor({
-      clock: environment.clock,
-      logger: this.#options.logger,
-      lease,
-      isExcused: () => longSteps.isAnnounced || membership.voters.some((id) => longSteps.excuses(id)),
-    });
-  }
-
   #serve(
     phase: InTerm,
     { server, epoch, onServing }: { server: ZooKeeperServer; epoch: number; onServing: (() => void) | undefined },
@@ -393,7 +383,6 @@ export class TermCycle {
     }
     phase.isEstablished = true;
     restriction.end();
-    if (server.lease !== null) phase.leaseMonitor = this.#newLeaseMonitor(server.lease);
     this.#hasNoTrustedData = false;
     this.#hasSynced = true;
     identity.beginService();
@@ -406,6 +395,7 @@ export class TermCycle {
     logger.info("serving clients", { role, epoch, ...port.logFields });
     this.#member.environment.onEvent?.({ type: "serving", role, epoch });
     if (role !== "leader" || config.leaderServes) port.listener.service = server;
+    this.#hold.onServing(phase.term, server);
     onServing?.();
   }
 
@@ -419,7 +409,7 @@ export class TermCycle {
     return null;
   }
 
-  #endTerm({ term, watchTimer, leaseMonitor, isEstablished, usesAlias }: InTerm, end: EndOfTerm): void {
+  #endTerm({ term, watchTimer, isEstablished, usesAlias }: InTerm, end: EndOfTerm): void {
     const { membership, identity, termination } = this.#member;
     const { logger, port, restriction } = this.#options;
     this.#phase = IDLE;
@@ -427,10 +417,9 @@ export class TermCycle {
     this.#member.environment.onEvent?.({ type: "termEnded" });
     identity.endService();
     watchTimer.cancel();
-    leaseMonitor?.stop();
     this.election.withdraw();
     if (isEstablished) this.#unavailableSinceMs = this.#nowMs;
-    port.listener.endService("this server has lost its quorum");
+    this.#hold.onTermEnded(term, end);
     if (end.successor !== undefined) port.listener.awaitSuccessor();
     const wasRestricted = restriction.isActive;
     const beginElection = (): void => {
@@ -490,10 +479,7 @@ export class TermCycle {
     const phase: Stopping = { name: "stopping", term, transferEnded: Promise.resolve() };
     this.#phase = phase;
     if (previous.name === "electing") previous.readOnly?.end();
-    if (previous.name === "inTerm") {
-      previous.watchTimer.cancel();
-      previous.leaseMonitor?.stop();
-    }
+    if (previous.name === "inTerm") previous.watchTimer.cancel();
     await this.election.close();
     const { leaderTransferTimeoutMs: timeoutMs } = this.#member.config;
     if (!transfersLeadership || !(term instanceof LeaderTerm) || term.server === null || timeoutMs === 0) return;

@@ -12,14 +12,20 @@ export const ensembleMetrics: readonly MetricDefinition[] = [
   gauge(
     "fast_failover",
     "",
-    "1 while this server gives up on a silent peer after 2 seconds, because every member has set fastFailover. Otherwise 0.",
+    "1 while a silent leader is replaced after 2 seconds, because every member has set fastFailover. Otherwise 0.",
     ({ ensemble }) => (ensemble ? Number(ensemble.hasShortTimeouts) : undefined),
   ),
-  gauge(
-    "lease_missing",
-    "",
-    "1 while this server responds to no client because it has had no lease (fastFailover) for 3 seconds, not counting large transactions. Otherwise 0.",
-    ({ ensemble }) => ensemble && Number(ensemble.isLeaseMissing),
+  counter(
+    "connections_kept_count",
+    "connections",
+    "Client connections that stayed open through a leader change.",
+    "connectionsKept",
+  ),
+  labeledBy("reason").counter(
+    "connections_not_kept_count",
+    "connections",
+    "Client connections that were closed because a term ended.",
+    "connectionsNotKept",
   ),
   counter("looking_count", "elections", "Times this server has entered leader election.", "lookingCount"),
   summary("election_time", "ms", "Duration of leader elections.", "electionTime"),

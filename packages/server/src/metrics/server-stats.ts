@@ -7,6 +7,19 @@ import { Distribution, Summary } from "./summary.ts";
 /** Maps an opcode, from -11 (closeSession) to the highest of the extensions, to an array index. */
 const operationIndex = (type: number) => (type + 16) & 1023;
 
+/** Why a client connection was not kept through a leader change. See docs/operations/high-availability.md. */
+export type NotKeptReason =
+  | "unsupported"
+  | "sync_limit"
+  | "busy"
+  | "timeout"
+  | "same_epoch"
+  | "data_replaced"
+  | "read_only"
+  | "session_moved"
+  | "session_ended"
+  | "closed";
+
 /**
  * The counters and distributions behind `srvr`, `stat` and `mntr`. They last until the process exits or receives
  * `srst`.
@@ -123,6 +136,10 @@ export class ServerStats {
   containersDeleted = 0;
 
   // Ensemble
+  /** Client connections that have continued under a new leader. */
+  connectionsKept = 0;
+  /** Client connections that were closed when a term ended, or while they were held. */
+  readonly connectionsNotKept = new Map<NotKeptReason, number>();
   /** The number of elections, their duration, and the time during which this server served no clients. */
   lookingCount = 0;
   readonly electionTime = new Distribution();
@@ -202,6 +219,10 @@ export class ServerStats {
   }
 
   /** Counts a write refused by the quota of the subtree at `path`. */
+  recordNotKept(reason: NotKeptReason): void {
+    this.connectionsNotKept.set(reason, (this.connectionsNotKept.get(reason) ?? 0) + 1);
+  }
+
   recordQuotaExceeded(path: string): void {
     const namespace = namespaceKey(this.quotaExceeded, path);
     this.quotaExceeded.set(namespace, (this.quotaExceeded.get(namespace) ?? 0) + 1);

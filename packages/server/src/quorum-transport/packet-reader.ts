@@ -8,7 +8,8 @@ const LAST_TYPE = QuorumPacketType.INFORMANDACTIVATE;
 const EXTENSION_TYPES: readonly number[] = [
   QuorumPacketType.CLUSTERID,
   QuorumPacketType.HANDOVER,
-  QuorumPacketType.LEASE,
+  QuorumPacketType.HEARTBEAT,
+  QuorumPacketType.DRAIN,
 ];
 /** The first four bytes of a quorum SASL packet. */
 const SASL_MAGIC_HIGH = 0x5f243501;

@@ -102,7 +102,6 @@ export class PacketStream {
   #isConnectionPaused = false;
   #closeReason: string | null = null;
   #readTimeoutMs = 0;
-  #isExcused: (() => boolean) | undefined;
   #lastReadMs: number;
   /** How much of the read timeout had passed at its last step. */
   #silentMs = 0;
@@ -164,6 +163,11 @@ export class PacketStream {
   /** The total number of bytes read from the connection. */
   get totalReceivedBytes(): number {
     return this.#totalReceivedBytes;
+  }
+
+  /** Whether this server has stopped reading from the connection. */
+  get isPaused(): boolean {
+    return this.#isConnectionPaused;
   }
 
   /** The number of unsent bytes. */
@@ -230,12 +234,9 @@ export class PacketStream {
   /**
    * Sets and restarts the read timeout, in milliseconds; 0 disables it. Time in which this stream or this process is
    * paused does not count.
-   *
-   * @param isExcused stops the timeout for as long as it returns true
    */
-  setReadTimeout(timeoutMs: number, isExcused?: () => boolean): void {
+  setReadTimeout(timeoutMs: number): void {
     this.#readTimeoutMs = timeoutMs;
-    this.#isExcused = isExcused;
     this.#restartReadTimeout();
     this.#readTimer?.cancel();
     this.#readTimer = null;
@@ -400,8 +401,7 @@ export class PacketStream {
   #checkReadTimeout(stepMs: number): void {
     this.#readTimer = null;
     if (this.#isConnectionPaused || this.#closeReason !== null) return;
-    const silentMs = Math.min(this.#silentMs + stepMs, this.#clock.monotonicMs() - this.#lastReadMs);
-    if (!this.#isExcused?.()) this.#silentMs = silentMs;
+    this.#silentMs = Math.min(this.#silentMs + stepMs, this.#clock.monotonicMs() - this.#lastReadMs);
     if (this.#silentMs < this.#readTimeoutMs) return this.#armReadTimer();
     this.#fail(`nothing was received for ${Math.round(this.#readTimeoutMs)} ms`);
     // A silent peer would not close its end either.

@@ -51,6 +51,7 @@ export interface AdmissionHost {
  *   too many heavy bytes are in flight          capacity is reserved for its write, in FIFO order
  *   it has queued too much work (`Backlog`)     it has no pending request
  *   it authenticates too often                  `AuthThrottle` allows its packet
+ *   it writes or syncs during a handover        the next term starts, or the handover is given up
  *
  * A limit on the number of writes is not enough: a thousand one-megabyte writes exceed what a leader buffers for a
  * follower, and the leader would lose its quorum.
@@ -73,6 +74,8 @@ export class Admission {
   /** Connections that wait with a heavy write, and its size. They move to `#reserved` when capacity is free. */
   readonly #heavyQueue = new Map<ClientConnection, number>();
   readonly #reserved = new Map<ClientConnection, number>();
+  /** Connections that wait because of `stopWrites`; null while writes are taken. */
+  #stoppedWriters: Set<ClientConnection> | null = null;
   /** Bytes of the heavy writes that are in flight or reserved. */
   #heavyBytes = 0;
   /** Requests with an xid above 0 that are not yet answered. */
@@ -100,6 +103,22 @@ export class Admission {
     this.#largeThresholdBytes = threshold === -1 ? Number.MAX_SAFE_INTEGER : threshold;
   }
 
+  /** Whether every admitted request has been answered. */
+  get isIdle(): boolean {
+    return this.#inProcess === 0;
+  }
+
+  /** Makes writes and syncs wait in their connections, until `resumeWrites`. */
+  stopWrites(): void {
+    this.#stoppedWriters ??= new Set();
+  }
+
+  resumeWrites(): void {
+    const stopped = this.#stoppedWriters ?? [];
+    this.#stoppedWriters = null;
+    for (const connection of stopped) this.#wake(connection);
+  }
+
   /**
    * Checks a request that cannot be answered at once. If it must wait, pauses the connection and returns true. The
    * connection is drained again when the request may proceed.
@@ -113,6 +132,10 @@ export class Admission {
   #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route, body: BorrowedReader): boolean {
     const { load, heldWrites } = connection.receiveBuffer;
     if (route === "write" || request.type === OpCode.sync) {
+      if (this.#stoppedWriters !== null) {
+        this.#stoppedWriters.add(connection);
+        return false;
+      }
       load.isBlocked = !this.backlog.admitsWrite(connection, request);
       return !load.isBlocked && this.#hasBytesFor(connection, request, body);
     }
@@ -278,8 +301,9 @@ export class Admission {
     return undefined;
   }
 
-  /** Removes a closed connection from all queues. */
+  /** Removes a closed or held connection from all queues. */
   forget(connection: ClientConnection): void {
+    this.#stoppedWriters?.delete(connection);
     this.#waitingForDrain.delete(connection);
     this.#queue.delete(connection);
     this.#ready.delete(connection);

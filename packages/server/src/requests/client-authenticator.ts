@@ -8,9 +8,8 @@ import {
   MAX_IDENTITIES_BYTES,
   SaslToken,
 } from "@vivarium/core/protocol";
-import type { Clock } from "@vivarium/core/runtime";
 import { SaslError } from "@vivarium/core/sasl";
-import { CredentialExpiry, requiredSchemes, type ServerAuth } from "../auth/index.ts";
+import { type CredentialExpiry, requiredSchemes, type ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import { type ClientConnection, PauseReason } from "../connections/index.ts";
 import type { ServerStats } from "../metrics/index.ts";
@@ -20,7 +19,8 @@ export interface ClientAuthenticatorOptions {
   readonly auth: ServerAuth;
   readonly config: ServerConfig;
   readonly stats: ServerStats;
-  readonly clock: Clock;
+  /** Outlives the term, as a connection may. */
+  readonly credentialExpiry: Pick<CredentialExpiry<ClientConnection>, "track">;
   /** The data of a node; undefined if the node does not exist. */
   dataOf(path: string): Uint8Array | null | undefined;
   /** Resumes processing the connection's input. */
@@ -53,18 +53,14 @@ export class ClientAuthenticator {
    * required.
    */
   readonly #enforcedSchemes: ReadonlySet<string> | null;
-  readonly #credentialExpiry: CredentialExpiry<ClientConnection>;
 
   constructor(options: ClientAuthenticatorOptions) {
     this.#options = options;
     this.#enforcedSchemes = requiredSchemes(options.config);
-    const onExpired = (connection: ClientConnection) => connection.close("the client's credentials expired");
-    this.#credentialExpiry = new CredentialExpiry({ clock: options.clock, onExpired });
   }
 
   /** Releases the authentication state of a closed connection. */
   forget(connection: ClientConnection): void {
-    this.#credentialExpiry.forget(connection);
     this.#options.auth.sasl?.forget(connection);
   }
 
@@ -145,7 +141,7 @@ export class ClientAuthenticator {
   #answerAuth({ connection, xid, scheme }: AuthRequest, authentication: AuthResult | undefined, reason?: string): void {
     const isAccepted = authentication !== undefined && this.#addIdentities(connection, authentication.ids);
     connection.sendBuffer.reply({ xid, zxid: 0, err: isAccepted ? ErrorCode.OK : ErrorCode.AUTHFAILED });
-    if (isAccepted) return this.#credentialExpiry.track(connection, authentication);
+    if (isAccepted) return this.#options.credentialExpiry.track(connection, authentication);
     // The log is throttled per message, so a message must not contain text chosen by the client.
     if (this.#options.auth.registry.provider(scheme ?? "") === undefined) {
       return this.#failAuthentication(connection, "authentication failed", `unknown scheme ${scheme?.slice(0, 64)}`);
@@ -181,6 +177,7 @@ export class ClientAuthenticator {
       sendSaslReply(connection, xid, next);
     } catch (error) {
       if (!(error instanceof SaslError)) throw error;
+      connection.memory.saslBytes = 0;
       this.#refuseToken(connection, xid, error.message);
     }
   }

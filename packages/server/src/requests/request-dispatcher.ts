@@ -3,7 +3,6 @@ import { BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
 import {
   type ClientConnection,
-  type Lease,
   NO_BODY,
   newRequest,
   PauseReason,
@@ -36,7 +35,6 @@ export interface DispatcherHost extends AdmissionHost {
   readonly read: Read;
   readonly traffic: TrafficMonitor | undefined;
   readonly extensions: Extensions;
-  readonly lease: Lease | null;
   lastProcessedZxid(): number;
   /**
    * Records that a complete request arrived at `atMs`. Returns false if the session is closing and must not be served.
@@ -94,7 +92,6 @@ export class RequestDispatcher {
    */
   drain(connection: ClientConnection, nowMs: number): void {
     const { readControl } = connection.receiveBuffer;
-    if (connection.state === "open" && this.#host.lease?.holdsBack(connection, nowMs)) return;
     try {
       let requestCount = 0;
       while (connection.state === "open" && !readControl.isHeldBack && this.#nextFrame(connection)) {

@@ -3,7 +3,7 @@ import { ConnectRequest, ConnectResponse, PASSWORD_BYTES, sessionHex, TRACES_BYT
 import type { SessionPasswords } from "../auth/index.ts";
 import type { ClientConnection, ConnectionKind } from "../connections/index.ts";
 import { LONG_XID_VERSION } from "../extensions/index.ts";
-import type { ResumeResult, Resumption, Session, SessionFloodLimit, Sessions } from "../sessions/index.ts";
+import type { ResumeAnswer, Resumption, Session, SessionFloodLimit, Sessions } from "../sessions/index.ts";
 
 export interface SessionEstablisherHost {
   readonly sessions: Pick<Sessions, "create" | "local">;
@@ -20,14 +20,12 @@ export interface SessionEstablisherHost {
   /** Syncs with the leader, and reports whether that succeeded. The leader confirms a sync with a quorum. */
   sync(done: (isSynced: boolean) => void): void;
   admit(kind: ConnectionKind, nowMs: number): boolean;
-  /** The session's open connection, if any. */
-  connectionOf(sessionId: bigint): ClientConnection | undefined;
-  /** Binds the session to the connection. */
-  attach(connection: ClientConnection, session: Session): void;
+  /** Makes this the session's connection on this server, and closes its previous one. */
+  claim(sessionId: bigint, connection: ClientConnection): void;
   /** Submits a createSession transaction. `established` answers the client once it is applied. */
   createSession(connection: ClientConnection, session: Session): void;
   /** See `Sessions.resume`. */
-  resume(resumption: Resumption, answer: (session: ResumeResult) => void): void;
+  resume(resumption: Resumption, answer: ResumeAnswer): void;
   /** Called after a resumed session is attached. Must call `established` and start processing requests. */
   resumed(connection: ClientConnection, session: Session): void;
   log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
@@ -117,7 +115,8 @@ export class SessionEstablisher {
 
   #create(connection: ClientConnection, timeoutMs: number, nowMs: number): void {
     const session = this.#host.sessions.create(timeoutMs, nowMs);
-    this.#host.attach(connection, session);
+    this.#host.claim(session.id, connection);
+    connection.session = session;
     this.#host.createSession(connection, session);
   }
 
@@ -128,12 +127,13 @@ export class SessionEstablisher {
   ): void {
     const { sessionId, timeoutMs } = request;
     if (!this.#host.passwords.verify(sessionId, request.passwd)) return this.#refuseAsExpired(connection, sessionId);
-    this.#host.connectionOf(sessionId)?.close("the session moved to another connection");
-    this.#host.resume({ id: sessionId, timeoutMs, nowMs }, (session) => {
+    this.#host.claim(sessionId, connection);
+    this.#host.resume({ id: sessionId, timeoutMs, nowMs }, (session, zxid = 0) => {
       if (connection.state !== "establishing") return;
       if (session === "expired") return this.#refuseAsExpired(connection, sessionId);
       if (session === "unknown") return connection.close("the session cannot be validated without a quorum");
-      this.#host.attach(connection, session);
+      connection.session = session;
+      connection.resumptionZxid = zxid;
       this.#host.resumed(connection, session);
     });
   }

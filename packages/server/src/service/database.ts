@@ -40,6 +40,9 @@ export interface DatabaseOptions {
   onFlushed(zxid: Zxid): void;
   /** Called periodically while the tree applies a long transaction. */
   whileBusy?: () => void;
+  onResumption?: DataTreeOptions["onResumption"];
+  /** Called before the tree, and with it every watch, is discarded or replaced. */
+  onReplacingTree?: () => void;
   /** Called on a fatal write error. Must shut the server down. */
   onFatal(message: string, error: Error): void;
   /** Whether a server starts from this data, rather than a tool. The first `load` then refuses to fork an ensemble. */
@@ -160,6 +163,7 @@ export class Database {
       hashSeed: environment.random.int(2 ** 32),
       indexesChildren: config.extensionsEnabled,
       onApplied: environment.onApplied,
+      onResumption: options.onResumption,
       whileBusy: options.whileBusy,
       peakSize: { bytes: 0 },
       onRoles: (roles, problem) => {
@@ -237,6 +241,7 @@ export class Database {
 
   /** Replaces the tree, and discards the histories of the previous one. */
   set tree(tree: DataTree) {
+    this.#options.onReplacingTree?.();
     this.#tree.exactness.end();
     this.#tree = this.#withHistories(tree);
   }

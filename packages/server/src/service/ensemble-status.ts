@@ -25,8 +25,6 @@ export interface EnsembleStatus {
   readonly lagMs: number;
   /** Whether the short timeouts of `fastFailover` apply. */
   readonly hasShortTimeouts: boolean;
-  /** Whether this server has had no lease for several seconds of its term, not counting announced long steps. */
-  readonly isLeaseMissing: boolean;
   /** The settings `initLimit` and `syncLimit`, in ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;

@@ -20,7 +20,7 @@ import {
   type ClientService,
   type ConnectionKind,
   ConnectionThrottle,
-  Lease,
+  PauseReason,
   type PendingRequest,
   WATCH_HEAP_SHARE,
   WatchLimit,
@@ -84,8 +84,6 @@ export interface ZooKeeperServerOptions {
   establishedZxid?: Zxid;
   /** In an ensemble: the most memory that the writes in flight from this server may take, in bytes. Default: no limit. */
   writeWindowBytes?: number;
-  /** Whether the server takes requests only while its `lease` lasts. Default false. */
-  needsLease?: boolean;
   /** Returns the current cluster ID. Default: none. */
   clusterId?: () => ClusterId | null;
 }
@@ -121,7 +119,6 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.#path.submit(internalWrite(id, OpCode.closeSession, new Uint8Array(0)), null, null),
   );
   readonly extensions: Extensions;
-  readonly lease: Lease | null;
   readonly committer: Committer;
   readonly dispatcher: RequestDispatcher;
   readonly connectionThrottle: ConnectionThrottle;
@@ -129,9 +126,10 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
   readonly #establishedZxid: Zxid;
   readonly #authenticator: ClientAuthenticator;
   readonly #establisher: SessionEstablisher;
-  readonly #bySession = new Map<bigint, ClientConnection>();
   readonly #watchLimit: WatchLimit;
   #path: WritePath = NO_PATH;
+  /** Set from `prepareHandover` until the requests in progress are answered. */
+  #onRequestsAnswered: (() => void) | null = null;
 
   constructor(options: ZooKeeperServerOptions) {
     const { config, tree, clock, listener } = options;
@@ -149,8 +147,6 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     tree.watches.onWatched = (type, watchers) => this.stats.recordWatchersNotified(type, watchers);
     this.listener = listener;
     this.scheduler = listener.scheduler;
-    const resume = (connection: ClientConnection): void => listener.postpone(connection);
-    this.lease = options.needsLease ? new Lease({ log: this.log, resume }) : null;
     const limitBytes = Math.floor(WATCH_HEAP_SHARE * options.memory.heapBytes);
     this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, log: this.log });
     this.startedMs = clock.monotonicMs();
@@ -160,9 +156,9 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       auth: options.auth,
       config,
       stats: options.stats,
-      clock,
+      credentialExpiry: listener.credentialExpiry,
       dataOf: (path) => dataOf(tree, path),
-      resume,
+      resume: (connection) => listener.postpone(connection),
       warn: (message, fields) => this.log.warn(message, fields),
     });
     const { auth } = this;
@@ -239,7 +235,49 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
   }
 
   connectionOf(sessionId: bigint): ClientConnection | undefined {
-    return this.#bySession.get(sessionId);
+    const connection = this.listener.bySession.get(sessionId);
+    return connection?.session === null ? undefined : connection;
+  }
+
+  // Leader changes
+
+  /**
+   * Takes no more writes, syncs or ConnectRequests, because the leader is about to hand over. They wait for the next term.
+   *
+   * @param forMs when to take writes again if the term has not ended
+   * @param onAnswered called once no request is in progress
+   */
+  prepareHandover(forMs: number, onAnswered: () => void): void {
+    const { admission } = this.dispatcher;
+    admission.stopWrites();
+    this.listener.awaitSuccessor();
+    this.clock.setTimer(forMs, () => admission.resumeWrites(), { background: true });
+    this.#onRequestsAnswered = onAnswered;
+  }
+
+  #reportIfAnswered(onAnswered: () => void): void {
+    if (!this.dispatcher.admission.isIdle) return;
+    for (const { state } of this.listener.connections()) if (state === "establishing") return;
+    this.#onRequestsAnswered = null;
+    onAnswered();
+  }
+
+  /** Serves the connections that were held since an earlier term, if their sessions still exist. */
+  continueHeld(): void {
+    const { listener, nowMs } = this;
+    listener.held.continueAll((connection) => {
+      const previous = connection.session ?? unreachable("a held connection has a session");
+      if (!previous.isLocal && !this.tree.sessions.has(previous.id)) return false;
+      const session = this.sessions.continue(previous, nowMs);
+      if (session === null) return false;
+      connection.session = session;
+      connection.receiveBuffer.ignoreSilenceUntil(nowMs);
+      // The limits of the ended term no longer apply.
+      connection.receiveBuffer.readControl.clear(PauseReason.admission);
+      listener.touch(connection, nowMs);
+      listener.postpone(connection);
+      return true;
+    });
   }
 
   // ClientService
@@ -285,14 +323,15 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.dispatcher.closing(connection);
     this.#authenticator.forget(connection);
     this.#watchLimit.forget(connection);
-    this.lease?.forget(connection);
-    const { session } = connection;
-    if (session !== null && this.#bySession.get(session.id) === connection) this.#bySession.delete(session.id);
+  }
+
+  holding(connection: ClientConnection): void {
+    this.dispatcher.admission.forget(connection);
   }
 
   keepAliveIfWaiting(connection: ClientConnection, forMs: number, nowMs: number): boolean {
     const { session } = connection;
-    if (session === null || connection.state === "closed") return false;
+    if (session === null || connection.state === "closed" || connection.isHeld) return false;
     if (this.dispatcher.admission.waitsForClient(connection)) return false;
     this.sessions.keepAlive(session, forMs, nowMs);
     return true;
@@ -329,8 +368,10 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
    */
   sessionEnded(id: bigint, requester: ClientConnection | null = null): void {
     this.sessions.remove(id);
-    const current = this.#bySession.get(id);
-    if (current !== requester) current?.close("the session has ended");
+    const current = this.connectionOf(id);
+    if (current === undefined || current === requester) return;
+    this.listener.held.forget(current, "session_ended");
+    current.close("the session has ended");
   }
 
   #established(connection: ClientConnection, session: Session): void {
@@ -364,11 +405,12 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.dispatcher.resume(nowMs);
     this.listener.flush();
     scheduler.end();
+    if (this.#onRequestsAnswered !== null) this.#reportIfAnswered(this.#onRequestsAnswered);
   }
 
   /**
    * Resets the session and connection timeouts. Only complete requests count, at their arrival time; otherwise a client
-   * that trickles bytes could hold its locks forever. Returns false for a session that is or may be closing, because
+   * that trickles bytes could hold its locks forever. Returns false for a closing session, because
    * a reply would suggest to its client that the session is alive.
    */
   #touchSession(connection: ClientConnection, atMs: number): boolean {
@@ -376,8 +418,6 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     if (session === null) return false;
     const isLive = this.sessions.touch(session, session.timeoutMs, atMs);
     if (isLive) this.listener.touch(connection, atMs);
-    else if (!session.closing)
-      connection.close("the session has been idle for its timeout, and must be validated again");
     return isLive;
   }
 
@@ -395,7 +435,6 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       authenticator: this.#authenticator,
       traffic,
       extensions,
-      lease: this.lease,
       submit: (connection, request, reader) => {
         const { session, authInfo } = connection;
         if (session === null) return;
@@ -464,32 +503,18 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
         if (!isAdmitted) this.stats.connectionsRejected++;
         return isAdmitted;
       },
-      connectionOf: (sessionId) => this.#bySession.get(sessionId),
-      attach: (connection, session) => this.#attach(connection, session),
+      claim: (sessionId, connection) => this.listener.bySession.claim(sessionId, connection),
       createSession: (connection, session) => {
         const write = internalWrite(session.id, OpCode.createSession, encode(int, session.timeoutMs));
         this.#path.submit(write, connection, null);
       },
       resume: (resumption, answer) => {
         this.stats.revalidations++;
-        if (this.lease === null) return sessions.resume(resumption, answer);
-        // The next leader knows only the timeout with which the session was created, so no other may be promised.
-        const { id } = resumption;
-        const timeoutMs = (): number => this.tree.sessions.get(id) ?? resumption.timeoutMs;
-        sessions.resume({ ...resumption, timeoutMs: timeoutMs() }, (session) => {
-          // A learner that was behind has applied the createSession by now.
-          if (typeof session !== "string") session.timeoutMs = timeoutMs();
-          answer(session);
-        });
+        sessions.resume(resumption, answer);
       },
       resumed: (connection, session) => this.#established(connection, session),
       log: (level, message, fields) => this.log[level](message, fields),
     });
-  }
-
-  #attach(connection: ClientConnection, session: Session): void {
-    connection.session = session;
-    this.#bySession.set(session.id, connection);
   }
 }
 

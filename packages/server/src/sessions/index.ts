@@ -7,7 +7,7 @@ export type { Session } from "./session.ts";
 export { SessionExpiry } from "./session-expiry.ts";
 export { SessionFloodLimit } from "./session-flood-limit.ts";
 export { SessionIds } from "./session-ids.ts";
-export type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
+export type { ResumeAnswer, Resumption, SessionPolicy } from "./session-policy.ts";
 export { newSession, OWN_CLIENTS, SessionTracker } from "./session-tracker.ts";
 export { Sessions } from "./sessions.ts";
 export { UnreachableSessions } from "./unreachable-sessions.ts";

@@ -1,3 +1,4 @@
+import type { Zxid } from "@vivarium/core/protocol";
 import type { Session } from "./session.ts";
 
 /**
@@ -24,14 +25,14 @@ export interface SessionPolicy {
   /** Creates a session. The client is answered once the createSession transaction is applied. */
   create(timeoutMs: number, nowMs: number): Session;
   /** Resumes a session with a new timeout. `answer` is called once, possibly asynchronously. */
-  resume(resumption: Resumption, answer: (session: ResumeResult) => void): void;
-  /** Records client activity. Returns false if the session must not be served, because it is or may be closing. */
+  resume(resumption: Resumption, answer: ResumeAnswer): void;
+  /** Records client activity. Returns false if the session must not be served, because it is closing. */
   touch(session: Session, timeoutMs: number, nowMs: number): boolean;
   /** Keeps the session from expiring for `forMs`, because the server is not reading from its client. */
   keepAlive(session: Session, forMs: number, nowMs: number): void;
   /** Tracks a session that a transaction has created, on this or another server. */
   track(id: bigint, timeoutMs: number, nowMs: number): void;
-  /** Takes over a local session that is being upgraded to a global one. */
+  /** Takes over a local session that is being upgraded to a global one, or the session of a held connection. */
   take(session: Session, nowMs: number): void;
   /** Removes a session that a transaction has closed. */
   remove(id: bigint): void;
@@ -43,7 +44,10 @@ export interface SessionPolicy {
  * The result of resuming a session. "unknown" means that it cannot be validated here and the client must try another
  * server.
  */
-export type ResumeResult = Session | "expired" | "unknown";
+type ResumeResult = Session | "expired" | "unknown";
+
+/** @param zxid that of the transaction which records the resumption, if the leader has logged one */
+export type ResumeAnswer = (session: ResumeResult, zxid?: Zxid) => void;
 
 export interface Resumption {
   readonly id: bigint;

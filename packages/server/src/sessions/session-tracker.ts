@@ -1,10 +1,10 @@
 import { ClientLivenessMonitors, type DetectorChoice } from "@vivarium/core/failure-detector";
-import { ErrorCode } from "@vivarium/core/protocol";
+import { ErrorCode, type Zxid } from "@vivarium/core/protocol";
 import { ExpiryQueue } from "./expiry-queue.ts";
 import { type ListeningTime, NEVER_STALLED } from "./listening-clock.ts";
 import type { Session } from "./session.ts";
 import type { SessionIds } from "./session-ids.ts";
-import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
+import type { ResumeAnswer, Resumption, SessionPolicy } from "./session-policy.ts";
 
 /** The owner of sessions whose clients are connected to this server. Each learner is the owner for its clients. */
 export const OWN_CLIENTS: object = Object.freeze({});
@@ -22,6 +22,8 @@ export interface SessionTrackerOptions {
    */
   sessionDetector?: DetectorChoice | undefined;
   maxSessionTimeoutMs?: number;
+  /** Logs that a session was resumed, and calls `done` once that is committed. Default: nothing is logged. */
+  logResumption?: ((sessionId: bigint, done: (zxid: Zxid) => void) => void) | undefined;
 }
 
 /**
@@ -46,12 +48,14 @@ export class SessionTracker implements SessionPolicy {
   readonly #isLocal: boolean;
   readonly #monitors: ClientLivenessMonitors | undefined;
   readonly #maxTimeoutMs: number;
+  readonly #logResumption: SessionTrackerOptions["logResumption"];
 
   constructor(options: SessionTrackerOptions) {
     const { tickTimeMs, ids, isLocal = false, sessionDetector, maxSessionTimeoutMs = 0 } = options;
     this.#listening = options.listening ?? NEVER_STALLED;
     this.#monitors = sessionDetector && new ClientLivenessMonitors(sessionDetector);
     this.#maxTimeoutMs = maxSessionTimeoutMs;
+    this.#logResumption = options.logResumption;
     this.#isLocal = isLocal;
     this.#expiry = new ExpiryQueue(tickTimeMs);
     this.#ids = ids;
@@ -77,8 +81,10 @@ export class SessionTracker implements SessionPolicy {
     return this.track(this.#ids.next(), timeoutMs, nowMs);
   }
 
-  resume({ id, timeoutMs, nowMs }: Resumption, answer: (session: ResumeResult) => void): void {
-    answer(this.claim({ id, timeoutMs, nowMs, owner: OWN_CLIENTS }) ?? "expired");
+  resume({ id, timeoutMs, nowMs }: Resumption, answer: ResumeAnswer): void {
+    const session = this.claim({ id, timeoutMs, nowMs, owner: OWN_CLIENTS });
+    if (session === null || this.#logResumption === undefined) return answer(session ?? "expired");
+    this.#logResumption(id, (zxid) => answer(session.closing ? "expired" : session, zxid));
   }
 
   /** Transfers the session to `owner`. Returns null if it is closing or unknown. */

@@ -1,7 +1,7 @@
 import { invariant } from "@vivarium/core/base";
 import type { Session } from "./session.ts";
-import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
-import type { SessionTracker } from "./session-tracker.ts";
+import type { ResumeAnswer, Resumption, SessionPolicy } from "./session-policy.ts";
+import { newSession, type SessionTracker } from "./session-tracker.ts";
 
 /**
  * The sessions of one server: global sessions, which the whole ensemble knows, and with `localSessionsEnabled` local
@@ -44,9 +44,21 @@ export class Sessions {
     return (this.local ?? this.global).create(timeoutMs, nowMs);
   }
 
-  resume(resumption: Resumption, answer: (session: ResumeResult) => void): void {
+  resume(resumption: Resumption, answer: ResumeAnswer): void {
     const isLocal = this.local?.get(resumption.id) !== undefined;
     (isLocal ? this.#locals : this.global).resume(resumption, answer);
+  }
+
+  /**
+   * Returns this term's record of a session whose connection was held, and restarts its timeout. It does not change the
+   * session's owner. The caller checks that a global session still exists.
+   *
+   * @returns null if the session has ended or is closing
+   */
+  continue({ id, timeoutMs, isLocal }: Session, nowMs: number): Session | null {
+    if (!isLocal && this.global.get(id) === undefined) this.global.take(newSession({ id, timeoutMs, isLocal }), nowMs);
+    const session = this.get(id);
+    return session !== undefined && this.touch(session, timeoutMs, nowMs) ? session : null;
   }
 
   touch(session: Session, timeoutMs: number, nowMs: number): boolean {

@@ -1,6 +1,6 @@
 import { unreachable } from "@vivarium/core/base";
 import type { Session } from "./session.ts";
-import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
+import type { ResumeAnswer, Resumption, SessionPolicy } from "./session-policy.ts";
 
 /**
  * The global sessions as seen by a server without a quorum. It cannot validate a known session, so that client must try
@@ -16,7 +16,7 @@ export class UnreachableSessions implements SessionPolicy {
     this.#isKnown = isKnown;
   }
 
-  resume({ id }: Resumption, answer: (session: ResumeResult) => void): void {
+  resume({ id }: Resumption, answer: ResumeAnswer): void {
     answer(this.#isKnown(id) ? "unknown" : "expired");
   }
 

@@ -4,6 +4,7 @@ import {
   CONFIG_PATH,
   CONTAINER_OWNER,
   ErrorCode,
+  isResumption,
   OpCode,
   type OwnerRules,
   type PathList,
@@ -65,6 +66,8 @@ export interface DataTreeOptions extends OwnerRules {
    * over. Default: a new object.
    */
   peakSize?: { bytes: number } | undefined;
+  /** Called when the record of a session's resumption is applied. */
+  onResumption?: ((sessionId: bigint, zxid: Zxid) => void) | undefined;
   /** Called after each transaction is applied, including replayed ones. The simulator's checkers use it. */
   onApplied?: ((txn: Txn, tree: DataTree) => void) | undefined;
 }
@@ -111,6 +114,7 @@ export class DataTree {
   readonly #znodes: Znodes;
   readonly #peakSize: { bytes: number };
   readonly #whileBusy: DataTreeOptions["whileBusy"];
+  readonly #onResumption: DataTreeOptions["onResumption"];
   readonly #onApplied: DataTreeOptions["onApplied"];
 
   constructor(options: DataTreeOptions) {
@@ -129,6 +133,7 @@ export class DataTree {
       onDigestMismatch?.(zxid, expected, actual);
     };
     this.digests = new DigestHistory(this.nodes, onMismatch, options.acceptedDigest);
+    this.#onResumption = options.onResumption;
     this.#onApplied = options.onApplied;
     this.#peakSize = options.peakSize ?? { bytes: 0 };
     this.#whileBusy = options.whileBusy;
@@ -224,6 +229,7 @@ export class DataTree {
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
     // Ignore the digest of an error record, because Apache can attach the digest of an earlier request to it.
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
+    if (isResumption(txn)) this.#onResumption?.(header.clientId, header.zxid);
     if (this.resultRecorder !== null) this.resultRecorder.record(txn, result);
     if (this.#isExactPending) this.markExact();
     if (this.writeMonitor !== null) this.writeMonitor.applied(txn.body);
@@ -339,11 +345,14 @@ export class DataTree {
   }
 
   /**
-   * Stores the configuration in its node. Each server does this locally.
+   * Stores the configuration in its node. Each server does this locally. The same configuration triggers no watch.
    * @param version the configuration's version, a zxid
    */
   setConfig(data: Uint8Array, version: Zxid, timeMs: number): void {
     this.#addConfigNode();
+    const node = this.nodes.findPath(CONFIG_PATH);
+    const current = node === NONE ? null : this.nodes.data(node);
+    if (current?.length === data.length && current.every((byte, index) => byte === data[index])) return;
     const body: SetDataTxn = { type: OpCode.reconfig, path: CONFIG_PATH, data, version: -1 };
     // This is no transaction, and its zxid would be out of order among the recorded changes.
     const { changeRecorder } = this;

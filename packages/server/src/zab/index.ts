@@ -35,7 +35,12 @@ export { ObserverMaster, type ObserverMasterInput } from "./observer-master.ts";
 export type { Oracle } from "./oracle.ts";
 export { quorumVerifier } from "./quorum-verifier.ts";
 export { Reachability } from "./reachability.ts";
-export { applyReconfig, type ReconfigurationContext, type RequestedMembership } from "./reconfiguration.ts";
+export {
+  applyReconfig,
+  type NamedLeader,
+  type ReconfigurationContext,
+  type RequestedMembership,
+} from "./reconfiguration.ts";
 export { aliasOf, RepairSync } from "./repair-sync.ts";
 export { type LeaderWait, type LearnerWait, TermWatch } from "./term-watch.ts";
 export { type Voter, VoteScreen } from "./vote-screen.ts";

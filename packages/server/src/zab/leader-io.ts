@@ -5,6 +5,7 @@ import type { LogEntry } from "./committed-log.ts";
 import type { History } from "./foreign-history.ts";
 import type { Link, LinkInput, LinkOptions, LinkOutput } from "./link-io.ts";
 import type { MembershipChanged } from "./membership.ts";
+import type { NamedLeader } from "./reconfiguration.ts";
 
 export interface LeaderOptions extends LinkOptions {
   readonly acceptedEpoch: number;
@@ -20,6 +21,8 @@ export interface LeaderOptions extends LinkOptions {
   readonly identity?: LeaderIdentity;
   /** The setting `maxEpochJump`. */
   readonly maxEpochJump?: number;
+  /** Returns how long the members may take to answer their requests before a handover. Default: 0, for no drain. */
+  readonly drainTimeoutMs?: () => number;
   /** The zxid counter before the first proposal. Tests set it to reach the counter's limit. Default 0. */
   readonly initialCounter?: number;
 }
@@ -34,7 +37,7 @@ export type LeaderInput =
       readonly type: "propose";
       readonly proposals: LogEntry[];
       /** If they include a reconfiguration: the server that should lead once it is committed. */
-      readonly successor?: number | undefined;
+      readonly successor?: NamedLeader | undefined;
     }
   /** The log is durable up to `zxid`. */
   | { readonly type: "flushed"; readonly zxid: Zxid }
@@ -49,10 +52,12 @@ export type LeaderInput =
    */
   | { readonly type: "holdCommits"; readonly isHeld: boolean }
   /**
-   * The server is shutting down. The leader stops proposing, names a successor if it finds one within `timeoutMs`, and
-   * steps down. It waits at most another `timeoutMs` for the followers to leave.
+   * The server is shutting down. After the drain, the leader stops proposing, names a successor if it finds one within
+   * `timeoutMs`, and steps down. It waits at most another `timeoutMs` for the followers to leave.
    */
   | { readonly type: "transfer"; readonly timeoutMs: number }
+  /** Response to `drain`. */
+  | { readonly type: "drained" }
   /** A client's sync request. `link` is null for the leader's own clients. `id` is returned in `synced`. */
   | { readonly type: "sync"; readonly link: Link | null; readonly id: number };
 
@@ -68,10 +73,13 @@ export type LeaderOutput =
   | { readonly type: "commit"; readonly zxid: Zxid; readonly entry: Uint8Array }
   /** A quorum has acknowledged NEWLEADER: serve clients, and propose from zxid (epoch, 1). */
   | { readonly type: "activate"; readonly epoch: number }
+  /** A handover begins. Take no writes for `forMs`, and report `drained` once all requests of clients are answered. */
+  | { readonly type: "drain"; readonly forMs: number }
   /** The sync request of one of the leader's own clients is complete. */
   | { readonly type: "synced"; readonly id: number }
   /**
    * The term has ended, and no more outputs follow. Close all links, flush the log, and replay its tail into the tree
-   * and the committed log. Then start an election, or follow `successor` directly if one was designated.
+   * and the committed log. Then start an election, or follow `successor` directly if one was designated. `hasTimedOut`
+   * means that syncLimit has run out.
    */
-  | { readonly type: "stepDown"; readonly reason: string; readonly successor?: number };
+  | { readonly type: "stepDown"; readonly reason: string; readonly successor?: number; readonly hasTimedOut?: true };

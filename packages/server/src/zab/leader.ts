@@ -1,5 +1,5 @@
 import { invariant, unreachable } from "@vivarium/core/base";
-import { encode, number } from "@vivarium/core/jute";
+import { encode, int, number } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
   Capability,
@@ -16,6 +16,7 @@ import { LeaderAdmission } from "./admission.ts";
 import { ClusterIdAgreement } from "./cluster-id-agreement.ts";
 import { isSuccessor, type LogEntry } from "./committed-log.ts";
 import { Discovery } from "./discovery.ts";
+import { Drain } from "./drain.ts";
 import type { LeaderInput, LeaderOptions, LeaderOutput } from "./leader-io.ts";
 import { LeadershipTransfer } from "./leadership-transfer.ts";
 import { LinkPhase } from "./learner-link.ts";
@@ -40,6 +41,17 @@ const waitingFor = [
 ];
 
 const SHUTTING_DOWN = "this server is shutting down";
+const RECONFIGURED = "a reconfiguration transfers leadership to another server";
+
+/** A change of the leader that keeps the membership: first a {@link Drain}, then a {@link LeadershipTransfer}. */
+interface Handover {
+  /** The successor that a reconfig has named; undefined if this server is shutting down. */
+  readonly named: number | undefined;
+  /** The time to find the successor, and again the time for the followers to leave. */
+  readonly timeoutMs: number;
+  /** Null if there is no drain. */
+  readonly drain: Drain | null;
+}
 
 /**
  * The ZAB leader. It establishes a new epoch, syncs every learner to its history, and then orders transactions.
@@ -79,9 +91,11 @@ export class Leader {
   #reconnectingUntilMs = 0;
   /** The designated next leader, if any. Used only in the `leaving` phase. */
   #successor: number | undefined;
-  /** Set once the server is shutting down. The leader then commits its outstanding proposals, but makes no new ones. */
+  #handover: Handover | null = null;
+  /** Set after the drain of a handover. The leader then commits its outstanding proposals, but makes no new ones. */
   #transfer: LeadershipTransfer | null = null;
-  #transferTimeoutMs = 0;
+  /** Whether a follower has timed out since the last check of the quorum. */
+  #hasFollowerTimedOut = false;
   #lastProposed: Zxid;
   #phaseDeadlineMs = Number.POSITIVE_INFINITY;
   /** When initLimit expired for the ACKs of NEWLEADER; null until then. */
@@ -159,6 +173,11 @@ export class Leader {
     return this.#phase === LeaderPhase.leaving;
   }
 
+  /** Whether a handover has begun, during which the membership must not change. */
+  get isHandingOver(): boolean {
+    return this.#handover !== null;
+  }
+
   /** The designated next leader; undefined until the handover begins, and if there is none. */
   get successor(): number | undefined {
     return this.#successor;
@@ -196,7 +215,7 @@ export class Leader {
     return (
       this.isActive &&
       quorumVerifier(requestedMembership).hasQuorum(canAcknowledge) &&
-      canAcknowledge(requestedMembership.leader ?? ownId)
+      canAcknowledge(requestedMembership.leader?.id ?? ownId)
     );
   }
 
@@ -204,17 +223,12 @@ export class Leader {
     return this.#links;
   }
 
-  /** The latest time at which a quorum is known to have followed this leader. No later leader was active before it. */
-  confirmedMs(nowMs: number): number {
-    return this.#links.pings.confirmedMs(nowMs);
-  }
-
   /** When the next `tick` is due. */
   get deadlineMs(): number {
     const successionMs = this.isActive && !this.#holdsCommits ? this.#succession.deadlineMs : Number.POSITIVE_INFINITY;
-    const transferMs = (this.isActive ? this.#transfer?.deadlineMs : undefined) ?? Number.POSITIVE_INFINITY;
-    const pingMs = this.#phase === LeaderPhase.ended ? Number.POSITIVE_INFINITY : this.#links.nextPingMs;
-    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, successionMs, transferMs, pingMs);
+    const handoverStep = this.isActive ? (this.#transfer ?? this.#handover?.drain) : undefined;
+    const transferMs = handoverStep?.deadlineMs ?? Number.POSITIVE_INFINITY;
+    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, successionMs, transferMs);
   }
 
   step(input: LeaderInput, nowMs: number): LeaderOutput[] {
@@ -224,7 +238,7 @@ export class Leader {
     this.#links.begin(this.#outputs, nowMs);
     this.#handle(input);
     // "busy" arrives in the middle of a transaction, so it must not end the term.
-    if (this.#transfer !== null && this.isActive && input.type !== "busy") this.#continueTransfer(this.#transfer);
+    if (this.#handover !== null && this.isActive && input.type !== "busy") this.#continueHandover(this.#handover);
     return this.#outputs;
   }
 
@@ -274,7 +288,11 @@ export class Leader {
       case "sync":
         return this.#sync(input.link, input.id);
       case "transfer":
-        return this.#beginTransfer(input.timeoutMs);
+        if (!this.isActive) return this.#stepDown(SHUTTING_DOWN);
+        return this.#beginHandover({ named: undefined, timeoutMs: input.timeoutMs });
+      case "drained":
+        if (this.#handover?.drain) this.#handover.drain.isLeaderDrained = true;
+        return;
       case "busy":
         return links.ping(this.#lastProposed);
       case "tick":
@@ -416,38 +434,65 @@ export class Leader {
 
   /**
    * Commits a reconfiguration. From now on a quorum of the new membership is enough. If the leader changes, its
-   * successor decides the outstanding proposals.
+   * successor decides the outstanding proposals. A change that only names the next leader begins a handover instead.
    */
   #commitMembership({ zxid, entry }: LogEntry): void {
     const { id, membership } = this.#options;
+    const canHandOver = this.#succession.isLeaderOnlyChange && this.#handover === null && this.#drainTimeoutMs > 0;
     const successor = this.#succession.choose(zxid, this.#nowMs);
     this.#lastChange = zxid;
     this.#reconnectingUntilMs = this.#nowMs + this.#options.tickTimeMs;
     membership.commit(zxid);
     this.#reportMembershipChange();
-    this.#links.feed.commitMembership(zxid, entry, successor ?? id);
-    if (successor !== null) this.#leave(successor);
+    this.#links.feed.commitMembership(zxid, entry, canHandOver ? id : (successor ?? id));
+    if (successor === null) return;
+    if (canHandOver) this.#beginHandover({ named: successor, timeoutMs: this.#options.tickTimeMs });
+    else this.#leave(successor);
   }
 
-  #beginTransfer(timeoutMs: number): void {
-    if (!this.isActive) return this.#stepDown(SHUTTING_DOWN);
+  get #drainTimeoutMs(): number {
+    return this.#options.drainTimeoutMs?.() ?? 0;
+  }
+
+  /** Starts a handover, unless one is in progress. */
+  #beginHandover({ named, timeoutMs }: Omit<Handover, "drain">): void {
+    if (this.#handover !== null) return;
+    const links = this.#links;
+    const drainMs = this.#drainTimeoutMs;
+    const { membership } = this.#options;
+    const drain = drainMs === 0 ? null : new Drain({ membership, links, deadlineMs: this.#nowMs + drainMs });
+    this.#handover = { named, timeoutMs, drain };
+    if (drain === null) return;
+    const forMs = drainMs + 2 * timeoutMs;
+    const packet = quorumPacket(QuorumPacketType.DRAIN, -1, encode(int, forMs));
+    for (const link of links.activeWith(Capability.heldConnections)) links.send(link, packet);
+    this.#outputs.push({ type: "drain", forMs });
+  }
+
+  #beginTransfer({ named, timeoutMs }: Handover): LeadershipTransfer {
     const links = this.#links;
     links.ping(this.#lastProposed);
-    this.#transferTimeoutMs = timeoutMs;
-    this.#transfer = new LeadershipTransfer({
+    return new LeadershipTransfer({
       id: this.#options.id,
       membership: this.#options.membership,
       links,
       proposals: this.#proposals,
       round: links.pings.round,
       deadlineMs: this.#nowMs + timeoutMs,
+      named,
     });
   }
 
-  #continueTransfer(transfer: LeadershipTransfer): void {
-    const successor = transfer.decide(this.#nowMs);
+  get #reasonToLeave(): string {
+    return this.#handover !== null && this.#handover.named === undefined ? SHUTTING_DOWN : RECONFIGURED;
+  }
+
+  #continueHandover(handover: Handover): void {
+    if (this.#transfer === null && handover.drain?.isOver(this.#nowMs) === false) return;
+    this.#transfer ??= this.#beginTransfer(handover);
+    const successor = this.#transfer.decide(this.#nowMs);
     if (successor === "wait") return;
-    if (successor === "election") return this.#stepDown(SHUTTING_DOWN);
+    if (successor === "election") return this.#stepDown(this.#reasonToLeave);
     const packet = quorumPacket(QuorumPacketType.HANDOVER, -1, encode(number, successor));
     for (const link of this.#links.activeWith(Capability.leadershipTransfer)) this.#links.send(link, packet);
     this.#leave(successor);
@@ -460,8 +505,7 @@ export class Leader {
   #leave(successor?: number): void {
     this.#phase = LeaderPhase.leaving;
     this.#successor = successor;
-    this.#phaseDeadlineMs =
-      this.#nowMs + (this.#transfer === null ? this.#options.tickTimeMs : this.#transferTimeoutMs);
+    this.#phaseDeadlineMs = this.#nowMs + (this.#handover?.timeoutMs ?? this.#options.tickTimeMs);
     this.#finishHandoverIfDone();
   }
 
@@ -509,9 +553,7 @@ export class Leader {
 
   #tick(): void {
     if (this.#phase === LeaderPhase.leaving && this.#nowMs >= this.#phaseDeadlineMs) {
-      const reason =
-        this.#transfer === null ? "a reconfiguration transfers leadership to another server" : SHUTTING_DOWN;
-      return this.#stepDown(reason, this.#successor);
+      return this.#stepDown(this.#reasonToLeave, this.#successor === undefined ? {} : { successor: this.#successor });
     }
     if (this.#nowMs >= this.#phaseDeadlineMs && !this.#extendSyncPhase()) {
       return this.#stepDown(
@@ -519,24 +561,26 @@ export class Leader {
       );
     }
     if (this.#nowMs >= this.#succession.deadlineMs) this.#commit();
-    if (this.#nowMs < this.#nextHalfTickMs) return this.#links.pingIfDue(this.#lastProposed);
+    if (this.#nowMs < this.#nextHalfTickMs) return;
     this.#nextHalfTickMs = this.#nowMs + this.#options.tickTimeMs / 2;
     this.#halfTicks++;
-    this.#links.closeTimedOut(this.#ownLog.flushedThrough);
+    if (this.#links.closeTimedOut(this.#ownLog.flushedThrough)) this.#hasFollowerTimedOut = true;
     this.#links.ping(this.#lastProposed);
     this.#updateOracle({ alone: !this.#hasSyncedPeer });
     if (this.isActive) this.#confirmClusterId();
     if (this.isActive && this.#ownLog.shouldStepDown(this.#nowMs, (zxid) => this.#haveOthersLogged(zxid))) {
       return this.#stepDown(
         "this server's disk has completed no write to the log for syncLimit ticks, and a quorum can continue without it",
+        { hasTimedOut: true },
       );
     }
     if (this.#halfTicks % 2 !== 0 || this.#phase !== LeaderPhase.active) return;
     const { id: ownId, membership } = this.#options;
     if (this.#nowMs < this.#reconnectingUntilMs) return;
     if (!membership.hasQuorum((id) => id === ownId || this.#links.isLiveFollower(id))) {
-      this.#stepDown("too few followers are left for a quorum");
+      this.#stepDown("too few followers are left for a quorum", this.#hasFollowerTimedOut ? { hasTimedOut: true } : {});
     }
+    this.#hasFollowerTimedOut = false;
   }
 
   /** Whether the responsive followers that have logged all proposals up to `zxid` are a quorum without the leader. */
@@ -586,11 +630,11 @@ export class Leader {
     this.#advance();
   }
 
-  #stepDown(reason: string, successor?: number): void {
+  #stepDown(reason: string, details: { successor?: number; hasTimedOut?: true } = {}): void {
     this.#phase = LeaderPhase.ended;
     this.#nextHalfTickMs = Number.POSITIVE_INFINITY;
     this.#phaseDeadlineMs = Number.POSITIVE_INFINITY;
     this.#options.committedLog.keepAfter = Number.POSITIVE_INFINITY;
-    this.#outputs.push({ type: "stepDown", reason, ...(successor === undefined ? {} : { successor }) });
+    this.#outputs.push({ type: "stepDown", reason, ...details });
   }
 }

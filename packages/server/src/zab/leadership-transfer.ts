@@ -11,13 +11,15 @@ export interface LeadershipTransferOptions {
   /** The PING round that the leader sent when the transfer began. */
   readonly round: number;
   readonly deadlineMs: number;
+  /** The successor that a reconfig has named. The leader then stays a voter. Undefined if the leader is shutting down. */
+  readonly named: number | undefined;
 }
 
 /**
- * Chooses the successor of a leader that is shutting down. The membership does not change.
+ * Chooses the successor of a leader that is shutting down, or that was asked to hand over. The membership does not change.
  *
- * The successor has the leader's whole log, and has answered a PING since the transfer began. The follower with the
- * lowest ID is preferred: of each pair of servers, the one with the higher ID opens the election connection, so the
+ * The successor has the leader's whole log, and has answered a PING since the transfer began. Unless one was named, the
+ * follower with the lowest ID is preferred: of each pair of servers, the one with the higher ID opens the election connection, so the
  * others have already reached that follower and need no DNS lookup.
  *
  * Safety does not depend on the choice, because the successor runs discovery like an elected leader.
@@ -41,7 +43,7 @@ export class LeadershipTransfer {
 
   /** @returns the successor's ID; "wait" if it is too early to tell; "election" if there can be no successor */
   decide(nowMs: number): number | "wait" | "election" {
-    const { id, membership, links, proposals, deadlineMs } = this.#options;
+    const { id, membership, links, proposals, deadlineMs, named } = this.#options;
     const followers = membership.voters.filter(
       (voter) =>
         voter !== id &&
@@ -49,10 +51,12 @@ export class LeadershipTransfer {
         links.supports(voter, Capability.leadershipTransfer),
     );
     const hasQuorumWith = (voters: readonly number[]): boolean =>
-      membership.hasQuorum((voter) => voters.includes(voter));
+      membership.hasQuorum((voter) => voters.includes(voter) || (voter === id && named !== undefined));
     if (!hasQuorumWith(followers)) return "election";
     const isOverdue = nowMs >= deadlineMs;
-    const candidates = followers.filter((voter) => membership.weight(voter) > 0).sort((a, b) => a - b);
+    const candidates = followers
+      .filter((voter) => membership.weight(voter) > 0)
+      .sort((a, b) => Number(b === named) - Number(a === named) || a - b);
     const successor = (isOverdue ? candidates : candidates.slice(0, 1)).find(
       (voter) => this.isParticipating(voter) && !links.hasUnacknowledgedProposal(voter),
     );

@@ -16,8 +16,6 @@ export interface LearnerOptions {
   readonly syncMinBytesPerSecond?: number;
   /** The timeout for packets from the leader after the learner has acknowledged NEWLEADER, in ticks. */
   readonly syncLimit: number;
-  /** Whether a long step explains the silence of the leader or observer master, which then does not count. Default: no. */
-  readonly isMasterExcused?: () => boolean;
   readonly acceptedEpoch: number;
   readonly currentEpoch: number;
   /** The last logged zxid. The whole log must be durable and applied to the tree. */
@@ -88,6 +86,8 @@ export type LearnerInput =
   /** A client's sync request. `id` is returned in `synced`. */
   | { readonly type: "sync"; readonly id: number; readonly data: Uint8Array; readonly authinfo: readonly Id[] }
   | { readonly type: "revalidate"; readonly sessionId: bigint; readonly timeOut: number }
+  /** Response to `drain`. */
+  | { readonly type: "drained" }
   /** `deadlineMs` has been reached. */
   | { readonly type: "tick" };
 
@@ -138,11 +138,21 @@ export type LearnerOutput =
   | { readonly type: "serve"; readonly epoch: number }
   /** Send PING back with this zxid and the sessions touched since the last one. */
   | { readonly type: "answerPing"; readonly zxid: Zxid }
-  | { readonly type: "revalidated"; readonly sessionId: bigint; readonly valid: boolean }
+  /** `zxid` is that of the transaction which records the resumption, or -1. */
+  | { readonly type: "revalidated"; readonly sessionId: bigint; readonly valid: boolean; readonly zxid: Zxid }
+  /** The leader is about to hand over. Take no writes for `forMs`, and report `drained` once all requests are answered. */
+  | { readonly type: "drain"; readonly forMs: number }
   | { readonly type: "synced"; readonly id: number }
   /**
-   * The term has ended, and no more outputs follow. Close the leader and client connections, flush the log, replay its
+   * The term has ended, and no more outputs follow. Close the connection to the leader, flush the log, replay its
    * tail into the tree and the committed log, and start an election. With `reload`, the tree is invalid: clear it and
-   * recover from disk. With `successor`, follow that server without an election.
+   * recover from disk. With `successor`, follow that server without an election. `hasTimedOut` means that the leader was
+   * silent for syncLimit.
    */
-  | { readonly type: "stepDown"; readonly reason: string; readonly reload: boolean; readonly successor?: number };
+  | {
+      readonly type: "stepDown";
+      readonly reason: string;
+      readonly reload: boolean;
+      readonly successor?: number;
+      readonly hasTimedOut?: true;
+    };

@@ -64,13 +64,10 @@ export class LearnerLink {
   zxid: Zxid = -1;
   /** The connection is closed if no packet arrives by this time. */
   deadlineMs: number;
-  /**
-   * When a recent PING that the learner has answered was sent. The learner was in this term at that time or later, and
-   * has reported all session activity up to it.
-   */
-  answeredPingMs = Number.NEGATIVE_INFINITY;
-  /** The unanswered PING that sets `answeredPingMs` next. One is timed at a time. */
-  #timedPing: { readonly round: number; readonly sentMs: number } | null = null;
+  /** Whether the learner has sent a HEARTBEAT, which it then does regularly. */
+  sendsHeartbeats = false;
+  /** Whether the learner has responded to DRAIN. */
+  isDrained = false;
   /**
    * The unacknowledged proposal that is being timed, and the newest proposal, which is timed next. See Apache's
    * SyncLimitCheck.
@@ -103,10 +100,9 @@ export class LearnerLink {
   }
 
   /** Records the start of a PING round. A learner answers PING only after UPTODATE. */
-  onPingSent(round: number, nowMs: number): void {
+  onPingSent(nowMs: number): void {
     if (this.phase !== LinkPhase.active) return;
     this.#pingedMs = Math.min(this.#pingedMs, nowMs);
-    this.#timedPing ??= { round, sentMs: nowMs };
   }
 
   /**
@@ -160,9 +156,6 @@ export class LearnerLink {
   onPingResponse(): void {
     if (this.phase !== LinkPhase.active) return;
     this.answeredRound = Math.max(this.answeredRound, this.roundBefore) + 1;
-    if (this.#timedPing === null || this.answeredRound < this.#timedPing.round) return;
-    this.answeredPingMs = this.#timedPing.sentMs;
-    this.#timedPing = null;
   }
 
   get hasUnacknowledgedProposal(): boolean {

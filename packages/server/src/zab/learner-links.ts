@@ -41,15 +41,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 /** What the driver of a leader or an observer master may read about its learners. */
 export type ConnectedLearners = Pick<
   LearnerLinks,
-  | "counts"
-  | "observers"
-  | "activeWith"
-  | "serverOf"
-  | "hasExtension"
-  | "statusOf"
-  | "serverIds"
-  | "supports"
-  | "answeredPingMs"
+  "counts" | "observers" | "activeWith" | "serverOf" | "hasExtension" | "statusOf" | "serverIds" | "supports" | "linkOf"
 >;
 
 /**
@@ -79,7 +71,6 @@ export class LearnerLinks {
   /** Syncs the learners. Null until currentEpoch is durable, because no learner may be synced before that. */
   #sync: LearnerSync | null = null;
   #isActive = false;
-  #lastPingMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LinkOptions, proposals: Proposals, admission: Admission) {
     this.#admission = admission;
@@ -122,11 +113,6 @@ export class LearnerLinks {
   /** The servers that have sent FOLLOWERINFO or OBSERVERINFO. */
   get serverIds(): number[] {
     return [...this.#byServer.keys()];
-  }
-
-  /** See {@link LearnerLink.answeredPingMs}. */
-  answeredPingMs(link: Link): number {
-    return this.#links.get(link)?.answeredPingMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** Whether a connected server has announced this capability. */
@@ -243,8 +229,10 @@ export class LearnerLinks {
         return this.#snapshotSent(input.link);
       case "syncProgress":
         return this.#syncProgress(input.link, input.bytes);
-      case "revalidated":
-        return this.send(input.link, quorumPacket(QuorumPacketType.REVALIDATE, -1, encode(RevalidateReply, input)));
+      case "revalidated": {
+        const reply = encode(RevalidateReply, input);
+        return this.send(input.link, quorumPacket(QuorumPacketType.REVALIDATE, input.zxid ?? -1, reply));
+      }
     }
   }
 
@@ -320,7 +308,8 @@ export class LearnerLinks {
 
   #handlePacket(learner: LearnerLink, packet: BorrowedPacket): void {
     const synced = learner.phase >= LinkPhase.synced;
-    this.#resetTimeout(learner);
+    // A learner sends heartbeats even if nothing reaches it. They must not keep this server serving beyond syncLimit.
+    if (packet.type !== QuorumPacketType.HEARTBEAT) this.#resetTimeout(learner);
     switch (packet.type) {
       case QuorumPacketType.FOLLOWERINFO:
       case QuorumPacketType.OBSERVERINFO:
@@ -342,9 +331,14 @@ export class LearnerLinks {
       case QuorumPacketType.REVALIDATE:
         if (synced) return this.#revalidate(learner, packet);
         break;
-      case QuorumPacketType.LEASE:
-        if (learner.phase !== LinkPhase.active || !hasCapability(learner.extension, Capability.leases)) break;
-        return this.#outbox.push({ type: "lease", link: learner.link, serverId: learner.serverId, packet });
+      case QuorumPacketType.HEARTBEAT:
+        if (learner.phase !== LinkPhase.active || !hasCapability(learner.extension, Capability.fastFailover)) break;
+        learner.sendsHeartbeats = true;
+        return;
+      case QuorumPacketType.DRAIN:
+        if (learner.phase !== LinkPhase.active || !hasCapability(learner.extension, Capability.heldConnections)) break;
+        learner.isDrained = true;
+        return;
     }
     throw new ProtocolError(`${quorumPacketName(packet.type)} is not expected now`);
   }
@@ -534,7 +528,6 @@ export class LearnerLinks {
 
   activateAll(): void {
     this.#isActive = true;
-    this.#lastPingMs = Number.NEGATIVE_INFINITY;
     for (const learner of this.#links.values()) if (learner.phase === LinkPhase.synced) this.#activate(learner);
   }
 
@@ -570,22 +563,10 @@ export class LearnerLinks {
     }
   }
 
-  /** When `pingIfDue` must next be called. */
-  get nextPingMs(): number {
-    const { pingIntervalMs } = this.#options;
-    return pingIntervalMs === undefined || !this.#isActive ? NEVER : this.#lastPingMs + pingIntervalMs;
-  }
-
-  /** Starts a PING round if `pingIntervalMs` has passed since the last one. */
-  pingIfDue(lastProposed: Zxid): void {
-    if (this.#outbox.nowMs >= this.nextPingMs) this.ping(lastProposed, LinkPhase.active);
-  }
-
   /** Starts a PING round (the leader's heartbeat) with the learners that have reached `minPhase`. */
   ping(lastProposed: Zxid, minPhase: LinkPhase = LinkPhase.syncing): void {
     this.pings.begin();
-    this.#lastPingMs = this.#outbox.nowMs;
-    for (const learner of this.#links.values()) learner.onPingSent(this.pings.round, this.#outbox.nowMs);
+    for (const learner of this.#links.values()) learner.onPingSent(this.#outbox.nowMs);
     const to = [...this.#links.values()].filter(({ phase }) => phase >= minPhase).map(({ link }) => link);
     if (to.length > 0) this.#outbox.send(to, quorumPacket(QuorumPacketType.PING, lastProposed));
   }
@@ -595,18 +576,19 @@ export class LearnerLinks {
    *
    * @param flushedThrough the last proposal that the leader has flushed. A learner gets more time for later ones, so
    *   that a stall of shared storage does not cost the leader its quorum.
+   * @returns whether a follower was among them
    */
-  closeTimedOut(flushedThrough: Zxid = NEVER): void {
-    const { tickTimeMs, syncLimit, isExcused } = this.#options;
+  closeTimedOut(flushedThrough: Zxid = NEVER): boolean {
+    const followerCount = this.feed.followers.length;
+    const { tickTimeMs, syncLimit } = this.#options;
     for (const learner of [...this.#links.values()]) {
-      if (isExcused?.(learner.serverId))
-        learner.deadlineMs = Math.max(learner.deadlineMs, this.#outbox.nowMs + tickTimeMs);
       if (this.#outbox.nowMs >= learner.deadlineMs) this.#close(learner.link, timeoutReason(learner));
       else if (learner.phase >= LinkPhase.active && learner.lags(this.#outbox.nowMs, syncLimit * tickTimeMs)) {
         if (learner.hasLoggedThrough(flushedThrough)) learner.restartProposalTimers(this.#outbox.nowMs);
         else this.#close(learner.link, `server ${learner.serverId} did not log a proposal within ${syncLimit} ticks`);
       }
     }
+    return this.feed.followers.length < followerCount;
   }
 
   #revalidate(learner: LearnerLink, packet: BorrowedPacket): void {

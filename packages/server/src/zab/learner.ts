@@ -1,5 +1,5 @@
 import { Fifo, internalSizes, invariant, unreachable } from "@vivarium/core/base";
-import { encode, number, ProtocolError, utf8Read } from "@vivarium/core/jute";
+import { encode, int, number, ProtocolError, utf8Read } from "@vivarium/core/jute";
 import {
   Capability,
   ClusterId,
@@ -244,11 +244,11 @@ export class Learner {
         return this.#request(input.data, input.authinfo);
       case "revalidate":
         return this.#send(QuorumPacketType.REVALIDATE, -1, encode(RevalidateRequest, input));
+      case "drained":
+        return this.#send(QuorumPacketType.DRAIN, -1);
       case "tick":
         if (this.#nowMs < this.deadlineMs) return;
-        if (!this.#options.isMasterExcused?.()) return this.#stepDown("the leader is silent");
-        this.#deadlineMs = this.#nowMs + this.#options.tickTimeMs;
-        return;
+        return this.#stepDown("the leader is silent", this.isServing ? { hasTimedOut: true } : {});
     }
   }
 
@@ -491,13 +491,16 @@ export class Learner {
       case QuorumPacketType.SYNC:
         return this.#completeSync();
       case QuorumPacketType.REVALIDATE:
-        this.#outputs.push({ type: "revalidated", ...packetData(RevalidateReply, packet) });
+        this.#outputs.push({ type: "revalidated", ...packetData(RevalidateReply, packet), zxid });
         return;
       case QuorumPacketType.CLUSTERID:
         this.#outputs.push({ type: "clusterIdConfirmed", clusterId: packetData(ClusterId, packet) });
         return;
       case QuorumPacketType.HANDOVER:
-        return this.#stepDown("the leader is shutting down and has named a successor", packetData(number, packet));
+        return this.#stepDown("the leader has named a successor", { successor: packetData(number, packet) });
+      case QuorumPacketType.DRAIN:
+        this.#outputs.push({ type: "drain", forMs: packetData(int, packet) });
+        return;
       case QuorumPacketType.UPTODATE:
         return;
     }
@@ -548,12 +551,12 @@ export class Learner {
     else this.#busy = "flushed";
   }
 
-  #stepDown(reason: string, successor?: number): void {
+  #stepDown(reason: string, details: { successor?: number; hasTimedOut?: true } = {}): void {
     // A snapshot that was received but not stored must be discarded from memory (ZOOKEEPER-3642).
     const reload = this.#memoryOnly || this.#busy === "truncated";
     this.#phase = LearnerPhase.ended;
     this.#busy = null;
     this.#deadlineMs = NEVER;
-    this.#outputs.push({ type: "stepDown", reason, reload, ...(successor === undefined ? {} : { successor }) });
+    this.#outputs.push({ type: "stepDown", reason, reload, ...details });
   }
 }

@@ -26,10 +26,6 @@ export interface LinkOptions {
   readonly snapshotBytes?: () => number;
   /** The timeout, in ticks, for a learner's next packet and for the ACK of a proposal. */
   readonly syncLimit: number;
-  /** Whether a long step explains a learner's silence, which then does not count. Default: no. */
-  readonly isExcused?: (serverId: number) => boolean;
-  /** The longest time between two PINGs to the learners that have been sent UPTODATE, if half a tick is too long. */
-  readonly pingIntervalMs?: number | undefined;
   /**
    * The recently committed transactions in memory, shared by the successive roles of one server. When a role starts,
    * this log ends at the last logged zxid.
@@ -90,6 +86,8 @@ export type LinkInput =
       readonly link: Link;
       readonly sessionId: bigint;
       readonly valid: boolean;
+      /** That of the transaction which records the resumption. Default -1. */
+      readonly zxid?: Zxid;
     }
   /** This server is in a long operation. It sends PING to its learners without checking their timeouts. */
   | { readonly type: "busy" }
@@ -114,8 +112,6 @@ export type LinkOutput =
    * forwards it.
    */
   | { readonly type: "request"; readonly link: Link; readonly serverId: number; readonly packet: BorrowedPacket }
-  /** A learner's request for a lease. */
-  | { readonly type: "lease"; readonly link: Link; readonly serverId: number; readonly packet: BorrowedPacket }
   /** The sessions that were active on a learner. Decode `data` with `readSessionTouches`. */
   | { readonly type: "touch"; readonly link: Link; readonly serverId: number; readonly data: BorrowedBytes | null }
   | {

@@ -93,7 +93,7 @@ export class ObserverMaster {
   }
 
   get deadlineMs(): number {
-    return Math.min(this.#nextHalfTickMs, this.#links.nextPingMs);
+    return this.#nextHalfTickMs;
   }
 
   step(input: ObserverMasterInput, nowMs: number): LinkOutput[] {
@@ -161,7 +161,7 @@ export class ObserverMaster {
   }
 
   #tick(nowMs: number): void {
-    if (nowMs < this.#nextHalfTickMs) return this.#links.pingIfDue(this.#last);
+    if (nowMs < this.#nextHalfTickMs) return;
     this.#nextHalfTickMs = nowMs + this.#options.tickTimeMs / 2;
     this.#links.closeTimedOut();
     this.#links.announceClusterId();

@@ -36,17 +36,6 @@ export class PingRounds {
     return isAnswered;
   }
 
-  /** The latest time at which a quorum is known to have followed this leader; -Infinity if there is none. */
-  confirmedMs(nowMs: number): number {
-    const followedMs = (serverId: number): number => {
-      if (serverId === this.#ownId) return nowMs;
-      const link = this.#linkOf(serverId);
-      return link?.follower === true ? link.answeredPingMs : Number.NEGATIVE_INFINITY;
-    };
-    const times = this.#membership.voters.map(followedMs);
-    return Math.max(...times.filter((ms) => this.#membership.hasQuorum((id) => followedMs(id) >= ms)));
-  }
-
   /** Whether a follower has answered that round, or a later one. */
   hasAnswered(serverId: number, round: number): boolean {
     if (serverId === this.#ownId) return true;

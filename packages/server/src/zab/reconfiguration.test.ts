@@ -133,7 +133,7 @@ test("invalid requests get Apache's error codes, in Apache's order of checks", (
     [{ joiningServers: "leader=3", leavingServers: "1" }, { lastSeen: grouped }, "BADARGUMENTS"],
     [
       { joiningServers: "leader=3" },
-      { hasSyncedQuorum: ({ leader }: RequestedMembership) => leader !== 3 },
+      { hasSyncedQuorum: ({ leader }: RequestedMembership) => leader?.id !== 3 },
       "NEWCONFIGNOQUORUM",
     ],
   ] as const) {

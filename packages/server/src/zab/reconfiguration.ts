@@ -26,9 +26,16 @@ export interface ReconfigurationContext {
   hasSyncedQuorum(membership: RequestedMembership): boolean;
 }
 
+/** The next leader, as a reconfig request has named it. */
+export interface NamedLeader {
+  readonly id: number;
+  /** Whether the request changes no member. */
+  readonly isOnlyChange: boolean;
+}
+
 export interface RequestedMembership extends VersionedMembership {
   /** The server that should lead once this membership is active, if the request named one. */
-  readonly leader?: number | undefined;
+  readonly leader?: NamedLeader | undefined;
 }
 
 /** Carries the error code of an invalid request. It is always caught in this file. */
@@ -69,7 +76,7 @@ export function applyReconfig(request: ReconfigRequest, context: Reconfiguration
       newMembers === null ? changed(request, context) : { ...parseBulk(newMembers, context), version: zxid };
     const { leader } = requested;
     if (votersOf(requested).length < (standaloneEnabled ? 2 : 1)) return ErrorCode.BADARGUMENTS;
-    if (leader !== undefined && !mayLead(leader, requested)) return ErrorCode.BADARGUMENTS;
+    if (leader !== undefined && !mayLead(leader.id, requested)) return ErrorCode.BADARGUMENTS;
     return context.hasSyncedQuorum(requested) ? requested : ErrorCode.NEWCONFIGNOQUORUM;
   } catch (error) {
     if (error instanceof ReconfigError) return error.code;
@@ -115,7 +122,7 @@ function changed(request: ReconfigRequest, context: ReconfigurationContext): Req
   }
   if (joiners.length > 0) checkDuplicateAddresses([...members.values()]);
   const changed = { ...lastSeen, members: [...members.values()].sort((a, b) => a.id - b.id), version };
-  return leader === undefined ? changed : { ...changed, leader: idOf(leader) };
+  return leader === undefined ? changed : { ...changed, leader: { id: idOf(leader), isOnlyChange: isOnlyHandOver } };
 }
 
 function parseBulk(text: string, context: ReconfigurationContext): VersionedMembership {

@@ -3,6 +3,7 @@ import type { Zxid } from "@vivarium/core/protocol";
 import type { LeaderOptions } from "./leader-io.ts";
 import type { LearnerLinks } from "./learner-links.ts";
 import type { Proposals } from "./proposals.ts";
+import type { NamedLeader } from "./reconfiguration.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -22,7 +23,7 @@ export class Succession {
   readonly #links: LearnerLinks;
   readonly #proposals: Proposals;
   /** The leader that the pending change names, if any. */
-  #namedLeader: number | undefined;
+  #namedLeader: NamedLeader | undefined;
   #deadlineMs = NEVER;
 
   constructor(options: LeaderOptions, links: LearnerLinks, proposals: Proposals) {
@@ -37,13 +38,18 @@ export class Succession {
   }
 
   /** Records the next leader named by the reconfiguration that is being proposed. */
-  setNamedLeader(serverId: number): void {
-    this.#namedLeader = serverId;
+  setNamedLeader(leader: NamedLeader): void {
+    this.#namedLeader = leader;
+  }
+
+  /** Whether the pending change does nothing but name the next leader. */
+  get isLeaderOnlyChange(): boolean {
+    return this.#namedLeader?.isOnlyChange === true;
   }
 
   /** Whether the oldest proposal is a change that a quorum has acknowledged, and that must wait for the named follower. */
   shouldDelayCommit(nowMs: number): boolean {
-    const namedLeader = this.#namedLeader;
+    const namedLeader = this.#namedLeader?.id;
     if (namedLeader === undefined) return false;
     if (!this.#isWaitingOnlyFor(namedLeader, nowMs)) {
       // The quorum can be lost during the wait, and then no commit clears the deadline. Clear it here, or the timer
@@ -70,7 +76,7 @@ export class Succession {
    */
   choose(zxid: Zxid, nowMs: number): number | null {
     const { id, membership } = this.#options;
-    const namedLeader = this.#namedLeader;
+    const namedLeader = this.#namedLeader?.id;
     this.#namedLeader = undefined;
     this.#deadlineMs = NEVER;
     const next = membership.proposed ?? membership.committed;

@@ -179,7 +179,6 @@ test("the doctor, and a server whose disk is full, name the preserved files and 
 /** Problems that cannot be injected without harming the test machine. */
 const cases: readonly [kind: string, metrics: Readonly<Record<string, number>>, lag?: number][] = [
   ["lag", {}, 5000],
-  ["no-lease", { lease_missing: 1 }],
   ["file-descriptors", { open_file_descriptor_count: 900, max_file_descriptor_count: 1000 }],
   ["watches", { watch_count: 3_000_000 }],
   ["clock-skew", { min_proposal_latency: 5000, cnt_proposal_latency: 50 }],

@@ -53,10 +53,9 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const { nonMembers, unidentified } = await queryNonMembers(members, options);
     const servers = [...members, ...nonMembers];
     const findings = serverChecks.flatMap((check) => check(servers));
-    // Servers with a stalled disk or without a lease can have a quorum, and still be unable to create this command's session.
+    // Servers with a stalled disk can have a quorum, and still be unable to create this command's session.
     const isOnlyStalled =
-      servers.every(({ view }) => view.isServing) &&
-      findings.some(({ kind }) => kind === "stalled-disk" || kind === "no-lease");
+      servers.every(({ view }) => view.isServing) && findings.some(({ kind }) => kind === "stalled-disk");
     if (config === undefined && !isOnlyStalled && !isRefused) findings.push(noQuorum(hosts, problems));
     findings.push(...sessionFindings(members, Date.now()));
     const refused = servers.filter((server) => server.refused.length > 0);

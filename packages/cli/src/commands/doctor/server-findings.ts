@@ -36,19 +36,6 @@ const stalledDisk: Check = forEachServer(({ name, view }) => {
   };
 });
 
-const noLease: Check = forEachServer(({ name, view, metrics }) => {
-  if (metrics.get("lease_missing") !== 1) return undefined;
-  return {
-    kind: "no-lease",
-    severity: "error",
-    where: name,
-    cause: "This server has had no lease for several seconds, so it responds to no client.",
-    evidence: ["lease_missing is 1.", `Its state is: ${view.state}.`],
-    remedy:
-      "Check the network between the servers, and the disks of the followers and observers. The server recovers by itself when replication has caught up. If bursts of writes cause this, set fastFailover=false on every server, and do a rolling restart. See docs/operations/failure-detection.md.",
-  };
-});
-
 const notServing: Check = forEachServer(({ name, view }) => {
   // A member without a known client port was not queried; `checkEnsemble` reports it as unchecked.
   if (view.isServing || view.client === null) return undefined;
@@ -301,7 +288,6 @@ const settings: Check = (servers) =>
 
 export const serverChecks: readonly Check[] = [
   stalledDisk,
-  noLease,
   notServing,
   lag,
   slowSync,

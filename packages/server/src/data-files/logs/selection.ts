@@ -1,5 +1,5 @@
-import { OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
-import { txnName, txnText } from "./txn-text.ts";
+import { isResumption, OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
+import { RESUMPTION, txnName, txnText } from "./txn-text.ts";
 
 /** A transaction filter. An omitted field matches every transaction. */
 export interface Selection {
@@ -20,21 +20,23 @@ export interface Selection {
   readonly pattern?: RegExp | undefined;
 }
 
-export function isSelected({ header, body, digest }: Txn, selection: Selection): boolean {
+export function isSelected(txn: Txn, selection: Selection): boolean {
+  const { header, body } = txn;
   const { path, session, op, pattern, fromZxid = 0, toZxid = Number.POSITIVE_INFINITY } = selection;
   const { fromMs = Number.NEGATIVE_INFINITY, toMs = Number.POSITIVE_INFINITY } = selection;
   if (header.zxid < fromZxid || header.zxid > toZxid || header.time < fromMs || header.time > toMs) return false;
   if (session !== undefined && BigInt.asUintN(64, header.clientId) !== session) return false;
-  if (
-    op !== undefined &&
-    !partsOf(body).some(
-      (part) => txnName(part).startsWith(op) && (part.type !== OpCode.createSession || op !== "create"),
-    )
-  )
-    return false;
+  if (op !== undefined && !hasOp(txn, op)) return false;
   if (path !== undefined && !partsOf(body).some((part) => pathsOf(part).some((txnPath) => isBelow(txnPath, path))))
     return false;
-  return pattern === undefined || pattern.test(txnText({ header, body, digest }));
+  return pattern === undefined || pattern.test(txnText(txn));
+}
+
+function hasOp(txn: Txn, op: string): boolean {
+  if (isResumption(txn)) return RESUMPTION.startsWith(op);
+  return partsOf(txn.body).some(
+    (part) => txnName(part).startsWith(op) && (part.type !== OpCode.createSession || op !== "create"),
+  );
 }
 
 /** Returns the transaction and, for a multi, its operations. */

@@ -2,6 +2,7 @@
 import {
   type ACL,
   errorName,
+  isResumption,
   OPEN_ACL_UNSAFE,
   opName,
   StreamBoundary,
@@ -15,7 +16,11 @@ import { aclText, dataFields, dataText, pathText, sessionText, zxidText } from "
 export type TxnFields = { readonly op: string; readonly [field: string]: unknown };
 
 /** `2026-11-23T03:48:57.120Z session 0x1… cxid 0x1 zxid 0x2 create /app "x"` */
-export const txnText = ({ header, body }: Txn): string => `${headerText(header)} ${bodyText(body)}`;
+export const txnText = (txn: Txn): string =>
+  `${headerText(txn.header)} ${isResumption(txn) ? RESUMPTION : bodyText(txn.body)}`;
+
+/** The name of a session's resumption. It is logged as an error, but is not a failed write. */
+export const RESUMPTION = "resumeSession";
 
 function headerText({ time, clientId, cxid, zxid }: TxnHeader): string {
   return `${timeText(time)} session ${sessionText(clientId)} cxid 0x${(cxid >>> 0).toString(16)} zxid ${zxidText(zxid)}`;
@@ -66,13 +71,14 @@ function bodyText(body: TxnBody): string {
 const isOpen = (acl: readonly ACL[]): boolean =>
   acl === OPEN_ACL_UNSAFE || (acl.length === 1 && acl.every((entry) => aclText(entry) === "world:anyone:cdrwa"));
 
-export function txnFields({ header, body, digest }: Txn): TxnFields {
+export function txnFields(txn: Txn): TxnFields {
+  const { header, body, digest } = txn;
   return {
     time: timeText(header.time),
     session: sessionText(header.clientId),
     cxid: header.cxid,
     zxid: zxidText(header.zxid),
-    ...bodyFields(body),
+    ...(isResumption(txn) ? { op: RESUMPTION } : bodyFields(body)),
     ...(digest === null ? {} : { digest: digestText(digest) }),
   };
 }

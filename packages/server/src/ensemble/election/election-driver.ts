@@ -59,7 +59,9 @@ export interface ElectionDriverOptions {
   /** Called for each notification from a server whose history is compatible with this server's. */
   notified(from: number, notification: Notification): void;
   /** Returns what a notification to that server says about this server's disk and term. */
-  termFields(to: number): Pick<QuorumExtension, "isDiskStalled" | "hasLearner" | "isBusy" | "isEstablished">;
+  termFields(
+    to: number,
+  ): Pick<QuorumExtension, "isDiskStalled" | "hasLearner" | "isBusy" | "isEstablished" | "isLeaderSilent">;
 }
 
 /**
@@ -192,7 +194,12 @@ export class ElectionDriver {
   }
 
   #lacksExtensions(serverId: number): boolean {
-    return this.#extensions.has(serverId) && !this.hasAnnounced(serverId, Capability.protocolExtensions);
+    return this.hasHeardFrom(serverId) && !this.hasAnnounced(serverId, Capability.protocolExtensions);
+  }
+
+  /** Whether a member has sent a notification since this server started. */
+  hasHeardFrom(serverId: number): boolean {
+    return this.#extensions.has(serverId);
   }
 
   /** Whether a member's latest notification has announced this capability. */

@@ -9,9 +9,11 @@ import {
   formatClusterId,
   formatMembership,
   OpCode,
+  ownCapabilities,
   QuorumPacketType,
   ReconfigRequest,
   readSessionTouches,
+  type SessionTouch,
   sessionHex,
   type Txn,
   type Zxid,
@@ -38,10 +40,10 @@ import {
   type LeaderOutput,
   type LeaderWait,
   type Link,
+  type NamedLeader,
 } from "../../zab/index.ts";
 import type { ElectionDriver } from "../election/election-driver.ts";
-import { LeaderLease } from "../lease/leader-lease.ts";
-import { EARLIER_LEASES_MS } from "../lease/lease-timing.ts";
+import { LeaderFailover } from "../failover/leader-failover.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { proposedMembership } from "../membership/membership-applier.ts";
 import { machineOptions, storeEpoch } from "../term/machine-epochs.ts";
@@ -55,6 +57,7 @@ import { type Forwarded, ForwardedQueue } from "./forwarded-queue.ts";
 import { LeaderFlow } from "./leader-flow.ts";
 import { LearnerStreams, withCopiedPacket } from "./learner-streams.ts";
 import { ReportedSessions } from "./reported-sessions.ts";
+import { ResumptionLog } from "./resumption-log.ts";
 
 /** The forwarded request types that the leader turns into transactions. `sync` is handled separately. */
 const FORWARDED_TYPES: ReadonlySet<number> = new Set([
@@ -82,6 +85,8 @@ export interface LeaderTermOptions extends TermOptions {
   readonly listener: ClientListener;
   readonly diskMonitor: DiskMonitor;
   readonly election: Pick<ElectionDriver, "historyOf" | "hasAnnounced">;
+  /** See `LeaderOptions.drainTimeoutMs`. */
+  drainTimeoutMs(): number;
 }
 
 /**
@@ -96,12 +101,15 @@ export class LeaderTerm implements Term {
   readonly #reader = new BorrowedReader(EMPTY);
   readonly name = "leader";
   readonly leaderId: number;
+  readonly leaderCapabilities: number;
   readonly lagMs = 0;
   readonly #peer: LeaderTermOptions;
   readonly #leader: Leader;
   readonly #driver: MachineDriver<LeaderInput, LeaderOutput>;
   readonly #streams: LearnerStreams;
   readonly #flow: LeaderFlow;
+  /** Null without `fastFailover`. */
+  readonly #failover: LeaderFailover | null;
   readonly #sessions: SessionTracker;
   readonly #reportedSessions: ReportedSessions;
   readonly #syncs = new Map<number, () => void>();
@@ -118,7 +126,8 @@ export class LeaderTerm implements Term {
   #server: ZooKeeperServer | null = null;
   #path: FencedPath<ClientConnection, PendingRequest> | null = null;
   #forwardedQueue: ForwardedQueue | null = null;
-  #lease: LeaderLease | null = null;
+  /** Null with `connectionHoldMs=0`. */
+  #resumptions: ResumptionLog | null = null;
   #expiry: SessionExpiry | null = null;
   #containerReaper: ContainerReaper | null = null;
   #nextSync = 1;
@@ -126,13 +135,14 @@ export class LeaderTerm implements Term {
    * The successor named by the most recently validated reconfig. A reconfig is proposed immediately after its
    * validation, so `#propose` reads the matching value.
    */
-  #namedLeader: number | undefined;
+  #namedLeader: NamedLeader | undefined;
   /** The last zxid assigned to a transaction. */
   #zxid: Zxid = -1;
 
   constructor(peer: LeaderTermOptions) {
     this.#peer = peer;
     this.leaderId = peer.membership.id;
+    this.leaderCapabilities = ownCapabilities(peer.config);
     this.#work = new TermWork(peer.termination);
     this.#times = new ProposalTimes(peer.stats);
     this.#flushTimes = new FlushTimes(peer.stats);
@@ -142,12 +152,14 @@ export class LeaderTerm implements Term {
       ...config,
       ids: peer.servers.sessionIds,
       listening: peer.listener.listening,
+      logResumption: config.connectionHoldMs === 0 ? undefined : (id, done) => this.#resumptions?.log(id, done),
     });
     this.#sessionSecret = peer.sessionSecret.propose(peer.identity.clusterId);
     this.#leader = new Leader({
       ...machineOptions(peer),
       sessionSecret: this.#sessionSecret,
       maxEpochJump: config.maxEpochJump,
+      drainTimeoutMs: peer.drainTimeoutMs,
       identity: {
         clusterId: peer.identity.clusterId,
         freshId: formatClusterId(environment.random.bytes(CLUSTER_ID_BYTES)),
@@ -165,8 +177,6 @@ export class LeaderTerm implements Term {
     const { learners } = this.#leader;
     this.#reportedSessions = new ReportedSessions({
       tickTimeMs: config.tickTimeMs,
-      leaseTiming: peer.settings.leaseTiming,
-      learners,
       exists: (id) => this.#sessions.get(id) !== undefined,
       keepAlive: (id, { remainingMs }) => {
         const session = this.#sessions.get(id);
@@ -177,7 +187,6 @@ export class LeaderTerm implements Term {
     this.#streams = new LearnerStreams(streamOptions, {
       input: (input) => this.#driver.input(input),
       learners,
-      leaseGrantor: () => this.#lease?.grantor,
       reportedSessions: this.#reportedSessions,
       onPacket: (link, { type, zxid }) => {
         if (type === QuorumPacketType.ACK) this.#recordAck(link, zxid);
@@ -200,6 +209,10 @@ export class LeaderTerm implements Term {
       forwardedBytes: () => this.#forwardedQueue?.waitingBytes ?? 0,
       holdCommits: (isHeld) => this.#driver.input({ type: "holdCommits", isHeld }),
     });
+    const { heartbeatMs } = peer.settings;
+    const stepDown = (reason: string): void => this.abandon(reason);
+    const parts = { ...peer, clock, leader: this.#leader, streams: this.#streams, stepDown };
+    this.#failover = heartbeatMs === null ? null : new LeaderFailover({ ...parts, heartbeatMs });
   }
 
   async begin(): Promise<void> {
@@ -219,7 +232,8 @@ export class LeaderTerm implements Term {
    * Hands leadership to a follower, because this server is shutting down. Call it only while this leader serves.
    *
    * @returns `successor`, which resolves when the leader has stopped committing (to undefined if the other servers must
-   *   hold an election), and `ended`, which resolves when the followers have left. Each takes at most `timeoutMs`.
+   *   hold an election), and `ended`, which resolves when the followers have left. After the drain, each takes at
+   *   most `timeoutMs`.
    */
   transferLeadership(timeoutMs: number): { successor: Promise<number | undefined>; ended: Promise<void> } {
     const transfer = { onLeaving: (_successor: number | undefined) => {}, onEnded: () => {} };
@@ -246,6 +260,7 @@ export class LeaderTerm implements Term {
     this.#isEnded = true;
     this.#driver.stop();
     this.#flow.stop();
+    this.#failover?.stop();
     this.#peer.database.computesDigests = false;
     this.#peer.database.digestAlarm.onOpened = () => {};
     this.#server?.committer.stop();
@@ -259,7 +274,6 @@ export class LeaderTerm implements Term {
 
   #onIdle(): void {
     this.#server?.committer.applyCommitted();
-    this.#lease?.renew();
     this.#server?.endOfTurn();
     if (this.#leader.isLeaving) this.#transfer?.onLeaving(this.#leader.successor);
     if (this.#leader.isLeaving) this.#peer.listener.awaitSuccessor();
@@ -296,12 +310,17 @@ export class LeaderTerm implements Term {
     this.#peer.endTerm({ reason, reload: false });
   }
 
+  /** The held connections of the leader are continued at the moment at which it gives every session a full timeout. */
+  reportSessions(_sessions: readonly Session[], done: () => void): void {
+    done();
+  }
+
   hasLearner(serverId: number): boolean {
     return this.#streams.hasLearner(serverId);
   }
 
   get hasShortTimeouts(): boolean {
-    return this.#lease?.hasShortTimeouts ?? false;
+    return this.#failover?.hasShortTimeouts ?? false;
   }
 
   get masterId(): number {
@@ -360,6 +379,8 @@ export class LeaderTerm implements Term {
         return this.#forward(output);
       case "touch":
         return this.#handleLearnerMessage(output);
+      case "drain":
+        return this.#server?.prepareHandover(output.forMs, () => this.#driver.input({ type: "drained" }));
       case "synced":
         return this.#completeSync(output.id);
       case "send":
@@ -403,15 +424,12 @@ export class LeaderTerm implements Term {
   /** Starts serving once a quorum has acknowledged NEWLEADER. */
   #activate(epoch: number): void {
     const sessions = this.#sessions;
-    const { servers, limits, database, memberLog } = this.#peer;
-    const timing = this.#peer.settings.leaseTiming;
+    const { servers, limits, database, memberLog, settings } = this.#peer;
     const server = servers.forTerm(epoch, sessions, {
       writeWindowBytes: limits.writeWindowBytes,
       hasCapableLeader: true,
-      needsLease: timing !== null,
     });
-    const { clock, lease } = server;
-    this.#lease = timing && lease && new LeaderLease({ ...this.#peer, clock, timing, lease, leader: this.#leader });
+    const { clock } = server;
     const { local } = server.sessions;
     this.#zxid = this.#leader.nextZxid - 1;
     const checkSession: (write: OwnedWrite, isEphemeral: boolean) => number =
@@ -430,7 +448,11 @@ export class LeaderTerm implements Term {
         reconfig: (request, zxid) => this.#validateReconfig(request, zxid),
       },
     });
-    server.committer.onBatchApplied = (zxid) => this.#driver.inputFirst({ type: "applied", zxid });
+    if (this.#peer.config.connectionHoldMs > 0) this.#resumptions = new ResumptionLog(path);
+    server.committer.onBatchApplied = (zxid) => {
+      this.#driver.inputFirst({ type: "applied", zxid });
+      this.#resumptions?.applied(zxid);
+    };
     // Not `checkSession`, which accepts a closed session of another server because it could be a local one.
     this.#path = new FencedPath(path, { sessions, stats: server.stats });
     server.path = this.#path;
@@ -447,7 +469,8 @@ export class LeaderTerm implements Term {
       isConnected: ({ link }) => this.#streams.isOpen(link),
       endOfTurn: () => server.endOfTurn(),
     });
-    sessions.adopt(server.tree.sessions, this.#nowMs, timing === null ? 0 : EARLIER_LEASES_MS);
+    // An earlier leader and its learners may still answer clients, until their syncLimit runs out.
+    sessions.adopt(server.tree.sessions, this.#nowMs, this.#failover === null ? 0 : settings.timeouts.syncTimeoutMs);
     server.tree.markExact();
     this.#peer.database.resumeSnapshots();
     database.computesDigests = true;
@@ -456,6 +479,7 @@ export class LeaderTerm implements Term {
     this.#expiry.start();
     this.#containerReaper = new ContainerReaper(server);
     this.#containerReaper.start();
+    this.#failover?.start();
     server.sessionCloser.closeOrphaned();
     this.#peer.serve(server, epoch);
   }
@@ -465,10 +489,8 @@ export class LeaderTerm implements Term {
    * first is still queued in the driver.
    */
   #propose(entry: Uint8Array, txn: Txn): void {
-    // The leader drops proposals during a transfer, so a reconfig would stay pending forever.
-    if (this.#transfer !== null) return;
     const membership = proposedMembership(txn);
-    // It also drops the rest of a batch that exhausts the zxid counter.
+    // The leader drops the rest of a batch that exhausts the zxid counter.
     if (membership !== null && zxidEpoch(txn.header.zxid) !== this.epoch) return;
     if (membership !== null) {
       this.#peer.membership.propose(membership);
@@ -487,7 +509,8 @@ export class LeaderTerm implements Term {
     const { membership, config } = this.#peer;
     const result = applyReconfig(ReconfigRequest.read(reader), {
       lastSeen: membership.lastSeen,
-      isInProgress: membership.proposed !== null,
+      // The leader drops proposals at the end of a handover, so a reconfig would stay pending forever.
+      isInProgress: membership.proposed !== null || this.#transfer !== null || this.#leader.isHandingOver,
       zxid,
       standaloneEnabled: config.standaloneEnabled,
       multiAddressEnabled: config.multiAddressEnabled,
@@ -504,6 +527,7 @@ export class LeaderTerm implements Term {
     reader.resetTo(packet.data ?? EMPTY);
     const { sessionId, cxid, type } = ForwardedRequestHeader.read(reader);
     if (type === OpCode.sync) {
+      if (sessionId === 0n) this.#touchHeld(link, reader.bytes.subarray(reader.offset, reader.end));
       this.#driver.input({ type: "sync", link, id: this.#nextSync++ });
       return;
     }
@@ -564,11 +588,23 @@ export class LeaderTerm implements Term {
   #touch(link: Link, data: BorrowedBytes | null): void {
     const nowMs = this.#nowMs;
     this.#reportedSessions.onPingResponse(link, nowMs);
-    for (const { sessionId, timeOut } of readSessionTouches(data)) {
-      const session = this.#sessions.get(sessionId);
-      if (session !== undefined && this.#sessions.touch(session, timeOut, nowMs))
-        this.#recordSessionActivity(link, session, nowMs);
+    for (const touch of readSessionTouches(data)) this.#touchSession(link, touch, nowMs);
+  }
+
+  /** Handles the sessions that a learner lists in a sync before it continues their connections. */
+  #touchHeld(link: Link, data: BorrowedBytes): void {
+    const nowMs = this.#nowMs;
+    for (const touch of readSessionTouches(data)) {
+      this.#touchSession(link, touch, nowMs);
+      // A large closeSession may not be proposed yet, so the sync would not cover it. This record ends the hold instead.
+      if (this.#sessions.get(touch.sessionId)?.closing) this.#resumptions?.log(touch.sessionId, () => {});
     }
+  }
+
+  #touchSession(link: Link, { sessionId, timeOut }: SessionTouch, nowMs: number): void {
+    const session = this.#sessions.get(sessionId);
+    if (session !== undefined && this.#sessions.touch(session, timeOut, nowMs))
+      this.#recordSessionActivity(link, session, nowMs);
   }
 
   #recordSessionActivity(link: Link, { id, maxSilenceMs }: Session, nowMs: number): void {
@@ -580,7 +616,12 @@ export class LeaderTerm implements Term {
     const owner = this.#streams.get(link);
     const session = this.#sessions.claim({ id: sessionId, timeoutMs: timeOut, nowMs: this.#nowMs, owner });
     if (session !== null) this.#recordSessionActivity(link, session, this.#nowMs);
-    this.#driver.input({ type: "revalidated", link, sessionId, valid: session !== null });
+    // The session is checked again, because a reply that calls it valid must not follow the commit of its end.
+    const reply = (zxid: Zxid = -1): void =>
+      this.#driver.input({ type: "revalidated", link, sessionId, valid: session?.closing === false, zxid });
+    if (this.#resumptions === null) reply();
+    else if (session === null) this.#resumptions.inOrder(() => reply());
+    else this.#resumptions.log(sessionId, reply);
   }
 
   #sync(done: () => void): void {

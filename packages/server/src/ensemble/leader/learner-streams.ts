@@ -1,10 +1,12 @@
-import { ProtocolError } from "@vivarium/core/jute";
+import { bool, encode, ProtocolError } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
+  Capability,
   copyOfPacket,
   type QuorumExtension,
   type QuorumPacket,
   QuorumPacketType,
+  quorumPacket,
   quorumPacketName,
   readLearnerExtension,
   readLearnerInfo,
@@ -25,7 +27,6 @@ import {
   type LogEntry,
 } from "../../zab/index.ts";
 import type { HistoryMarks } from "../integrity/history-marks.ts";
-import type { LeaseGrantor } from "../lease/lease-grantor.ts";
 import { OutgoingSync } from "../sync/outgoing-sync.ts";
 import { assertDurableBeforeSent } from "../term/durable-before-sent.ts";
 import type { TermOptions } from "../term/term.ts";
@@ -48,8 +49,6 @@ export interface LinkHandlers {
   readonly learners: ConnectedLearners;
   /** Set only for an observer master: the current epoch, in which an observer may be ahead of the master. */
   readonly followedEpoch?: number;
-  /** Returns the recipient of LEASE packets; undefined if this server grants no leases, or not yet. */
-  leaseGrantor(): LeaseGrantor | undefined;
   /** Called for each packet except REQUEST, before the state machine receives it. */
   onPacket?(link: Link, packet: BorrowedPacket): void;
   /** Called when queued packets have been written to a connection; see `PacketStream.onWrite`. */
@@ -149,7 +148,6 @@ export class LearnerStreams {
       this.#deferred.delete(link);
       this.#serverIds.delete(link);
       this.#reading.delete(link);
-      this.#handlers.leaseGrantor()?.forget(stream);
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
       reportedSessions.disconnected(link, this.#options.clock.monotonicMs());
     };
@@ -196,14 +194,11 @@ export class LearnerStreams {
     for (const [link, packet] of deferred) this.#onLearnerInfo(link, packet);
   }
 
-  #leaseRequested({ link, serverId, packet }: StreamOutput & { type: "lease" }): void {
-    const stream = this.#streams.get(link);
-    try {
-      if (stream !== undefined) this.#handlers.leaseGrantor()?.onRequest(stream, serverId, packet);
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      this.close(link, error.message);
-    }
+  /** Sends HEARTBEAT to the serving learners that have `fastFailover`. */
+  sendHeartbeats(hasShortTimeouts: boolean): void {
+    const packet = quorumPacket(QuorumPacketType.HEARTBEAT, -1, encode(bool, hasShortTimeouts));
+    for (const link of this.#handlers.learners.activeWith(Capability.fastFailover))
+      this.#streams.get(link)?.send(packet);
   }
 
   /**
@@ -327,8 +322,6 @@ export class LearnerStreams {
         return this.close(output.link, output.reason);
       case "refuse":
         return this.#refuse(output.link, output.reason);
-      case "lease":
-        return this.#leaseRequested(output);
     }
   }
 

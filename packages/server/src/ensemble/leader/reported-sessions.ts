@@ -1,21 +1,16 @@
-import { Capability } from "@vivarium/core/protocol";
-import type { ConnectedLearners, Link } from "../../zab/index.ts";
-import type { LeaseTiming } from "../lease/lease-timing.ts";
-import { PingClock, type ReportClock, ResponseClock } from "./report-clocks.ts";
+import { ListeningClock } from "../../sessions/index.ts";
+import type { Link } from "../../zab/index.ts";
 
-/** The largest timeout that a ping response can carry. */
-const MAX_TIMEOUT_MS = 2 ** 31 - 1;
+/**
+ * The longest time between two ping responses, in ticks, that does not count as a stall. Learners are pinged every half
+ * tick, and a response may be a quarter tick late.
+ */
+const MAX_GAP_TICKS = 3 / 4;
 
 export interface ReportedSessionsOptions {
   readonly tickTimeMs: number;
-  /** Null if this server grants no leases. */
-  readonly leaseTiming: LeaseTiming | null;
-  readonly learners: ConnectedLearners;
-  /**
-   * Whether the session exists, or may be about to. Other sessions are forgotten.
-   * @param ageMs the time since its last report
-   */
-  exists(sessionId: bigint, ageMs: number): boolean;
+  /** Whether the session exists. Other sessions are forgotten. */
+  exists(sessionId: bigint): boolean;
   /**
    * Extends the session so that it does not expire within `remainingMs`, which is its remaining timeout excluding
    * stalls.
@@ -24,9 +19,12 @@ export interface ReportedSessionsOptions {
 }
 
 interface Learner {
-  readonly clock: ReportClock;
+  /** Does not advance while the learner's ping responses are overdue. */
+  readonly clock: ListeningClock;
+  /** The stall time by which the sessions have already been extended. */
+  creditedMs: number;
   /** The sessions that the learner has reported, with their deadlines on that clock. */
-  readonly sessions: Map<bigint, { readonly timeoutMs: number; readonly dueMs: number; readonly reportedMs: number }>;
+  readonly sessions: Map<bigint, { readonly timeoutMs: number; readonly dueMs: number }>;
 }
 
 /**
@@ -52,15 +50,13 @@ export class ReportedSessions {
    * response.
    */
   onPingResponse(link: Link, nowMs: number): void {
-    this.#learner(link, nowMs).clock.onPingResponse(nowMs, this.#options.learners.answeredPingMs(link));
+    this.#learner(link, nowMs).clock.heartbeat(nowMs);
   }
 
   /** Records that the learner has reported this session as active. */
   recordActiveSession(link: Link, { id, timeoutMs }: { id: bigint; timeoutMs: number }, nowMs: number): void {
     const { clock, sessions } = this.#learner(link, nowMs);
-    const remainingMs = timeoutMs + clock.marginMs;
-    sessions.set(id, { timeoutMs, dueMs: clock.reportedAt(nowMs) + remainingMs, reportedMs: nowMs });
-    if (clock.marginMs > 0) this.#options.keepAlive(id, { remainingMs, timeoutMs });
+    sessions.set(id, { timeoutMs, dueMs: clock.at(nowMs) + timeoutMs });
   }
 
   /** Calls `keepAlive` for the sessions of each learner that has stalled since the last call. */
@@ -70,39 +66,31 @@ export class ReportedSessions {
 
   /**
    * Forgets a learner whose connection has closed. First extends its sessions by any remaining stall time, so that its
-   * clients have the rest of their timeouts to reach another server. A learner with a lease may respond to them until that
-   * ends, so they get a full timeout from then.
+   * clients have the rest of their timeouts to reach another server.
    */
   disconnected(link: Link, nowMs: number): void {
     const learner = this.#learners.get(link);
     if (learner === undefined) return;
     this.#learners.delete(link);
     this.#credit(learner, nowMs);
-    const { leaseMs } = learner.clock;
-    if (leaseMs === null) return;
-    for (const [id, { timeoutMs }] of learner.sessions) {
-      const remainingMs = Math.min(Math.ceil(leaseMs + timeoutMs), MAX_TIMEOUT_MS);
-      this.#options.keepAlive(id, { remainingMs, timeoutMs: remainingMs });
-    }
   }
 
-  #credit({ clock, sessions }: Learner, nowMs: number): void {
+  #credit(learner: Learner, nowMs: number): void {
     const { exists, keepAlive } = this.#options;
-    const hasStalled = clock.takeStall(nowMs);
-    const completeMs = clock.completeUntil(nowMs);
-    for (const [id, { timeoutMs, dueMs, reportedMs }] of sessions) {
-      if (dueMs <= completeMs || !exists(id, nowMs - reportedMs)) sessions.delete(id);
-      else if (hasStalled) keepAlive(id, { remainingMs: dueMs - completeMs, timeoutMs });
+    const { clock, sessions, creditedMs } = learner;
+    learner.creditedMs = clock.stalledMs(nowMs);
+    const listenedMs = clock.at(nowMs);
+    for (const [id, { timeoutMs, dueMs }] of sessions) {
+      if (dueMs <= listenedMs || !exists(id)) sessions.delete(id);
+      else if (learner.creditedMs > creditedMs) keepAlive(id, { remainingMs: dueMs - listenedMs, timeoutMs });
     }
   }
 
   #learner(link: Link, nowMs: number): Learner {
     let learner = this.#learners.get(link);
     if (learner === undefined) {
-      const { tickTimeMs, leaseTiming, learners } = this.#options;
-      const hasLease = leaseTiming !== null && learners.activeWith(Capability.leases).includes(link);
-      const clock = hasLease ? new PingClock(leaseTiming, nowMs) : new ResponseClock(tickTimeMs, nowMs);
-      learner = { clock, sessions: new Map() };
+      const clock = new ListeningClock({ maxGapMs: this.#options.tickTimeMs * MAX_GAP_TICKS, nowMs });
+      learner = { clock, creditedMs: 0, sessions: new Map() };
       this.#learners.set(link, learner);
     }
     return learner;

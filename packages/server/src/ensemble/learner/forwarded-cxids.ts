@@ -1,7 +1,8 @@
 import type { Random } from "@vivarium/core/runtime";
 
 const COUNT_BITS = 23;
-const COUNTER_MODULUS = 2 ** COUNT_BITS;
+/** The counter is never all ones, because the cxid -1 marks transactions that answer no request. */
+const COUNTER_MODULUS = 2 ** COUNT_BITS - 1;
 
 /**
  * Allocates the cxids under which a learner forwards requests to the leader. The learner uses them to match committed

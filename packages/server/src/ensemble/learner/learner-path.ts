@@ -1,9 +1,11 @@
 import { internalSizes } from "@vivarium/core/base";
 import { type CopyingWriter, encode, Writer } from "@vivarium/core/jute";
 import {
+  encodeSessionTouches,
   ForwardedRequestHeader,
   type Id,
   OpCode,
+  type SessionTouch,
   type Txn,
   type TxnHeader,
   txnTypeOf,
@@ -106,9 +108,11 @@ export class LearnerPath implements WritePath {
     return true;
   }
 
-  catchUp(done: () => void): void {
+  /** @param touches sessions whose timeouts a leader with `Capability.heldConnections` restarts first */
+  catchUp(done: () => void, touches: readonly SessionTouch[] = []): void {
     // The leader responds to a sync even if it does not know the session.
-    this.#sync(encode(ForwardedRequestHeader, { sessionId: 0n, cxid: 0, type: OpCode.sync }), [], done);
+    const header = encode(ForwardedRequestHeader, { sessionId: 0n, cxid: 0, type: OpCode.sync });
+    this.#sync(Buffer.concat([header, encodeSessionTouches(touches)]), [], done);
   }
 
   /** Forwards a sync, and calls `done` once the transactions that precede its answer are applied. */

@@ -7,10 +7,11 @@ test("a session is reported in every ping response until the leader has responde
   const sessions = new LearnerSessions({
     ids: new SessionIds({ first: 1n, isTaken: () => false }),
     sendRevalidate() {},
+    whenApplied: (action) => action(),
   });
   sessions.resume({ id: 7n, timeoutMs: 4000, nowMs: 0 }, () => {});
   const reported = [{ sessionId: 7n, timeOut: 4000 }];
   assert.deepEqual([sessions.takeTouches(), sessions.takeTouches()], [reported, reported]);
-  sessions.revalidated(7n, true);
+  sessions.revalidated({ sessionId: 7n, valid: true, zxid: -1 });
   assert.deepEqual([sessions.takeTouches(), sessions.takeTouches()], [reported, []]);
 });

@@ -1,7 +1,7 @@
-import type { Clock } from "@vivarium/core/runtime";
+import type { Zxid } from "@vivarium/core/protocol";
 import {
   newSession,
-  type ResumeResult,
+  type ResumeAnswer,
   type Resumption,
   type Session,
   type SessionIds,
@@ -10,16 +10,20 @@ import {
 
 export interface LearnerSessionsOptions {
   readonly ids: SessionIds;
-  /**
-   * Set if this server has a lease. It then stops serving a session that has been idle for its timeout (`dueMs`), which
-   * the leader may be expiring at that moment.
-   */
-  readonly leaseClock?: Clock | undefined;
   /** Sends REVALIDATE to the leader. The response is passed to `revalidated`. */
   sendRevalidate(sessionId: bigint, timeoutMs: number): void;
+  /** Calls `action` once the transactions that are committed so far are applied, and before any later one is. */
+  whenApplied(action: () => void): void;
 }
 
-type RevalidationCallback = (isAlive: boolean) => void;
+/** The leader's reply to REVALIDATE. `zxid` is that of the transaction which records the resumption, or -1. */
+export interface Revalidation {
+  readonly sessionId: bigint;
+  readonly valid: boolean;
+  readonly zxid: Zxid;
+}
+
+type RevalidationCallback = (reply: Revalidation) => void;
 
 /**
  * Tracks sessions on a follower or observer. Only the leader knows which sessions are valid, and only the leader
@@ -65,12 +69,14 @@ export class LearnerSessions implements SessionPolicy {
   #add(id: bigint, timeoutMs: number): Session {
     const session = this.#sessions.get(id) ?? newSession({ id, timeoutMs, isLocal: false });
     this.#sessions.set(id, session);
-    this.#renew(session, timeoutMs);
+    this.touch(session, timeoutMs);
     return session;
   }
 
-  resume({ id, timeoutMs }: Resumption, callback: (session: ResumeResult) => void): void {
-    this.revalidate(id, timeoutMs, (isAlive) => callback(isAlive ? this.#add(id, timeoutMs) : "expired"));
+  resume({ id, timeoutMs }: Resumption, answer: ResumeAnswer): void {
+    this.revalidate(id, timeoutMs, ({ valid, zxid }) =>
+      this.#options.whenApplied(() => answer(valid ? this.#add(id, timeoutMs) : "expired", zxid)),
+    );
   }
 
   /**
@@ -85,24 +91,18 @@ export class LearnerSessions implements SessionPolicy {
   }
 
   /** Handles the leader's response to the oldest pending revalidation of this session. */
-  revalidated(id: bigint, isAlive: boolean): void {
+  revalidated(reply: Revalidation): void {
+    const id = reply.sessionId;
     const callbacks = this.#pendingRevalidations.get(id)?.callbacks;
     const callback = callbacks?.shift();
     if (callbacks?.length === 0) this.#pendingRevalidations.delete(id);
-    callback?.(isAlive);
+    callback?.(reply);
   }
 
   touch(session: Session, timeoutMs: number): boolean {
-    const nowMs = this.#options.leaseClock?.monotonicMs();
-    if (nowMs !== undefined && nowMs >= session.dueMs) return false;
-    this.#renew(session, timeoutMs, nowMs);
-    return true;
-  }
-
-  #renew(session: Session, timeoutMs: number, nowMs = this.#options.leaseClock?.monotonicMs()): void {
     session.timeoutMs = timeoutMs;
-    if (nowMs !== undefined) session.dueMs = Math.floor(nowMs) + timeoutMs;
     this.recordTouch(session.id, timeoutMs);
+    return true;
   }
 
   /** Extends the session by a full timeout, because the protocol cannot request a shorter extension. */
@@ -128,7 +128,7 @@ export class LearnerSessions implements SessionPolicy {
 
   take(session: Session): void {
     this.#sessions.set(session.id, session);
-    this.#renew(session, session.timeoutMs);
+    this.touch(session, session.timeoutMs);
   }
 
   remove(id: bigint): void {

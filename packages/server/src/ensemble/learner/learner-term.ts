@@ -1,20 +1,22 @@
 import { Fifo, invariant, unreachable } from "@vivarium/core/base";
-import { encode, ProtocolError, Reader, vector } from "@vivarium/core/jute";
+import { ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
   type ClusterId,
+  encodeSessionTouches,
+  type Notification,
   type QuorumPacket,
   QuorumPacketType,
   quorumPacket,
   Role,
   readTxn,
-  SessionTouch,
   type Txn,
   type Zxid,
   zxidHex,
 } from "@vivarium/core/protocol";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { ZooKeeperServer } from "../../service/index.ts";
+import type { Session } from "../../sessions/index.ts";
 import { EntryMemory } from "../../tree/index.ts";
 import {
   aliasOf,
@@ -52,7 +54,7 @@ export interface LearnerTermOptions extends TermOptions {
   /** The confirmed cluster ID that the leader is expected to have, if it is known. */
   readonly electedCluster: ClusterId | undefined;
   readonly cxids: ForwardedCxids;
-  readonly election: Pick<ElectionDriver, "decline" | "queryVoters">;
+  readonly election: Pick<ElectionDriver, "decline" | "queryVoters" | "poll" | "isPollable">;
 }
 
 /** The connection to the leader or observer master. */
@@ -119,7 +121,6 @@ export class LearnerTerm implements Term {
       configVersion: peer.membership.version,
       maxEpoch: peer.identity.maxEpoch(vote.peerEpoch),
       electedCluster: peer.electedCluster,
-      isMasterExcused: () => this.#serving?.server.lease != null && peer.isExcused(this.#connected.id),
       verifiesLeader: true,
       wantsSnapshot: peer.wantsSnapshot,
     });
@@ -165,7 +166,7 @@ export class LearnerTerm implements Term {
     stream.onPacket = (packet) => {
       this.#serving?.markExactIfDue();
       if (this.#isEnded) return;
-      if (packet.type === QuorumPacketType.LEASE) return this.#serving?.leaseGranted(packet);
+      if (packet.type === QuorumPacketType.HEARTBEAT) return this.#serving?.failover?.onPacket(packet);
       this.#retain(packet);
       this.#driver.input({ type: "packet", packet });
     };
@@ -245,6 +246,14 @@ export class LearnerTerm implements Term {
     return this.#machine.epoch;
   }
 
+  get leaderCapabilities(): number {
+    return this.#machine.leaderExtension?.capabilities ?? 0;
+  }
+
+  reportSessions(sessions: readonly Session[], done: () => void): void {
+    (this.#serving ?? unreachable("only a serving learner reports sessions")).reportSessions(sessions, done);
+  }
+
   get masterId(): number | null {
     return this.#master?.id ?? null;
   }
@@ -273,7 +282,15 @@ export class LearnerTerm implements Term {
   }
 
   get hasShortTimeouts(): boolean {
-    return this.#serving?.hasShortTimeouts ?? false;
+    return this.#serving?.failover?.hasShortTimeouts ?? false;
+  }
+
+  get isMasterSilent(): boolean {
+    return this.#serving?.failover?.isMasterSilent ?? false;
+  }
+
+  onNotification(from: number, notification: Notification): void {
+    this.#serving?.failover?.onNotification(from, notification);
   }
 
   get observers() {
@@ -318,10 +335,12 @@ export class LearnerTerm implements Term {
         return this.#respondToPing(output.zxid);
       case "revalidated":
         return this.#serving?.completeRevalidation(output);
+      case "drain":
+        return this.server?.prepareHandover(output.forMs, () => this.#driver.input({ type: "drained" }));
       case "synced":
         return this.#serving?.completeSync(output.id);
       case "stepDown":
-        // Clients get the replies to all committed writes before they are disconnected.
+        // Clients get the replies to all committed writes before the term ends.
         this.server?.committer.flush();
         return peer.endTerm(output);
       default:
@@ -414,9 +433,9 @@ export class LearnerTerm implements Term {
       work: this.#work,
       machine: this.#machine,
       driver: this.#driver,
+      leaderId: this.leaderId,
       masterId: id,
       stream,
-      isConnectedToLeader: id === this.leaderId,
     });
     this.#phase = serving;
     (this.name === "observer" ? stats.observerSync : stats.followerSync).add(syncMs);
@@ -436,7 +455,7 @@ export class LearnerTerm implements Term {
   #respondToPing(zxid: Zxid): void {
     const { memberLog, environment, election, endTerm } = this.#peer;
     const phase = this.#phase;
-    const touchBytes = encode(vector(SessionTouch), this.#serving?.onPing(zxid) ?? []).subarray(4);
+    const touchBytes = encodeSessionTouches(this.#serving?.onPing(zxid) ?? []);
     this.#connected.stream.send(quorumPacket(QuorumPacketType.PING, zxid, touchBytes));
     if (phase.name !== "copying" || phase.repairSync === null) return;
     if (phase.repairSync.onPing(zxid, memberLog.committed.last, environment.clock.monotonicMs()))

@@ -3,7 +3,6 @@ import {
   type BorrowedPacket,
   ForwardedRequestHeader,
   OpCode,
-  ownCapabilities,
   readSessionTouches,
   sessionHex,
 } from "@vivarium/core/protocol";
@@ -19,7 +18,6 @@ import {
 import { canRefuse, failingRequest, RELAYED_FOR_APACHE, TOO_MANY_IDENTITIES } from "../leader/forwarded-limits.ts";
 import { LearnerStreams, type LearnerStreamsOptions, withCopiedPacket } from "../leader/learner-streams.ts";
 import { ReportedSessions } from "../leader/reported-sessions.ts";
-import type { LeaseGrantor } from "../lease/lease-grantor.ts";
 import { MachineDriver } from "../machine-driver.ts";
 import { machineOptions } from "../term/machine-epochs.ts";
 import type { TermOptions } from "../term/term.ts";
@@ -28,18 +26,16 @@ import type { LearnerSessions } from "./learner-sessions.ts";
 
 export interface ObserverPortOptions
   extends LearnerStreamsOptions,
-    Pick<TermOptions, "membership" | "identity" | "sessionSecret" | "connections" | "isExcused"> {
+    Pick<TermOptions, "membership" | "identity" | "sessionSecret" | "connections"> {
   /** Applies the committed transactions that wait in the committer's queue. */
   applyCommitted(): void;
   /** The setting `observerMasterPort`. */
   readonly port: number;
   readonly epoch: number;
-  /** Whether both this server and its leader offer the protocol extensions. */
-  readonly hasExtensions: boolean;
+  /** The `Capability` bits to announce. Those that need the leader are set only if it has them too. */
+  readonly capabilities: number;
   readonly forwarding: Forwarding;
   readonly sessions: LearnerSessions;
-  /** Undefined if this follower has no lease. */
-  readonly leaseGrantor: LeaseGrantor | undefined;
 }
 
 const EMPTY = new Uint8Array(0);
@@ -88,12 +84,8 @@ export class ObserverPort {
   }
 
   #serve(listener: QuorumListener): Service {
-    const { clock, identity, sessionSecret, epoch, hasExtensions } = this.#options;
-    const { config, settings, database, sessions, leaseGrantor } = this.#options;
-    const capabilities = ownCapabilities({
-      extensionsEnabled: hasExtensions,
-      fastFailover: leaseGrantor !== undefined,
-    });
+    const { clock, identity, sessionSecret, epoch, capabilities } = this.#options;
+    const { config, database, sessions } = this.#options;
     const machine = new ObserverMaster({
       ...machineOptions(this.#options),
       capabilities,
@@ -110,11 +102,7 @@ export class ObserverPort {
     });
     const reportedSessions = new ReportedSessions({
       tickTimeMs: config.tickTimeMs,
-      leaseTiming: leaseGrantor === undefined ? null : settings.leaseTiming,
-      learners: machine.learners,
-      // With leases, a session must stay tracked while its createSession is being committed.
-      exists: (id, ageMs) =>
-        database.tree.sessions.has(id) || (leaseGrantor !== undefined && ageMs < settings.timeouts.initTimeoutMs),
+      exists: (id) => database.tree.sessions.has(id),
       keepAlive: (id, { timeoutMs }) => sessions.recordTouch(id, timeoutMs),
     });
     const streams = new LearnerStreams(this.#options, {
@@ -122,7 +110,6 @@ export class ObserverPort {
       learners: machine.learners,
       followedEpoch: epoch,
       reportedSessions,
-      leaseGrantor: () => leaseGrantor,
     });
     return { listener, machine, driver, streams, reportedSessions };
   }
@@ -169,6 +156,11 @@ export class ObserverPort {
     return this.#options.clock.monotonicMs();
   }
 
+  /** Passes on to the observers what the leader's latest HEARTBEAT has said. */
+  relayHeartbeat(hasShortTimeouts: boolean): void {
+    this.#service?.streams.sendHeartbeats(hasShortTimeouts);
+  }
+
   /** Pings the observers during a long synchronous step. */
   sendHeartbeat(): void {
     this.#service?.driver.interrupt({ type: "busy" });
@@ -196,8 +188,9 @@ export class ObserverPort {
       case "revalidate": {
         const { link, sessionId, timeOut } = output;
         this.#service?.reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, this.#nowMs);
-        return sessions.revalidate(sessionId, timeOut, (valid) =>
-          this.#respond({ type: "revalidated", link, sessionId, valid }),
+        // Like the answer to a sync, the reply must not wait for this server's tree. It could follow the session's end.
+        return sessions.revalidate(sessionId, timeOut, (reply) =>
+          this.#respond({ ...reply, type: "revalidated", link }),
         );
       }
       case "sendSnapshot":

@@ -1,12 +1,12 @@
 import { internalSizes } from "@vivarium/core/base";
 import { encode } from "@vivarium/core/jute";
 import {
-  type BorrowedPacket,
   Capability,
   ForwardedRequestHeader,
   hasCapability,
   makeZxid,
   OpCode,
+  ownCapabilities,
   QuorumPacketType,
   quorumPacket,
   Role,
@@ -17,10 +17,11 @@ import {
 import { SampledTimer } from "../../metrics/index.ts";
 import type { PacketStream } from "../../quorum-transport/index.ts";
 import type { ZooKeeperServer } from "../../service/index.ts";
-import { SessionExpiry } from "../../sessions/index.ts";
+import { type Session, SessionExpiry } from "../../sessions/index.ts";
 import type { CommittedEntry, Learner, LearnerInput, LearnerOutput } from "../../zab/index.ts";
+import type { ElectionDriver } from "../election/election-driver.ts";
+import { LearnerFailover } from "../failover/learner-failover.ts";
 import { DigestAlarmCloser } from "../integrity/digest-alarm-closer.ts";
-import { LearnerLease } from "../lease/learner-lease.ts";
 import type { MachineDriver } from "../machine-driver.ts";
 import { FlushTimes } from "../term/proposal-metrics.ts";
 import type { TermOptions } from "../term/term.ts";
@@ -29,7 +30,7 @@ import type { TermWork } from "../term/term-work.ts";
 import type { ForwardedCxids } from "./forwarded-cxids.ts";
 import { Lag } from "./lag.ts";
 import { type Forwarding, LearnerPath } from "./learner-path.ts";
-import { LearnerSessions } from "./learner-sessions.ts";
+import { LearnerSessions, type Revalidation } from "./learner-sessions.ts";
 import { ObserverPort } from "./observer-port.ts";
 
 /**
@@ -44,11 +45,11 @@ export interface ServingLearnerOptions extends TermOptions {
   readonly work: TermWork;
   readonly machine: Learner;
   readonly driver: MachineDriver<LearnerInput, LearnerOutput>;
+  readonly election: Pick<ElectionDriver, "poll" | "isPollable">;
+  readonly leaderId: number;
   /** The leader or observer master, and the connection to it. */
   readonly masterId: number;
   readonly stream: PacketStream;
-  /** False if `stream` leads to an observer master. */
-  readonly isConnectedToLeader: boolean;
 }
 
 /**
@@ -58,13 +59,13 @@ export interface ServingLearnerOptions extends TermOptions {
 export class ServingLearner {
   readonly name = "serving";
   readonly server: ZooKeeperServer;
+  /** Null unless both this server and its master have `fastFailover` enabled. */
+  readonly failover: LearnerFailover | null;
   readonly #options: ServingLearnerOptions;
   readonly #sessions: LearnerSessions;
   readonly #forwarding: Forwarding;
   readonly #path: LearnerPath;
   readonly #alarmCloser: DigestAlarmCloser;
-  /** Null unless both this server and its master have `fastFailover` enabled. */
-  readonly #lease: LearnerLease | null;
   /** Expires local sessions; null if they are disabled. */
   readonly #expiry: SessionExpiry | null;
   readonly #flushTimes: FlushTimes;
@@ -78,25 +79,22 @@ export class ServingLearner {
   #isExactDue = false;
 
   constructor(options: ServingLearnerOptions) {
-    const { settings, environment, stats, servers, limits, cxids, machine, driver } = options;
+    const { environment, stats, servers, limits, cxids, machine, driver } = options;
     const { clock } = environment;
     this.#options = options;
     this.#flushTimes = new FlushTimes(stats);
     this.#relayTimer = new SampledTimer(clock);
-    const timing = hasCapability(machine.leaderExtension, Capability.leases) ? settings.leaseTiming : null;
     this.#sessions = new LearnerSessions({
       ids: servers.sessionIds,
-      leaseClock: timing === null ? undefined : clock,
       sendRevalidate: (sessionId, timeOut) => driver.input({ type: "revalidate", sessionId, timeOut }),
+      whenApplied: (action) => this.server.committer.whenApplied(action),
     });
     const server = servers.forTerm(machine.epoch, this.#sessions, {
       writeWindowBytes: limits.writeWindowBytes,
       hasCapableLeader: this.#hasCapableLeader,
-      needsLease: timing !== null,
     });
     this.server = server;
-    const { lease } = server;
-    this.#lease = timing && lease && new LearnerLease({ ...options, ...settings.timeouts, clock, timing, lease });
+    this.failover = this.#newFailover();
     this.#forwarding = {
       get consumesImmediately() {
         return driver.isIdle;
@@ -120,13 +118,23 @@ export class ServingLearner {
     });
   }
 
+  #newFailover(): LearnerFailover | null {
+    const { settings, environment, machine, driver } = this.#options;
+    const { heartbeatMs } = settings;
+    if (heartbeatMs === null || !hasCapability(machine.leaderExtension, Capability.fastFailover)) return null;
+    return new LearnerFailover({
+      ...this.#options,
+      clock: environment.clock,
+      heartbeatMs,
+      epoch: machine.epoch,
+      onHeartbeat: (hasShortTimeouts) => this.#observerPort?.relayHeartbeat(hasShortTimeouts),
+      leave: (reason) => driver.input({ type: "abandon", reason }),
+    });
+  }
+
   /** Set only on a follower that serves observers. */
   get observerPort(): ObserverPort | null {
     return this.#observerPort;
-  }
-
-  get hasShortTimeouts(): boolean {
-    return this.#lease?.hasShortTimeouts ?? false;
   }
 
   get lagMs(): number {
@@ -147,7 +155,7 @@ export class ServingLearner {
   /** Starts accepting clients. This may end the term instead. */
   begin(): void {
     const { machine, serve } = this.#options;
-    this.#lease?.start();
+    this.failover?.start();
     this.#awaitExactTree();
     serve(this.server, machine.epoch, () => this.#serveObservers());
   }
@@ -157,7 +165,7 @@ export class ServingLearner {
     this.server.committer.flush();
     this.server.committer.stop();
     this.#alarmCloser.end();
-    this.#lease?.stop();
+    this.failover?.stop();
     this.#expiry?.stop();
   }
 
@@ -167,8 +175,9 @@ export class ServingLearner {
    * come from another server in an earlier term, so its observer first syncs with the leader.
    */
   #awaitExactTree(): void {
-    const { tree } = this.#options.database;
-    if (this.#options.isConnectedToLeader || !tree.exactness.isLoading) this.#isExactDue = true;
+    const { database, masterId, leaderId } = this.#options;
+    const { tree } = database;
+    if (masterId === leaderId || !tree.exactness.isLoading) this.#isExactDue = true;
     else this.#path.catchUp(() => tree.markExact());
   }
 
@@ -197,8 +206,13 @@ export class ServingLearner {
       epoch: machine.epoch,
       forwarding: this.#forwarding,
       sessions: this.#sessions,
-      leaseGrantor: this.#lease?.grantor,
-      hasExtensions: config.extensionsEnabled && this.#hasCapableLeader,
+      capabilities: ownCapabilities({
+        extensionsEnabled: config.extensionsEnabled && this.#hasCapableLeader,
+        fastFailover: this.failover !== null,
+        connectionHoldMs: hasCapability(machine.leaderExtension, Capability.heldConnections)
+          ? config.connectionHoldMs
+          : 0,
+      }),
       applyCommitted: () => this.server.committer.flush(),
     });
     this.#observerPort.open().catch(termination.fault);
@@ -253,8 +267,14 @@ export class ServingLearner {
 
   // Other messages
 
-  completeRevalidation({ sessionId, valid }: { sessionId: bigint; valid: boolean }): void {
-    this.server.committer.whenApplied(() => this.#sessions.revalidated(sessionId, valid));
+  /** See `Term.reportSessions`. */
+  reportSessions(sessions: readonly Session[], done: () => void): void {
+    const touches = sessions.map(({ id, timeoutMs }) => ({ sessionId: id, timeOut: timeoutMs }));
+    this.#path.catchUp(done, touches);
+  }
+
+  completeRevalidation(reply: Revalidation): void {
+    this.#sessions.revalidated(reply);
     this.server.endOfTurn();
   }
 
@@ -262,11 +282,6 @@ export class ServingLearner {
     const done = this.#syncs.get(id);
     this.#syncs.delete(id);
     done?.();
-  }
-
-  /** @throws ProtocolError if the packet is malformed */
-  leaseGranted(packet: BorrowedPacket): void {
-    this.#lease?.onGrant(packet);
   }
 
   /** Handles the leader's PING. Returns the sessions that were active since the last one. */

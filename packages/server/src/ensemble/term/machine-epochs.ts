@@ -7,13 +7,10 @@ import { type ClusterId, ownCapabilities } from "@vivarium/core/protocol";
 import type { TermOptions } from "./term.ts";
 import type { TermWork } from "./term-work.ts";
 
-export type MachineSources = Pick<
-  TermOptions,
-  "config" | "settings" | "membership" | "database" | "memberLog" | "isExcused"
->;
+export type MachineSources = Pick<TermOptions, "config" | "settings" | "membership" | "database" | "memberLog">;
 
 /** Returns the state machine options for a new term: this server's ID, epochs, last zxid, timeouts and limits. */
-export function machineOptions({ config, settings, membership, database, memberLog, isExcused }: MachineSources) {
+export function machineOptions({ config, settings, membership, database, memberLog }: MachineSources) {
   const { acceptedEpoch, currentEpoch } = database.storage.epochs;
   const committedLog = memberLog.committed;
   return {
@@ -24,8 +21,6 @@ export function machineOptions({ config, settings, membership, database, memberL
     syncLimit: settings.syncLimit,
     syncMinBytesPerSecond: config.syncMinBytesPerSecond,
     snapshotBytes: () => database.tree.snapshotBytes,
-    isExcused,
-    pingIntervalMs: settings.leaseTiming?.heartbeatMs,
     syncFromDisk: config.snapshotSizeFactor >= 0,
     concurrentSyncs: { snap: config.maxConcurrentSnapSyncs, diff: config.maxConcurrentDiffSyncs },
     membership,

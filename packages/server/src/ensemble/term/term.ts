@@ -1,5 +1,5 @@
 import type { MemoryAccount } from "@vivarium/core/base";
-import type { Zxid } from "@vivarium/core/protocol";
+import type { Notification, Zxid } from "@vivarium/core/protocol";
 import type { LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../../config/index.ts";
 import type { ServerStats } from "../../metrics/index.ts";
@@ -12,6 +12,7 @@ import type {
   Termination,
   ZooKeeperServer,
 } from "../../service/index.ts";
+import type { Session } from "../../sessions/index.ts";
 import type { DamagedDataError } from "../../storage/index.ts";
 import type { LeaderWait, LearnerWait, Membership } from "../../zab/index.ts";
 import type { EnsembleSettings } from "../ensemble-settings.ts";
@@ -53,7 +54,7 @@ export interface MemberParts {
 export interface TermOptions extends MemberParts {
   readonly connections: LearnerConnections;
   readonly limits: ReplicationLimits;
-  /** Whether a long step explains another server's silence, which then must not count. */
+  /** Whether a long step explains another server's silence, which then does not count for `fastFailover`. */
   isExcused(serverId: number): boolean;
   /**
    * Starts accepting clients once the term is established.
@@ -70,6 +71,8 @@ export interface EndOfTerm {
   readonly reload: boolean;
   /** The next leader, if it is known without an election. */
   readonly successor?: number;
+  /** Set if this server's syncLimit has run out. */
+  readonly hasTimedOut?: boolean;
   /** Set if the next term must ask the same leader for a snapshot. */
   readonly wantsSnapshot?: boolean;
   /** Set if the term found that this server's files are damaged. */
@@ -103,12 +106,23 @@ export interface Term {
   readonly epoch: number;
   /** The leader's server ID, which is this server's ID if it leads. */
   readonly leaderId: number;
+  /** The `Capability` bits that the leader has announced, or the observer master on its behalf. */
+  readonly leaderCapabilities: number;
+  /**
+   * Tells the leader that these sessions are active on this server, which must be serving. Calls `done` once the leader
+   * knows, and this server has applied everything that the leader had proposed by then.
+   */
+  reportSessions(sessions: readonly Session[], done: () => void): void;
   /** Describes this learner's sync while a long one is in progress. */
   readonly syncDescription?: string | undefined;
   /** How long this server has been behind its leader. */
   readonly lagMs: number;
   /** Whether the short timeouts of `fastFailover` apply. */
   readonly hasShortTimeouts: boolean;
+  /** Whether this learner has received nothing for the short timeout. */
+  readonly isMasterSilent?: boolean;
+  /** Called for each election notification from a member. */
+  onNotification?(from: number, notification: Notification): void;
   /** The ID of the server that this one syncs from: its own ID if it leads, and null until it is connected. */
   readonly masterId: number | null;
   /** The synced observers that this server serves; undefined if it does not serve observers. */

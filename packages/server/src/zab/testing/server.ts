@@ -303,9 +303,10 @@ export class TestServer {
     return this.leader?.deadlineMs ?? learnerDeadlineMs ?? this.election.deadlineMs;
   }
 
-  propose(text: string, successor?: number): void {
+  propose(text: string, namedLeader?: number): void {
     const { leader } = this;
     if (!leader?.isActive) return;
+    const successor = namedLeader === undefined ? undefined : { id: namedLeader, isOnlyChange: false };
     const entry = testEntry(leader.nextZxid, text);
     this.leaderStep({ type: "propose", proposals: [{ zxid: leader.nextZxid, entry }], successor });
   }
@@ -383,6 +384,7 @@ export class TestServer {
         return world.checker.checkNewLeader(id, output.epoch, this.tree);
       case "stepDown":
         return this.#stepDown({ ...output, reload: false });
+      case "drain":
       case "synced":
       case "clusterIdConfirmed":
         return;

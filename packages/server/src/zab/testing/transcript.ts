@@ -201,7 +201,9 @@ function parseInput(kind: string, tokens: readonly string[]): Input {
       return { type, epoch: Number(first) };
     case "reconfig": {
       const proposal = { type: "propose", proposals: [logEntry(first)] } satisfies Input;
-      return rest[1] === undefined ? proposal : { ...proposal, successor: Number(rest[1]) };
+      return rest[1] === undefined
+        ? proposal
+        : { ...proposal, successor: { id: Number(rest[1]), isOnlyChange: false } };
     }
     case "propose":
       return { type, proposals: [first, ...rest].map(logEntry) };

@@ -1,0 +1,97 @@
+import { Capability } from "@vivarium/core/protocol";
+import type { Clock, LogThrottle, Timer } from "@vivarium/core/runtime";
+import type { Leader, Membership } from "../../zab/index.ts";
+import type { ElectionDriver } from "../election/election-driver.ts";
+import type { LearnerStreams } from "../leader/learner-streams.ts";
+import { SILENT_HEARTBEATS, Silence } from "./silence.ts";
+
+export interface LeaderFailoverOptions {
+  readonly clock: Clock;
+  readonly log: LogThrottle;
+  readonly heartbeatMs: number;
+  readonly leader: Leader;
+  readonly streams: LearnerStreams;
+  readonly membership: Membership;
+  readonly election: Pick<ElectionDriver, "hasAnnounced">;
+  isExcused(serverId: number): boolean;
+  stepDown(reason: string): void;
+}
+
+/**
+ * The leader's part of `fastFailover`. It decides whether the short timeout applies, tells the learners in its
+ * heartbeats, and steps down when a quorum has been silent for that long. See docs/internals/fast-failover.md.
+ */
+export class LeaderFailover {
+  readonly #options: LeaderFailoverOptions;
+  /** The silence of each other voter. A follower that is still syncing has no entry. */
+  #silences = new Map<number, Silence>();
+  /** The servers that prevented the short timeout at the last heartbeat, as in the log; null before the first. */
+  #loggedServers: string | null = null;
+  #timer: Timer | null = null;
+
+  constructor(options: LeaderFailoverOptions) {
+    this.#options = options;
+  }
+
+  /** What the latest heartbeat has said. */
+  get hasShortTimeouts(): boolean {
+    return this.#loggedServers === "";
+  }
+
+  /** Sends heartbeats until `stop`. */
+  start(): void {
+    const { clock, heartbeatMs } = this.#options;
+    this.#timer = clock.setTimer(heartbeatMs, () => this.#onHeartbeat(), { background: true });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #onHeartbeat(): void {
+    const { leader, streams, membership, heartbeatMs, stepDown } = this.#options;
+    this.start();
+    this.#decideTimeouts();
+    streams.sendHeartbeats(this.hasShortTimeouts);
+    this.#measureSilences();
+    if (!this.hasShortTimeouts || !leader.isActive) return;
+    if (membership.hasQuorum((id) => this.#silences.get(id)?.isLong !== true)) return;
+    stepDown(`no quorum has been heard for ${Math.round(SILENT_HEARTBEATS * heartbeatMs)} ms (fastFailover)`);
+  }
+
+  #measureSilences(): void {
+    const { leader, streams, membership, isExcused } = this.#options;
+    const silences = new Map<number, Silence>();
+    for (const id of membership.allKnownVoters) {
+      const learner = leader.learners.linkOf(id);
+      if (id === membership.id || learner?.sendsHeartbeats === false) continue;
+      const silence = this.#silences.get(id) ?? new Silence();
+      silence.onHeartbeat(learner === undefined ? null : streams.get(learner.link), isExcused(id));
+      silences.set(id, silence);
+    }
+    this.#silences = silences;
+  }
+
+  /** Decides whether the short timeout applies now, and logs each change. */
+  #decideTimeouts(): void {
+    const { log, heartbeatMs } = this.#options;
+    const servers = this.#serversWithoutSetting().join(",");
+    if (servers === this.#loggedServers) return;
+    this.#loggedServers = servers;
+    if (servers === "") log.info("fastFailover applies", { timeoutMs: SILENT_HEARTBEATS * heartbeatMs });
+    else log.warn("failover waits for syncLimit, because not every server has announced fastFailover", { servers });
+  }
+
+  /** The members and other learners that may lack `fastFailover`. A connection says more than an earlier vote. */
+  #serversWithoutSetting(): number[] {
+    const { leader, membership, election } = this.#options;
+    const { learners } = leader;
+    const connected = learners.serverIds;
+    const hasSetting = (id: number): boolean =>
+      connected.includes(id)
+        ? learners.supports(id, Capability.fastFailover)
+        : election.hasAnnounced(id, Capability.fastFailover);
+    const servers = new Set([...membership.members.keys(), ...connected]);
+    return [...servers].filter((id) => id !== membership.id && !hasSetting(id));
+  }
+}
