@@ -38,7 +38,7 @@ export function readSelection(line: CommandLine) {
     throw new UsageError(`--session ${session}: expected a session ID such as 0x1000001c6e30001.`);
   }
   const [path, op] = [line.value("path"), line.value("op")];
-  if (op !== undefined && op !== "boundary" && !Object.hasOwn(OpCode, op))
+  if (op !== undefined && op !== "boundary" && op !== "resumeSession" && !Object.hasOwn(OpCode, op))
     throw new UsageError(
       `--op ${op}: expected an operation such as create, setData, delete, setACL, multi or closeSession.`,
     );
