@@ -139,6 +139,7 @@ const vivariumOnly = [
   "snapLogRatio",
   "admin.reachabilityTimeoutMs",
   "fastFailover",
+  "connectionHoldMs",
   "leaderTransferTimeoutMs",
   "syncMinBytesPerSecond",
   "syncThrottleLimitMs",

@@ -144,7 +144,6 @@ test("a local session survives a role change of its server, but not a restart", 
   const [follower] = ensemble.followers as [Member];
   const client = await ensemble.client(follower, { timeOut: 4000 });
   await ensemble.leader.kill();
-  await ensemble.until("the client is disconnected", () => client.isClosed);
   await ensemble.waitUntilServing();
   const reconnectedClient = await ensemble.client(follower, client.session);
   assert.equal(reconnectedClient.connectResponse?.sessionId, client.session.sessionId);

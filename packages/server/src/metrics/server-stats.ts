@@ -218,11 +218,11 @@ export class ServerStats {
     else if (type === EventType.NodeChildrenChanged) this.watchersOfChildren.add(watchers);
   }
 
-  /** Counts a write refused by the quota of the subtree at `path`. */
   recordNotKept(reason: NotKeptReason): void {
     this.connectionsNotKept.set(reason, (this.connectionsNotKept.get(reason) ?? 0) + 1);
   }
 
+  /** Counts a write refused by the quota of the subtree at `path`. */
   recordQuotaExceeded(path: string): void {
     const namespace = namespaceKey(this.quotaExceeded, path);
     this.quotaExceeded.set(namespace, (this.quotaExceeded.get(namespace) ?? 0) + 1);

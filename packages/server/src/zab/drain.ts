@@ -3,35 +3,52 @@ import type { LearnerLinks } from "./learner-links.ts";
 import type { Link } from "./link-io.ts";
 import type { Membership } from "./membership.ts";
 
+export interface DrainOptions {
+  readonly membership: Membership;
+  readonly links: LearnerLinks;
+  /** The PING round that the leader sends together with DRAIN. */
+  readonly round: number;
+  readonly startMs: number;
+  readonly timeoutMs: number;
+}
+
 /**
  * The first step of a handover. The members take no more writes, and the leader keeps committing until they have answered
  * those that they had taken. No client then has a request in progress when the term ends, so all connections can be held.
  *
- * Safety does not depend on it, so it waits only for the responsive voters, and only until its deadline.
+ * Safety does not depend on it, and all writes wait meanwhile. So it waits only for voters, and only for half of its
+ * timeout for one that does not answer a PING.
  */
 export class Drain {
-  readonly deadlineMs: number;
   /** Whether the leader has answered the requests of its own clients. */
   isLeaderDrained = false;
-  readonly #membership: Membership;
-  readonly #links: LearnerLinks;
-  /** The links on which DRAIN was sent. */
+  readonly #options: DrainOptions;
+  /** The links on which DRAIN is sent. */
   readonly #asked: readonly Link[];
+  #waitsForSilentVoters = true;
 
-  constructor({ membership, links, deadlineMs }: { membership: Membership; links: LearnerLinks; deadlineMs: number }) {
-    this.deadlineMs = deadlineMs;
-    this.#membership = membership;
-    this.#links = links;
-    this.#asked = links.activeWith(Capability.heldConnections);
+  constructor(options: DrainOptions) {
+    this.#options = options;
+    this.#asked = options.links.activeWith(Capability.heldConnections);
+  }
+
+  /** When `isOver` must be called next. */
+  get deadlineMs(): number {
+    const { startMs, timeoutMs } = this.#options;
+    return startMs + (this.#waitsForSilentVoters ? timeoutMs / 2 : timeoutMs);
   }
 
   isOver(nowMs: number): boolean {
+    const { membership, links, round } = this.#options;
+    if (nowMs >= this.deadlineMs) this.#waitsForSilentVoters = false;
     if (nowMs >= this.deadlineMs) return true;
     const isAwaited = (id: number): boolean => {
-      const learner = this.#links.linkOf(id);
+      const learner = links.linkOf(id);
       if (learner === undefined || learner.isDrained || !this.#asked.includes(learner.link)) return false;
-      return this.#links.isResponsiveFollower(id, nowMs);
+      return (
+        links.pings.hasAnswered(id, round) || (this.#waitsForSilentVoters && links.isResponsiveFollower(id, nowMs))
+      );
     };
-    return this.isLeaderDrained && !this.#membership.voters.some(isAwaited);
+    return this.isLeaderDrained && !membership.voters.some(isAwaited);
   }
 }

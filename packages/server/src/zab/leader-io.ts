@@ -52,8 +52,8 @@ export type LeaderInput =
    */
   | { readonly type: "holdCommits"; readonly isHeld: boolean }
   /**
-   * The server is shutting down. After the drain, the leader stops proposing, names a successor if it finds one within
-   * `timeoutMs`, and steps down. It waits at most another `timeoutMs` for the followers to leave.
+   * The server is shutting down. The leader drains, stops proposing, names a successor if it finds one within `timeoutMs`
+   * (half as long again after a slow drain), and steps down. It waits at most another `timeoutMs` for the followers to leave.
    */
   | { readonly type: "transfer"; readonly timeoutMs: number }
   /** Response to `drain`. */

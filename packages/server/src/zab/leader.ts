@@ -49,6 +49,9 @@ interface Handover {
   readonly named: number | undefined;
   /** The time to find the successor, and again the time for the followers to leave. */
   readonly timeoutMs: number;
+  readonly startMs: number;
+  /** The PING round with which it began. */
+  readonly round: number;
   /** Null if there is no drain. */
   readonly drain: Drain | null;
 }
@@ -455,13 +458,16 @@ export class Leader {
   }
 
   /** Starts a handover, unless one is in progress. */
-  #beginHandover({ named, timeoutMs }: Omit<Handover, "drain">): void {
+  #beginHandover({ named, timeoutMs }: Pick<Handover, "named" | "timeoutMs">): void {
     if (this.#handover !== null) return;
     const links = this.#links;
     const drainMs = this.#drainTimeoutMs;
     const { membership } = this.#options;
-    const drain = drainMs === 0 ? null : new Drain({ membership, links, deadlineMs: this.#nowMs + drainMs });
-    this.#handover = { named, timeoutMs, drain };
+    const startMs = this.#nowMs;
+    links.ping(this.#lastProposed);
+    const { round } = links.pings;
+    const drain = drainMs === 0 ? null : new Drain({ membership, links, round, startMs, timeoutMs: drainMs });
+    this.#handover = { named, timeoutMs, startMs, round, drain };
     if (drain === null) return;
     const forMs = drainMs + 2 * timeoutMs;
     const packet = quorumPacket(QuorumPacketType.DRAIN, -1, encode(int, forMs));
@@ -469,18 +475,12 @@ export class Leader {
     this.#outputs.push({ type: "drain", forMs });
   }
 
-  #beginTransfer({ named, timeoutMs }: Handover): LeadershipTransfer {
-    const links = this.#links;
-    links.ping(this.#lastProposed);
-    return new LeadershipTransfer({
-      id: this.#options.id,
-      membership: this.#options.membership,
-      links,
-      proposals: this.#proposals,
-      round: links.pings.round,
-      deadlineMs: this.#nowMs + timeoutMs,
-      named,
-    });
+  #beginTransfer({ named, timeoutMs, startMs, round }: Handover): LeadershipTransfer {
+    const { id, membership } = this.#options;
+    // The drain counts towards the timeout, but leaves at least half of it to commit the last proposals.
+    const deadlineMs = Math.max(startMs + timeoutMs, this.#nowMs + timeoutMs / 2);
+    const parts = { id, membership, links: this.#links, proposals: this.#proposals };
+    return new LeadershipTransfer({ ...parts, round, deadlineMs, named });
   }
 
   get #reasonToLeave(): string {

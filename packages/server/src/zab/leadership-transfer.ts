@@ -8,7 +8,7 @@ export interface LeadershipTransferOptions {
   readonly membership: Membership;
   readonly links: LearnerLinks;
   readonly proposals: Proposals;
-  /** The PING round that the leader sent when the transfer began. */
+  /** The PING round that the leader sent when the handover began. */
   readonly round: number;
   readonly deadlineMs: number;
   /** The successor that a reconfig has named. The leader then stays a voter. Undefined if the leader is shutting down. */
@@ -18,7 +18,7 @@ export interface LeadershipTransferOptions {
 /**
  * Chooses the successor of a leader that is shutting down, or that was asked to hand over. The membership does not change.
  *
- * The successor has the leader's whole log, and has answered a PING since the transfer began. Unless one was named, the
+ * The successor has the leader's whole log, and has answered a PING since the handover began. Unless one was named, the
  * follower with the lowest ID is preferred: of each pair of servers, the one with the higher ID opens the election connection, so the
  * others have already reached that follower and need no DNS lookup.
  *
@@ -35,7 +35,7 @@ export class LeadershipTransfer {
     return this.#options.deadlineMs;
   }
 
-  /** Whether a follower has answered a PING since the transfer began, and understands HANDOVER. */
+  /** Whether a follower has answered a PING since the handover began, and understands HANDOVER. */
   isParticipating(serverId: number): boolean {
     const { links, round } = this.#options;
     return links.supports(serverId, Capability.leadershipTransfer) && links.pings.hasAnswered(serverId, round);

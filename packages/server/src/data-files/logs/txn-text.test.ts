@@ -23,6 +23,16 @@ for (const [err, op, detail] of [
   });
 }
 
+test("a resumption is shown and selected as resumeSession", () => {
+  const header = { clientId: 1n, cxid: -1, zxid: 3, time: 0, type: OpCode.error };
+  const txn: Txn = { header, body: { type: OpCode.error, err: ErrorCode.SESSIONMOVED }, digest: null };
+  assert.deepEqual([txnText(txn).split("zxid 0x3 ")[1], txnFields(txn).op], ["resumeSession", "resumeSession"]);
+  assert.deepEqual(
+    ["resumeSession", "error"].map((op) => isSelected(txn, { op })),
+    [true, false],
+  );
+});
+
 test("the JSON of a large closeSession lists its paths", () => {
   const paths = Array.from({ length: 3000 }, (_, index) => `/n${index}`);
   const header = { clientId: 1n, cxid: 2, zxid: 3, time: 0, type: OpCode.closeSession };

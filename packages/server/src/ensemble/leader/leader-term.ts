@@ -232,8 +232,8 @@ export class LeaderTerm implements Term {
    * Hands leadership to a follower, because this server is shutting down. Call it only while this leader serves.
    *
    * @returns `successor`, which resolves when the leader has stopped committing (to undefined if the other servers must
-   *   hold an election), and `ended`, which resolves when the followers have left. After the drain, each takes at
-   *   most `timeoutMs`.
+   *   hold an election), and `ended`, which resolves when the followers have left. Each takes at most `timeoutMs`,
+   *   and the first half as long again if the requests in progress are slow.
    */
   transferLeadership(timeoutMs: number): { successor: Promise<number | undefined>; ended: Promise<void> } {
     const transfer = { onLeaving: (_successor: number | undefined) => {}, onEnded: () => {} };

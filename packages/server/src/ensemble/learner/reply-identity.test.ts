@@ -23,6 +23,8 @@ import { Ensemble } from "../testing/ensemble.ts";
 import type { Member } from "../testing/member.ts";
 
 const SLOW_SYNC_MS = 200;
+/** As under an Apache leader, a resumption does not wait for a commit, so it can overtake the session's writes. */
+const UNLOGGED_MOVES = { connectionHoldMs: 0 };
 
 /** Two requests with the same xid. The session moves and sends the second before the first is committed. */
 const cases: readonly { name: string; first: Request; second: Request; expectedReply: string }[] = [
@@ -44,7 +46,7 @@ const cases: readonly { name: string; first: Request; second: Request; expectedR
 
 for (const { name, first, second, expectedReply } of cases) {
   test(`a session that moves with a request in flight gets the matching replies: ${name}`, async () => {
-    const ensemble = await Ensemble.start();
+    const ensemble = await Ensemble.start({ settings: UNLOGGED_MOVES });
     const [a, b] = ensemble.followers as [Member, Member];
     const oldClient = await ensemble.client(a);
     for (const path of ["/n", "/gone"]) assert.equal(await oldClient.outcome(create(path)), "OK");
@@ -137,7 +139,7 @@ test("each reply matches its request, however one session's requests interleave 
     const random = new SeededRandom(seed);
     const latencies = Array.from({ length: 5 }, () => random.int(6));
     const latencyMs = (from: string, to: string): number => (latencies[Number(from.at(-1)) % 5] ?? 0) + (to.length % 2);
-    const ensemble = await Ensemble.start({ observers: 1, latencyMs });
+    const ensemble = await Ensemble.start({ observers: 1, latencyMs, settings: UNLOGGED_MOVES });
     const txns = new Map<Zxid, Txn>();
     ensemble.leader.onApplied = (txn) => txns.set(txn.header.zxid, txn);
     const firstClient = await ensemble.client(ensemble.leader);
