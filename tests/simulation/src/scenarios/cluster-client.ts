@@ -12,6 +12,8 @@ export interface ClusterClientOptions {
   readonly readOnly?: boolean;
   /** The session timeout of a client that renews its session. Default: one session that never expires. */
   readonly renewedSessionTimeoutMs?: number;
+  /** Default: false, because stream boundaries and resent writes would add transactions that a scenario does not expect. */
+  readonly resolveWrites?: boolean;
 }
 
 /** The session timeout. It is longer than any scenario, so that the session never expires. */
@@ -29,9 +31,7 @@ export class ClusterClient {
     this.zk = new ZooKeeper(connectString, {
       sessionTimeoutMs: renewedSessionTimeoutMs ?? SESSION_TIMEOUT_MS,
       renewSession: renewedSessionTimeoutMs !== undefined,
-      // Scenarios decide which transactions exist. Write resolution would add stream boundaries and resend interrupted
-      // writes.
-      resolveWrites: false,
+      resolveWrites: options.resolveWrites ?? false,
       readOnly,
       backoff: { maxMs: 20 },
       clock: this.machine.clock,

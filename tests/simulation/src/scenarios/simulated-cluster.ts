@@ -206,12 +206,17 @@ export class SimulatedCluster {
   // --- Clients
 
   /** Connects a client that knows only this server. */
-  async connect(server: ServerNode, session?: ZooKeeper["session"]): Promise<ClusterClient> {
+  async connect(
+    server: ServerNode,
+    session?: ZooKeeper["session"],
+    { resolveWrites = false } = {},
+  ): Promise<ClusterClient> {
     const number = ++this.#clientCount;
     const client = new ClusterClient(this.sim, {
       name: `c${number}`,
       address: clientAddress(number),
       connectString: `${server.machine.address}:${CLIENT_PORT}`,
+      resolveWrites,
       ...(session === undefined ? {} : { session }),
     });
     await this.waitFor(client.zk.connected());
