@@ -83,8 +83,9 @@ export class SessionTracker implements SessionPolicy {
 
   resume({ id, timeoutMs, nowMs }: Resumption, answer: ResumeAnswer): void {
     const session = this.claim({ id, timeoutMs, nowMs, owner: OWN_CLIENTS });
-    if (session === null || this.#logResumption === undefined) return answer(session ?? "expired");
-    this.#logResumption(id, (zxid) => answer(session.closing ? "expired" : session, zxid));
+    if (this.get(id) === undefined || this.#logResumption === undefined) return answer(session ?? "expired");
+    // A closing session is logged too: its closeSession may be lost, and its old connection must not continue then.
+    this.#logResumption(id, (zxid) => answer(session === null || session.closing ? "expired" : session, zxid));
   }
 
   /** Transfers the session to `owner`. Returns null if it is closing or unknown. */

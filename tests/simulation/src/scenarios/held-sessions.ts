@@ -258,6 +258,47 @@ const uncommittedMove: Scenario = {
   ],
 };
 
+const uncommittedEnd: Scenario = {
+  about: [],
+  title: "clients resume their sessions on a leader and a follower that cannot commit the end of those sessions",
+  async run() {
+    const cluster = await SimulatedCluster.open({ servers: 5 });
+    const [s1] = cluster.firstThree;
+    const minority = cluster.servers.slice(3);
+    const clients = [await cluster.rawSession(s1), await cluster.rawSession(s1)];
+    for (const server of minority) for (const other of cluster.firstThree) cluster.partition(server, other);
+    for (const { session } of clients) cluster.leader.running.server.closeSession(session.sessionId);
+    const resuming: RawClient[] = [];
+    // The follower's client is first, because a reply to REVALIDATE also waits for earlier resumptions.
+    for (const [index, server] of minority.entries()) {
+      resuming.push(startResuming(cluster, server, clients[index] as RawClient));
+      await cluster.advance(SETTLE_MS);
+    }
+    crash(cluster, ...minority);
+    await cluster.waitUntilServing();
+    await cluster.advance(SETTLE_MS);
+    for (const [index, old] of clients.entries()) assert.equal(await old.outcome(create(`/n${index}`)), "OK");
+    assert.ok(!resuming.some(({ connectResponse }) => connectResponse), "an end that is lost was never reported");
+    await cluster.assertConverges();
+  },
+  mutants: [
+    {
+      bug: "the ConnectResponse for a closing session is sent at once",
+      file: "sessions/session-tracker.ts",
+      from: "this.get(id) === undefined || this.#logResumption",
+      to: "session === null || this.#logResumption",
+      fails: /an end that is lost was never reported/,
+    },
+    {
+      bug: "the reply to REVALIDATE for a closing session is sent at once",
+      file: "ensemble/leader/leader-term.ts",
+      from: "else if (this.#sessions.get(sessionId) === undefined)",
+      to: "else if (session === null)",
+      fails: /an end that is lost was never reported/,
+    },
+  ],
+};
+
 const OLD_CONNECTION_STAYS: Mutant = {
   bug: "a ConnectRequest leaves the old connection open",
   file: "connections/session-connections.ts",
@@ -391,6 +432,7 @@ export const scenarios: readonly Scenario[] = [
   ...endsDuringResumption,
   ...moves,
   uncommittedMove,
+  uncommittedEnd,
   ...movesOnOneServer,
   incapableVoter,
   ...downgrades,

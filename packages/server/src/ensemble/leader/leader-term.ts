@@ -620,7 +620,7 @@ export class LeaderTerm implements Term {
     const reply = (zxid: Zxid = -1): void =>
       this.#driver.input({ type: "revalidated", link, sessionId, valid: session?.closing === false, zxid });
     if (this.#resumptions === null) reply();
-    else if (session === null) this.#resumptions.inOrder(() => reply());
+    else if (this.#sessions.get(sessionId) === undefined) this.#resumptions.inOrder(() => reply());
     else this.#resumptions.log(sessionId, reply);
   }
 
