@@ -86,7 +86,8 @@ test("with leaderServes=no the leader refuses clients, and the followers accept 
 });
 
 test("a follower accepts a client that last saw the leader before the epoch's first transaction", async () => {
-  const ensemble = await Ensemble.start();
+  // A resumption would otherwise be that transaction.
+  const ensemble = await Ensemble.start({ settings: { connectionHoldMs: 0 } });
   const first = await ensemble.client(ensemble.leader, { timeOut: 4000 });
   const { session } = first;
   await ensemble.leader.kill();

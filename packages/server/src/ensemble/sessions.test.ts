@@ -43,7 +43,6 @@ test("a session and its ephemeral nodes survive leader failover and moves betwee
   assert.equal(await first.outcome(create("/mine", EPHEMERAL)), "OK");
   const { session } = first;
   await ensemble.leader.kill();
-  await ensemble.until("the client is disconnected", () => first.isClosed);
   await ensemble.waitUntilServing();
   const second = await ensemble.client(ensemble.leader, session);
   assert.equal(second.connectResponse?.sessionId, session.sessionId);

@@ -6,7 +6,7 @@ import type { ZooKeeperServer } from "./zookeeper-server.ts";
 /** Options for {@link RunningServer.stop}. */
 export interface StopOptions {
   /**
-   * Makes a leader hand over to a follower before it stops, which takes at most twice `leaderTransferTimeoutMs`. The
+   * Makes a leader hand over to a follower before it stops, which takes at most 2.5 times `leaderTransferTimeoutMs`. The
    * membership does not change. Default false.
    */
   readonly transferLeadership?: boolean;

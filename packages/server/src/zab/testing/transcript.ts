@@ -260,6 +260,7 @@ function outputText(output: Record<string, unknown> & { type: string }): string 
     } else if (key === "notification") {
       tokens.push(stateName((value as Notification).state), voteText(value as Notification));
     } else if (key === "vote") tokens.push(voteText(value as Notification));
+    else if (key === "hasTimedOut") tokens.push("(timed out)");
     else if (key === "state") tokens.push(stateName(value as number));
     else if (key === "zxid" || key === "lastZxid" || key === "from" || key === "through")
       tokens.push(zxidText(value as number));
