@@ -40,9 +40,8 @@ settings:
   tickTime: 2000
   initLimit: 10
   syncLimit: 5
-  # Replaces a hung or partitioned leader after 2 seconds, but a server that falls a second behind stops serving.
-  # See docs/operations/failure-detection.md before you enable it.
-  fastFailover: false
+  # Replaces a hung or partitioned leader after 2 seconds; see docs/operations/failure-detection.md.
+  fastFailover: true
   autopurge.purgeInterval: 1
   4lw.commands.whitelist: srvr,ruok,mntr,conf,cons,dump,hash,envi
   # On a node with idle cores, worker threads can handle the client connections; see docs/operations/io-threads.md.

@@ -285,6 +285,11 @@ test("settings reach the server as they were written, and restart the pods", asy
   assert.notDeepEqual(voterOf(release).metadata.annotations, voterOf(releases.defaults).metadata.annotations);
 });
 
+test("fastFailover is on unless the values turn it off", async () => {
+  assert.equal(settingsOf(releases.defaults).fastFailover, "true");
+  assert.equal(settingsOf(await render({ settings: { fastFailover: false } })).fastFailover, "false");
+});
+
 test("the console is read-only and local unless it is exposed, and then uses the TLS certificate", () => {
   const gateway = (release) =>
     ["port", "console", "address", "https"].map((key) => settingsOf(release)[`gateway.${key}`]);

@@ -58,6 +58,21 @@ for (const [about, edit, expected] of [
   });
 }
 
+for (const [about, variables, mounted, expected] of [
+  ["on in a generated zoo.cfg", {}, null, "true"],
+  ["off with ZOO_FAST_FAILOVER=false", { ZOO_FAST_FAILOVER: "false" }, null, "false"],
+  ["not added to a mounted zoo.cfg", {}, "tickTime=2000\n", undefined],
+] as const) {
+  test(`in the image, fastFailover is ${about}`, options, async (t) => {
+    const data = await directoryFor(t);
+    const file = join(data, "zoo.cfg");
+    if (mounted !== null) await writeFile(file, mounted);
+    const env = { ZOO_CONF_DIR: data, ZOO_DATA_DIR: data, ZOO_DATA_LOG_DIR: data, ...variables };
+    await sh([deploy("docker-entrypoint.sh"), "true"], env);
+    assert.equal(/^fastFailover=(.*)$/m.exec(await readFile(file, "utf8"))?.[1], expected);
+  });
+}
+
 test("the entry point does not give a member of Confluent's image another ID", options, async (t) => {
   const data = await directoryFor(t);
   const env = { ZOO_CONF_DIR: data, ZOO_DATA_DIR: data, ZOO_DATA_LOG_DIR: data, ZOOKEEPER_SERVER_ID: "2" };

@@ -84,7 +84,12 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
   t.after(() => Promise.all(clients.map((client) => client.close())));
   const [zk, other] = clients as [(typeof clients)[0], (typeof clients)[0]];
   await zk.create("/app", "well");
-  assert.deepEqual(await examine(hosts.join()), { code: 0, findings: [], notes: [] });
+  const { advisories, ...healthy } = await examine(hosts.join());
+  assert.deepEqual(healthy, { code: 0, findings: [], notes: [] });
+  assert.deepEqual(
+    advisories?.map(({ kind }) => kind),
+    ["slow-failover"],
+  );
 
   await t.test("an ephemeral sequential node that belongs to no lock is not a problem", async () => {
     await zk.create("/app/worker0000000001", "", { mode: CreateMode.EPHEMERAL });

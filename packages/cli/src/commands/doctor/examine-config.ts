@@ -5,6 +5,7 @@ import { isWildcardAddress } from "@vivarium/core/runtime";
 import { ConfigError, type ConfigProblem, formatProblem, type ServerConfig } from "@vivarium/server/internal/config";
 import { loadConfig } from "@vivarium/server/internal/startup";
 import { environmentFilesBeside } from "../environment/environment-files.ts";
+import { failoverAdvisories } from "./failover.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
 
 export interface ExaminedConfig extends Diagnosis {
@@ -31,10 +32,11 @@ async function examineFile(file: string, isCompared: boolean): Promise<ExaminedC
       ...warnings.map((problem) => findingOf(problem, file, "warning")),
       ...autopurgeFindings(config, file),
     ];
+    const advisories = failoverAdvisories(config, file);
     const isLocal = !config.isDistributed || existsSync(join(config.dataDir, "myid"));
-    if (isLocal) return { config, findings, notes: [] };
+    if (isLocal) return { config, findings, advisories, notes: [] };
     const notes = [`${file}: ${config.dataDir} has no myid, so the file is treated as a copy from another machine.`];
-    return { config: { ...config, id: undefined }, findings, notes };
+    return { config: { ...config, id: undefined }, findings, advisories, notes };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     return {

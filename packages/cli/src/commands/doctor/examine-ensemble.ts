@@ -15,6 +15,7 @@ import { ForeignNodeError, inspectLocks } from "@vivarium/recipes";
 import { COMMAND_CLIENT_OPTIONS } from "../../command-client.ts";
 import { compareMembers, diagnoseComparison } from "./compare-members.ts";
 import { countersOf, reportedCounterFindings } from "./counter-findings.ts";
+import { examineLiveFailover } from "./failover.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding, plural } from "./finding.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
 import { sampleMembers } from "./member-states.ts";
@@ -79,6 +80,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
       diagnoseMissingAddresses(members),
       diagnoseMissingResponses(servers, unidentified),
       examineLivePasswords(members),
+      examineLiveFailover(members),
       examineVersions(members),
     ];
     parts.push(await diagnoseComparison(comparison, { identity, limit: maxNodes }));
