@@ -93,7 +93,7 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
 
   await t.test("an ephemeral sequential node that belongs to no lock is not a problem", async () => {
     await zk.create("/app/worker0000000001", "", { mode: CreateMode.EPHEMERAL });
-    assert.deepEqual(await examine(hosts.join()), { code: 0, findings: [], notes: [] });
+    assert.deepEqual(await examine(hosts.join()), { ...healthy, advisories });
     await zk.delete("/app/worker0000000001");
   });
 
