@@ -12,6 +12,7 @@ const HEADLINES: Headlines = [
   ["sequential.follower", "The same through a follower"],
   ["failover.killed", "Three servers, pause in writes after the leader is killed, with `fastFailover`"],
   ["failover.hung", "The same after the leader hangs"],
+  ["failover.killed.disconnected", "Idle clients of the followers that are disconnected when the leader is killed"],
   ["ensemble.500.reads", "Three servers, reads: 500 × 1"],
   ["ensemble.500.writes", "Three servers, writes: 500 × 1"],
   ["ensemble.writes", "Three servers, pipelined writes: 30 × 20"],

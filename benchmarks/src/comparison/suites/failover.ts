@@ -3,10 +3,11 @@ import {
   fillerData,
   LoadSession,
   milliseconds,
+  openSessions,
   withTimeout,
 } from "../../../../packages/cli/dist/load-generator/index.js";
 import { connectTo, FAST_FAILOVER, SAMPLE_TIMING, untilFastFailoverApplies } from "../fast-failover.ts";
-import { HOST, network } from "../server-probes.ts";
+import { HOST, hostsOf, network } from "../server-probes.ts";
 import { allRounds, type RunContext, type Suite } from "../suite.ts";
 import type { EtcdCluster, RunningServer } from "../target.ts";
 import { writePauseMs } from "../write-pause.ts";
@@ -17,22 +18,30 @@ import { writePauseMs } from "../write-pause.ts";
  */
 const ATTEMPT_TIMEOUT_MS = 250;
 const STATUS_TIMEOUT_MS = 5000;
+/** The number of idle clients on the followers. */
+const IDLE_CLIENTS = 100;
+const PROBE_TIMEOUT_MS = 30_000;
 const DATA = fillerData(1);
+const neverAborted = new AbortController().signal;
 
-/** A stopped process closes no connections, like a frozen virtual machine, so only a timeout detects the failure. */
+/** A hung process closes no connections, like a frozen virtual machine, so only a timeout detects the failure. */
 const FAULTS = [
   { key: "killed", title: "is killed", signal: "SIGKILL" },
+  { key: "stopped", title: "is shut down", signal: "SIGTERM" },
   { key: "hung", title: "hangs", signal: "SIGSTOP" },
 ] as const;
 
 /**
- * Measures how long writes stop after the leader fails. The writer uses only the other two members, so the pause is
- * that of the ensemble. A further measurement includes the time that `@vivarium/client` takes to leave a hung leader.
+ * Measures how long writes stop after the leader fails or hands over, and how many clients lose their connection. All
+ * clients use only the other two members, so the pause is that of the ensemble.
+ *
+ * A further measurement includes the time that `@vivarium/client` takes to leave a hung leader.
  * Each measurement has its own ensemble.
  */
 export const failover: Suite = {
   name: "failover",
-  about: "three servers: the pause in writes after the leader is killed or hangs, with fastFailover (etcd needs Go)",
+  about:
+    "three servers: the pause and the disconnected clients if the leader is killed, shut down or hangs (etcd needs Go)",
   roles: ["candidate", "baseline", "etcd"],
   rounds: allRounds,
   async run(context) {
@@ -40,10 +49,20 @@ export const failover: Suite = {
     for (const { key, title, signal } of FAULTS) {
       setStatus(`the leader ${title}`);
       const etcd = await target.startEtcd?.(3);
-      const pauseMs = await (etcd === undefined
-        ? withEnsemble(context, (leader, servers) => ensemblePauseMs(leader, servers, signal))
-        : etcdPauseMs(etcd, signal).finally(() => etcd.end()));
+      const { pauseMs, disconnected } = await (etcd === undefined
+        ? withEnsemble(context, (leader, servers) => measureFailover(leader, servers, signal))
+        : etcdPauseMs(etcd, signal)
+            .then((pauseMs) => ({ pauseMs, disconnected: undefined }))
+            .finally(() => etcd.end()));
       record(milliseconds(`failover.${key}`, `pause in writes after the leader ${title}`, pauseMs));
+      if (disconnected === undefined) continue;
+      record({
+        key: `failover.${key}.disconnected`,
+        title: `clients disconnected after the leader ${title}, of ${IDLE_CLIENTS} on the followers`,
+        unit: "%",
+        better: "less",
+        value: (100 * disconnected) / IDLE_CLIENTS,
+      });
     }
     if (target.role !== "candidate") return;
     const title = "pause in the writes of a @vivarium/client whose server is the leader that hangs";
@@ -52,10 +71,10 @@ export const failover: Suite = {
   },
 };
 
-async function withEnsemble(
+async function withEnsemble<T>(
   { target }: RunContext,
-  measure: (leader: RunningServer, servers: readonly RunningServer[]) => Promise<number>,
-): Promise<number> {
+  measure: (leader: RunningServer, servers: readonly RunningServer[]) => Promise<T>,
+): Promise<T> {
   const ensemble = await target.startEnsemble(target.isJvm === true ? SAMPLE_TIMING : FAST_FAILOVER);
   try {
     const leader = await ensemble.leader();
@@ -69,19 +88,32 @@ async function withEnsemble(
   }
 }
 
-/** After each failed write, the writer opens a new session on the other follower. */
-async function ensemblePauseMs(leader: RunningServer, servers: readonly RunningServer[], signal: NodeJS.Signals) {
+async function measureFailover(leader: RunningServer, servers: readonly RunningServer[], signal: NodeJS.Signals) {
   const followers = servers.filter((server) => server !== leader);
-  const neverAborted = new AbortController().signal;
+  const idle = await openSessions(network, hostsOf(...followers), IDLE_CLIENTS);
+  try {
+    const pauseMs = await ensemblePauseMs(leader, followers, signal);
+    // An open connection may still be held, so only one that answers counts as kept.
+    const probes = Promise.allSettled(idle.map(setData));
+    const outcomes = await withTimeout(PROBE_TIMEOUT_MS, "the idle clients' writes", neverAborted, probes);
+    return { pauseMs, disconnected: outcomes.filter(({ status }) => status === "rejected").length };
+  } finally {
+    for (const session of idle) session.drop();
+  }
+}
+
+const setData = (session: LoadSession) =>
+  session.call(OpCode.setData, (writer) => SetDataRequest.write(writer, { path: "/", data: DATA, version: -1 }));
+
+/** After each failed write, the writer opens a new session on the other follower. */
+async function ensemblePauseMs(leader: RunningServer, followers: readonly RunningServer[], signal: NodeJS.Signals) {
   let failures = 0;
   let session: LoadSession | undefined;
   const write = async () => {
     try {
       const address = { host: HOST, port: portInTurn(followers, failures) };
       session ??= await LoadSession.open(network, address, { deadlineMs: ATTEMPT_TIMEOUT_MS });
-      const request = { path: "/", data: DATA, version: -1 };
-      const reply = session.call(OpCode.setData, (writer) => SetDataRequest.write(writer, request));
-      await withTimeout(ATTEMPT_TIMEOUT_MS, "setData", neverAborted, reply);
+      await withTimeout(ATTEMPT_TIMEOUT_MS, "setData", neverAborted, setData(session));
     } catch (error) {
       session?.drop();
       session = undefined;
