@@ -231,7 +231,7 @@ test("the protocol extensions in a mixed ensemble", async (t) => {
   const stream = await rawClient(t, leader);
   assert.equal(await send(stream, [OPEN_STREAM, new Out().long(0).int(MAX_BUFFER_BYTES).bytes()]), OK);
   await apache.start();
-  // A follower closes its clients' connections when it loses its leader.
+  // An Apache follower closes its clients' connections when it loses its leader.
   const apacheClient = await rawClient(t, apache);
 
   await step(t, "a write stream continues after Apache has joined, and ends when its session moves there", async () => {

@@ -1,4 +1,5 @@
 import { rmSync } from "node:fs";
+import { readLogs } from "../lib/data-dir.mjs";
 import { superProperties } from "../lib/dump-tree.mjs";
 import { startEnsemble } from "../lib/ensemble.mjs";
 import { IndependentClient } from "../lib/independent-client.mjs";
@@ -11,6 +12,12 @@ import { Load } from "./load.mjs";
 
 /** Exit codes of a server that the test stopped or killed. Apache exits with 12 or 13 when it rejects its leader. */
 const EXPECTED_EXIT_CODES = new Set([null, 0, 143]);
+
+const [ERROR_TXN, SESSIONMOVED, TXN_HEADER_BYTES] = [-1, -118, 32];
+
+/** Whether a transaction is a Vivarium leader's record that a session was resumed. */
+const isResumption = ({ type, cxid, entry }) =>
+  type === ERROR_TXN && cxid === -1 && entry.readInt32BE(TXN_HEADER_BYTES) === SESSIONMOVED;
 
 /**
  * A mixed ensemble under continuous load. Each step injects a fault and is reported as a subtest. At the end, `verify`
@@ -33,8 +40,9 @@ export class EnsembleScenario {
 
   /**
    * @param {{t: import("node:test").TestContext, kinds: Member["kind"][], observers?: Member["kind"][],
-   *   verbose?: boolean, configOf?: (member: Member) => EnsembleOptions["config"]} &
-   *   Pick<EnsembleOptions, "dir" | "properties" | "config" | "loopbacks" | "namespaces" | "vivarium" | "version">} options
+   *   verbose?: boolean, configOf?: (member: Member) => EnsembleOptions["config"],
+   *   namespaces?: import("../lib/namespaces.mjs").Namespaces} &
+   *   Pick<EnsembleOptions, "dir" | "properties" | "config" | "loopbacks" | "vivarium" | "version">} options
    *   `kinds` and `observers` list each server's implementation
    */
   constructor({
@@ -253,13 +261,17 @@ export class EnsembleScenario {
     );
   }
 
-  /** Moves a session across all servers. It must keep its ephemeral node until it is closed. */
+  /**
+   * Moves a session across all servers. It must keep its ephemeral node until it is closed. A Vivarium leader logs each
+   * resumption, and every member must log those transactions too.
+   */
   async moveSession() {
     const path = `/moving-${this.#ephemeralChecks++}`;
     let client = await IndependentClient.connect({ port: this.ensemble.members[0].port, timeOut: 8000 });
     const { sessionId, passwd } = client;
     await client.request("create", { path, flags: 1 });
-    for (const { port, sid } of [...this.ensemble.running, this.ensemble.members[0]]) {
+    const route = [...this.ensemble.running, this.ensemble.members[0]];
+    for (const { port, sid } of route) {
       client.destroy();
       client = await IndependentClient.connect({ port, sessionId, passwd, timeOut: 8000 });
       if (client.sessionId !== sessionId) throw new Error(`member ${sid} does not know the session`);
@@ -270,6 +282,12 @@ export class EnsembleScenario {
     }
     await client.close();
     await this.waitUntilDeleted(path, "the session was closed");
+    const expected = (await this.ensemble.leader()).kind === "vivarium" ? route.length : 0;
+    for (const { kind, sid, dataDir } of this.ensemble.running) {
+      const isLogged = () =>
+        readLogs(dataDir).filter((txn) => txn.clientId === sessionId && isResumption(txn)).length === expected;
+      await until(`${expected} resumptions in the log of ${kind} ${sid}`, isLogged);
+    }
   }
 
   /** Lets a session expire. Its ephemeral node must be deleted on all members. */

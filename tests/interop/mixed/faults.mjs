@@ -2,9 +2,11 @@
 
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { readLogs } from "../lib/data-dir.mjs";
 import { freePort, until } from "../lib/net.mjs";
+import { op } from "../lib/records.mjs";
 import { expectRefusalsForMemory } from "./refusals.mjs";
-import { describeMember } from "./session.mjs";
+import { describeMember, Session } from "./session.mjs";
 import { WAIT } from "./settings.mjs";
 
 /** @typedef {import("./round.mjs").Round} Round */
@@ -83,9 +85,39 @@ async function loseWrites(round, { isFirstOfEpoch = false, isElectedAgain = fals
     await third.kill();
     await write(round, leader);
   }
-  await until("the leader to resume a session", () => session.connect(leader), WAIT);
 
-  await successor.freeze();
+  // A Vivarium leader logs the resumption of a global session, so no client can connect without a transaction.
+  const losesSession = isFirstOfEpoch && leader.kind === "vivarium" && !workload.hasLocalSessions;
+  const lost = await (losesSession
+    ? logSession(round, leader, successor)
+    : logCreates(round, leader, successor, session));
+  await successor.kill();
+  if (isElectedAgain && leader.kind === "apache") await electWithoutQuorum(round, leader, successor);
+  await leader.kill();
+  if (await lost.isAcknowledged) throw new Error("a write was acknowledged without a quorum");
+
+  const expectAbsent = async (when) => {
+    if (await lost.isPresent())
+      throw new Error(`${when}, ${describeMember(leader)} has ${lost.description}, which was never committed`);
+  };
+  await round.start([successor, third]);
+  if (hasLaterWrite) await write(round, successor);
+  await round.start([leader]);
+  await expectAbsent("after its sync");
+  // The writes can also remain in its files only. Look before a later snapshot hides them.
+  await write(round, leader);
+  await leader.kill();
+  await round.start([leader]);
+  await expectAbsent("after a restart");
+}
+
+/**
+ * Suspends the leader's only follower, and makes the leader log three creates.
+ * @param {Round} round
+ */
+async function logCreates({ workload }, leader, follower, session) {
+  await until("the leader to resume a session", () => session.connect(leader), WAIT);
+  await follower.freeze();
   const paths = Array.from({ length: 3 }, () => `/lost-${workload.nextId()}`);
   const replies = session.send(paths.map((path) => ({ name: "create", fields: { path } })));
   const isLogged = () =>
@@ -93,26 +125,31 @@ async function loseWrites(round, { isFirstOfEpoch = false, isElectedAgain = fals
       .slice(-2)
       .some((file) => readFileSync(file).includes(paths.at(-1)));
   await until("the leader to log the writes", isLogged, WAIT);
-  await successor.kill();
-  if (isElectedAgain && leader.kind === "apache") await electWithoutQuorum(round, leader, successor);
-  await leader.kill();
-  if ((await replies).some((reply) => reply?.err === 0)) throw new Error("a write was acknowledged without a quorum");
   for (const path of paths) workload.expectedNodes.set(path, false);
-
-  await round.start([successor, third]);
-  if (hasLaterWrite) await write(round, successor);
-  await round.start([leader]);
-  await expectAbsent(round, leader, paths[0], "after its sync");
-  // The writes can also remain in its files only. Look before a later snapshot hides them.
-  await write(round, leader);
-  await leader.kill();
-  await round.start([leader]);
-  await expectAbsent(round, leader, paths[0], "after a restart");
+  const exists = { name: "exists", fields: { path: paths[0] } };
+  return {
+    description: paths[0],
+    isAcknowledged: replies.then((all) => all.some((reply) => reply?.err === 0)),
+    isPresent: async () => (await workload.sendThrough(leader, [exists]))[0].err === 0,
+  };
 }
 
-async function expectAbsent({ workload }, member, path, when) {
-  const [{ err }] = await workload.sendThrough(member, [{ name: "exists", fields: { path } }]);
-  if (err === 0) throw new Error(`${when}, ${describeMember(member)} has ${path}, which was never committed`);
+/**
+ * Like `logCreates`, for the creation of a session.
+ * @param {Round} round
+ */
+async function logSession({ workload }, leader, follower) {
+  await until("the leader to serve", () => leader.mode(), WAIT);
+  await follower.freeze();
+  const lastZxid = await leader.zxid();
+  const isAcknowledged = new Session(workload).connect(leader);
+  const find = () => readLogs(leader.dataDir).find(({ zxid, type }) => zxid > lastZxid && type === op.createSession);
+  const { zxid } = await until("the leader to log the session", find, WAIT);
+  return {
+    description: `transaction 0x${zxid.toString(16)}`,
+    isAcknowledged,
+    isPresent: async () => readLogs(leader.dataDir).some((txn) => txn.zxid === zxid),
+  };
 }
 
 /**
