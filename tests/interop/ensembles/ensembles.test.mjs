@@ -3,14 +3,16 @@
 
 import { test } from "node:test";
 import { long, verbose } from "../lib/suite.mjs";
+import { leaderChanges } from "./leader-changes.mjs";
 import { prepareLoad } from "./load.mjs";
 import { migration } from "./migration.mjs";
 import { mixed } from "./mixed.mjs";
+import { partitionedLatch } from "./partitioned-latch.mjs";
 import { partitions } from "./partitions.mjs";
 import { rollingUpgrade, roundTrip } from "./upgrade.mjs";
 
 /** @type {{title: string, isLong?: boolean, run: (options: object) => Promise<unknown>}[]} */
-const scenarios = [...mixed, partitions, migration, rollingUpgrade, roundTrip];
+const scenarios = [...mixed, partitions, ...leaderChanges, partitionedLatch, migration, rollingUpgrade, roundTrip];
 
 for (const { title, isLong = false, run } of scenarios) {
   if (isLong && !long) continue;

@@ -21,7 +21,8 @@ const launchers = { apache: startApache, vivarium: startVivarium };
  * @property {number} [loopbacks] number of dedicated loopback addresses per server, for multi-address tests and for
  *   ports that are the same on all servers (default 0: all use 127.0.0.1)
  * @property {import("./links.mjs").Links} [links] proxies for all traffic between servers (Apache only)
- * @property {import("./namespaces.mjs").Namespaces} [namespaces] runs each server in its own network namespace
+ * @property {Pick<import("./namespaces.mjs").Namespaces, "host" | "enter" | "quorumPort" | "electionPort">} [namespaces]
+ *   runs each server in its own network namespace
  * @property {string} [dir] parent of the members' directories
  * @property {boolean} [inheritOutput]
  * @property {string} [version] the Apache release (default APACHE_VERSION)
