@@ -9,7 +9,7 @@ import { startEnsemble } from "../lib/ensemble.mjs";
 import { freePort } from "../lib/net.mjs";
 import { cliPackageIn, repoDir } from "../lib/paths.mjs";
 import { assertNoProblems, step, temporaryDir } from "../lib/suite.mjs";
-import { storeSettings, testdata } from "../tls/stores.mjs";
+import { testdata } from "../tls/stores.mjs";
 import { LatchClients } from "./latch-clients.mjs";
 
 /** @import { Member } from "../lib/ensemble.mjs" */
@@ -18,13 +18,16 @@ const config = { tickTime: 2000, initLimit: 10, syncLimit: 5, reconfigEnabled: t
 /** Only `--long` runs with the defaults of these timeouts, which a busy machine can exceed. */
 const longTimeouts = { connectionHoldMs: 10_000, leaderTransferTimeoutMs: 10_000 };
 
-const stores = { keyStore: testdata("server.p12"), trustStore: testdata("trust.p12") };
+const pemStores = (prefix, owner) => ({
+  [`${prefix}keyStore.location`]: testdata(`${owner}.pem`),
+  [`${prefix}trustStore.location`]: testdata("ca.pem"),
+});
 const tls = {
-  server: { sslQuorum: true, ...storeSettings("ssl.", stores), ...storeSettings("ssl.quorum.", stores) },
+  server: { sslQuorum: true, ...pemStores("ssl.", "server"), ...pemStores("ssl.quorum.", "server") },
   client: {
     "zookeeper.client.secure": true,
     "zookeeper.clientCnxnSocket": "org.apache.zookeeper.ClientCnxnSocketNetty",
-    ...storeSettings("zookeeper.ssl.", stores),
+    ...pemStores("zookeeper.ssl.", "bob"),
   },
 };
 
@@ -56,7 +59,10 @@ async function changeLeaders({ t, long, verbose, isSecure }) {
     properties: superProperties,
   });
   t.after(() => ensemble.kill());
-  if (isSecure) for (const member of ensemble.members) member.config = { secureClientPort: await freePort() };
+  // `member move-leader` needs the members' client addresses.
+  const lines = Object.fromEntries(ensemble.members.map((member) => ensemble.lineOf(member).split("=")));
+  for (const member of ensemble.members)
+    member.config = { ...lines, ...(isSecure && { secureClientPort: await freePort() }) };
   const clients = await LatchClients.start(isSecure ? tls.client : {});
   t.after(() => clients.kill());
 
