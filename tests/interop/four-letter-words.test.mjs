@@ -61,7 +61,7 @@ const vivariumOnlyMetrics = [
   "tree_digest_zxid",
   "stored_config_version",
   "fast_failover",
-  "lease_missing",
+  "connections_kept_count",
   "cluster_id",
   "cluster_id_state",
 ].map((name) => `zk_${name}`);
