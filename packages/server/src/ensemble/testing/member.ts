@@ -73,6 +73,18 @@ function withoutLearnerExtension(network: Network): Network {
   };
 }
 
+/** Runs the clock for as long as a promise needs that also waits for real I/O, such as the import of a module. */
+async function untilSettledInRealTime(clock: VirtualClock, promise: Promise<unknown>): Promise<void> {
+  let isSettled = false;
+  void Promise.allSettled([promise]).then(() => {
+    isSettled = true;
+  });
+  while (!isSettled) {
+    await new Promise(setImmediate);
+    await clock.run(0);
+  }
+}
+
 /**
  * One server of a test ensemble. Its disk, address and collected logs persist while its process is started, stopped and
  * killed.
@@ -177,7 +189,9 @@ export class Member {
     const onApplied = (txn: Txn): void => this.onApplied(txn);
     // The in-memory network has no TLS.
     const environment = { ...serverProcess, disk: this.disk, random, onApplied, handshakes: plainHandshakes };
-    const peer = await clock.runUntil(startServer({ config, logger: this.logs.logger, environment }));
+    const starting = startServer({ config, logger: this.logs.logger, environment });
+    if (config.authProviders.length > 0) await untilSettledInRealTime(clock, starting);
+    const peer = await clock.runUntil(starting);
     assert.ok(peer instanceof QuorumPeer);
     this.#process = { ...serverProcess, peer };
   }
