@@ -448,7 +448,8 @@ export class LeaderTerm implements Term {
         reconfig: (request, zxid) => this.#validateReconfig(request, zxid),
       },
     });
-    if (this.#peer.config.connectionHoldMs > 0) this.#resumptions = new ResumptionLog(path);
+    if (this.#peer.config.connectionHoldMs > 0)
+      this.#resumptions = new ResumptionLog(path, (id) => this.#keepAlive(id));
     server.committer.onBatchApplied = (zxid) => {
       this.#driver.inputFirst({ type: "applied", zxid });
       this.#resumptions?.applied(zxid);
@@ -475,7 +476,10 @@ export class LeaderTerm implements Term {
     this.#peer.database.resumeSnapshots();
     database.computesDigests = true;
     this.#server = server;
-    this.#expiry = new SessionExpiry(server, () => this.#reportedSessions.creditStalls(this.#nowMs));
+    this.#expiry = new SessionExpiry(server, () => {
+      this.#reportedSessions.creditStalls(this.#nowMs);
+      this.#resumptions?.keepWaitingAlive();
+    });
     this.#expiry.start();
     this.#containerReaper = new ContainerReaper(server);
     this.#containerReaper.start();
@@ -605,6 +609,11 @@ export class LeaderTerm implements Term {
     const session = this.#sessions.get(sessionId);
     if (session !== undefined && this.#sessions.touch(session, timeOut, nowMs))
       this.#recordSessionActivity(link, session, nowMs);
+  }
+
+  #keepAlive(sessionId: bigint): void {
+    const session = this.#sessions.get(sessionId);
+    if (session !== undefined) this.#sessions.keepAlive(session, session.timeoutMs, this.#nowMs);
   }
 
   #recordSessionActivity(link: Link, { id, maxSilenceMs }: Session, nowMs: number): void {
