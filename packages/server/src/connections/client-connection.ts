@@ -63,8 +63,8 @@ export class ClientConnection implements Watcher, ExtendedCaller, Expiring {
   session: Session | null = null;
   /** The session that the ConnectRequest has named or created, maintained by `SessionConnections`. */
   claimedSessionId: bigint | null = null;
-  /** The zxid of the record of this connection's own resumption; 0 or less if it has none. */
-  resumptionZxid: Zxid = 0;
+  /** The zxid of the record of this connection's own resumption; -1 if it has none. */
+  resumptionZxid: Zxid = -1;
   /** The zxid of the session's latest such record since the ConnectRequest; -1 if there is none. */
   latestResumptionZxid: Zxid = -1;
   /**

@@ -57,8 +57,8 @@ export interface ClientService {
   drained(connection: ClientConnection, nowMs: number): void;
   /** Called when the connection closes. Discards its pending requests. */
   closing(connection: ClientConnection): void;
-  /** Called when the term has ended and the connection is held. Its watches stay. */
-  holding(connection: ClientConnection): void;
+  /** Called when the term has ended, with the connections that are held. Their watches stay. */
+  suspend(held: Iterable<ClientConnection>): void;
   /**
    * Called for a throttled connection. If the client is waiting for the server, keeps its session alive for `forMs` and
    * returns true. Returns false if the client itself causes the delay.
@@ -290,7 +290,7 @@ export class ClientListener implements ConnectionHost {
       else connection.close(reason);
     }
     this.held.holdOrClose(withSessions, term, reason);
-    for (const connection of this.held.connections()) this.#service?.holding(connection);
+    this.#service?.suspend(this.held.connections());
     this.#service = null;
     this.#releaseEndedService();
   }

@@ -22,9 +22,10 @@ export class ParkedConnections {
     this.#resume = resume;
   }
 
-  /** Starts parking new connections. */
+  /** Starts parking new connections, or restarts the wait. */
   startParking(): void {
-    this.#timer ??= this.#clock.setTimer(MAX_PARK_MS, () => this.release(), { background: true });
+    this.#timer?.cancel();
+    this.#timer = this.#clock.setTimer(MAX_PARK_MS, () => this.release(), { background: true });
   }
 
   /** Parks the connection if parking is active, and returns whether it did. Further input stays in the socket. */

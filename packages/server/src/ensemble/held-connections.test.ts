@@ -84,6 +84,7 @@ for (const [name, settings, change] of [
 
 for (const [name, settings, change] of [
   ["a shutdown", {}, stop],
+  ["a shutdown, with throttled_op_wait_time", { throttled_op_wait_time: 10 }, stop],
   ["a reconfig that names the leader", RECONFIG, move],
 ] as const) {
   test(`every pipelined write of a follower's client succeeds once through ${name}`, async () => {

@@ -128,7 +128,7 @@ export class SessionEstablisher {
     const { sessionId, timeoutMs } = request;
     if (!this.#host.passwords.verify(sessionId, request.passwd)) return this.#refuseAsExpired(connection, sessionId);
     this.#host.claim(sessionId, connection);
-    this.#host.resume({ id: sessionId, timeoutMs, nowMs }, (session, zxid = 0) => {
+    this.#host.resume({ id: sessionId, timeoutMs, nowMs }, (session, zxid = -1) => {
       if (connection.state !== "establishing") return;
       if (session === "expired") return this.#refuseAsExpired(connection, sessionId);
       if (session === "unknown") return connection.close("the session cannot be validated without a quorum");

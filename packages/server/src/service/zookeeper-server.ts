@@ -10,7 +10,7 @@ import {
   type Txn,
   type Zxid,
 } from "@vivarium/core/protocol";
-import type { Clock, MemoryGauge, Random } from "@vivarium/core/runtime";
+import type { Clock, MemoryGauge, Random, Timer } from "@vivarium/core/runtime";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { AuditTrail, ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
@@ -130,6 +130,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
   #path: WritePath = NO_PATH;
   /** Set from `prepareHandover` until the requests in progress are answered. */
   #onRequestsAnswered: (() => void) | null = null;
+  #resumeWritesTimer: Timer | null = null;
 
   constructor(options: ZooKeeperServerOptions) {
     const { config, tree, clock, listener } = options;
@@ -251,7 +252,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     const { admission } = this.dispatcher;
     admission.stopWrites();
     this.listener.awaitSuccessor();
-    this.clock.setTimer(forMs, () => admission.resumeWrites(), { background: true });
+    this.#resumeWritesTimer = this.clock.setTimer(forMs, () => admission.resumeWrites(), { background: true });
     this.#onRequestsAnswered = onAnswered;
   }
 
@@ -271,7 +272,8 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
       const session = this.sessions.continue(previous, nowMs);
       if (session === null) return false;
       connection.session = session;
-      connection.receiveBuffer.ignoreSilenceUntil(nowMs);
+      // The hold counts neither as silence of the client, nor towards throttled_op_wait_time.
+      connection.receiveBuffer.arrivedMs = nowMs;
       // The limits of the ended term no longer apply.
       connection.receiveBuffer.readControl.clear(PauseReason.admission);
       listener.touch(connection, nowMs);
@@ -325,8 +327,9 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     this.#watchLimit.forget(connection);
   }
 
-  holding(connection: ClientConnection): void {
-    this.dispatcher.admission.forget(connection);
+  suspend(held: Iterable<ClientConnection>): void {
+    this.#resumeWritesTimer?.cancel();
+    for (const connection of held) this.dispatcher.admission.forget(connection);
   }
 
   keepAliveIfWaiting(connection: ClientConnection, forMs: number, nowMs: number): boolean {
@@ -503,7 +506,12 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
         if (!isAdmitted) this.stats.connectionsRejected++;
         return isAdmitted;
       },
-      claim: (sessionId, connection) => this.listener.bySession.claim(sessionId, connection),
+      claim: (sessionId, connection) => {
+        const { bySession, held } = this.listener;
+        const previous = bySession.get(sessionId);
+        if (previous !== undefined) held.forget(previous, "session_moved");
+        bySession.claim(sessionId, connection);
+      },
       createSession: (connection, session) => {
         const write = internalWrite(session.id, OpCode.createSession, encode(int, session.timeoutMs));
         this.#path.submit(write, connection, null);

@@ -27,6 +27,7 @@ export class LeaderFailover {
   #silences = new Map<number, Silence>();
   /** The servers that prevented the short timeout at the last heartbeat, as in the log; null before the first. */
   #loggedServers: string | null = null;
+  #hasShortTimeouts = false;
   #timer: Timer | null = null;
 
   constructor(options: LeaderFailoverOptions) {
@@ -35,7 +36,7 @@ export class LeaderFailover {
 
   /** What the latest heartbeat has said. */
   get hasShortTimeouts(): boolean {
-    return this.#loggedServers === "";
+    return this.#hasShortTimeouts;
   }
 
   /** Sends heartbeats until `stop`. */
@@ -75,10 +76,12 @@ export class LeaderFailover {
   /** Decides whether the short timeout applies now, and logs each change. */
   #decideTimeouts(): void {
     const { log, heartbeatMs } = this.#options;
-    const servers = this.#serversWithoutSetting().join(",");
+    const lacking = this.#serversWithoutSetting();
+    this.#hasShortTimeouts = lacking.length === 0;
+    const servers = lacking.join(",");
     if (servers === this.#loggedServers) return;
     this.#loggedServers = servers;
-    if (servers === "") log.info("fastFailover applies", { timeoutMs: SILENT_HEARTBEATS * heartbeatMs });
+    if (this.#hasShortTimeouts) log.info("fastFailover applies", { timeoutMs: SILENT_HEARTBEATS * heartbeatMs });
     else log.warn("failover waits for syncLimit, because not every server has announced fastFailover", { servers });
   }
 

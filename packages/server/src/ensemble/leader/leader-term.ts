@@ -1,4 +1,4 @@
-import { internalSizes, invariant } from "@vivarium/core/base";
+import { internalSizes, invariant, unreachable } from "@vivarium/core/base";
 import { type BorrowedBytes, BorrowedReader, ProtocolError } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
@@ -126,7 +126,7 @@ export class LeaderTerm implements Term {
   #server: ZooKeeperServer | null = null;
   #path: FencedPath<ClientConnection, PendingRequest> | null = null;
   #forwardedQueue: ForwardedQueue | null = null;
-  /** Null with `connectionHoldMs=0`. */
+  /** Null until the leader serves, and with `connectionHoldMs=0`. */
   #resumptions: ResumptionLog | null = null;
   #expiry: SessionExpiry | null = null;
   #containerReaper: ContainerReaper | null = null;
@@ -152,7 +152,9 @@ export class LeaderTerm implements Term {
       ...config,
       ids: peer.servers.sessionIds,
       listening: peer.listener.listening,
-      logResumption: config.connectionHoldMs === 0 ? undefined : (id, done) => this.#resumptions?.log(id, done),
+      logResumption: this.#logsResumptions
+        ? (id, done) => (this.#resumptions ?? unreachable("only a serving leader resumes sessions")).log(id, done)
+        : undefined,
     });
     this.#sessionSecret = peer.sessionSecret.propose(peer.identity.clusterId);
     this.#leader = new Leader({
@@ -339,6 +341,10 @@ export class LeaderTerm implements Term {
     };
   }
 
+  get #logsResumptions(): boolean {
+    return this.#peer.config.connectionHoldMs > 0;
+  }
+
   /** The start time of the current event-loop turn; 0 until the leader serves. */
   get #turnMs(): number {
     return this.#server?.listener.turn.monotonicMs ?? 0;
@@ -448,8 +454,7 @@ export class LeaderTerm implements Term {
         reconfig: (request, zxid) => this.#validateReconfig(request, zxid),
       },
     });
-    if (this.#peer.config.connectionHoldMs > 0)
-      this.#resumptions = new ResumptionLog(path, (id) => this.#keepAlive(id));
+    if (this.#logsResumptions) this.#resumptions = new ResumptionLog(path, (id) => this.#keepAlive(id));
     server.committer.onBatchApplied = (zxid) => {
       this.#driver.inputFirst({ type: "applied", zxid });
       this.#resumptions?.applied(zxid);
