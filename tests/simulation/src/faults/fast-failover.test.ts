@@ -1,4 +1,4 @@
-/** When members with `fastFailover` give up on each other. syncLimit is 10 s. `scenarios/leases.ts` tests the leases. */
+/** When members with `fastFailover` give up on each other. syncLimit is 10 s. See also `scenarios/fast-failover.ts`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ping } from "@vivarium/test-support";
@@ -69,16 +69,21 @@ for (const [description, setup, within] of [
       await assertFailover(cluster, within, fault);
     });
   }
+}
 
-  test(`with ${description}, a follower that hangs is dropped after ${within.join(" to ")} ms`, async () => {
+for (const [description, setup] of [
+  ["three voters", {}],
+  ["five voters", { servers: 5 }],
+] as const) {
+  test(`with ${description}, a follower that hangs is dropped only after syncLimit`, async () => {
     const cluster = await open(setup);
     const { leader, followers } = cluster;
     const countLearners = () => leader.running.status().ensemble?.leader?.learners ?? Number.NaN;
     const before = countLearners();
     followers.at(-1)?.machine.freeze();
-    const [fromMs, toMs] = within;
+    const [fromMs, toMs] = SLOW;
     // The leader checks syncLimit twice per tick.
-    await assertTakes(cluster, [fromMs, within === SLOW ? toMs + 1000 : toMs], () => countLearners() < before);
+    await assertTakes(cluster, [fromMs, toMs + 1000], () => countLearners() < before);
   });
 }
 
@@ -109,7 +114,7 @@ for (const { from, to, within } of [
 
 for (const [description, ids, stallMs] of [
   ["the leader", [3], 1700],
-  ["a follower", [1], 1700],
+  ["a follower", [1], 7000],
   ["both followers", [1, 2], 1700],
   ["every member", [1, 2, 3, 4], 7000],
 ] as const) {
@@ -132,29 +137,22 @@ for (const [description, ids, stallMs] of [
   });
 }
 
-test("a server without a lease answers four-letter words, but no ConnectRequest", async () => {
-  const cluster = await open({ slowId: 1 });
-  const { leader } = cluster;
-  const { session } = await cluster.rawSession(leader, null, 20_000);
-  cluster.isolate(leader);
-  await cluster.advance(1600);
-  const [probe, resumed] = [cluster.rawClient(leader), cluster.rawClient(leader)];
-  probe.sendBytes("srvr");
-  resumed.sendConnectRequest({ ...session, timeOut: 20_000 });
-  await cluster.advance(1000);
-  assert.match(probe.text, /Mode: leader/);
-  assert.equal(resumed.connectResponse, undefined);
-  cluster.heal();
-  await cluster.until("the session is resumed", () => resumed.connectResponse !== undefined, 3000);
-});
-
-test("a follower that stops reading for 7 s because of its disk is not dropped", async () => {
-  const cluster = await open({ settings: ["replicationMemoryLimit=65536"] });
-  const [follower, , leader] = cluster.firstThree;
-  cluster.disks.setSyncLatency(follower, 7000, /log\./);
-  await cluster.write(leader, "/large", "x".repeat(20_000));
-  cluster.disks.clearFaults();
-  await cluster.advance(12_000);
+test("two minutes of writes, snapshots, pauses of up to 1.5 s and 3 s fsyncs on a follower end no term", async () => {
+  const cluster = await open({ ...OBSERVER_MASTERS, settings: [...OBSERVER_MASTERS.settings, "snapCount=50"] });
+  const rng = cluster.sim.rng("crash");
+  cluster.disks.setSyncLatency(cluster.firstThree[0], 3000, /log\./);
+  const clients = [];
+  for (const server of cluster.servers) clients.push((await cluster.connect(server)).zk);
+  const writes = [];
+  for (const endMs = cluster.sim.loop.nowMs + 120_000; cluster.sim.loop.nowMs < endMs; ) {
+    for (const zk of clients) writes.push(zk.setData("/", "x".repeat(1000)));
+    const paused = cluster.servers.filter(() => rng.chance(1 / 3));
+    for (const { machine } of paused) machine.freeze();
+    await cluster.advance(rng.ms(0, 1500));
+    for (const { machine } of paused) machine.thaw();
+    await cluster.advance(300);
+  }
+  await cluster.waitFor(Promise.all(writes));
   assert.equal(countTermEnds(cluster), 0);
 });
 

@@ -32,7 +32,7 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a leader tracks only the sessions created in its term",
         file: "ensemble/leader/leader-term.ts",
-        from: "sessions.adopt(server.tree.sessions, this.#nowMs, timing === null ? 0 : EARLIER_LEASES_MS);",
+        from: "sessions.adopt(server.tree.sessions, this.#nowMs, this.#failover === null ? 0 : settings.timeouts.syncTimeoutMs);",
         to: "",
         fails: /the session has expired: not within/,
       },

@@ -28,7 +28,7 @@ import { SimulatedCluster } from "./simulated-cluster.ts";
 /** As in Apache ZooKeeper, the leader keeps counting the timeouts of the sessions of a silent learner. */
 const APACHE_EXPIRY: Edit = {
   file: "ensemble/leader/reported-sessions.ts",
-  from: "else if (hasStalled)",
+  from: "else if (learner.creditedMs > creditedMs)",
   to: "else if (false)",
 };
 
