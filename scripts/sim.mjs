@@ -55,6 +55,7 @@ const {
   DETECTORS,
   describeTally,
   FAULTS,
+  holdProblem,
   isWorkload,
   MEMBERS,
   NETWORKS,
@@ -143,7 +144,7 @@ async function runMany() {
     },
   });
   console.log(describeTally(tally, (performance.now() - startMs) / 1000));
-  const problem = coverageProblem(tally.coverage);
+  const problem = coverageProblem(tally.coverage) ?? holdProblem(tally.holds);
   if (problem !== null) console.error(`sim: FAILED: ${problem}`);
   return tally.failures.length === 0 && problem === null;
 }

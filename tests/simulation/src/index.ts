@@ -6,6 +6,7 @@
 export { type BatchOptions, runBatch } from "./batch/run-batch.ts";
 export { describeTally, type Tally } from "./batch/tally.ts";
 export type { Violation } from "./checkers/violation.ts";
+export { holdProblem } from "./ensemble/hold-counts.ts";
 export { NETWORKS } from "./environment/network-choice.ts";
 export { formatLine, type TraceLine } from "./environment/trace.ts";
 export { failureReport, replayCommand } from "./failure-report.ts";

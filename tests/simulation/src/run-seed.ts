@@ -12,6 +12,7 @@ import { LeaderChecker } from "./checkers/leaders.ts";
 import { MembershipChecker } from "./checkers/memberships.ts";
 import { violation } from "./checkers/violation.ts";
 import { ApacheMember } from "./ensemble/apache-member.ts";
+import { holdCountsOf } from "./ensemble/hold-counts.ts";
 import { ServerNode } from "./ensemble/server-node.ts";
 import {
   BOTH_VOLUMES,
@@ -62,8 +63,6 @@ const BACKUP_RETRY_MS = 500;
 const MAX_EVENTS = 2_000_000;
 const PREPARE_MS = 60_000;
 const SLOWEST_MS = 9000;
-/** The most that `fastFailover` adds to the timeout of a session. */
-const LEASE_EXTENSION_MS = 3000;
 /** The time allowed for an election. After many failed elections, servers resend their votes only once a minute. */
 const ELECTION_MS = 120_000;
 /**
@@ -223,11 +222,10 @@ class SeedRun {
     };
   }
 
-  /** The longest time that a follower keeps serving after it loses contact with its leader. Leases make up for it. */
+  /** The longest time that a follower keeps serving after it loses contact with its leader. */
   get #leaderLagMs(): number {
     const { syncLimit, tickTimeMs } = this.#swarm;
-    const { servers, detectors } = this.#options;
-    return servers === 1 || detectors === "fastFailover" ? 0 : (syncLimit + 1) * tickTimeMs + this.#slowestMs;
+    return this.#options.servers === 1 ? 0 : (syncLimit + 1) * tickTimeMs + this.#slowestMs;
   }
 
   /** The longest time that a slow fsync from the fault phase can still delay work after the faults have ended. */
@@ -237,8 +235,10 @@ class SeedRun {
 
   /** After this time every session without a client has expired, and every server has logged that. */
   get #quietMs(): number {
-    const leaseMs = this.#options.detectors === "none" ? 0 : LEASE_EXTENSION_MS;
-    return longestSessionMs(this.#swarm) + leaseMs + 3 * this.#swarm.tickTimeMs + this.#slowestMs;
+    const { syncLimit, tickTimeMs } = this.#swarm;
+    // A new leader with `fastFailover` adds syncLimit to the timeout of every session.
+    const addedTicks = this.#detectors.hasFastFailover ? syncLimit : 0;
+    return longestSessionMs(this.#swarm) + (addedTicks + 3) * tickTimeMs + this.#slowestMs;
   }
 
   // --- Events during the run
@@ -253,7 +253,8 @@ class SeedRun {
     const { zxid, sessionId, type, effects } = txn;
     const done = effects.map(({ kind, path }) => `${kind} ${path}`).join(", ");
     const session = BigInt.asUintN(64, sessionId).toString(16);
-    this.#sim.trace.add(server, "commit", `0x${zxid.toString(16)} type ${type} of 0x${session} ${done}`.trimEnd());
+    const what = txn.isResumption ? "resumption" : `type ${type}`;
+    this.#sim.trace.add(server, "commit", `0x${zxid.toString(16)} ${what} of 0x${session} ${done}`.trimEnd());
     const holders = this.#servers.filter(({ highestZxid }) => highestZxid >= zxid).map(({ id }) => id);
     this.#memberships.checkCommit(server, zxid, holders);
     if (type === OpCode.closeSession && txn.cxid === 0) this.#workload.onSessionExpired(sessionId, { isLocal: false });
@@ -549,6 +550,7 @@ class SeedRun {
       ...this.#workload.counts(),
       committed: this.#committedHistory.transactions.length,
       faults: this.#nemesis.counts,
+      holds: holdCountsOf(this.#servers),
       trace: trace.lines,
     };
   }

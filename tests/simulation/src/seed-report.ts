@@ -1,5 +1,6 @@
 /** The input and the result of one simulation run. */
 import type { Violation } from "./checkers/violation.ts";
+import type { HoldCounts } from "./ensemble/hold-counts.ts";
 import type { NetworkChoice } from "./environment/network-choice.ts";
 import type { TraceLine } from "./environment/trace.ts";
 import type { DetectorsChoice } from "./faults/detectors.ts";
@@ -55,6 +56,7 @@ export interface SeedReport {
   readonly acknowledged: number;
   readonly committed: number;
   readonly faults: Readonly<Partial<Record<FaultKind | ReconnectFault, number>>>;
+  readonly holds: HoldCounts;
   /** Set only by the `reconnects` workload. */
   readonly coverage?: Coverage;
   readonly trace: readonly TraceLine[];

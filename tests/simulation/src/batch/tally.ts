@@ -1,3 +1,4 @@
+import { describeHolds, type HoldCounts } from "../ensemble/hold-counts.ts";
 import { failureReport, type Replay, replayCommand } from "../failure-report.ts";
 import { type Coverage, describeCoverage, emptyCoverage } from "../reconnects/coverage.ts";
 import type { SeedReport } from "../run-seed.ts";
@@ -20,6 +21,7 @@ export interface Tally {
   acknowledged: number;
   committed: number;
   readonly faults: Record<string, number>;
+  readonly holds: HoldCounts;
   readonly coverage: Coverage;
   readonly failures: Failure[];
 }
@@ -35,6 +37,7 @@ export function emptyTally(): Tally {
     acknowledged: 0,
     committed: 0,
     faults: {},
+    holds: {},
     coverage: emptyCoverage(),
     failures: [],
   };
@@ -69,6 +72,7 @@ export function tallyOf(report: SeedReport): Tally {
     acknowledged,
     committed,
     faults,
+    holds: report.holds,
     coverage: report.coverage ?? emptyCoverage(),
     failures,
   };
@@ -84,6 +88,7 @@ export function addTally(total: Tally, addend: Tally): void {
   total.acknowledged += addend.acknowledged;
   total.committed += addend.committed;
   addCounts(total.faults, addend.faults);
+  addCounts(total.holds, addend.holds);
   addCounts(total.coverage, addend.coverage);
   total.failures.push(...addend.failures);
 }
@@ -118,6 +123,7 @@ export function describeTally(tally: Tally, seconds: number): string {
     `simulated        ${(simulatedMs / HOUR_MS).toFixed(2)} hours, ${count(events)} events`,
     `calls            ${count(operations)}, of which ${count(acknowledged)} succeeded; ${count(committed)} transactions committed`,
     `faults           ${count(total)}: ${faultCounts.map(([kind, times]) => `${count(times)} ${kind}`).join(", ") || "none"}`,
+    ...describeHolds(tally.holds),
     ...describeCoverage(tally.coverage),
     `violations       ${count(failures.length)}`,
   ];

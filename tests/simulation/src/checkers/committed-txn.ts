@@ -1,4 +1,4 @@
-import { ErrorCode, OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
+import { ErrorCode, isResumption, OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
 
 export type Effect =
   | { readonly kind: "create"; readonly path: string; readonly data: string; readonly owner: bigint }
@@ -17,6 +17,8 @@ export interface CommittedTxn {
   readonly effects: readonly Effect[];
   /** The code of an error transaction, or of the part that made a multi fail. Otherwise OK. */
   readonly errorCode: number;
+  /** Whether this is the leader's record that the session was resumed, which belongs to no request. */
+  readonly isResumption: boolean;
   /** The ephemeral nodes that a closeSession lists for deletion. */
   readonly deletedEphemerals: readonly string[];
   /** The tree digest after this transaction, from the first server that applied it. Null while unknown. */
@@ -30,7 +32,8 @@ export function committedFrom(txn: Txn, digest: bigint | null, atMs: number): Co
   const { body } = txn;
   const deletedEphemerals = body.type === OpCode.closeSession ? [...body.paths2Delete] : [];
   const effects = effectsOf(body, sessionId);
-  return { zxid, sessionId, cxid, type, time, effects, errorCode: errorCodeOf(body), deletedEphemerals, digest, atMs };
+  const outcome = { effects, errorCode: errorCodeOf(body), isResumption: isResumption(txn), deletedEphemerals };
+  return { zxid, sessionId, cxid, type, time, ...outcome, digest, atMs };
 }
 
 function errorCodeOf(body: TxnBody): number {

@@ -8,6 +8,7 @@ import {
   unlimitedMemory,
 } from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
+import type { ServerStats } from "@vivarium/server/internal/metrics";
 import type { RunningServer, ServerEvent } from "@vivarium/server/internal/service";
 import { loadConfig, loadEnsembleModule, type QuorumPeer, startServer } from "@vivarium/server/internal/startup";
 import {
@@ -97,6 +98,8 @@ export class ServerNode {
   starts = 0;
   /** The events of all of this server's processes, oldest first. */
   readonly events: ServerEvent[] = [];
+  /** The statistics of each of this server's processes that has served. */
+  readonly allStats = new Set<ServerStats>();
   /** The simulated time of the latest start. */
   startedMs = 0;
   /** What the simulator has done to this server or its files, and what may therefore raise an alarm. */
@@ -462,6 +465,7 @@ export class ServerNode {
     const requiredUpTo = this.#isStandalone ? Number.POSITIVE_INFINITY : role === "leader" ? makeZxid(epoch + 1, 0) : 0;
     this.#serving = true;
     this.#role = role ?? null;
+    this.allStats.add(this.running.server.stats);
     this.#view.recordServingStart(this.running.server.tree, { requiredUpTo });
   }
 

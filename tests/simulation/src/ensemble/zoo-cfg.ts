@@ -35,6 +35,7 @@ export function longestSessionMs({ tickTimeMs, longestSession }: SwarmOptions): 
 /** Generates the zoo.cfg of a simulated server. */
 export function zooCfg(id: number, swarm: SwarmOptions): string {
   const { servers, observers, tickTimeMs, snapCount, preAllocKb, compression, flushDelayMs, outstandingLimit } = swarm;
+  const { settings, memberWithoutHold } = swarm.knobs;
   const lines = [
     `dataDir=/data`,
     ...(swarm.hasLogVolume ? ["dataLogDir=/logs"] : []),
@@ -49,7 +50,9 @@ export function zooCfg(id: number, swarm: SwarmOptions): string {
     `maxClientCnxns=0`,
     // A duplicate session client computes the password of the session that it takes over.
     "session.generateSecret=false",
-    ...Object.entries(swarm.knobs.settings).map(([name, value]) => `${name}=${value}`),
+    ...Object.entries({ ...settings, ...(id === memberWithoutHold && { connectionHoldMs: 0 }) }).map(
+      ([name, value]) => `${name}=${value}`,
+    ),
     ...(compression === "" ? [] : [`snapshot.compression.method=${compression}`]),
     ...(swarm.localSessions ? ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"] : []),
     ...(swarm.readers > 0 ? ["readonlymode.enabled=true"] : []),

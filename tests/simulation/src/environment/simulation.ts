@@ -35,6 +35,7 @@ export type StreamName =
   | "incidents"
   | "liveness"
   | "losses"
+  | "holds"
   | "apache";
 
 /** The environment of a simulation: time, network, randomness and the trace. */

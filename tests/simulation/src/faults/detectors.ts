@@ -39,6 +39,11 @@ export class Detectors {
     this.#writeMs = 3 * this.#pingMs + 2 * syncMs.toMs + flushDelayMs;
   }
 
+  /** Whether any server of the run may have `fastFailover`. */
+  get hasFastFailover(): boolean {
+    return this.#choice === "fastFailover" || this.#choice === "random";
+  }
+
   /** Returns the failure detector lines for the zoo.cfg of one server. */
   ofServer(name: string): string[] {
     const lines = DETECTOR_TARGETS.flatMap((target) => {

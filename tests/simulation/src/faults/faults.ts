@@ -56,6 +56,8 @@ export const FILE_FAULTS = [
 const INCIDENTS = [
   /** A server fails right after LEADERINFO, NEWLEADER or TRUNC has been delivered. */
   "aimedFault",
+  /** The leader hands over, is killed, or loses its connections to the other servers, which hold those of their clients. */
+  "leaderChange",
   /** A minority of the servers is partitioned from the others, together with some of the clients. */
   "zonePartition",
   /** A disk temporarily completes no operation. */

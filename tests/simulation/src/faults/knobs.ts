@@ -12,6 +12,8 @@ export interface Knobs {
   readonly settings: Readonly<Record<string, number>>;
   /** The length of the committed log in memory. */
   readonly commitLogCount?: number;
+  /** The id of the member that has `connectionHoldMs=0`. If it votes, no member holds connections. */
+  readonly memberWithoutHold?: number;
 }
 
 export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
@@ -51,12 +53,16 @@ const LARGE_TXN_COUNTS = [1, 1, 2];
 /** A simulated tree is small, so only high ratios delay a snapshot by many rolls of the log. */
 const SNAP_LOG_RATIOS = [0.55, 2, 10];
 
+/** No hold, one that only a handover fits into, one that ends during most elections, and one that sessions limit. */
+const CONNECTION_HOLDS_MS = [0, 50, 250, 250, 60_000, 60_000, 60_000];
+const MEMBER_WITHOUT_HOLD_SHARE = 1 / 6;
+
 const COMMIT_LOG_COUNTS = [1, 2, 5, 20];
 
 /** The possible probabilities of changing each knob. Each run picks one, so some runs keep all defaults. */
 const SHARES = [0, 0.5, 0.75, 0.75];
 
-export function drawKnobs(rng: Rng): Knobs {
+export function drawKnobs(rng: Rng, memberCount: number): Knobs {
   const share = rng.pick(SHARES);
   const draw = (table: Readonly<Record<string, readonly number[]>>): Record<string, number> =>
     Object.fromEntries(
@@ -69,8 +75,13 @@ export function drawKnobs(rng: Rng): Knobs {
     ? { whileBusyCount: rng.pick(LARGE_TXN_COUNTS), decodedPathCount: rng.pick(LARGE_TXN_COUNTS) }
     : {};
   // Drawn last, so that the other knobs of a seed keep their values.
-  const schedule = draw({ snapLogRatio: SNAP_LOG_RATIOS });
-  return { ...knobs, sizes: { ...knobs.sizes, ...largeTxns }, settings: { ...knobs.settings, ...schedule } };
+  const settings = draw({ snapLogRatio: SNAP_LOG_RATIOS, connectionHoldMs: CONNECTION_HOLDS_MS });
+  return {
+    ...knobs,
+    sizes: { ...knobs.sizes, ...largeTxns },
+    settings: { ...knobs.settings, ...settings },
+    ...(rng.chance(share * MEMBER_WITHOUT_HOLD_SHARE) && { memberWithoutHold: rng.between(1, memberCount) }),
+  };
 }
 
 export function describeKnobs({ sizes, settings, ...others }: Knobs): string {

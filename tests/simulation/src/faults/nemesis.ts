@@ -231,6 +231,8 @@ export class Nemesis {
         );
       case "aimedFault":
         return this.#aimAtPhase();
+      case "leaderChange":
+        return this.#changeLeader();
       case "hungDisk":
         return this.#hangDisk(this.#incidentRng.pick(this.#servers));
       case "allDisksFull":
@@ -272,6 +274,17 @@ export class Nemesis {
     });
     const leader = this.#servers.find(({ role }) => role === "leader");
     if (leader !== undefined && rng.chance(0.5)) this.#restart(leader);
+    return true;
+  }
+
+  #changeLeader(): boolean {
+    const leader = this.#servers.find(({ role }) => role === "leader");
+    if (leader === undefined) return false;
+    const resetConnections = (): void => {
+      this.#traceFault(leader.name, "loses its connections to the other servers");
+      for (const other of this.#servers) if (other !== leader) this.#sim.network.reset(leader.machine, other.machine);
+    };
+    this.#incidentRng.pick([() => this.#restart(leader), () => this.#kill(leader), resetConnections])();
     return true;
   }
 

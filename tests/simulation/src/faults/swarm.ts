@@ -105,6 +105,7 @@ const ENDING_SHARE = 1 / 2;
 /** The share of ensemble runs with local sessions. */
 const LOCAL_SESSIONS_SHARE = 1 / 4;
 const READERS_SHARE = 1 / 4;
+const LEADER_CHANGES_SHARE = 1 / 3;
 /** The share of long runs when the size is "mixed". */
 const LONG_SHARE = 1 / 64;
 /** The share of runs in which each of the `PROGRAM_FAULTS` is enabled. */
@@ -168,11 +169,28 @@ export function drawSwarm(
   // An error injected into the archiving code is fatal, and would terminate the simulator's own process.
   if (faults.internalError !== undefined) delete faults.backup;
   const ending = drawEnding(sim.rng("mistake"), servers, faults);
-  const knobs = drawKnobs(sim.rng("knobs"));
-  const drawn = { ...swarm, ...NO_INCIDENTS, faults, ending, localSessions, readers, knobs };
+  const knobs = drawKnobs(sim.rng("knobs"), servers + swarm.observers);
+  const plain = { ...swarm, ...NO_INCIDENTS, faults, ending, localSessions, readers, knobs };
+  const drawn = withLeaderChanges(sim.rng("holds"), plain);
   if (workload !== "calls") return forRecipes(sim, drawn);
   const complete = withLostWrites(sim.rng("losses"), withIncidents(sim.rng("incidents"), drawn));
   return { ...complete, apacheMember: drawApacheRole(sim.rng("apache"), drawn) };
+}
+
+/**
+ * Adds leader changes to some ensemble runs. A hold lasts at most a third of the session timeout, so these runs also get
+ * their longest sessions and fast elections. In the others, most holds time out.
+ */
+function withLeaderChanges(rng: Rng, swarm: SwarmOptions): SwarmOptions {
+  const { servers, faults, chaosMs, knobs } = swarm;
+  if (servers === 1 || !rng.chance(LEADER_CHANGES_SHARE)) return swarm;
+  return {
+    ...swarm,
+    clients: Math.max(3, swarm.clients),
+    sessionTimeoutMs: swarm.longestSession * swarm.tickTimeMs,
+    faults: { ...faults, leaderChange: chaosMs / rng.between(3, 8) },
+    knobs: { ...knobs, sizes: { ...knobs.sizes, finalizeWaitMs: rng.pick([5, 40]) } },
+  };
 }
 
 /** Faults that destroy data too. Together with `lostWrites`, they could destroy the last copy of a write. */

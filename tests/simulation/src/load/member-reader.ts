@@ -8,8 +8,6 @@ import type { ServerNode } from "../ensemble/server-node.ts";
 
 /** The interval between reads, and the time within which a member must answer each of them. */
 export const READ_MS = 500;
-/** How long a member that has no lease may still pass its readiness check. */
-const UNREPORTED_MS = 4000;
 
 export interface MemberReaderOptions {
   readonly server: ServerNode;
@@ -21,11 +19,6 @@ export interface MemberReaderOptions {
 
 /** Checks that a member keeps serving: its client keeps a lock and gets prompt answers, and `/readyz` passes. */
 export class MemberReader {
-  /**
-   * Set while replication queues with `fastFailover`. A member may then stop serving, but it must fail `/readyz`. See
-   * "A member that is behind" in docs/internals/fast-failover.md.
-   */
-  mayLackLease = false;
   readonly #options: MemberReaderOptions;
   readonly #probes: Probes;
   #silentMs = 0;
@@ -44,7 +37,7 @@ export class MemberReader {
   }
 
   async #keepReading(): Promise<void> {
-    const { zk, clock, server, report } = this.#options;
+    const { zk, clock } = this.#options;
     for (;;) {
       this.#silentMs += READ_MS;
       zk.exists("/").then(
@@ -55,18 +48,13 @@ export class MemberReader {
       );
       await new Promise<void>((resolve) => clock.setTimer(READ_MS, resolve));
       const problems = Object.values(await this.#probes.ready()).filter((problem) => problem !== null);
-      const silence = `it has answered no read for ${this.#silentMs} ms`;
-      if (this.#silentMs > 0) this.#onOutage(silence);
+      if (this.#silentMs > 0) this.#onOutage(`it has answered no read for ${this.#silentMs} ms`);
       if (problems.length > 0) this.#onOutage(problems.join("; "));
-      else if (this.#silentMs >= UNREPORTED_MS) {
-        report(violation("a member that does not serve is not ready", `${server.name}: ${silence}`, server.name));
-      }
     }
   }
 
   #onOutage(problem: string): void {
     const { server, report } = this.#options;
-    if (this.mayLackLease) return;
     report(violation("a connected member keeps serving", `${server.name}: ${problem}`, server.name));
   }
 }

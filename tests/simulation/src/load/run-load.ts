@@ -3,6 +3,7 @@ import { errorMessage, errorStack } from "@vivarium/core/base";
 import { type Load, LoadRun, RECIPE_LOADS, SITES } from "@vivarium/test-support/load";
 import { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
+import { holdCountsOf } from "../ensemble/hold-counts.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, clientAddress, operatorAddress, readerAddress, writerAddress } from "../ensemble/zoo-cfg.ts";
 import { Machine } from "../environment/machine.ts";
@@ -24,8 +25,6 @@ const FSYNC = { fromMs: 0.5, toMs: 2 };
 /** How far a burst of writes puts a member behind. It stays below `syncLimit`, so the member stays connected. */
 const BACKLOG = { fromMs: 3000, toMs: 7000 };
 const BURST_WRITE_BYTES = 32 * 1024;
-/** The time for members that have caught up to renew their leases, and for their clients to reconnect. */
-const LEASE_RECOVERY_MS = 2000;
 
 /**
  * Runs one seed of the `load` workload, which injects no faults. Three clients keep one recipe busy, and their work must
@@ -42,7 +41,6 @@ class LoadSeed {
   readonly #timeline: Timeline;
   readonly #history = new CommittedHistory((found) => this.#timeline.report(found));
   readonly #servers: readonly ServerNode[];
-  readonly #readers: MemberReader[] = [];
   #completed = 0;
   #stack = "";
 
@@ -116,9 +114,7 @@ class LoadSeed {
   #startReader(server: ServerNode): Promise<void> {
     const machine = this.#boot(`r${server.id}`, readerAddress(server.id));
     const zk = this.#connect(machine, server);
-    const reader = new MemberReader({ server, zk, clock: machine.clock, report: this.#history.report });
-    this.#readers.push(reader);
-    return reader.start();
+    return new MemberReader({ server, zk, clock: machine.clock, report: this.#history.report }).start();
   }
 
   async #runRecipe(leader: ServerNode, writer: ZooKeeper): Promise<void> {
@@ -170,8 +166,6 @@ class LoadSeed {
     if (bytesPerMs === undefined) return;
     const backlogMs = this.#sim.rng("workload").ms(BACKLOG.fromMs, BACKLOG.toMs);
     trace.add("-", "phase", `a burst of writes fills the narrow link for ${backlogMs} ms`);
-    const hasLeases = this.#servers.some(({ config }) => config.fastFailover);
-    for (const reader of this.#readers) reader.mayLackLease = hasLeases;
     const data = "x".repeat(BURST_WRITE_BYTES);
     const writes = Array.from({ length: (backlogMs * bytesPerMs) / data.length }, () => writer.setData("/app", data));
     await this.#timeline.waitFor("a client writes a burst", Promise.all(writes));
@@ -179,8 +173,6 @@ class LoadSeed {
     await this.#timeline.until("every member catches up", 2 * backlogMs, () =>
       this.#servers.every(({ highestZxid }) => highestZxid >= zxid),
     );
-    if (hasLeases) await this.#timeline.advance(LEASE_RECOVERY_MS);
-    for (const reader of this.#readers) reader.mayLackLease = false;
     await this.#timeline.advance(2 * READ_MS);
   }
 
@@ -200,6 +192,7 @@ class LoadSeed {
       acknowledged: this.#completed,
       committed: this.#history.transactions.length,
       faults: {},
+      holds: holdCountsOf(this.#servers),
       trace: trace.lines,
     };
   }

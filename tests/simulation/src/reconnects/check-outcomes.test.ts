@@ -26,7 +26,15 @@ function violatedRules(sent: Pick<Transmission, "xid" | "committedZxid" | "reply
   const defaults = { sessionId: SESSION, cxid: 0, type: OpCode.create, time: 0, errorCode: ErrorCode.OK, atMs: 0 };
   for (const txn of LOG) {
     const after: Zxid = history.lastZxid;
-    const complete = { ...defaults, effects: [], deletedEphemerals: [], digest: null, zxid: after + 1, ...txn };
+    const complete = {
+      ...defaults,
+      effects: [],
+      deletedEphemerals: [],
+      digest: null,
+      isResumption: false,
+      zxid: after + 1,
+      ...txn,
+    };
     history.recordApplied("s1", complete, after);
   }
   const ended = (outcome: Outcome) => ({

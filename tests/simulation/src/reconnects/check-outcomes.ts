@@ -144,8 +144,12 @@ class OutcomeChecker {
     if (sent === undefined || sent.connection !== later.transmissions.at(-1)?.connection) return false;
     if (this.#rules.mayThrottle) return true;
     return this.#history.transactions.some(
-      ({ sessionId, zxid, effects }) =>
-        sessionId === sent.sessionId && zxid > sent.committedZxid && zxid < txn.zxid && effects.length === 0,
+      ({ sessionId, zxid, effects, isResumption }) =>
+        sessionId === sent.sessionId &&
+        zxid > sent.committedZxid &&
+        zxid < txn.zxid &&
+        effects.length === 0 &&
+        !isResumption,
     );
   }
 

@@ -13,7 +13,13 @@ const SERVER_FAULTS = [
   "freeze",
   "duplicateSession",
 ] as const;
-const ENSEMBLE_FAULTS = ["slowLearner", "learnerReset", "leaderIsolation", "rejoinUnderLoad"] as const;
+const ENSEMBLE_FAULTS = [
+  "slowLearner",
+  "learnerReset",
+  "leaderIsolation",
+  "rejoinUnderLoad",
+  "lateRequestsInNextTerm",
+] as const;
 
 export type ReconnectFault = (typeof CONNECTION_FAULTS | typeof SERVER_FAULTS | typeof ENSEMBLE_FAULTS)[number];
 
@@ -32,6 +38,8 @@ export interface Plan {
   readonly isFullyCovered: boolean;
   /** The ids of the servers with `extensionsEnabled=false`. */
   readonly withoutExtensions: readonly number[];
+  /** The ids of the servers with `connectionHoldMs=0`. */
+  readonly withoutHold: readonly number[];
   /** Lines for every server's zoo.cfg. */
   readonly settings: readonly string[];
   readonly commitLogCount: number | undefined;
@@ -74,7 +82,9 @@ export function drawPlan(rng: Rng, voters: number): Plan {
     rounds: Array.from({ length: rng.between(3, 5) }, () => rng.pick(sometimes(0.4) ? chosen : CONNECTION_FAULTS)),
     isFullyCovered,
     withoutExtensions: isEnsemble && sometimes(0.12) ? [rng.pick(ids)] : [],
+    withoutHold: isEnsemble && rng.chance(0.1) ? [rng.pick(ids)] : [],
     settings: [
+      ...(isEnsemble && rng.chance(0.2) ? [`connectionHoldMs=${rng.pick([0, 20, 100])}`] : []),
       ...(observers > 0 && sometimes(0.6) ? ["observerMasterPort=2191"] : []),
       ...(needsSnapshots ? ["snapshotSizeFactor=-1"] : []),
       ...(snapshotsOften ? ["snapCount=20"] : []),
@@ -118,7 +128,7 @@ export function mayThrottle({ settings }: Plan): boolean {
 }
 
 /** Generates the zoo.cfg of server `id`. */
-export function configOf(id: number, { voters, observers, settings, withoutExtensions }: Plan): string {
+export function configOf(id: number, { voters, observers, settings, withoutExtensions, withoutHold }: Plan): string {
   const lines = [
     "dataDir=/data",
     `clientPort=${CLIENT_PORT}`,
@@ -131,6 +141,7 @@ export function configOf(id: number, { voters, observers, settings, withoutExten
     ...(id > voters ? ["peerType=observer", "observer.election.DelayMs=10"] : []),
     ...(withoutExtensions.includes(id) ? ["extensionsEnabled=false"] : []),
     ...settings,
+    ...(withoutHold.includes(id) ? ["connectionHoldMs=0"] : []),
   ];
   for (let member = 1; voters > 1 && member <= voters + observers; member++)
     lines.push(`server.${member}=${serverAddress(member)}:2888:3888${member > voters ? ":observer" : ""}`);

@@ -48,7 +48,11 @@ export class ReconnectFaults {
 
   /** Draws a time of up to `commits` times the duration of a write. */
   drawMs(commits: number): number {
-    return this.#rng.ms(0, commits * (4 * this.#plan.latencyMs + this.#plan.syncMs));
+    return this.#rng.ms(0, commits * this.#commitMs);
+  }
+
+  get #commitMs(): number {
+    return 4 * this.#plan.latencyMs + this.#plan.syncMs;
   }
 
   after(delayMs: number, step: () => void): void {
@@ -107,6 +111,9 @@ export class ReconnectFaults {
         break;
       case "leaderIsolation":
         soon(() => this.#isolateLeader());
+        break;
+      case "lateRequestsInNextTerm":
+        this.#delayRequestsUntilNextTerm(victim);
         break;
       case "rejoinUnderLoad":
         this.#rejoinUnderLoad(victim);
@@ -168,6 +175,18 @@ export class ReconnectFaults {
     this.#partition(server, this.drawMs(14), { isTwoWay: false });
     victim.connection?.loseReplies(this.drawMs(1));
     if (this.#rng.chance(0.5)) this.#interruptResolution(victim);
+  }
+
+  /** The client moves and writes. The leader then changes, and only after that do the requests reach the old connection. */
+  #delayRequestsUntilNextTerm(victim: ReconnectingClient): void {
+    const movedMs = 8 * this.#commitMs;
+    const changeMs = 2 * movedMs;
+    const lateMs = changeMs + this.drawMs(24);
+    victim.connection?.delayRequests({ lostMs: 0, lateMs });
+    this.after(movedMs, () => victim.burst(2));
+    this.after(changeMs, () => (this.#rng.chance(0.5) ? this.#leader.stop() : this.#takeDown(this.#leader, "kill")));
+    // The next round must not write before them, or the session would already have an owner.
+    this.after(lateMs + this.#commitMs, () => {});
   }
 
   #isolateLeader(): void {

@@ -29,6 +29,7 @@ test(`${SEEDS} seeds have no wrong outcome or event, and resolve and replay enou
     addTally(tally, tallyOf(await runReconnects({ seed, servers: seed % 4 === 0 ? 1 : 3 })));
   assert.equal(tally.failures[0]?.story, undefined);
   assert.equal(coverageProblem(tally.coverage), null);
+  assert.ok((tally.holds.kept ?? 0) > 0, "no connection was kept through a leader change");
   for (const [name, count] of Object.entries(tally.coverage)) assert.ok(count > 0, `no run has covered "${name}"`);
 });
 

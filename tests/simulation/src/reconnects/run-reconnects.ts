@@ -5,6 +5,7 @@ import type { CommittedTxn } from "../checkers/committed-txn.ts";
 import { LeaderChecker } from "../checkers/leaders.ts";
 import { hex } from "../checkers/model.ts";
 import { type Violation, violation } from "../checkers/violation.ts";
+import { holdCountsOf } from "../ensemble/hold-counts.ts";
 import { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, serverAddress } from "../ensemble/zoo-cfg.ts";
 import { Simulation } from "../environment/simulation.ts";
@@ -213,6 +214,7 @@ class ReconnectsRun {
       acknowledged: calls.filter(({ completion }) => completion?.outcome.kind === "succeeded").length,
       committed: this.#history.transactions.length,
       faults: this.#faults.counts,
+      holds: holdCountsOf(this.#servers),
       coverage: coverageOf(this.#clients),
       trace: trace.lines,
     };

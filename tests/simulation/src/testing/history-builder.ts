@@ -48,6 +48,7 @@ export class HistoryBuilder {
       effects: [],
       deletedEphemerals: [],
       errorCode: 0,
+      isResumption: false,
       digest: BigInt(zxid),
       atMs: this.#nowMs,
       ...overrides,

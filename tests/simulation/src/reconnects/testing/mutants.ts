@@ -1,4 +1,4 @@
-/** Variants of write resolution and watch replay that each lack one safety rule. */
+/** Variants of write resolution, watch replay and held connections that each lack one safety rule. */
 import type { Edit } from "@vivarium/test-support/mutants";
 import type { Plan, ReconnectFault } from "../plan.ts";
 
@@ -25,6 +25,7 @@ interface Mutant {
 const FENCE = "extensions/stream-fence.ts";
 const OUTCOMES = "extensions/outcome-history.ts";
 const EVENTS = "extensions/event-history.ts";
+const CONNECTION = "connections/client-connection.ts";
 const RESOLVER = "client/extensions/write-resolver.ts";
 const RESOLUTION_PLAN = "client/extensions/resolution-plan.ts";
 const POSITION = "client/watch-position.ts";
@@ -49,6 +50,7 @@ function only(faults: readonly ReconnectFault[], more: Partial<Plan> = {}): Part
     clientServers: [],
     hasSlowElections: false,
     withoutExtensions: [],
+    withoutHold: [],
     settings: [],
     sessionTimeoutMs: 60_000,
     cancelShare: 0,
@@ -112,6 +114,32 @@ export const MUTANTS: readonly Mutant[] = [
     servers: 1,
     plan: only(["kill"]),
     fails: WRONG_EVENTS,
+  },
+  // --- Held connections
+  {
+    bug: "a held connection drops its events",
+    mutations: [{ file: CONNECTION, from: "this.#heldEvents.push(event.packet)", to: "undefined" }],
+    servers: 3,
+    plan: only(["leaderKill"]),
+    fails: WRONG_EVENTS,
+  },
+  {
+    bug: "a connection is held although it has a request in progress",
+    mutations: [
+      { file: CONNECTION, from: "pending.length === 0", to: "true", after: " && !isAuthenticating" },
+      { file: CONNECTION, before: "invariant(", from: "pending.length === 0", to: "true" },
+    ],
+    servers: 3,
+    plan: only(["leaderKill"]),
+    fails: /the system makes progress/,
+  },
+  {
+    bug: "a connection continues although its session has moved",
+    mutations: [{ file: CONNECTION, from: "this.latestResumptionZxid > this.resumptionZxid", to: "false" }],
+    servers: 3,
+    // A write stream would refuse the late writes too.
+    plan: only(["lateRequestsInNextTerm"], { withoutExtensions: [1, 2, 3] }),
+    fails: /writes keep their order/,
   },
   // --- The client's resolution
   {
