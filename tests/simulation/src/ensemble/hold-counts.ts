@@ -4,7 +4,7 @@ import type { NotKeptReason, ServerStats } from "@vivarium/server/internal/metri
 export type HoldCounts = Partial<Record<"kept" | NotKeptReason, number>>;
 
 /** The lowest acceptable share of kept connections in a batch. It exists so that closing every connection fails. */
-const MIN_KEPT_SHARE = 0.05;
+const MIN_KEPT_SHARE = 0.02;
 /** The number of connections below which the share is not meaningful. */
 const MIN_SAMPLES = 1000;
 

@@ -178,8 +178,8 @@ export function drawSwarm(
 }
 
 /**
- * Adds leader changes to some ensemble runs. A hold lasts at most a third of the session timeout, so these runs also get
- * their longest sessions and fast elections. In the others, most holds time out.
+ * Adds leader changes to some ensemble runs. Only an idle connection is held, and for at most a third of its session
+ * timeout. These runs therefore also get clients that pause, their longest sessions, and fast elections.
  */
 function withLeaderChanges(rng: Rng, swarm: SwarmOptions): SwarmOptions {
   const { servers, faults, chaosMs, knobs } = swarm;
@@ -187,6 +187,7 @@ function withLeaderChanges(rng: Rng, swarm: SwarmOptions): SwarmOptions {
   return {
     ...swarm,
     clients: Math.max(3, swarm.clients),
+    thinkMs: Math.max(100, swarm.thinkMs),
     sessionTimeoutMs: swarm.longestSession * swarm.tickTimeMs,
     faults: { ...faults, leaderChange: chaosMs / rng.between(3, 8) },
     knobs: { ...knobs, sizes: { ...knobs.sizes, finalizeWaitMs: rng.pick([5, 40]) } },
