@@ -31,7 +31,10 @@ export function checkReads(
   const states: ReadStates = new Map();
   for (const session of history.sessions) {
     const reader = new SessionReader(committedHistory, txnByOperation, states, options);
-    for (const operation of session.operations) reader.check(operation);
+    for (const operation of session.operations) {
+      reader.check(operation);
+      reader.checkSessionIsOpen(operation);
+    }
   }
   return states;
 }
@@ -85,6 +88,15 @@ class SessionReader {
       default:
         this.#minZxid = Math.max(this.#minZxid, this.#txnByOperation.get(operation)?.zxid ?? 0);
     }
+  }
+
+  /** A server that has applied the end of a session serves it no longer, even if it applied that between two terms. */
+  checkSessionIsOpen(operation: Operation): void {
+    const { id, name } = operation.session;
+    const closedAt = this.#committedHistory.model.sessions.get(id)?.closedAt ?? null;
+    if (operation.outcome !== "ok" || closedAt === null || this.#minZxid < closedAt) return;
+    const message = `${describeOperation(operation)} reflects 0x${zxidHex(closedAt)}, which closed its session`;
+    this.#committedHistory.report(violation("a closed session is not served", message, name));
   }
 
   #hasChildren({ path, children }: Operation, zxid: Zxid): boolean {

@@ -377,6 +377,15 @@ const histories: readonly {
     },
   },
   {
+    name: "a session is served after a sync that covers its end",
+    violated: ["a closed session is not served"],
+    build: ({ builder, sessionA, sessionB }) => {
+      builder.commit(4, { sessionId: 2n, type: OpCode.closeSession });
+      builder.getData(sessionA, "/a");
+      builder.call(sessionB, { kind: "sync" });
+    },
+  },
+  {
     name: "a closeSession that does not delete one of the session's ephemeral nodes",
     violated: ["closing a session deletes its ephemerals"],
     build: ({ builder, sessionB }) => {
