@@ -35,7 +35,8 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3911", "ZOOKEEPER-2678", "ZOOKEEPER-3023", "ZOOKEEPER-4646"],
     title: "a follower loses power after its leader starts serving a transaction that only the leader had logged",
     async run() {
-      const cluster = await SimulatedCluster.open();
+      // A logged resumption would make the read wait for the follower's disk.
+      const cluster = await SimulatedCluster.open({ config: () => ["connectionHoldMs=0"] });
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/logged-alone");

@@ -239,7 +239,8 @@ export const scenarios: readonly Scenario[] = [
     title: "an empty server joins a leader that no longer has the first transactions in memory",
     setupEdits: [shortCommittedLog],
     async run() {
-      const cluster = await SimulatedCluster.open();
+      // Logged resumptions would displace the writes from the short committed log.
+      const cluster = await SimulatedCluster.open({ config: () => ["connectionHoldMs=0"] });
       const [s1, s2, s3] = cluster.firstThree;
       await cluster.writeMany(s2, "/before", 3);
       cluster.kill(s1, s2, s3);
