@@ -120,6 +120,33 @@ test("a leader that a reconfig replaces keeps its own clients, and the named fol
   await started.ensemble.end();
 });
 
+test("a shutdown does not wait longer than usual for a silent follower that a reconfig has named", async () => {
+  const started = await start({ servers: 5, settings: RECONFIG });
+  const { ensemble, leader, second } = started;
+  leader.onApplied = () => ensemble.isolate(second);
+  await move(started);
+  await ensemble.run(300);
+  let hasStopped = false;
+  void leader.peer.stop({ transferLeadership: true }).then(() => (hasStopped = true));
+  await ensemble.until("the leader has stopped", () => hasStopped, 750);
+  await untilNextLeader(started);
+  await ensemble.end();
+});
+
+test("a write that follows a pending reconfig which names the leader succeeds during a shutdown", async () => {
+  const started = await start({ settings: RECONFIG });
+  const { ensemble, first } = started;
+  const client = await ensemble.client(first, SESSION);
+  for (const { disk } of ensemble.members) disk.syncDelayMs = 60;
+  await move(started);
+  await ensemble.settle();
+  client.send(setData("/n", "x"));
+  await ensemble.settle();
+  await stop(started);
+  assert.deepEqual(summarizePackets(client.take()), ["#1 OK"]);
+  await ensemble.end();
+});
+
 test("a follower takes writes again if the handover that it was told of does not happen", async () => {
   const { ensemble, leader, first } = await start({ latencyMs: 3 });
   const client = await ensemble.client(first, SESSION);

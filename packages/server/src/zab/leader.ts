@@ -291,8 +291,7 @@ export class Leader {
       case "sync":
         return this.#sync(input.link, input.id);
       case "transfer":
-        if (!this.isActive) return this.#stepDown(SHUTTING_DOWN);
-        return this.#beginHandover({ named: undefined, timeoutMs: input.timeoutMs });
+        return this.#shutDown(input.timeoutMs);
       case "drained":
         if (this.#handover?.drain) this.#handover.drain.isLeaderDrained = true;
         return;
@@ -441,7 +440,7 @@ export class Leader {
    */
   #commitMembership({ zxid, entry }: LogEntry): void {
     const { id, membership } = this.#options;
-    const canHandOver = this.#succession.isLeaderOnlyChange && this.#handover === null && this.#drainTimeoutMs > 0;
+    const canHandOver = this.#succession.isLeaderOnlyChange && this.#drainTimeoutMs > 0;
     const successor = this.#succession.choose(zxid, this.#nowMs);
     this.#lastChange = zxid;
     this.#reconnectingUntilMs = this.#nowMs + this.#options.tickTimeMs;
@@ -455,6 +454,14 @@ export class Leader {
 
   get #drainTimeoutMs(): number {
     return this.#options.drainTimeoutMs?.() ?? 0;
+  }
+
+  /** Starts a handover, or takes over the one that a reconfig has started. */
+  #shutDown(timeoutMs: number): void {
+    if (!this.isActive) return this.#stepDown(SHUTTING_DOWN);
+    if (this.#handover === null) return this.#beginHandover({ named: undefined, timeoutMs });
+    this.#handover = { ...this.#handover, named: undefined, timeoutMs };
+    if (this.#transfer !== null) this.#transfer = this.#beginTransfer(this.#handover);
   }
 
   /** Starts a handover, unless one is in progress. */
