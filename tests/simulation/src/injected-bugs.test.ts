@@ -44,14 +44,14 @@ const cases: readonly Case[] = [
   },
   {
     disabledRules: ["noAckBeforeNewLeader"],
-    from: 33,
+    from: 73,
     options: { runSize: "short", members: "fixed" },
     isSuitable: ({ thinkMs }) => thinkMs === 10,
   },
   { disabledRules: ["keepUncommittedAtNewLeader"], from: 14 },
   {
     disabledRules: ["syncJoinsCommittedLog"],
-    from: 7777,
+    from: 11382,
     options: { servers: 5, runSize: "short", members: "fixed" },
     // The bug needs a learner that catches up and then becomes leader without a restart, while another learner is still
     // behind.
@@ -63,7 +63,7 @@ const cases: readonly Case[] = [
       thinkMs <= 30 &&
       tickTimeMs === 100,
   },
-  { disabledRules: ["forwardFromDecision", "continuity"], from: 102 },
+  { disabledRules: ["forwardFromDecision", "continuity"], from: 103 },
   {
     disabledRules: ["foreignHistoryStaysOut"],
     from: 9,

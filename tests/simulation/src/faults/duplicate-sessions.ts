@@ -8,14 +8,17 @@ import { runSeed } from "../run-seed.ts";
 import type { Scenario } from "../scenarios/scenario.ts";
 
 const SEEDS = 30;
+const SEARCH_SEEDS = 300;
 
 export const scenarios: readonly Scenario[] = [
   {
     about: ["reply-of-another-request"],
     title: "duplicate connections of one session each get their own replies under faults",
-    async run() {
-      for (let seed = 1; seed <= SEEDS; seed++) {
-        const report = await runSeed({ seed, servers: 3, runSize: "short", forcedFaults: ["duplicateSession"] });
+    async run(expected) {
+      // A logged resumption waits for the session's earlier writes, which leaves few for the duplicate's to collide with.
+      const options = { servers: 3, runSize: "short", config: ["connectionHoldMs=0"] } as const;
+      for (let seed = 1; seed <= (expected === undefined ? SEEDS : SEARCH_SEEDS); seed++) {
+        const report = await runSeed({ ...options, seed, forcedFaults: ["duplicateSession"] });
         if (report.violation !== null) throw new Error(failureReport(report));
       }
     },

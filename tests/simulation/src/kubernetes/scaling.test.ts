@@ -34,7 +34,7 @@ const defects: readonly { title: string; options: ScalingOptions; fails: RegExp 
   },
   {
     title: "a Job that ends before the membership is on disk",
-    options: { seed: 37, sizes: [2, 1], hasFaults: true, defect: "ignoresUnstoredMembership" },
+    options: { seed: 127, sizes: [2, 1], hasFaults: true, defect: "ignoresUnstoredMembership" },
     fails: /the system makes progress/,
   },
 ];
