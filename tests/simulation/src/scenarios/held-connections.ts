@@ -237,8 +237,8 @@ const order: readonly Scenario[] = [
       {
         bug: "the member drops the stream",
         file: "service/zookeeper-server.ts",
-        from: "connection.receiveBuffer.ignoreSilenceUntil(nowMs);",
-        to: "connection.receiveBuffer.ignoreSilenceUntil(nowMs); connection.stream = null;",
+        from: "connection.receiveBuffer.readControl.clear(PauseReason.admission);",
+        to: "connection.receiveBuffer.readControl.clear(PauseReason.admission); connection.stream = null;",
         fails: /the write applies once/,
       },
     ],
@@ -258,7 +258,7 @@ const HANDOVERS = [
     mutant: {
       bug: "the leader does not wait for the drain",
       file: "zab/drain.ts",
-      from: "nowMs >= this.deadlineMs",
+      from: "this.isLeaderDrained && !membership.voters.some(isAwaited)",
       to: "true",
       fails: REQUEST_FAILS,
     },

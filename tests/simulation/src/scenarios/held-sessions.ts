@@ -251,7 +251,7 @@ const uncommittedMove: Scenario = {
     {
       bug: "the leader confirms a resumption before its record is committed",
       file: "ensemble/leader/resumption-log.ts",
-      from: "this.#waiting.push({ zxid: prepared.txn.header.zxid, answer });",
+      from: "this.#waiting.push({ sessionId, zxid: prepared.txn.header.zxid, answer });",
       to: "answer(prepared.txn.header.zxid);",
       fails: /a move that is lost was never confirmed/,
     },
