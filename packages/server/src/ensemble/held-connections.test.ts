@@ -307,10 +307,10 @@ for (const role of ["leader", "follower", "observer"]) {
 test("a held connection keeps its identities, and gets no event that its ACL forbids", async () => {
   const started = await start();
   const { ensemble, leader, first, admin } = started;
-  const [owner, stranger] = [await ensemble.client(first, SESSION), await ensemble.client(first, SESSION)];
+  const [owner, anonymous] = [await ensemble.client(first, SESSION), await ensemble.client(first, SESSION)];
   for (const client of [admin, owner]) await client.call(auth("digest", "app:secret"));
-  for (const client of [owner, stranger]) await client.call(addWatch("/", AddWatchMode.PERSISTENT_RECURSIVE));
-  for (const client of [owner, stranger]) client.take();
+  for (const client of [owner, anonymous]) await client.call(addWatch("/", AddWatchMode.PERSISTENT_RECURSIVE));
+  for (const client of [owner, anonymous]) client.take();
   // The followers log the create, but the leader never learns that.
   for (const follower of ensemble.followers) ensemble.network.cut(follower.host, leader.host);
   admin.send(create("/secret", { acl: [{ perms: Perms.ALL, id: { scheme: "auth", id: "" } }] }));
@@ -319,9 +319,9 @@ test("a held connection keeps its identities, and gets no event that its ACL for
   await kill(started);
   await untilNextLeader(started);
   assert.deepEqual(summarizePackets(owner.take()), [`event ${EventType.NodeCreated} /secret`]);
-  assert.deepEqual(stranger.take(), []);
+  assert.deepEqual(anonymous.take(), []);
   assert.deepEqual(
-    [await owner.outcome(getData("/secret")), await stranger.outcome(getData("/secret"))],
+    [await owner.outcome(getData("/secret")), await anonymous.outcome(getData("/secret"))],
     ["OK", "NOAUTH"],
   );
   await ensemble.end();

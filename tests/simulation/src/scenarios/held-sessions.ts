@@ -304,6 +304,7 @@ const OLD_CONNECTION_STAYS: Mutant = {
   file: "connections/session-connections.ts",
   from: "this.#bySession.get(sessionId)?.close(",
   to: "void (",
+  also: [{ file: "service/zookeeper-server.ts", from: 'held.forget(previous, "session_moved")', to: "undefined" }],
   fails: STALE_WRITE,
 };
 
