@@ -488,9 +488,9 @@ class SeedRun {
    * Checks each server's files. The servers must be down, and must have had time to log every committed transaction.
    */
   async #checkFiles({ servers, committedHistory }: Survivors): Promise<void> {
-    for (const { name, config, machine, isDamaged, alarmCauses } of servers) {
+    for (const { name, config, machine, isDamaged, alarmCauses, corruptedLogs } of servers) {
       const hasWrongDigests = alarmCauses.has("wrong digest");
-      const member = { name, config, isDamaged, hasWrongDigests, files: machine.disk.contents() };
+      const member = { name, config, isDamaged, hasWrongDigests, corruptedLogs, files: machine.disk.contents() };
       await checkFiles(member, committedHistory);
       // Apache's files do not record where a history is complete, so some damage to them cannot be detected.
       if (this.#swarm.faults.apacheFiles !== undefined) continue;

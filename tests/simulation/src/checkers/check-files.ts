@@ -36,6 +36,8 @@ export interface MemberFiles {
   readonly isDamaged: boolean;
   /** True if a log may have a wrong digest for a correct transaction. Recovery then logs an error about it. */
   readonly hasWrongDigests: boolean;
+  /** The logs whose last record a fault has corrupted. Recovery does not read one that a snapshot covers, so it stays corrupt. */
+  readonly corruptedLogs?: ReadonlySet<string>;
 }
 
 interface Recovered {
@@ -150,7 +152,8 @@ function checkReaches(
  * Checks that every log file is intact and matches the committed history. Recovery skips the logs before the newest
  * snapshot, but they are still needed for backups, for syncing learners and for falling back to an older snapshot.
  */
-async function checkLogs({ config, files }: MemberFiles, committedHistory: CommittedHistory): Promise<void> {
+async function checkLogs(member: MemberFiles, committedHistory: CommittedHistory): Promise<void> {
+  const { config, files, corruptedLogs } = member;
   const disk = offlineDisk(files);
   for (const log of await listLogs(disk, new DataDirectories(config).logs)) {
     let expected = log.zxid;
@@ -163,7 +166,7 @@ async function checkLogs({ config, files }: MemberFiles, committedHistory: Commi
       expected = zxid + 1;
       return true;
     });
-    if (end.kind === "corrupt" || end.kind === "not a log") {
+    if ((end.kind === "corrupt" && !corruptedLogs?.has(log.path)) || end.kind === "not a log") {
       throw new Error(`${basename(log.path)} is ${end.kind} at offset ${end.goodBytes}`);
     }
   }

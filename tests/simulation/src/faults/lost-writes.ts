@@ -93,6 +93,7 @@ export class LostWrites {
     if (damage === null || !(await isBeyondWatermark(damage, files))) return false;
     disk.setContent(damage.path, damage.content);
     server.alarmCauses.add("corrupt tail");
+    server.corruptedLogs.add(damage.path);
     this.#recordLoss(server, `loses power, and now has ${damage.description}`);
     return true;
   }
