@@ -54,6 +54,11 @@ export const Capability = {
    * resumption of a session. From an observer master, it means that the leader has it too.
    */
   heldConnections: 1 << 10,
+  /**
+   * As a follower, the server understands DURABLE, and commits what is durable both there and on the leader. It counts only
+   * together with `cumulativePackets`.
+   */
+  earlyCommits: 1 << 11,
 } as const;
 
 /** The optional fields. Never reuse a tag. */

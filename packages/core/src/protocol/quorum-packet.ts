@@ -92,6 +92,11 @@ export const QuorumPacketType = {
    * hand over, for how many milliseconds the learner takes no writes; none from a learner that has answered all requests.
    */
   DRAIN: 105,
+  /**
+   * From a leader, after UPTODATE, only to followers with `Capability.earlyCommits` that form a quorum with it. zxid: the
+   * last proposal that is durable on the leader. data: none.
+   */
+  DURABLE: 106,
 } as const;
 
 const names = new Map<number, string>(Object.entries(QuorumPacketType).map(([name, type]) => [type, name]));

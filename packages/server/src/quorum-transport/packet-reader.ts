@@ -10,6 +10,7 @@ const EXTENSION_TYPES: readonly number[] = [
   QuorumPacketType.HANDOVER,
   QuorumPacketType.HEARTBEAT,
   QuorumPacketType.DRAIN,
+  QuorumPacketType.DURABLE,
 ];
 /** The first four bytes of a quorum SASL packet. */
 const SASL_MAGIC_HIGH = 0x5f243501;

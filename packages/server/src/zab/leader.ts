@@ -65,7 +65,8 @@ interface Handover {
  *
  * The quorum that acknowledges NEWLEADER commits the leader's entire initial history. A leader that loses its quorum
  * steps down, and the instance is never reused. A leader that a reconfiguration replaces first waits for its followers
- * to disconnect. LearnerLinks handles the exchange with each learner.
+ * to disconnect. LearnerLinks handles the exchange with each learner. A follower may commit a proposal before the leader
+ * does; see EarlyCommits.
  *
  * @see Apache's Leader
  */
@@ -252,6 +253,11 @@ export class Leader {
         return this.#start();
       case "packet":
         links.packet(input.link, input.packet);
+        if (links.learnerAhead !== null) {
+          return this.#stepDown(
+            `server ${links.learnerAhead} has reconnected, and may have committed transactions that this leader has not`,
+          );
+        }
         if (this.isActive && !this.#mayCompleteQuorum(input.packet)) return;
         this.#yieldToHigherEpoch();
         if (this.#hasSyncedPeer) this.#updateOracle({ alone: false });
@@ -277,10 +283,7 @@ export class Leader {
         for (const proposal of input.proposals) this.#propose(proposal);
         return;
       case "flushed":
-        invariant(input.zxid <= this.#lastProposed, "a leader logs only what it has proposed");
-        this.#proposals.ack(this.#options.id, input.zxid);
-        this.#ownLog.flushed(input.zxid, this.#nowMs);
-        return this.#commit();
+        return this.#flushed(input.zxid);
       case "applied":
         invariant(input.zxid <= this.lastCommitted, "a leader applies only what is committed");
         this.#options.committedLog.keepAfter = input.zxid;
@@ -406,6 +409,14 @@ export class Leader {
     // The counter would overflow into the epoch bits. A new leader starts a new epoch with counter 1.
     if (zxidCounter(zxid) === MAX_COUNTER)
       this.#stepDown("the zxid counter of this epoch is exhausted; a new epoch is needed");
+  }
+
+  #flushed(zxid: Zxid): void {
+    invariant(zxid <= this.#lastProposed, "a leader logs only what it has proposed");
+    this.#proposals.ack(this.#options.id, zxid);
+    this.#ownLog.flushed(zxid, this.#nowMs);
+    this.#commit();
+    if (this.isActive && !this.#holdsCommits && zxid >= this.#proposals.first) this.#links.announceDurable(zxid);
   }
 
   #commit(): void {

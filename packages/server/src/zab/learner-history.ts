@@ -28,6 +28,8 @@ export class LearnerHistory {
   #loggedCount = 0;
   #last: Zxid;
   #delivered: Zxid;
+  /** The last transaction that was committed before its COMMIT arrived, or -1. */
+  #lastEarlyCommit: Zxid = -1;
 
   constructor(last: Zxid, log: CommittedLog) {
     this.#log = log;
@@ -91,10 +93,18 @@ export class LearnerHistory {
 
   /** Marks all proposals up to and including `zxid` as committed. */
   commitThrough(zxid: Zxid): void {
+    if (zxid <= this.#lastEarlyCommit) return;
     while ((this.#pending.at(this.#committedCount + 1)?.zxid ?? Number.POSITIVE_INFINITY) <= zxid) {
       this.#committedCount++;
     }
     this.commit(zxid);
+  }
+
+  /** Marks the uncommitted proposals up to and including `zxid` as committed, if there are any. Their COMMIT is ignored. */
+  commitEarly(zxid: Zxid): void {
+    if (zxid < (this.#pending.at(this.#committedCount)?.zxid ?? Number.POSITIVE_INFINITY)) return;
+    this.commitThrough(zxid);
+    this.#lastEarlyCommit = zxid;
   }
 
   /**

@@ -58,6 +58,7 @@ const NEVER = Number.POSITIVE_INFINITY;
  * Invariants:
  * - The learner makes the sync's committed transactions durable, then stores currentEpoch, then acknowledges NEWLEADER.
  * - It acknowledges no proposal before NEWLEADER, and none before the proposal is durable.
+ * - It commits a proposal before its COMMIT only if that is durable here and, according to DURABLE, on the leader.
  * - After SNAP, the disk is unchanged until NEWLEADER, when one snapshot replaces the old state.
  *
  * Packets are queued while a disk operation of the sync is in progress, and are then processed in slices. The
@@ -96,6 +97,10 @@ export class Learner {
   /** True for a follower, and for an observer whose promotion has been proposed. */
   #acknowledges: boolean;
   readonly #unacked = new Fifo<Zxid>();
+  /** The last proposal that is durable here, of those that were logged on this connection; -1 if there is none. */
+  #durable: Zxid = -1;
+  /** The zxid of the last DURABLE, or -1. */
+  #durableOnLeader: Zxid = -1;
   readonly #syncs = new Fifo<number>();
   #deadlineMs = NEVER;
   readonly #syncRate: SyncRate;
@@ -482,6 +487,9 @@ export class Learner {
         if (!this.#acknowledges) return;
         this.#commit(packet);
         return this.#history.deliver(this.#outputs);
+      case QuorumPacketType.DURABLE:
+        this.#durableOnLeader = zxid;
+        return this.#commitEarly();
       case QuorumPacketType.INFORM:
       case QuorumPacketType.INFORMANDACTIVATE:
         return this.#inform(packet);
@@ -511,6 +519,12 @@ export class Learner {
     const { type, zxid } = packet;
     if (type === QuorumPacketType.COMMIT && this.#isCumulative) this.#history.commitThrough(zxid);
     else this.#history.commit(zxid, designatedLeader(packet));
+  }
+
+  /** A leader sends DURABLE only to a follower that forms a quorum with it. See docs/internals/early-commits.md. */
+  #commitEarly(): void {
+    this.#history.commitEarly(Math.min(this.#durable, this.#durableOnLeader));
+    this.#history.deliver(this.#outputs);
   }
 
   #inform(packet: QuorumPacket): void {
@@ -543,9 +557,11 @@ export class Learner {
   #flushed(zxid: Zxid): void {
     for (let next = this.#unacked.at(0); next !== undefined && next <= zxid; next = this.#unacked.at(0)) {
       this.#unacked.shift();
+      this.#durable = next;
       const isCoveredByNext = this.#isCumulative && (this.#unacked.peek() ?? NEVER) <= zxid;
       if (!isCoveredByNext) this.#send(QuorumPacketType.ACK, next);
     }
+    if (this.isServing) return this.#commitEarly();
     if (this.#syncEnd === -1) return;
     if (zxid >= this.#syncEnd) this.#historyStored();
     else this.#busy = "flushed";

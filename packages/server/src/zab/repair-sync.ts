@@ -16,6 +16,11 @@ export function aliasOf(serverId: number): number {
   return ALIAS_OFFSET + serverId;
 }
 
+/** The ID of the member that has connected under this ID, which may be its alias. */
+export function memberIdOf(serverId: number): number {
+  return serverId >= ALIAS_OFFSET ? serverId - ALIAS_OFFSET : serverId;
+}
+
 export interface RepairSyncOptions {
   /** When UPTODATE arrived, in monotonic milliseconds. */
   readonly nowMs: number;

@@ -126,7 +126,7 @@ export class LeaderTerm implements Term {
   #server: ZooKeeperServer | null = null;
   #path: FencedPath<ClientConnection, PendingRequest> | null = null;
   #forwardedQueue: ForwardedQueue | null = null;
-  /** Null until the leader serves, and with `connectionHoldMs=0`. */
+  /** Null until the leader serves. */
   #resumptions: ResumptionLog | null = null;
   #expiry: SessionExpiry | null = null;
   #containerReaper: ContainerReaper | null = null;
@@ -152,9 +152,7 @@ export class LeaderTerm implements Term {
       ...config,
       ids: peer.servers.sessionIds,
       listening: peer.listener.listening,
-      logResumption: this.#logsResumptions
-        ? (id, done) => (this.#resumptions ?? unreachable("only a serving leader resumes sessions")).log(id, done)
-        : undefined,
+      logResumption: (id, done) => this.#resumptionLog.log(id, done),
     });
     this.#sessionSecret = peer.sessionSecret.propose(peer.identity.clusterId);
     this.#leader = new Leader({
@@ -341,8 +339,8 @@ export class LeaderTerm implements Term {
     };
   }
 
-  get #logsResumptions(): boolean {
-    return this.#peer.config.connectionHoldMs > 0;
+  get #resumptionLog(): ResumptionLog {
+    return this.#resumptions ?? unreachable("only a serving leader resumes sessions");
   }
 
   /** The start time of the current event-loop turn; 0 until the leader serves. */
@@ -454,7 +452,8 @@ export class LeaderTerm implements Term {
         reconfig: (request, zxid) => this.#validateReconfig(request, zxid),
       },
     });
-    if (this.#logsResumptions) this.#resumptions = new ResumptionLog(path, (id) => this.#keepAlive(id));
+    const isLogged = this.#peer.config.connectionHoldMs > 0;
+    this.#resumptions = new ResumptionLog({ path, isLogged, keepAlive: (id) => this.#keepAlive(id) });
     server.committer.onBatchApplied = (zxid) => {
       this.#driver.inputFirst({ type: "applied", zxid });
       this.#resumptions?.applied(zxid);

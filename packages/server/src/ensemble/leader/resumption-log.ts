@@ -4,40 +4,62 @@ import { internalWrite, type LeaderPath } from "../../requests/index.ts";
 
 const EMPTY = new Uint8Array(0);
 
+export interface ResumptionLogOptions {
+  readonly path: Pick<LeaderPath, "prepareError" | "propose" | "lastUnapplied">;
+  /** False with `connectionHoldMs=0`. */
+  readonly isLogged: boolean;
+  /** Gives a session its whole timeout from now on. */
+  keepAlive(sessionId: bigint): void;
+}
+
+interface WaitingAnswer {
+  readonly sessionId?: bigint;
+  /** The transaction that must be applied first, or -1. */
+  readonly zxid: Zxid;
+  answer(): void;
+}
+
 /**
  * Logs each resumption of a session as a transaction that changes nothing. From it, every member learns that the session's
  * older connection must not continue under a later leader. See docs/internals/held-connections.md.
+ *
+ * Even if nothing is logged, the answer waits for the earlier proposals. The client may have seen them on a follower that
+ * committed them early.
  */
 export class ResumptionLog {
-  readonly #path: Pick<LeaderPath, "prepareError" | "propose">;
-  readonly #keepAlive: (sessionId: bigint) => void;
-  /** The answers that wait for a transaction, in the order of their requests. */
-  readonly #waiting = new Fifo<{ readonly sessionId?: bigint; readonly zxid: Zxid; answer(zxid: Zxid): void }>();
+  readonly #options: ResumptionLogOptions;
+  /** In the order of their requests. */
+  readonly #waiting = new Fifo<WaitingAnswer>();
 
-  /** @param keepAlive gives a session its whole timeout from now on */
-  constructor(path: Pick<LeaderPath, "prepareError" | "propose">, keepAlive: (sessionId: bigint) => void) {
-    this.#path = path;
-    this.#keepAlive = keepAlive;
+  constructor(options: ResumptionLogOptions) {
+    this.#options = options;
   }
 
-  /** Proposes the record, and calls `answer` with its zxid once it is committed and applied. */
+  /** Proposes the record, and calls `answer` with its zxid, or -1 if there is none, once all proposals so far are applied. */
   log(sessionId: bigint, answer: (zxid: Zxid) => void): void {
+    const { path, isLogged } = this.#options;
+    if (!isLogged) return this.#enqueue({ sessionId, zxid: path.lastUnapplied, answer: () => answer(-1) });
     const write = { ...internalWrite(sessionId, OpCode.error, EMPTY), cxid: RESUMPTION_CXID };
-    const prepared = this.#path.prepareError(write, ErrorCode.SESSIONMOVED);
-    this.#waiting.push({ sessionId, zxid: prepared.txn.header.zxid, answer });
-    this.#path.propose(prepared, null, null);
+    const prepared = path.prepareError(write, ErrorCode.SESSIONMOVED);
+    const { zxid } = prepared.txn.header;
+    this.#enqueue({ sessionId, zxid, answer: () => answer(zxid) });
+    path.propose(prepared, null, null);
   }
 
   /** Calls `answer` after all earlier ones. An Apache observer master needs its replies in the order of its requests. */
   inOrder(answer: () => void): void {
-    const last = this.#waiting.last();
-    if (last === undefined) answer();
-    else this.#waiting.push({ zxid: last.zxid, answer });
+    this.#enqueue({ zxid: -1, answer });
+  }
+
+  #enqueue(waiting: WaitingAnswer): void {
+    if (waiting.zxid === -1 && this.#waiting.length === 0) waiting.answer();
+    else this.#waiting.push(waiting);
   }
 
   /** Keeps the sessions from expiring whose clients wait for an answer, because they cannot ping. */
   keepWaitingAlive(): void {
-    for (const { sessionId } of this.#waiting.toArray()) if (sessionId !== undefined) this.#keepAlive(sessionId);
+    for (const { sessionId } of this.#waiting.toArray())
+      if (sessionId !== undefined) this.#options.keepAlive(sessionId);
   }
 
   /** Called when the tree has applied all transactions up to `zxid`. */
@@ -45,8 +67,8 @@ export class ResumptionLog {
     for (let next = this.#waiting.peek(); next !== undefined && next.zxid <= zxid; next = this.#waiting.peek()) {
       this.#waiting.shift();
       // A client counts its timeout from the ConnectResponse.
-      if (next.sessionId !== undefined) this.#keepAlive(next.sessionId);
-      next.answer(next.zxid);
+      if (next.sessionId !== undefined) this.#options.keepAlive(next.sessionId);
+      next.answer();
     }
   }
 }

@@ -24,7 +24,7 @@ export interface Forwarding {
   request(data: Uint8Array, authinfo: readonly Id[], zxid?: Zxid): void;
   /**
    * Forwards a sync. Calls `done` once this learner has committed everything that the leader had committed when it
-   * received the sync, and before the next commit. Those transactions may not be applied yet.
+   * received the sync. Those transactions may not be applied yet. On an observer master, no later commit precedes the call.
    */
   sync(data: Uint8Array, authinfo: readonly Id[], done: () => void): void;
 }

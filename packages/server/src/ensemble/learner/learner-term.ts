@@ -2,6 +2,7 @@ import { Fifo, invariant, unreachable } from "@vivarium/core/base";
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import {
   type BorrowedPacket,
+  Capability,
   type ClusterId,
   encodeSessionTouches,
   type Notification,
@@ -110,8 +111,13 @@ export class LearnerTerm implements Term {
       this.#machine.isSynced ? reusableThroughZxid(database, memberLog.committed) : NOTHING_REUSABLE,
     );
     this.name = peer.role === Role.observer ? "observer" : "follower";
+    const options = machineOptions(peer);
+    // An observer master must relay commits in the leader's order. An observer reconnects as soon as it is promoted, so
+    // early commits would only end the leader's term.
+    const commitsEarly = peer.role !== Role.observer && peer.settings.observerMasterPort === undefined;
     this.#machine = new Learner({
-      ...machineOptions(peer),
+      ...options,
+      capabilities: commitsEarly ? options.capabilities : options.capabilities & ~Capability.earlyCommits,
       ...(repair && {
         id: aliasOf(peer.membership.id),
         acceptedEpoch: repair.minLeaderEpoch,

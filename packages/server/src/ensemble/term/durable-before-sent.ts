@@ -23,6 +23,8 @@ export function assertDurableBeforeSent(
       return invariant(storage.epochs.acceptedEpoch >= epoch, "an epoch is durable before it is acknowledged");
     case QuorumPacketType.NEWLEADER:
       return invariant(storage.epochs.currentEpoch === epoch, "currentEpoch is durable before NEWLEADER is sent");
+    case QuorumPacketType.DURABLE:
+      return invariant(zxid <= storage.lastFlushed, "a proposal is durable before DURABLE announces it");
     case QuorumPacketType.ACK:
       if (zxidCounter(zxid) > 0) {
         const isFlushed = zxid <= storage.lastFlushed;

@@ -11,6 +11,7 @@ import {
   quorumPacket,
   quorumPacketName,
   Role,
+  readLeaderExtension,
   ServerState,
   withExtension,
   type Zxid,
@@ -36,6 +37,7 @@ const MACHINES = new Set(["learner", "leader", "election", "observerMaster"]);
 const CAPABILITIES: Readonly<Record<string, number>> = {
   vivarium: 0,
   cumulative: Capability.cumulativePackets,
+  early: Capability.cumulativePackets | Capability.earlyCommits,
   transferable: Capability.leadershipTransfer,
 };
 
@@ -58,10 +60,13 @@ function zxidText(zxid: Zxid): string {
 }
 
 function parsePacket(tokens: string[]): QuorumPacket {
-  const capabilities = CAPABILITIES[tokens.at(-1) ?? ""];
+  const [word = "", last] = (tokens.at(-1) ?? "").split(":");
+  const capabilities = CAPABILITIES[word];
   if (capabilities !== undefined) {
     const packet = parsePacket(tokens.slice(0, -1));
-    return { ...packet, data: withExtension(packet.data ?? new Uint8Array(0), { capabilities }) };
+    const history =
+      last === undefined ? undefined : { currentEpoch: zxidEpoch(packet.zxid), lastZxid: parseZxid(last) };
+    return { ...packet, data: withExtension(packet.data ?? new Uint8Array(0), { capabilities, history }) };
   }
   const [name = "", zxid, value = ""] = tokens;
   const type = QuorumPacketType[name as keyof typeof QuorumPacketType];
@@ -231,6 +236,10 @@ function parseInput(kind: string, tokens: readonly string[]): Input {
       return { type, zxid: parseZxid(first), peerEpoch: Number(rest[0]) };
     case "notification":
       return { type, from: Number(first), notification: parseNotification(parseValues(rest)) };
+    case "holdCommits":
+      return { type, isHeld: first === "yes" };
+    case "commonPoint":
+      return { type, link: Number(first), point: { zxid: parseZxid(rest[0]), checksum: null, isLast: true } };
     case "transfer":
       return { type, timeoutMs: Number(first) };
     case "start":
@@ -257,6 +266,7 @@ function outputText(output: Record<string, unknown> & { type: string }): string 
     if (key === "packet") {
       const { type, zxid } = value as QuorumPacket;
       tokens.push(quorumPacketName(type), zxidText(zxid), ...membershipTokens(value as QuorumPacket));
+      if (type === QuorumPacketType.LEADERINFO) tokens.push(...commonPointTokens(value as QuorumPacket));
     } else if (key === "notification") {
       tokens.push(stateName((value as Notification).state), voteText(value as Notification));
     } else if (key === "vote") tokens.push(voteText(value as Notification));
@@ -267,6 +277,11 @@ function outputText(output: Record<string, unknown> & { type: string }): string 
     else tokens.push(String(value));
   }
   return tokens.join(" ");
+}
+
+function commonPointTokens({ data }: QuorumPacket): string[] {
+  const point = readLeaderExtension(data)?.commonPoint;
+  return point === undefined ? [] : [`common point ${zxidText(point.zxid)}${point.isLast ? " (last)" : ""}`];
 }
 
 /** Describes the membership version in NEWLEADER, or the designated leader of a reconfiguration. */
@@ -292,6 +307,9 @@ function membershipTokens({ type, data }: QuorumPacket): string[] {
  *   packet LEADERINFO 2.0 cumulative             announces `Capability.cumulativePackets`; also for FOLLOWERINFO
  *   packet FOLLOWERINFO 1.0 2 vivarium           has Vivarium's extension; without one, the learner is Apache's
  *   packet FOLLOWERINFO 1.0 2 transferable       announces `Capability.leadershipTransfer`
+ *   packet FOLLOWERINFO 1.0 2 early:1.4          announces `Capability.earlyCommits`, and reports the last zxid 1.4
+ *   commonPoint 7 1.3                            precedes that packet: the leader has nothing later up to that zxid
+ *   holdCommits yes                              the leader holds commits, until `holdCommits no`
  *   packets PROPOSAL 1.3 1.4                     a batch; likewise `propose 1.3 1.4` and `requests <link> 0.1 0.2`
  *   committed 1.3 2                              for an observerMaster: a reconfiguration with leader 2
  *   delivered 1.3                                adds to the committed log, ahead of its `committed` input
