@@ -143,7 +143,7 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
       const lines = { ...config, ...settings };
       return withStalls(await start({ config: lines, wait: false, dataDir, ...options(reader), ...heap }), reader);
     },
-    async startEnsemble(settings = {}, { observers = 0, nodeFlags, measuresStalls = true } = {}) {
+    async startEnsemble(settings = {}, { observers = 0, nodeFlags, quorumProxy, measuresStalls = true } = {}) {
       const dir = makeDirectory();
       const readers = Array.from({ length: 3 + observers }, (_, index) =>
         measuresStalls ? readerOf(dir, `stall-${index + 1}`) : undefined,
@@ -153,6 +153,7 @@ function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp,
         kind: () => kind,
         dir,
         observers,
+        quorumProxy,
         loopbacks: observers > 0 ? 1 : 0,
         config: { ...config, ...settings },
         vivarium,

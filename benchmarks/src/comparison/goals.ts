@@ -13,6 +13,8 @@ export const goals: readonly Goal[] = [
   // Three servers
   { key: "sequential.leader", peer: "baseline", atLeast: 1.3 },
   { key: "sequential.follower", peer: "baseline", atLeast: 1.3 },
+  { key: "zones.2ms.write", peer: "baseline", atLeast: 1.4 },
+  { key: "zones.60ms.write", peer: "baseline", atLeast: 1.7 },
   { key: "failover.hung", peer: "baseline", atMost: 0.3 },
   { key: "ensemble.reads", peer: "baseline", atLeast: 4 },
   { key: "ensemble.writes", peer: "baseline", atLeast: 3 },

@@ -66,11 +66,7 @@ export function hasStoppedRising(rates: readonly number[], span: number): boolea
  * Warms up the JIT compilers with loads of one second until the throughput stops rising. Adds a remark if it is still
  * rising after `scale.warmUpSeconds`.
  */
-export async function warmUp(
-  context: RunContext,
-  servers: readonly LoadedServer[],
-  load: Omit<Load, "seconds">,
-): Promise<void> {
+export async function warmUpWith(context: RunContext, rateOfOneSecond: () => Promise<number>): Promise<void> {
   const { warmUpSeconds } = context.scale;
   const span = context.target.isJvm === true ? JVM_SPAN_SECONDS : SPAN_SECONDS;
   const rates: number[] = [];
@@ -80,8 +76,18 @@ export async function warmUp(
         `${context.suite}: the warm-up ended after ${warmUpSeconds} s, before the throughput was stable`,
       );
     context.setStatus(`warming up, ${rates.length} s`);
-    rates.push((await runLoad(context.zkload, servers, { ...load, seconds: 1, leadInSeconds: 0 })).ops_s);
+    rates.push(await rateOfOneSecond());
   }
+}
+
+/** Warms up the servers with zkload. See {@link warmUpWith}. */
+export function warmUp(
+  context: RunContext,
+  servers: readonly LoadedServer[],
+  load: Omit<Load, "seconds">,
+): Promise<void> {
+  const oneSecond = { ...load, seconds: 1, leadInSeconds: 0 };
+  return warmUpWith(context, async () => (await runLoad(context.zkload, servers, oneSecond)).ops_s);
 }
 
 /** Runs a load with Vivarium's load generator, for workloads that zkload does not support. */

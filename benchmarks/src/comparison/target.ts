@@ -98,11 +98,16 @@ export interface Target {
   ): Promise<RunningServer>;
   /**
    * Starts a three-server ensemble with these additional settings, and waits until it serves clients. `nodeFlags` are
-   * passed to the Node.js processes of Vivarium.
+   * passed to the Node.js processes of Vivarium. `quorumProxy` receives each quorum port, and returns the port to which
+   * the other members connect instead.
    */
   startEnsemble(
     settings?: Settings,
-    more?: ProbeOptions & { readonly observers?: number; readonly nodeFlags?: readonly string[] },
+    more?: ProbeOptions & {
+      readonly observers?: number;
+      readonly nodeFlags?: readonly string[];
+      readonly quorumProxy?: (port: number) => Promise<number>;
+    },
   ): Promise<RunningEnsemble>;
   /** Starts an etcd cluster of this size, and waits until it serves clients. etcd only. */
   startEtcd?(size: number): Promise<EtcdCluster>;

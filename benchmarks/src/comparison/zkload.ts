@@ -1,36 +1,22 @@
 /** Builds and runs zkload, a load generator in C that shares no code with Vivarium. */
 import { execFile } from "node:child_process";
-import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { compile } from "./compile.ts";
 
 const run = promisify(execFile);
-const SOURCE = fileURLToPath(new URL("../../zkload.c", import.meta.url));
 
 /**
  * The compiler flags and requirements of the plain and the TLS build. They are separate so that only the TLS suite
  * needs the OpenSSL headers.
  */
 const builds = {
-  plain: { flags: [], needs: "a C compiler (apt-get install gcc)" },
+  plain: {},
   tls: { flags: ["-DTLS", "-lssl", "-lcrypto"], needs: "OpenSSL's headers (apt-get install libssl-dev)" },
 } as const;
 
 /** Compiles zkload.c with `cc`, unless this version is already built. Returns the path of the executable. */
-export async function buildZkload(directory: string, kind: keyof typeof builds = "plain"): Promise<string> {
-  const { flags, needs } = builds[kind];
-  const hash = createHash("sha256").update(readFileSync(SOURCE)).digest("hex").slice(0, 12);
-  const program = join(directory, `zkload-${kind}-${hash}`);
-  if (existsSync(program)) return program;
-  mkdirSync(directory, { recursive: true });
-  try {
-    await run("cc", ["-O2", "-o", program, SOURCE, ...flags]);
-  } catch (error) {
-    throw new Error(`failed to compile zkload: the benchmark needs ${needs}`, { cause: error });
-  }
-  return program;
+export function buildZkload(directory: string, kind: keyof typeof builds = "plain"): Promise<string> {
+  return compile(directory, { name: `zkload-${kind}`, source: "zkload.c", ...builds[kind] });
 }
 
 export interface Load {

@@ -21,6 +21,8 @@ const launchers = { apache: startApache, vivarium: startVivarium };
  * @property {number} [loopbacks] number of dedicated loopback addresses per server, for multi-address tests and for
  *   ports that are the same on all servers (default 0: all use 127.0.0.1)
  * @property {import("./links.mjs").Links} [links] proxies for all traffic between servers (Apache only)
+ * @property {(port: number) => Promise<number>} [quorumProxy] receives each quorum port, and returns the port to which
+ *   the other members connect instead
  * @property {Pick<import("./namespaces.mjs").Namespaces, "host" | "enter" | "quorumPort" | "electionPort">} [namespaces]
  *   runs each server in its own network namespace
  * @property {string} [dir] parent of the members' directories
@@ -156,7 +158,7 @@ export class Ensemble {
     for (let sid = 1; sid <= servers + observers + joiners; sid++) {
       const dataDir = mkdtempSync(join(dir, `member-${sid}-`));
       const [port, quorum, election] = [await freePort(), await freePort(), await freePort()];
-      ensemble.#ports.set(sid, { quorum, election });
+      ensemble.#ports.set(sid, { quorum, election, proxy: await options.quorumProxy?.(quorum) });
       ensemble.members.push(
         new Member(ensemble, {
           sid,
@@ -183,12 +185,13 @@ export class Ensemble {
     return this.members.map(({ port }) => `127.0.0.1:${port}`).join(",");
   }
 
-  /** Returns a server's quorum and election addresses when neither links nor namespaces are used. */
-  #addressOf(sid) {
+  /** Returns the quorum and election addresses of `sid` as `ownSid` sees them, without links or namespaces. */
+  #addressOf(sid, ownSid = sid) {
     const { loopbacks = 0 } = this.#options;
-    const { quorum, election } = this.#ports.get(sid);
+    const { quorum, election, proxy = quorum } = this.#ports.get(sid);
+    const ports = `${sid === ownSid ? quorum : proxy}:${election}`;
     const hosts = Array.from({ length: loopbacks }, (_, index) => `127.0.${index + 1}.${sid}`);
-    return (loopbacks === 0 ? ["127.0.0.1"] : hosts).map((host) => `${host}:${quorum}:${election}`).join("|");
+    return (loopbacks === 0 ? ["127.0.0.1"] : hosts).map((host) => `${host}:${ports}`).join("|");
   }
 
   /** Returns a server's line for a reconfig request. */
@@ -196,7 +199,10 @@ export class Ensemble {
     return `server.${sid}=${this.#addressOf(sid)}:${role};127.0.0.1:${port}`;
   }
 
-  /** Returns the `server.N` lines. They are the same for all members, except that a joiner also lists itself. */
+  /**
+   * Returns the `server.N` lines. They are the same for all members, except that a joiner also lists itself, and that
+   * a member does not use its own `quorumProxy`.
+   */
   serverLines(ownSid) {
     const { links, namespaces, joiners = 0 } = this.#options;
     const network = links ?? namespaces;
@@ -207,7 +213,7 @@ export class Ensemble {
         .map(({ sid, isObserver }) => {
           const address =
             network === undefined
-              ? this.#addressOf(sid)
+              ? this.#addressOf(sid, ownSid)
               : `${network.host(sid)}:${network.quorumPort}:${network.electionPort}`;
           return [`server.${sid}`, `${address}:${isObserver ? "observer" : "participant"}`];
         }),

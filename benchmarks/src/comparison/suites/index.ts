@@ -25,9 +25,11 @@ import { stability } from "./stability.ts";
 import { start } from "./start.ts";
 import { handshakes, tls } from "./tls.ts";
 import { workloadSuites } from "./workloads.ts";
+import { zones } from "./zones.ts";
 
 export const suites: readonly Suite[] = [
   sequential,
+  zones,
   speed,
   connections,
   ioThreads,
