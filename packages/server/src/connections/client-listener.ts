@@ -49,6 +49,8 @@ export interface ClientService {
    * more bytes must arrive first.
    */
   readHandshake(connection: ClientConnection): boolean;
+  /** Applies the transactions that were committed earlier in this event-loop turn, so that the next reads see them. */
+  applyCommitted(): void;
   /** Handles the current frame as a ConnectRequest. */
   connect(connection: ClientConnection, nowMs: number): void;
   /** Processes the requests that have arrived on an open connection. */
@@ -422,6 +424,7 @@ export class ClientListener implements ConnectionHost {
   }
 
   #onData(connection: ClientConnection, chunk: BorrowedBytes): void {
+    this.#service?.applyCommitted();
     if (connection.state === "closed" || connection.state === "answering" || connection.isShed) return;
     const { receiveBuffer } = connection;
     const nowMs = this.#host.clock.monotonicMs();

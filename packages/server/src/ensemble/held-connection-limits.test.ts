@@ -84,6 +84,7 @@ test("the events of a held connection count towards the memory budget until it i
   await writer.call(create(path));
   await client.call(addWatch("/", AddWatchMode.PERSISTENT_RECURSIVE));
   // The follower logs the writes, and applies them only when its term has ended.
+  leader.disk.syncDelayMs = 200;
   await second.kill();
   ensemble.network.cut(first.host, leader.host);
   const { memoryBudget } = first.peer.server.listener;

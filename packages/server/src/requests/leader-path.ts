@@ -177,11 +177,6 @@ export class LeaderPath implements WritePath {
     this.#proposeTimer.end(this.#server.stats.pipeline.proposeTime);
   }
 
-  /** The last proposal, or -1 if the tree has applied all proposals. */
-  get lastUnapplied(): Zxid {
-    return this.#server.committer.length === 0 ? -1 : this.#proposedZxid;
-  }
-
   /**
    * Starts a sync, and returns whether it has to wait. On a standalone server it waits for all proposals, because the
    * session may have sent some of them on a lost connection and may now be checking whether they took effect.

@@ -307,6 +307,10 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
     return false;
   }
 
+  applyCommitted(): void {
+    this.committer.applyCommitted();
+  }
+
   connect(connection: ClientConnection, nowMs: number): void {
     if (!this.#authenticator.authenticateCertificate(connection)) return;
     this.#establisher.connect(connection, nowMs);

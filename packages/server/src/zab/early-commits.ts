@@ -30,6 +30,7 @@ export class EarlyCommits {
     for (const follower of followers) {
       if (!this.#mayCommitEarly(follower)) continue;
       this.#announced.set(follower.serverId, zxid);
+      follower.announcedDurable = zxid;
       to.push(follower.link);
     }
     if (to.length > 0) this.#outbox.send(to, quorumPacket(QuorumPacketType.DURABLE, zxid));

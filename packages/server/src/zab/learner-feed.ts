@@ -20,7 +20,7 @@ const MAX_COMMIT_BYTES = 16 << 10;
  * transaction.
  *
  * A follower with `Capability.cumulativePackets` receives one COMMIT for a batch of transactions. Other followers receive
- * one for each.
+ * one for each. A follower that is known to commit the batch early receives none.
  *
  * @see Leader.startForwarding
  */
@@ -34,8 +34,8 @@ export class LearnerFeed {
    */
   #toFollowers: readonly Link[] = [];
   #toObservers: readonly Link[] = [];
-  /** The links of the followers, divided by the kind of COMMIT that they receive. */
-  #toCumulative: readonly Link[] = [];
+  /** The followers that receive a cumulative COMMIT, and the links of the others. */
+  #cumulative: readonly LearnerLink[] = [];
   #toIndividual: readonly Link[] = [];
   /** The committed transactions that no cumulative COMMIT has covered yet. */
   readonly #batch = { count: 0, bytes: 0, lastZxid: -1 };
@@ -71,7 +71,7 @@ export class LearnerFeed {
     invariant(this.#batch.count === 0, "the followers do not change within a batch of commits");
     this.#followers = followers;
     this.#toFollowers = followers.map(({ link }) => link);
-    this.#toCumulative = followers.filter(({ isCumulative }) => isCumulative).map(({ link }) => link);
+    this.#cumulative = followers.filter(({ isCumulative }) => isCumulative);
     this.#toIndividual = followers.filter(({ isCumulative }) => !isCumulative).map(({ link }) => link);
   }
 
@@ -94,7 +94,7 @@ export class LearnerFeed {
     if (this.#toObservers.length > 0) {
       this.#outbox.send(this.#toObservers, quorumPacket(QuorumPacketType.INFORM, zxid, entry));
     }
-    if (this.#toCumulative.length === 0) return;
+    if (this.#cumulative.length === 0) return;
     const batch = this.#batch;
     batch.count++;
     batch.bytes += entry.length;
@@ -108,7 +108,8 @@ export class LearnerFeed {
     if (batch.count === 0) return;
     batch.count = 0;
     batch.bytes = 0;
-    this.#outbox.send(this.#toCumulative, quorumPacket(QuorumPacketType.COMMIT, batch.lastZxid));
+    const to = this.#cumulative.filter((follower) => !follower.commitsEarly(batch.lastZxid)).map(({ link }) => link);
+    if (to.length > 0) this.#outbox.send(to, quorumPacket(QuorumPacketType.COMMIT, batch.lastZxid));
   }
 
   /** Like `commit`, for a reconfiguration. `leader` is the designated leader of the new membership. */

@@ -68,6 +68,8 @@ export class LearnerLink {
   sendsHeartbeats = false;
   /** Whether the learner has responded to DRAIN. */
   isDrained = false;
+  /** The zxid of the last DURABLE on this connection, or -1. */
+  announcedDurable: Zxid = -1;
   /**
    * The unacknowledged proposal that is being timed, and the newest proposal, which is timed next. See Apache's
    * SyncLimitCheck.
@@ -156,6 +158,11 @@ export class LearnerLink {
   onPingResponse(): void {
     if (this.phase !== LinkPhase.active) return;
     this.answeredRound = Math.max(this.answeredRound, this.roundBefore) + 1;
+  }
+
+  /** Whether the follower commits `zxid` early, at the latest when it has read the packets that were sent so far. */
+  commitsEarly(zxid: Zxid): boolean {
+    return zxid <= this.announcedDurable && zxid <= this.#lastAcked;
   }
 
   get hasUnacknowledgedProposal(): boolean {

@@ -452,8 +452,13 @@ export class LeaderTerm implements Term {
         reconfig: (request, zxid) => this.#validateReconfig(request, zxid),
       },
     });
-    const isLogged = this.#peer.config.connectionHoldMs > 0;
-    this.#resumptions = new ResumptionLog({ path, isLogged, keepAlive: (id) => this.#keepAlive(id) });
+    const { storage } = database;
+    this.#resumptions = new ResumptionLog({
+      path,
+      isLogged: this.#peer.config.connectionHoldMs > 0,
+      lastEarlyCommit: () => (storage.lastFlushed > server.lastProcessedZxid ? storage.lastFlushed : -1),
+      keepAlive: (id) => this.#keepAlive(id),
+    });
     server.committer.onBatchApplied = (zxid) => {
       this.#driver.inputFirst({ type: "applied", zxid });
       this.#resumptions?.applied(zxid);

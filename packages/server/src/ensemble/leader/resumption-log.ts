@@ -5,9 +5,11 @@ import { internalWrite, type LeaderPath } from "../../requests/index.ts";
 const EMPTY = new Uint8Array(0);
 
 export interface ResumptionLogOptions {
-  readonly path: Pick<LeaderPath, "prepareError" | "propose" | "lastUnapplied">;
+  readonly path: Pick<LeaderPath, "prepareError" | "propose">;
   /** False with `connectionHoldMs=0`. */
   readonly isLogged: boolean;
+  /** The last proposal that a follower may have committed early and that the leader has not applied, or -1. */
+  lastEarlyCommit(): Zxid;
   /** Gives a session its whole timeout from now on. */
   keepAlive(sessionId: bigint): void;
 }
@@ -23,7 +25,7 @@ interface WaitingAnswer {
  * Logs each resumption of a session as a transaction that changes nothing. From it, every member learns that the session's
  * older connection must not continue under a later leader. See docs/internals/held-connections.md.
  *
- * Even if nothing is logged, the answer waits for the earlier proposals. The client may have seen them on a follower that
+ * Even if nothing is logged, the answer waits for the proposals that the client may have seen on a follower that
  * committed them early.
  */
 export class ResumptionLog {
@@ -35,10 +37,10 @@ export class ResumptionLog {
     this.#options = options;
   }
 
-  /** Proposes the record, and calls `answer` with its zxid, or -1 if there is none, once all proposals so far are applied. */
+  /** Proposes the record, and calls `answer` with its zxid once it is applied. If nothing is logged, that zxid is -1. */
   log(sessionId: bigint, answer: (zxid: Zxid) => void): void {
     const { path, isLogged } = this.#options;
-    if (!isLogged) return this.#enqueue({ sessionId, zxid: path.lastUnapplied, answer: () => answer(-1) });
+    if (!isLogged) return this.#enqueue({ sessionId, zxid: this.#options.lastEarlyCommit(), answer: () => answer(-1) });
     const write = { ...internalWrite(sessionId, OpCode.error, EMPTY), cxid: RESUMPTION_CXID };
     const prepared = path.prepareError(write, ErrorCode.SESSIONMOVED);
     const { zxid } = prepared.txn.header;
