@@ -129,18 +129,31 @@ export class Committer {
     this.#committedZxid = zxid;
   }
 
-  /** Applies the committed transactions as far as the time budget allows, and the rest in later turns. */
+  /** Applies the committed transactions as far as the time budget allows, and the rest in later turns. Sends the replies. */
   applyCommitted(): void {
+    if (this.applyWithinTurn()) this.#server.endOfTurn();
+  }
+
+  /**
+   * Like `applyCommitted`, but leaves the replies for the end of the turn. They then follow the ACK or COMMIT that the turn
+   * has produced, so that a client rarely finds another member behind its own write.
+   *
+   * @returns whether a batch was applied
+   */
+  applyWithinTurn(): boolean {
     const afterZxid = this.#timedZxid;
-    if (afterZxid === this.#committedZxid || this.#isStopped) return;
+    if (afterZxid === this.#committedZxid || this.#isStopped) return false;
     this.#timedZxid = this.#committedZxid;
     const nowMs = this.#server.clock.monotonicMs();
-    if (this.#state !== "idle") return this.#laterCommits.push({ afterZxid, atMs: nowMs });
+    if (this.#state !== "idle") {
+      this.#laterCommits.push({ afterZxid, atMs: nowMs });
+      return false;
+    }
     this.#committedMs = nowMs;
     this.#scheduler.begin(nowMs);
     this.#applyBatch(null);
     this.#scheduler.end();
-    this.#server.endOfTurn();
+    return true;
   }
 
   /** Applies all committed transactions now, whatever the time budget. */

@@ -308,7 +308,7 @@ export class ZooKeeperServer implements ClientService, CommitterHost, WriteHost 
   }
 
   applyCommitted(): void {
-    this.committer.applyCommitted();
+    this.committer.applyWithinTurn();
   }
 
   connect(connection: ClientConnection, nowMs: number): void {
