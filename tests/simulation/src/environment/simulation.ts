@@ -36,6 +36,7 @@ export type StreamName =
   | "liveness"
   | "losses"
   | "holds"
+  | "acks"
   | "apache";
 
 /** The environment of a simulation: time, network, randomness and the trace. */

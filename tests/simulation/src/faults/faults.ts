@@ -58,6 +58,8 @@ const INCIDENTS = [
   "aimedFault",
   /** The leader hands over, is killed, or loses its connections to the other servers, which hold those of their clients. */
   "leaderChange",
+  /** The leader gets no ACK for a proposal that only one follower has. That follower then rejoins, or both fail. */
+  "lostAcks",
   /** A minority of the servers is partitioned from the others, together with some of the clients. */
   "zonePartition",
   /** A disk temporarily completes no operation. */

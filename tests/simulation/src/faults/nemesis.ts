@@ -11,6 +11,7 @@ import { ApacheFiles, CLUSTER_ID_PATH } from "./apache-files.ts";
 import { CommonDamage } from "./common-damage.ts";
 import { cronPurge } from "./cron-purge.ts";
 import { ENVIRONMENT_FAULTS, FAULTS, type FaultKind } from "./faults.ts";
+import { LostAcks } from "./lost-acks.ts";
 import { LostWrites } from "./lost-writes.ts";
 import { Operator } from "./operator.ts";
 import { StorageFaults } from "./storage-faults.ts";
@@ -76,6 +77,7 @@ export class Nemesis {
   readonly #commonDamage: CommonDamage;
   readonly #apacheFiles: ApacheFiles;
   readonly #lostWrites: LostWrites;
+  readonly #lostAcks: LostAcks;
   readonly #backups: Backups | null;
   #active = false;
   /** The clients that have duplicated a session. */
@@ -95,6 +97,14 @@ export class Nemesis {
     this.#commonDamage = new CommonDamage({ sim, servers, voters: swarm.servers, report: committedHistory.report });
     this.#apacheFiles = new ApacheFiles({ sim, servers, committedHistory });
     this.#lostWrites = new LostWrites(sim, servers, swarm.servers);
+    this.#lostAcks = new LostAcks({
+      sim,
+      swarm,
+      servers,
+      clients,
+      isActive: () => this.#active,
+      revertAfter: (ms, undo) => this.#revertAfter(ms, undo),
+    });
     this.#backups = backups;
   }
 
@@ -166,13 +176,14 @@ export class Nemesis {
     return this.#rng.ms(fromMs * pace, toMs * pace);
   }
 
-  /** Calls `undo` after `ms`, or when the fault phase ends if that is sooner. */
-  #revertAfter(ms: number, undo: () => void): void {
+  /** Calls `undo` after `ms`, or when the fault phase ends if that is sooner. The returned function calls it early. */
+  #revertAfter(ms: number, undo: () => void): () => void {
     const once = (): void => {
       if (this.#undo.delete(once)) undo();
     };
     this.#undo.add(once);
     this.#sim.loop.after(ms, null, once);
+    return once;
   }
 
   /** Injects one fault. Returns false if there was no suitable target. */
@@ -233,6 +244,8 @@ export class Nemesis {
         return this.#aimAtPhase();
       case "leaderChange":
         return this.#changeLeader();
+      case "lostAcks":
+        return this.#lostAcks.inject();
       case "hungDisk":
         return this.#hangDisk(this.#incidentRng.pick(this.#servers));
       case "allDisksFull":

@@ -106,6 +106,7 @@ const ENDING_SHARE = 1 / 2;
 const LOCAL_SESSIONS_SHARE = 1 / 4;
 const READERS_SHARE = 1 / 4;
 const LEADER_CHANGES_SHARE = 1 / 3;
+const LOST_ACKS_SHARE = 1 / 3;
 /** The share of long runs when the size is "mixed". */
 const LONG_SHARE = 1 / 64;
 /** The share of runs in which each of the `PROGRAM_FAULTS` is enabled. */
@@ -174,7 +175,13 @@ export function drawSwarm(
   const drawn = withLeaderChanges(sim.rng("holds"), plain);
   if (workload !== "calls") return forRecipes(sim, drawn);
   const complete = withLostWrites(sim.rng("losses"), withIncidents(sim.rng("incidents"), drawn));
-  return { ...complete, apacheMember: drawApacheRole(sim.rng("apache"), drawn) };
+  return { ...withLostAcks(sim.rng("acks"), complete), apacheMember: drawApacheRole(sim.rng("apache"), drawn) };
+}
+
+function withLostAcks(rng: Rng, swarm: SwarmOptions): SwarmOptions {
+  const { servers, faults, chaosMs } = swarm;
+  if (servers === 1 || !rng.chance(LOST_ACKS_SHARE)) return swarm;
+  return { ...swarm, faults: { ...faults, lostAcks: chaosMs / rng.between(3, 8) } };
 }
 
 /**
