@@ -32,6 +32,8 @@ export class LostAcks {
   readonly #options: LostAcksOptions;
   readonly #sim: Simulation;
   readonly #rng: Rng;
+  /** Until then, the partitions of the previous injection may last. */
+  #busyUntilMs = 0;
 
   constructor(options: LostAcksOptions) {
     this.#options = options;
@@ -39,21 +41,23 @@ export class LostAcks {
     this.#rng = options.sim.rng("acks");
   }
 
-  /** Returns false if there is no leader with a follower. */
+  /** Returns false unless all servers are serving, and the previous injection is over. */
   inject(): boolean {
     const { servers, clients } = this.#options;
     const leader = servers.find(({ role }) => role === "leader");
     const followers = servers.filter(({ role }) => role === "follower");
     if (leader === undefined || followers.length === 0) return false;
+    if (this.#sim.loop.nowMs < this.#busyUntilMs || !servers.every(({ isServing }) => isServing)) return false;
+    this.#busyUntilMs = this.#sim.loop.nowMs + this.#faultMs;
     const pair = { leader, follower: this.#rng.pick(followers) };
-    this.#atPacket(pair, QuorumPacketType.PROPOSAL, () => this.#loseAcks(pair));
+    const end = this.#rng.chance(1 / 2) ? this.#preparePowerFailure(pair) : () => this.#rejoin(pair);
+    this.#atPacket(pair, QuorumPacketType.PROPOSAL, () => this.#loseAcks(pair, end));
     for (const other of followers) if (other !== pair.follower) this.#partition(leader, other);
     for (const client of clients) client.burst?.();
     return true;
   }
 
-  #loseAcks(pair: Pair): void {
-    const { leader, follower } = pair;
+  #loseAcks({ leader, follower }: Pair, end: () => void): void {
     const { latencyMs, syncMs, flushDelayMs } = this.#options.swarm;
     const heal = this.#partition(follower, leader);
     // Sometimes before both have flushed the proposal, and usually after that.
@@ -61,12 +65,29 @@ export class LostAcks {
       this.#sim.trace.add(follower.name, "fault", `its ACKs are lost with its connection to ${leader.name}`);
       this.#sim.network.reset(follower.machine, leader.machine);
       heal();
-      if (this.#rng.chance(1 / 4)) return this.#powerOff(leader, follower);
-      if (this.#rng.chance(1 / 2)) this.#restart(follower);
-      if (this.#rng.chance(1 / 3)) return;
-      const phase = this.#rng.pick([QuorumPacketType.NEWLEADER, QuorumPacketType.UPTODATE]);
-      this.#atPacket(pair, phase, () => this.#after(0, () => this.#powerOff(leader)));
+      end();
     });
+  }
+
+  #rejoin(pair: Pair): void {
+    if (this.#rng.chance(2 / 3)) this.#restart(pair.follower);
+    if (this.#rng.chance(1 / 4)) return;
+    const phase = this.#rng.pick([QuorumPacketType.NEWLEADER, QuorumPacketType.UPTODATE]);
+    this.#atPacket(pair, phase, () => this.#after(0, () => this.#powerOff(pair.leader, this.#downtimeMs())));
+  }
+
+  /**
+   * Usually hangs the disk of one of the two servers. The returned function cuts the power of both, and that server
+   * returns first.
+   */
+  #preparePowerFailure({ leader, follower }: Pair): () => void {
+    const [first, second] = this.#rng.chance(1 / 2) ? [leader, follower] : [follower, leader];
+    const resume = this.#rng.chance(3 / 4) ? this.#hangDisk(first) : null;
+    return () => {
+      this.#powerOff(first, 0);
+      this.#powerOff(second, this.#faultMs + this.#downtimeMs());
+      resume?.();
+    };
   }
 
   /** Restarts a server at once, so that it can rejoin before its leader misses a quorum. */
@@ -77,24 +98,38 @@ export class LostAcks {
     server.start();
   }
 
-  #powerOff(...victims: readonly ServerNode[]): void {
-    const { servers, swarm } = this.#options;
-    for (const server of victims.filter(({ isUp }) => isUp)) {
-      this.#sim.trace.add(server.name, "fault", "the power fails, and its packets in flight are lost");
-      for (const other of servers) if (other !== server) this.#sim.network.reset(server.machine, other.machine);
-      server.powerOff();
-      server.machine.disk.crashPoint = null;
-      this.#after(this.#rng.ms(0, 3000 * swarm.pace), () => server.start());
-    }
+  #powerOff(server: ServerNode, forMs: number): void {
+    if (!server.isUp) return;
+    this.#sim.trace.add(server.name, "fault", "the power fails, and its packets in flight are lost");
+    for (const { machine } of this.#options.servers)
+      if (machine !== server.machine) this.#sim.network.reset(server.machine, machine);
+    server.powerOff();
+    server.machine.disk.crashPoint = null;
+    this.#after(forMs, () => server.start());
   }
 
-  /** Creates a one-way partition that outlasts syncLimit. Returns a function that heals it early. */
+  #downtimeMs(): number {
+    return this.#rng.ms(0, 3000 * this.#options.swarm.pace);
+  }
+
+  /** The longest duration of a partition or a hung disk. It outlasts syncLimit. */
+  get #faultMs(): number {
+    const { syncLimit, tickTimeMs } = this.#options.swarm;
+    return (syncLimit + 1) * tickTimeMs;
+  }
+
+  /** Returns a function that ends the fault early. */
+  #hangDisk({ name, machine }: ServerNode): () => void {
+    this.#sim.trace.add(name, "fault", `its disk hangs for up to ${this.#faultMs} ms`);
+    machine.disk.hang();
+    return this.#options.revertAfter(this.#faultMs, () => machine.disk.resume());
+  }
+
+  /** Creates a one-way partition. Returns a function that heals it early. */
   #partition(from: ServerNode, to: ServerNode): () => void {
-    const { swarm, revertAfter } = this.#options;
-    const ms = (swarm.syncLimit + 1) * swarm.tickTimeMs;
-    this.#sim.trace.add(from.name, "fault", `cannot send to ${to.name}, for up to ${ms} ms`);
+    this.#sim.trace.add(from.name, "fault", `cannot send to ${to.name}, for up to ${this.#faultMs} ms`);
     this.#sim.network.partition(from.machine, to.machine);
-    return revertAfter(ms, () => this.#sim.network.heal(from.machine, to.machine));
+    return this.#options.revertAfter(this.#faultMs, () => this.#sim.network.heal(from.machine, to.machine));
   }
 
   #after(ms: number, act: () => void): void {

@@ -106,7 +106,7 @@ const ENDING_SHARE = 1 / 2;
 const LOCAL_SESSIONS_SHARE = 1 / 4;
 const READERS_SHARE = 1 / 4;
 const LEADER_CHANGES_SHARE = 1 / 3;
-const LOST_ACKS_SHARE = 1 / 3;
+const LOST_ACKS_SHARE = 1 / 5;
 /** The share of long runs when the size is "mixed". */
 const LONG_SHARE = 1 / 64;
 /** The share of runs in which each of the `PROGRAM_FAULTS` is enabled. */
@@ -178,10 +178,12 @@ export function drawSwarm(
   return { ...withLostAcks(sim.rng("acks"), complete), apacheMember: drawApacheRole(sim.rng("apache"), drawn) };
 }
 
+/** Adds lost ACKs to some ensemble runs. They need a healthy ensemble, so the other faults become rarer. */
 function withLostAcks(rng: Rng, swarm: SwarmOptions): SwarmOptions {
   const { servers, faults, chaosMs } = swarm;
   if (servers === 1 || !rng.chance(LOST_ACKS_SHARE)) return swarm;
-  return { ...swarm, faults: { ...faults, lostAcks: chaosMs / rng.between(3, 8) } };
+  const others = Object.entries(faults).map(([kind, meanMs]) => [kind, kind === "memberChange" ? meanMs : 5 * meanMs]);
+  return { ...swarm, faults: { ...Object.fromEntries(others), lostAcks: chaosMs / rng.between(10, 30) } };
 }
 
 /**
