@@ -131,8 +131,8 @@ export const scenarios: readonly Scenario[] = [
         also: [
           {
             file: "ensemble/learner/learner-term.ts",
-            from: "...machineOptions(peer),",
-            to: "...machineOptions(peer), isMasterExcused: () => peer.isExcused(this.masterId),",
+            from: "new Learner({",
+            to: "new Learner({ isMasterExcused: () => peer.isExcused(this.masterId),",
           },
           { file: LONG_STEPS, from: "? syncTimeoutMs :", to: "? 2 * syncTimeoutMs :" },
         ],

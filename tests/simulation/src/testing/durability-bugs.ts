@@ -2,6 +2,12 @@
 // fixes for real bugs that earlier runs of the simulator missed. The last two show that restores are checked.
 import type { Edit } from "@vivarium/test-support/mutants";
 import type { SwarmOptions } from "../faults/swarm.ts";
+import {
+  BEFORE_FOLLOWER_FSYNC,
+  BEFORE_LEADER_FSYNC,
+  WITHOUT_JOINING_RULE,
+  WITHOUT_QUORUM,
+} from "../scenarios/early-commit-bugs.ts";
 
 interface Bug {
   readonly title: string;
@@ -194,6 +200,21 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     fails: /committed transactions survive: s\d serves/,
     isSuitable: ({ faults }) => faults.lostWrites !== undefined,
   },
+  ...[
+    { mutant: BEFORE_LEADER_FSYNC, voters: 3, from: 1 },
+    { mutant: BEFORE_FOLLOWER_FSYNC, voters: 3, from: 1 },
+    { mutant: WITHOUT_QUORUM, voters: 5, from: 1 },
+    { mutant: WITHOUT_JOINING_RULE, voters: 3, from: 1 },
+  ].map(
+    ({ mutant, voters, from }): Bug => ({
+      title: mutant.bug,
+      edits: [mutant, ...(mutant.also ?? [])],
+      from,
+      fails: /committed transactions survive: s\d serves/,
+      isSuitable: ({ servers, faults }) =>
+        servers === voters && faults.lostAcks !== undefined && faults.memberChange === undefined,
+    }),
+  ),
   {
     title: "a restore ignores the requested zxid and continues to the end of the backup",
     edits: [
