@@ -132,7 +132,7 @@ export const scenarios: readonly Scenario[] = [
       await cluster.write(s3, "/before");
       await cluster.writeWithoutWaiting(s3, ...names("/n", 60));
       const before = cluster.committedHistory.lastZxid;
-      await cluster.until("the leader starts applying", () => cluster.committedHistory.lastZxid > before);
+      await cluster.until("the leader starts applying", () => s3.running.server.tree.lastProcessedZxid > before);
       cluster.reset(s1, s3);
       cluster.reset(s2, s3);
       cluster.isolate(s3);

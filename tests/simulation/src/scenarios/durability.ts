@@ -83,7 +83,8 @@ export const scenarios: readonly Scenario[] = [
       const before = cluster.committedHistory.lastZxid;
       await cluster.writeWithoutWaiting(s3, "/under-way");
       cluster.start(s1);
-      await cluster.until("the proposal is committed", () => cluster.committedHistory.lastZxid > before, 600);
+      // S2 commits it early, so only the leader shows whether the ACK of S1 counts.
+      await cluster.until("the proposal is committed", () => s3.running.server.tree.lastProcessedZxid > before, 600);
       await cluster.assertConverges();
     },
     mutants: [{ without: "noAckBeforeNewLeader", fails: /the proposal is committed: not within/ }],

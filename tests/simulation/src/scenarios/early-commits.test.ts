@@ -30,12 +30,13 @@ test("a client that moves to the leader after an early commit is refused until t
   await cluster.assertConverges();
 });
 
-for (const { member, serverId } of [
-  { member: "the leader", serverId: 3 },
-  { member: "the other follower", serverId: 2 },
+for (const { member, serverId, settings } of [
+  { member: "the leader", serverId: 3, settings: [] },
+  { member: "the other follower", serverId: 2, settings: [] },
+  { member: "a leader that logs no resumptions", serverId: 3, settings: ["connectionHoldMs=0"] },
 ]) {
   test(`a session whose creation is committed early can be resumed on ${member}`, async () => {
-    const cluster = await openCluster();
+    const cluster = await openCluster(3, settings);
     const [s1, s2, s3] = cluster.firstThree;
     await withholdAcks(cluster, s1);
     const { session } = await cluster.rawSession(s1);

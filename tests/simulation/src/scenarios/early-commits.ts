@@ -21,8 +21,8 @@ const SLOW_FSYNC_MS = 10 * SETTLE_MS;
 // Steps
 
 /** Opens a cluster in which holding packets back causes no timeout. */
-export function openCluster(servers = 3): Promise<SimulatedCluster> {
-  return SimulatedCluster.open({ servers, config: () => [LONG_SYNC_LIMIT] });
+export function openCluster(servers = 3, settings: readonly string[] = []): Promise<SimulatedCluster> {
+  return SimulatedCluster.open({ servers, config: () => [LONG_SYNC_LIMIT, ...settings] });
 }
 
 /** Whether the tree of a server has the node. Unlike a read, this needs no session, and therefore no commit. */

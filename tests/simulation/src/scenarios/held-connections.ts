@@ -8,7 +8,7 @@ import { AddWatchMode, CONFIG_PATH, EventType, QuorumPacketType } from "@vivariu
 import { addWatch, create, exists, getData, type RawClient, summarizePackets } from "@vivarium/test-support";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { OPERATOR } from "../ensemble/zoo-cfg.ts";
-import { crash, isAnswered, LONG_HOLD, replaceLeader, resetLinks, SETTLE_MS } from "./leader-change.ts";
+import { crash, isAnswered, LONG_HOLD, letsCommit, replaceLeader, resetLinks, SETTLE_MS } from "./leader-change.ts";
 import type { Mutant, Scenario } from "./scenario.ts";
 import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-committed-log.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -33,10 +33,10 @@ const committedEvents: Scenario = {
     const clients = [await watcherOn(cluster, s1), await watcherOn(cluster, s2)];
     for (const client of clients) await client.call(getData(CONFIG_PATH, true));
     for (const client of clients) client.take();
-    cluster.startHoldingBefore(s3, s1, ({ type }) => type === QuorumPacketType.COMMIT);
+    cluster.startHoldingBefore(s3, s1, letsCommit);
     await cluster.write(s3, "/tail");
     // This one is in the tail of the next leader's log.
-    cluster.startHoldingBefore(s3, s2, ({ type }) => type === QuorumPacketType.COMMIT);
+    cluster.startHoldingBefore(s3, s2, letsCommit);
     await cluster.write(s3, "/diff");
     crash(cluster, s3);
     await cluster.advance(SETTLE_MS);
@@ -169,7 +169,7 @@ const order: readonly Scenario[] = [
       const [s1, , s3] = cluster.firstThree;
       const [busy, idle] = [await cluster.rawSession(s1), await cluster.rawSession(s1)];
       busy.send(create("/unknown"));
-      await cluster.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.COMMIT);
+      await cluster.holdBefore(s3, s1, letsCommit);
       crash(cluster, s3);
       await cluster.advance(SETTLE_MS);
       assert.ok(busy.isClosed, "a connection with a request in progress is closed");

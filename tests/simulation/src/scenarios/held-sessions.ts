@@ -32,14 +32,14 @@ const isGranted = ({ connectResponse }: RawClient): boolean => (connectResponse?
 // Ends of sessions
 
 const expiries = MISSED_COMMITS.map(
-  ({ where, firstMissed }): Scenario => ({
+  ({ where, isFirstMissed }): Scenario => ({
     about: [],
     title: `a follower finds the end of a held connection's session in ${where}`,
     async run() {
       const cluster = await SimulatedCluster.open();
       const [s1, , s3] = cluster.firstThree;
       const client = await cluster.rawSession(s1);
-      cluster.startHoldingBefore(s3, s1, ({ type }) => type === firstMissed);
+      cluster.startHoldingBefore(s3, s1, isFirstMissed);
       s3.running.server.closeSession(client.session.sessionId);
       await cluster.advance(SETTLE_MS);
       assert.ok(await isAnswered(cluster, client), "the follower has not learned of the end");
@@ -209,15 +209,15 @@ const LATE_MOVE_IGNORED: Mutant = {
   fails: STALE_WRITE,
 };
 
-const moves = [{ where: "a commit", firstMissed: null }, ...MISSED_COMMITS].map(
-  ({ where, firstMissed }): Scenario => ({
+const moves = [{ where: "a commit", isFirstMissed: null }, ...MISSED_COMMITS].map(
+  ({ where, isFirstMissed }): Scenario => ({
     about: [],
     title: `a write is delayed past a move and a leader change, and the old server finds the move in ${where}`,
     async run() {
       const cluster = await SimulatedCluster.open();
       const [s1, s2, s3] = cluster.firstThree;
       const old = await cluster.rawSession(s1);
-      cluster.startHoldingBefore(s3, s1, ({ type }) => type === firstMissed);
+      if (isFirstMissed !== null) cluster.startHoldingBefore(s3, s1, isFirstMissed);
       const moved = await cluster.rawSession(s2, old.session);
       assert.ok(await isAnswered(cluster, old), "a move does not close the old connection");
       await replaceLeader(cluster);
@@ -225,7 +225,7 @@ const moves = [{ where: "a commit", firstMissed: null }, ...MISSED_COMMITS].map(
       assert.equal(await moved.outcome(create("/moved")), "OK");
       await cluster.assertConverges();
     },
-    mutants: [firstMissed === null ? MOVE_IGNORED : LATE_MOVE_IGNORED],
+    mutants: [isFirstMissed === null ? MOVE_IGNORED : LATE_MOVE_IGNORED],
   }),
 );
 
@@ -251,8 +251,8 @@ const uncommittedMove: Scenario = {
     {
       bug: "the leader confirms a resumption before its record is committed",
       file: "ensemble/leader/resumption-log.ts",
-      from: "this.#waiting.push({ sessionId, zxid: prepared.txn.header.zxid, answer });",
-      to: "answer(prepared.txn.header.zxid);",
+      from: "this.#enqueue({ sessionId, zxid, answer: () => answer(zxid) });",
+      to: "answer(zxid);",
       fails: /a move that is lost was never confirmed/,
     },
   ],

@@ -1,5 +1,5 @@
 /** Steps that the scenarios for held connections share. */
-import { QuorumPacketType } from "@vivarium/core/protocol";
+import { type QuorumPacket, QuorumPacketType } from "@vivarium/core/protocol";
 import { ping, type RawClient } from "@vivarium/test-support";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { SimulatedCluster } from "./simulated-cluster.ts";
@@ -29,10 +29,15 @@ export async function replaceLeader(cluster: SimulatedCluster): Promise<void> {
   await cluster.advance(SETTLE_MS);
 }
 
+/** Whether a packet lets a follower commit, early or not. */
+export function letsCommit({ type }: QuorumPacket): boolean {
+  return type === QuorumPacketType.DURABLE || type === QuorumPacketType.COMMIT;
+}
+
 /** The ways in which a follower that misses a commit gets the transaction after the term. */
 export const MISSED_COMMITS = [
-  { where: "the tail of its log", firstMissed: QuorumPacketType.COMMIT },
-  { where: "a DIFF", firstMissed: QuorumPacketType.PROPOSAL },
+  { where: "the tail of its log", isFirstMissed: letsCommit },
+  { where: "a DIFF", isFirstMissed: ({ type }: QuorumPacket) => type === QuorumPacketType.PROPOSAL },
 ] as const;
 
 /** Whether the server responds to a ping on this connection. */

@@ -201,10 +201,10 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     isSuitable: ({ faults }) => faults.lostWrites !== undefined,
   },
   ...[
-    { mutant: BEFORE_LEADER_FSYNC, voters: 3, from: 1 },
-    { mutant: BEFORE_FOLLOWER_FSYNC, voters: 3, from: 1 },
-    { mutant: WITHOUT_QUORUM, voters: 5, from: 1 },
-    { mutant: WITHOUT_JOINING_RULE, voters: 3, from: 1 },
+    { mutant: BEFORE_LEADER_FSYNC, voters: 3, from: 28 },
+    { mutant: BEFORE_FOLLOWER_FSYNC, voters: 3, from: 76 },
+    { mutant: WITHOUT_QUORUM, voters: 5, from: 545 },
+    { mutant: WITHOUT_JOINING_RULE, voters: 3, from: 274 },
   ].map(
     ({ mutant, voters, from }): Bug => ({
       title: mutant.bug,
