@@ -5,6 +5,19 @@ import type { Outbox } from "./outbox.ts";
 import { memberIdOf } from "./repair-sync.ts";
 
 /**
+ * How long a joining server waits for the other followers' ACKs. It covers a round trip between regions and a slow fsync,
+ * and adds to the pause in writes if those followers hang.
+ */
+const JOIN_WAIT_TICKS = 1 / 4;
+
+interface Joiner {
+  /** The last transaction that the server may have committed early, or -1. */
+  readonly zxid: Zxid;
+  readonly deadlineMs: number;
+  admit(): void;
+}
+
+/**
  * The leader's side of early commits. A proposal that is durable on the leader and on a follower that forms a quorum
  * with it is decided. So the leader tells such followers how far its log is durable, and they need not wait for COMMIT.
  *
@@ -16,6 +29,8 @@ export class EarlyCommits {
   readonly #outbox: Outbox;
   /** By server ID: the last zxid sent in DURABLE during this term. It outlives the connection. */
   readonly #announced = new Map<number, Zxid>();
+  /** The servers that wait for LEADERINFO, because a sync could remove what they have committed. */
+  readonly #joiners = new Map<LearnerLink, Joiner>();
 
   constructor(options: LinkOptions, outbox: Outbox) {
     this.#options = options;
@@ -42,10 +57,47 @@ export class EarlyCommits {
     return membership.hasQuorum((id) => id === ownId || id === serverId);
   }
 
-  /** The last transaction that a joining server may have committed early in this term, whatever its role is now; or -1. */
-  lastPossibleCommit({ serverId, extension }: LearnerLink): Zxid {
+  /**
+   * Calls `admit` once the leader has committed everything that a joining server may have committed early. If that takes
+   * too long, the server becomes {@link overdueJoiner}.
+   *
+   * @param hasOtherFollowers whether any ACK can still arrive
+   */
+  admitWhenCommitted(learner: LearnerLink, hasOtherFollowers: boolean, admit: () => void): void {
     // A server that has been restarted as Apache ZooKeeper reports no history here.
-    const lastZxid = extension?.history?.lastZxid ?? Number.POSITIVE_INFINITY;
-    return Math.min(lastZxid, this.#announced.get(memberIdOf(serverId)) ?? -1);
+    const lastZxid = learner.extension?.history?.lastZxid ?? Number.POSITIVE_INFINITY;
+    const zxid = Math.min(lastZxid, this.#announced.get(memberIdOf(learner.serverId)) ?? -1);
+    const waitMs = hasOtherFollowers ? JOIN_WAIT_TICKS * this.#options.tickTimeMs : 0;
+    this.#joiners.set(learner, { zxid, deadlineMs: this.#outbox.nowMs + waitMs, admit });
+    this.admitJoiners();
+  }
+
+  /** Call this after the leader has committed. */
+  admitJoiners(): void {
+    for (const [learner, { zxid, admit }] of this.#joiners) {
+      if (zxid > this.#options.committedLog.last) continue;
+      this.#joiners.delete(learner);
+      // The common point may have been looked up before the leader had committed that transaction.
+      const point = learner.commonPoint;
+      if (point !== null && point.zxid < zxid) learner.commonPoint = { ...point, isLast: false };
+      admit();
+    }
+  }
+
+  disconnected(learner: LearnerLink): void {
+    this.#joiners.delete(learner);
+  }
+
+  /** When the first joining server has waited long enough; Infinity if none waits. */
+  get deadlineMs(): number {
+    let firstMs = Number.POSITIVE_INFINITY;
+    for (const { deadlineMs } of this.#joiners.values()) firstMs = Math.min(firstMs, deadlineMs);
+    return firstMs;
+  }
+
+  /** The ID of a member that has waited in vain, if any. Only a new leader can sync it, so this one must step down. */
+  get overdueJoiner(): number | undefined {
+    const overdue = [...this.#joiners].find(([, { deadlineMs }]) => deadlineMs <= this.#outbox.nowMs);
+    return overdue && memberIdOf(overdue[0].serverId);
   }
 }

@@ -232,7 +232,8 @@ export class Leader {
     const successionMs = this.isActive && !this.#holdsCommits ? this.#succession.deadlineMs : Number.POSITIVE_INFINITY;
     const handoverStep = this.isActive ? (this.#transfer ?? this.#handover?.drain) : undefined;
     const transferMs = handoverStep?.deadlineMs ?? Number.POSITIVE_INFINITY;
-    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, successionMs, transferMs);
+    const joinerMs = this.isActive ? this.#links.earlyCommits.deadlineMs : Number.POSITIVE_INFINITY;
+    return Math.min(this.#phaseDeadlineMs, this.#nextHalfTickMs, successionMs, transferMs, joinerMs);
   }
 
   step(input: LeaderInput, nowMs: number): LeaderOutput[] {
@@ -253,11 +254,6 @@ export class Leader {
         return this.#start();
       case "packet":
         links.packet(input.link, input.packet);
-        if (links.learnerAhead !== null) {
-          return this.#stepDown(
-            `server ${links.learnerAhead} has reconnected, and may have committed transactions that this leader has not`,
-          );
-        }
         if (this.isActive && !this.#mayCompleteQuorum(input.packet)) return;
         this.#yieldToHigherEpoch();
         if (this.#hasSyncedPeer) this.#updateOracle({ alone: false });
@@ -416,7 +412,8 @@ export class Leader {
     this.#proposals.ack(this.#options.id, zxid);
     this.#ownLog.flushed(zxid, this.#nowMs);
     this.#commit();
-    if (this.isActive && !this.#holdsCommits && zxid >= this.#proposals.first) this.#links.announceDurable(zxid);
+    if (!this.isActive || this.#holdsCommits || zxid < this.#proposals.first) return;
+    this.#links.earlyCommits.announce(zxid, this.#links.feed.followers);
   }
 
   #commit(): void {
@@ -424,6 +421,7 @@ export class Leader {
     this.#commitAcknowledged();
     if (this.lastCommitted === before) return;
     this.#links.feed.flushCommits();
+    this.#links.earlyCommits.admitJoiners();
     invariant(this.#proposals.isAcknowledged(this.lastCommitted), "a commit has the acknowledgements of a quorum");
   }
 
@@ -579,6 +577,12 @@ export class Leader {
       );
     }
     if (this.#nowMs >= this.#succession.deadlineMs) this.#commit();
+    const joiner = this.#links.earlyCommits.overdueJoiner;
+    if (joiner !== undefined) {
+      return this.#stepDown(
+        `server ${joiner} has reconnected, and may have committed transactions that this leader has not`,
+      );
+    }
     if (this.#nowMs < this.#nextHalfTickMs) return;
     this.#nextHalfTickMs = this.#nowMs + this.#options.tickTimeMs / 2;
     this.#halfTicks++;

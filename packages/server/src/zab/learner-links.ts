@@ -35,7 +35,6 @@ import type { LearnerCounts, LearnerStatus, Link, LinkInput, LinkOptions } from 
 import { Outbox } from "./outbox.ts";
 import { PingRounds } from "./ping-rounds.ts";
 import type { Proposals } from "./proposals.ts";
-import { memberIdOf } from "./repair-sync.ts";
 import { SyncRate } from "./sync-rate.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -63,14 +62,13 @@ export class LearnerLinks {
   readonly #admission: Admission;
   readonly #outbox = new Outbox();
   readonly #syncRate: SyncRate;
-  readonly #earlyCommits: EarlyCommits;
+  readonly earlyCommits: EarlyCommits;
   readonly feed: LearnerFeed;
   readonly pings: PingRounds;
   readonly #links = new Map<Link, LearnerLink>();
   readonly #byServer = new Map<number, LearnerLink>();
   #epoch = 0;
   #higherEpoch = 0;
-  #learnerAhead: number | null = null;
   #isEpochAnnounced = false;
   /** Syncs the learners. Null until currentEpoch is durable, because no learner may be synced before that. */
   #sync: LearnerSync | null = null;
@@ -82,7 +80,7 @@ export class LearnerLinks {
     this.#proposals = proposals;
     this.#syncRate = new SyncRate(options.syncMinBytesPerSecond);
     this.#retainLogWhileReading();
-    this.#earlyCommits = new EarlyCommits(options, this.#outbox);
+    this.earlyCommits = new EarlyCommits(options, this.#outbox);
     this.feed = new LearnerFeed(this.#outbox, proposals);
     this.pings = new PingRounds(options.id, options.membership, (id) => this.#byServer.get(id));
   }
@@ -166,19 +164,6 @@ export class LearnerLinks {
   /** A later epoch that a voter accepted from a leader that was never established, or 0 if there is none. */
   get higherEpoch(): number {
     return this.#higherEpoch;
-  }
-
-  /**
-   * A server that has joined with early commits that the leader may not have committed, or null. A sync would remove them,
-   * so that server gets no LEADERINFO, and the leader must step down.
-   */
-  get learnerAhead(): number | null {
-    return this.#learnerAhead;
-  }
-
-  /** Lets followers commit early, as far as the leader's log is durable. */
-  announceDurable(zxid: Zxid): void {
-    this.#earlyCommits.announce(zxid, this.feed.followers);
   }
 
   get counts(): LearnerCounts {
@@ -277,6 +262,7 @@ export class LearnerLinks {
       this.#proposals.forget(learner.serverId);
     }
     this.feed.remove(learner);
+    this.earlyCommits.disconnected(learner);
     this.#retainLogWhileReading();
   }
 
@@ -379,17 +365,11 @@ export class LearnerLinks {
       return this.#refuse(learner, `server ${serverid} ${refusal.reason}`);
     }
     if (!this.#isEpochAnnounced) return;
-    const earlyCommit = this.#earlyCommits.lastPossibleCommit(learner);
-    if (earlyCommit > this.#options.committedLog.last) {
-      this.#learnerAhead = memberIdOf(serverid);
-      return;
-    }
-    // The common point was looked up earlier, possibly before the leader had committed that transaction.
-    const point = learner.commonPoint;
-    if (point !== null && point.zxid < earlyCommit) learner.commonPoint = { ...point, isLast: false };
-    this.#sendLeaderInfo(learner);
-    const hasAcceptedLaterEpoch = learner.follower && membership.isVoter(serverid) && acceptedEpoch > this.#epoch;
-    if (hasAcceptedLaterEpoch && admission.shouldYieldTo(serverid)) this.#higherEpoch = acceptedEpoch;
+    this.earlyCommits.admitWhenCommitted(learner, this.feed.followers.length > 0, () => {
+      this.#sendLeaderInfo(learner);
+      const hasAcceptedLaterEpoch = learner.follower && membership.isVoter(serverid) && acceptedEpoch > this.#epoch;
+      if (hasAcceptedLaterEpoch && admission.shouldYieldTo(serverid)) this.#higherEpoch = acceptedEpoch;
+    });
   }
 
   /**
