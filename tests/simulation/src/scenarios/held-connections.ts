@@ -171,8 +171,11 @@ const order: readonly Scenario[] = [
       busy.send(create("/unknown"));
       await cluster.holdBefore(s3, s1, letsCommit);
       crash(cluster, s3);
+      // The next term must not begin before the assertion.
+      cluster.isolate(s1);
       await cluster.advance(SETTLE_MS);
       assert.ok(busy.isClosed, "a connection with a request in progress is closed");
+      cluster.heal();
       await cluster.waitUntilServing();
       assert.ok(await isAnswered(cluster, idle));
       await cluster.assertConverges();

@@ -178,7 +178,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     title: "a leader sends SNAP to an Apache learner that is ahead of it",
     edits: [{ file: "zab/sync-decision.ts", from: "learner < log.last || log.last < 0", to: "true" }],
-    from: 1279,
+    from: 1303,
     fails: /an Apache member has the committed history/,
     isSuitable: ({ apacheMember }) => apacheMember === "follower",
   },
@@ -196,12 +196,12 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     edits: [
       { file: "ensemble/integrity/vote-restriction.ts", from: "!showsEstablishedCluster(notification)", to: "true" },
     ],
-    from: 34,
+    from: 43,
     fails: /committed transactions survive: s\d serves/,
     isSuitable: ({ faults }) => faults.lostWrites !== undefined,
   },
   ...[
-    { mutant: BEFORE_LEADER_FSYNC, voters: 3, from: 28 },
+    { mutant: BEFORE_LEADER_FSYNC, voters: 3, from: 238 },
     { mutant: BEFORE_FOLLOWER_FSYNC, voters: 3, from: 76 },
     { mutant: WITHOUT_QUORUM, voters: 5, from: 545 },
     { mutant: WITHOUT_JOINING_RULE, voters: 3, from: 274 },
