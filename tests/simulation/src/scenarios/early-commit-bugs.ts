@@ -10,9 +10,9 @@ export const BEFORE_LEADER_FSYNC: Bug = {
   bug: "a follower commits early without waiting for the leader's fsync",
   file: "zab/leader.ts",
   from: "this.#links.feed.propose(zxid, entry);",
-  to: "this.#links.feed.propose(zxid, entry); this.#links.announceDurable(zxid);",
+  to: "this.#links.feed.propose(zxid, entry); this.#links.earlyCommits.announce(zxid, this.#links.feed.followers);",
   also: [
-    { file: "zab/leader.ts", from: "zxid >= this.#proposals.first)", to: "false)" },
+    { file: "zab/leader.ts", from: "zxid < this.#proposals.first)", to: "true)" },
     { file: "ensemble/term/durable-before-sent.ts", from: "case QuorumPacketType.DURABLE:", to: "case null:" },
   ],
 };
@@ -33,7 +33,7 @@ export const WITHOUT_QUORUM: Bug = {
 
 export const WITHOUT_JOINING_RULE: Bug = {
   bug: "a leader syncs a follower whose early commits it has not committed",
-  file: "zab/learner-links.ts",
-  from: "this.#earlyCommits.lastPossibleCommit(learner)",
+  file: "zab/early-commits.ts",
+  from: "this.#announced.get(memberIdOf(learner.serverId)) ?? -1",
   to: "-1",
 };

@@ -121,7 +121,9 @@ async function loseAckOfEarlyCommit(): Promise<SimulatedCluster> {
   const client = await cluster.rawSession(s1);
   await withholdAcks(cluster, s1);
   await createEarly(cluster, client, "/early");
-  await cluster.until("the ACK is held", () => cluster.sim.network.isPartitioned(s1.machine.address, s3.machine.address));
+  await cluster.until("the ACK is held", () =>
+    cluster.sim.network.isPartitioned(s1.machine.address, s3.machine.address),
+  );
   cluster.reset(s1, s3);
   cluster.sim.network.heal(s1.machine, s3.machine);
   return cluster;
