@@ -83,7 +83,7 @@ for (const { when, missesProposal } of [
 
 test("a follower that reconnects ahead of the leader waits for a slower third voter, and the term goes on", async () => {
   const cluster = await openCluster();
-  const [s1, s2, s3] = cluster.firstThree;
+  const [s1, , s3] = cluster.firstThree;
   const client = await cluster.rawSession(s1);
   await withholdAcks(cluster, s1);
   await createEarly(cluster, client, "/early");
@@ -92,7 +92,7 @@ test("a follower that reconnects ahead of the leader waits for a slower third vo
   cluster.sim.network.heal(s1.machine, s3.machine);
   await cluster.advance(4 * SETTLE_MS);
   assert.ok(!s1.isServing && !hasNode(s3, "/early"), "S1 waits for LEADERINFO");
-  cluster.sim.network.heal(s3.machine, s2.machine);
+  cluster.heal();
   await cluster.waitUntilServing();
   assert.equal(s3.countEvents("termEnded"), endedTerms);
   assert.ok(hasNode(s1, "/early"));
