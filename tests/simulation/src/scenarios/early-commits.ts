@@ -115,7 +115,7 @@ const fiveVoters: Scenario = {
 // Rejoining
 
 /** S1 acknowledges the write of /early, which S2 does not have. Then the ACK of S1 is lost with its connection. */
-async function loseAckOfEarlyCommit(): Promise<SimulatedCluster> {
+export async function loseAckOfEarlyCommit(): Promise<SimulatedCluster> {
   const cluster = await openCluster();
   const [s1, , s3] = cluster.firstThree;
   const client = await cluster.rawSession(s1);
