@@ -202,7 +202,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   },
   ...[
     { mutant: BEFORE_LEADER_FSYNC, voters: 3, from: 238 },
-    { mutant: BEFORE_FOLLOWER_FSYNC, voters: 3, from: 76 },
+    { mutant: BEFORE_FOLLOWER_FSYNC, voters: 3, from: 298 },
     { mutant: WITHOUT_QUORUM, voters: 5, from: 545 },
     { mutant: WITHOUT_JOINING_RULE, voters: 3, from: 274 },
   ].map(
