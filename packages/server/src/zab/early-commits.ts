@@ -61,7 +61,7 @@ export class EarlyCommits {
    * Calls `admit` once the leader has committed everything that a joining server may have committed early. If that takes
    * too long, the server becomes {@link overdueJoiner}.
    *
-   * @param hasOtherFollowers whether any ACK can still arrive
+   * @param hasOtherFollowers whether any follower receives the proposals
    */
   admitWhenCommitted(learner: LearnerLink, hasOtherFollowers: boolean, admit: () => void): void {
     // A server that has been restarted as Apache ZooKeeper reports no history here.
