@@ -8,6 +8,7 @@ import { isReachable } from "./gateway/request.ts";
 import { signInStatus, signOut, userGeneration } from "./gateway/sign-in.ts";
 import { LocksPage } from "./locks/locks-page.tsx";
 import { NodePage } from "./node/node-page.tsx";
+import { ServicesPage } from "./recipes/services-page.tsx";
 import { currentRoute, linkTo, linkToNode, VIEWS, type View } from "./router.ts";
 import { SearchPage } from "./search/search-page.tsx";
 import { KeysDialog } from "./shortcuts.tsx";
@@ -18,6 +19,7 @@ import { WatchPage } from "./watch/watch-page.tsx";
 
 const viewLabels: Readonly<Record<View, string>> = {
   nodes: "Nodes",
+  services: "Services",
   search: "Search",
   watch: "Watch",
   locks: "Locks",
@@ -56,7 +58,7 @@ export function App() {
 }
 
 function CurrentView() {
-  const { view, path, problem } = currentRoute.value;
+  const { view, path, problem, session } = currentRoute.value;
   if (problem !== undefined) {
     return (
       <main class="node">
@@ -71,10 +73,11 @@ function CurrentView() {
   return (
     <>
       {view === "nodes" && <NodePage key={path} path={path} />}
+      {view === "services" && <ServicesPage key={path} base={path} />}
       {view === "search" && <SearchPage />}
       {view === "watch" && <WatchPage />}
       {view === "locks" && <LocksPage />}
-      {view === "clients" && <ClientsPage />}
+      {view === "clients" && <ClientsPage key={session} />}
       {view === "ensemble" && <EnsemblePage />}
     </>
   );
@@ -97,7 +100,7 @@ function Header() {
           <a
             key={linkedView}
             aria-keyshortcuts={String(index + 1)}
-            href={linkTo({ view: linkedView, path })}
+            href={linkTo({ view: linkedView, path: linkedView === "services" && view !== "services" ? "/" : path })}
             aria-current={linkedView === view ? "page" : undefined}
           >
             {viewLabels[linkedView]}

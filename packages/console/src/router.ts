@@ -2,7 +2,7 @@
 import { signal } from "@preact/signals";
 import { pathProblem } from "@vivarium/core/protocol";
 
-export const VIEWS = ["nodes", "search", "watch", "locks", "clients", "ensemble"] as const;
+export const VIEWS = ["nodes", "services", "search", "watch", "locks", "clients", "ensemble"] as const;
 export type View = (typeof VIEWS)[number];
 
 export interface Route {
@@ -11,9 +11,13 @@ export interface Route {
   readonly path: string;
   /** Why the path in a hand-typed URL is invalid. No view is shown then, and `path` is the root. */
   readonly problem?: string;
+  /** The selected session on the Clients page. */
+  readonly session?: string;
 }
 
 function parseRoute(hash: string): Route {
+  const session = /^#\/clients\?session=(0x[0-9a-f]+)$/.exec(hash)?.[1];
+  if (session !== undefined) return { view: "clients", path: "/", session };
   const [, name = "", rest = ""] = /^#\/(\w+)(\/.*)?$/.exec(hash) ?? [];
   const view = VIEWS.find((each) => each === name) ?? "nodes";
   try {
@@ -34,6 +38,8 @@ export const linkTo = ({ view, path = "" }: { view: View; path?: string }): stri
   `#/${view}${path.split("/").map(encodeURIComponent).join("/")}`;
 
 export const linkToNode = (path: string): string => linkTo({ view: "nodes", path });
+
+export const linkToSession = (session: string): string => `#/clients?session=${session}`;
 
 export function goToNode(path: string): void {
   location.hash = linkToNode(path);

@@ -2,7 +2,7 @@
 import { Dialog } from "./components/dialog.tsx";
 
 const KEYS = {
-  "1 … 6": "Switch view",
+  "1 … 7": "Switch view",
   t: "Focus the tree",
   "↑ ↓ ← →": "Navigate, collapse and expand",
   Space: "Select a node",

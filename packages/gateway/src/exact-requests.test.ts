@@ -39,9 +39,11 @@ test("every route refuses a malformed path", async (t) => {
   const { headers } = await openSession(fixture);
   const malformed = ["//", "//a", "/a/", "/a//b", "/a/.", "/a/./b", "/x/../a", "/a/..", "/../nodes/a"];
   const routes = [
-    ...["nodes", "children", "acl", "events", "locks", "history"].map((name) => `GET /${name}PATH`),
+    ...["nodes", "children", "acl", "events", "locks", "history", "recipes", "services"].map(
+      (name) => `GET /${name}PATH`,
+    ),
     ...["PUT /nodesPATH?parents=true", "POST /nodesPATH?parents=true", "DELETE /nodesPATH?recursive=true"],
-    ...["PUT /aclPATH", "POST /locksPATH", "DELETE /locksPATH"],
+    ...["PUT /aclPATH", "POST /locksPATH", "DELETE /locksPATH", "POST /redrivePATH?name=dead-0000000000"],
   ];
   for (const path of [...malformed, "/x/%2e%2E/a", "/x%2F..%2Fa", "/a\\b", "/a#b", "/a%%32%46b", "/%ff", "/é"]) {
     for (const line of routes.map((route) => route.replace("PATH", path))) {

@@ -77,6 +77,7 @@ const requests: [title: string, method: string, address: string, body?: string][
   ["a parsed body", "POST", "/v1/ensemble/members", `{"leaving":[${"1,".repeat(5000)}1]}`],
   ["a short page of a long list", "GET", "/v1/children/wide?limit=1"],
   ["a lock report", "GET", "/v1/locks/lock"],
+  ["a view of a lock", "GET", "/v1/recipes/lock"],
   ["a search for locks", "GET", "/v1/locks/deep?recursive=true"],
 ];
 for (const [title, method, address, body] of requests) {

@@ -21,6 +21,7 @@ import { lockRoutes } from "./routes/locks.ts";
 import { memberRoutes } from "./routes/members.ts";
 import { multiRoutes } from "./routes/multi.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
+import { recipeRoutes } from "./routes/recipes.ts";
 import { sessionRoutes } from "./routes/sessions.ts";
 import { signInRoutes } from "./routes/sign-ins.ts";
 import type { Servers } from "./servers.ts";
@@ -45,6 +46,7 @@ const routes: readonly AnyRoute[] = [
   ...multiRoutes,
   ...sessionRoutes,
   ...lockRoutes,
+  ...recipeRoutes,
   ...ensembleRoutes,
   ...memberRoutes,
   ...historyRoutes,
@@ -118,14 +120,16 @@ function handlerOf(
 ): RequestHandler {
   const isRead = route.method === "GET";
   const isAllowedForConsole = isRead || route.isSafe === true || console?.isWritable !== false;
-  const defaults = validate(route.query, {}, "The query");
+  let defaults: unknown;
+  // It throws for each request to a route that has a required parameter.
+  const defaultQuery = () => (defaults ??= validate(route.query, {}, "The query"));
   return async (c, exchange, caller) => {
     const { url = "", headers } = c.env.incoming;
     if (!isAllowedForConsole) rejectConsoleWrite(headers);
     checkUrl(url);
     if (!isRead) checkWriteHeaders(route, headers);
     const path = route.takesNodePath === true ? pathOf(c.req.path.slice(route.address.length), { isRead }) : "/";
-    const query = url.includes("?") ? validate(route.query, queryOf(url), "The query") : defaults;
+    const query = url.includes("?") ? validate(route.query, queryOf(url), "The query") : defaultQuery();
     const hasBody = (headers["content-length"] ?? "0") !== "0" || "transfer-encoding" in headers;
     const bytes = route.body !== undefined || hasBody ? await exchange.body() : undefined;
     if (route.body === undefined && bytes !== undefined && bytes.length > 0) {

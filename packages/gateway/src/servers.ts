@@ -184,6 +184,10 @@ export class Servers {
     return this.#queryAll(zk, "mntr", parseMetrics);
   }
 
+  connections(zk: ZooKeeper): Promise<ServerResults<ConnectedClient[]>> {
+    return this.#queryAll(zk, "cons", parseConnections);
+  }
+
   /** Returns each server's watched paths by session. */
   watches(zk: ZooKeeper): Promise<ServerResults<Map<string, string[]>>> {
     return this.#queryAll(zk, "wchc", parsePathsBySession);
@@ -194,10 +198,7 @@ export class Servers {
    * session. `isKnown` is false if no server responded.
    */
   async clients(zk: ZooKeeper): Promise<{ clients: Client[]; isKnown: boolean; problems: string[] }> {
-    const [connected, dumps] = await Promise.all([
-      this.#queryAll(zk, "cons", parseConnections),
-      this.#queryAll(zk, "dump", parseDump),
-    ]);
+    const [connected, dumps] = await Promise.all([this.connections(zk), this.#queryAll(zk, "dump", parseDump)]);
     const clients = new Map<string, Client>();
     const ephemeralsOf = ephemeralsBySession([...dumps.results.values()]);
     for (const session of [...dumps.results.values()].flatMap(({ sessions }) => sessions)) {

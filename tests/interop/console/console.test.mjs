@@ -21,6 +21,7 @@ import { startVivarium } from "../lib/vivarium.mjs";
 import { makeTokens } from "../sasl/tokens.mjs";
 import { dataSteps } from "./data-steps.mjs";
 import { configureAdministrators, operatorSteps, superUser } from "./operator-steps.mjs";
+import { recipeSteps } from "./recipe-steps.mjs";
 import { steps } from "./steps.mjs";
 
 /** Returns helpers that start resources for one test. Each adds its cleanup function to `cleanups`. */
@@ -100,8 +101,8 @@ async function runSteps(t, start, allSteps) {
 // Run against Apache only with --long. The page talks only to the gateway, which the `rest` suite already tests with
 // both servers.
 if (long && against.includes("apache")) {
-  test("the console against apache", (t) => runSteps(t, startApache, { ...steps, ...dataSteps }));
+  test("the console against apache", (t) => runSteps(t, startApache, { ...steps, ...dataSteps, ...recipeSteps }));
 }
 
 test("the console against vivarium", (t) =>
-  runSteps(t, startVivarium, includeSlow ? { ...steps, ...dataSteps, ...operatorSteps } : steps));
+  runSteps(t, startVivarium, includeSlow ? { ...steps, ...dataSteps, ...operatorSteps, ...recipeSteps } : steps));

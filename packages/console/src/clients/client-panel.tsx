@@ -38,6 +38,7 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
       {problem !== undefined && <p class="problem">{problem}</p>}
       {value !== undefined && (
         <>
+          <p class="hint">Client: {value.address ?? "not connected"}</p>
           {value.timeoutMs !== null && <p class="hint">Session timeout: {value.timeoutMs / 1000} s</p>}
           <Paths title="Ephemeral nodes" paths={value.ephemerals} />
           <Paths title="Watches" paths={value.watches} />

@@ -3,6 +3,7 @@ import { formatCount, formatDateTime, formatRelativeTime } from "../components/f
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
 import { request } from "../gateway/request.ts";
+import { currentRoute } from "../router.ts";
 import { ClientPanel } from "./client-panel.tsx";
 
 export interface Client {
@@ -34,7 +35,7 @@ const POLL_INTERVAL_MS = 3000;
 /** Lists the client sessions of the ensemble with their connection statistics. */
 export function ClientsPage() {
   const [search, setSearch] = useState("");
-  const [selectedSession, setSelectedSession] = useState<string>();
+  const [selectedSession, setSelectedSession] = useState(currentRoute.value.session);
   const { value, problem, isLoading } = usePolled(search, POLL_INTERVAL_MS, async (signal) => {
     const response = await request("GET", "/v1/ensemble/clients", { query: { search }, signal });
     return (await response.json()) as ClientsResponse;

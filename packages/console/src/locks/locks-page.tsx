@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { SessionLink, WithAddresses } from "../clients/session-link.tsx";
 import { formatRelativeTime } from "../components/format.ts";
 import { Loading } from "../components/loading.tsx";
 import { usePolled } from "../components/use-polled.ts";
@@ -28,6 +29,13 @@ const POLL_INTERVAL_MS = 2000;
 /** The number of holders or waiters shown before the list is expanded. */
 const MAX_SHOWN = 5;
 
+/** What the holders and the others are called, by the kind of the first holder. */
+const TITLES: Readonly<Record<string, readonly [string, string]>> = {
+  candidate: ["Leader", "Candidates"],
+  member: ["Members", "Waiting"],
+  job: ["Running", "Waiting"],
+};
+
 /** Shows the holders and waiters of all locks, and any deadlocks. The user can limit it to the selected subtree. */
 export function LocksPage() {
   const { path: selected } = currentRoute.value;
@@ -42,6 +50,8 @@ export function LocksPage() {
     return (await (await request("GET", address, { query: { recursive: true }, signal })).json()) as Report;
   });
   const value = isLoading ? undefined : latest;
+  const locks = value?.locks ?? [];
+  const shown = [...locks.flatMap(({ holders }) => holders), ...locks.flatMap(({ waiting }) => waiting)];
   return (
     <main>
       <div class="page-head">
@@ -78,24 +88,33 @@ export function LocksPage() {
       {value?.locks.length === 0 && (
         <p class="muted">No locks were found. This view shows the locks, elections and semaphores of all clients.</p>
       )}
-      <div class="cards">
-        {value?.locks.map(({ path: lock, holders, waiting }) => (
-          <section key={lock} class="panel" aria-label={lock}>
-            <header>
-              <h2>
-                <a href={linkToNode(lock)}>{lock}</a>
-              </h2>
-              <span class="spacer" />
-              <span class="muted">
-                {waiting.length === 0 ? "no waiters" : `${waiting.length.toLocaleString("en")} waiting`}
-              </span>
-            </header>
-            <Contenders title="Held by" all={holders} />
-            {waiting.length > 0 && <Contenders title="Waiting" all={waiting} />}
-          </section>
-        ))}
-      </div>
+      <WithAddresses sessions={shown.map(({ session }) => session)}>
+        <div class="cards">
+          {value?.locks.map((lock) => (
+            <LockCard key={lock.path} {...lock} />
+          ))}
+        </div>
+      </WithAddresses>
     </main>
+  );
+}
+
+function LockCard({ path, holders, waiting }: Report["locks"][number]) {
+  const [holdersTitle, waitingTitle] = TITLES[holders[0]?.kind ?? ""] ?? ["Held by", "Waiting"];
+  return (
+    <section class="panel" aria-label={path}>
+      <header>
+        <h2>
+          <a href={linkToNode(path)}>{path}</a>
+        </h2>
+        <span class="spacer" />
+        <span class="muted">
+          {waiting.length === 0 ? "no waiters" : `${waiting.length.toLocaleString("en")} waiting`}
+        </span>
+      </header>
+      <Contenders title={holdersTitle} all={holders} />
+      {waiting.length > 0 && <Contenders title={waitingTitle} all={waiting} />}
+    </section>
   );
 }
 
@@ -104,12 +123,13 @@ function Contenders({ title, all }: { readonly title: string; readonly all: read
   const visibleContenders = showsAll ? all : all.slice(0, MAX_SHOWN);
   return (
     <dl class="details">
-      {visibleContenders.map(({ path, kind, holder, since }, nth) => (
+      {visibleContenders.map(({ path, kind, holder, session, since }, nth) => (
         <div key={path}>
           <dt>{nth === 0 ? title : ""}</dt>
           <dd>
             <a href={linkToNode(path)}>{holder || "(no name)"}</a>
             {kind === "shared" && <span class="tag">shared</span>}
+            <SessionLink session={session === "0x0" ? null : session} />
             <span class="muted">{formatRelativeTime(since, Date.now())}</span>
           </dd>
         </div>

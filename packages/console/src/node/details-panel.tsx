@@ -1,3 +1,4 @@
+import { SessionLink, WithAddresses } from "../clients/session-link.tsx";
 import { formatDateTime, formatRelativeTime } from "../components/format.ts";
 import type { Stat } from "../gateway/nodes.ts";
 
@@ -14,7 +15,9 @@ export function DetailsPanel({ stat }: { readonly stat: Stat }) {
     ["Children", stat.numChildren.toLocaleString("en"), hex(stat.pzxid)],
     ["Children version", stat.cversion, ""],
     ["ACL version", stat.aversion, ""],
-    ...(stat.ephemeralOwner === "0x0" ? [] : [["Ephemeral owner", stat.ephemeralOwner, ""]]),
+    ...(stat.ephemeralOwner === "0x0"
+      ? []
+      : [["Ephemeral owner", <Owner key="owner" session={stat.ephemeralOwner} />, ""]]),
   ] as const;
   return (
     <section class="panel" aria-label="Details">
@@ -37,6 +40,14 @@ export function DetailsPanel({ stat }: { readonly stat: Stat }) {
         ))}
       </dl>
     </section>
+  );
+}
+
+function Owner({ session }: { readonly session: string }) {
+  return (
+    <WithAddresses sessions={[session]}>
+      <SessionLink session={session} showsBoth />
+    </WithAddresses>
   );
 }
 

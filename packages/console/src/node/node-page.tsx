@@ -5,6 +5,7 @@ import { Loading } from "../components/loading.tsx";
 import { parentOf } from "../gateway/nodes.ts";
 import { hasErrorCode } from "../gateway/request.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
+import { RecipePanel } from "../recipes/recipe-panel.tsx";
 import { linkToNode } from "../router.ts";
 import { AclPanel } from "./acl-panel.tsx";
 import { CopyDialog, CreateDialog, DeleteDialog } from "./change-dialogs.tsx";
@@ -48,6 +49,7 @@ export function NodePage({ path }: { readonly path: string }) {
           )}
         </>
       )}
+      {node !== undefined && <RecipePanel path={path} />}
       {node !== undefined && (
         <div class="panels">
           <div class="side">

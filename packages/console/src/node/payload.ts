@@ -65,9 +65,10 @@ function openDeadLetter(data: Uint8Array): Envelope | undefined {
 /** Parses the header of a dead letter. Other JSON is rejected, because the console would hide its fields. */
 function parseFailure(header: string): Failure | undefined {
   try {
-    const { rank, id, attempts, error, ...others } = JSON.parse(header);
+    const { rank, id, attempts, error, prefix, ...others } = JSON.parse(header);
     const hasTypes =
-      [rank, attempts].every(Number.isInteger) && [id ?? "", error].every((text) => typeof text === "string");
+      [rank, attempts].every(Number.isInteger) &&
+      [id ?? "", prefix ?? "", error].every((text) => typeof text === "string");
     return hasTypes && Object.keys(others).length === 0 ? { id, attempts, error } : undefined;
   } catch {
     return undefined;

@@ -124,6 +124,35 @@ const clients = route({
     }),
 });
 
+const MAX_SESSIONS = 200;
+
+const addresses = route({
+  method: "GET",
+  address: `${address}/addresses`,
+  summary: "Get the client addresses of some sessions",
+  query: z.strictObject({
+    sessions: z
+      .string()
+      .regex(new RegExp(`^0x[0-9a-f]{1,16}(,0x[0-9a-f]{1,16}){0,${MAX_SESSIONS - 1}}$`), {
+        error: `expected up to ${MAX_SESSIONS} session IDs such as 0x1a2b, separated by commas`,
+      })
+      .describe(`Up to ${MAX_SESSIONS} session IDs, separated by commas.`),
+  }),
+  responses: {
+    200: {
+      doc: "By session ID. It omits the sessions that are not connected.",
+      schema: z.object({ addresses: z.record(z.string(), z.string()), problems: Problems }),
+    },
+  },
+  run: ({ zk, servers, clientReports, exchange, query }) =>
+    clientReports.run(exchange, async () => {
+      const wanted = new Set(query.sessions.split(","));
+      const { results, problems } = await servers.connections(zk);
+      const found = [...results.values()].flatMap((all) => all.filter(({ session }) => wanted.has(session)));
+      return jsonReply({ addresses: Object.fromEntries(found.map((each) => [each.session, each.address])), problems });
+    }),
+});
+
 const MAX_PATHS = 1000;
 
 const client = route({
@@ -180,4 +209,4 @@ const closeSession = route({
 });
 
 /** Routes that report on the servers and their clients, for the console and for monitoring scripts. */
-export const ensembleRoutes = [view, metrics, clients, client, closeSession];
+export const ensembleRoutes = [view, metrics, clients, addresses, client, closeSession];

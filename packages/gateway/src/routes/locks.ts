@@ -24,7 +24,7 @@ const MAX_SCANNED_NODES = 100_000;
 
 const Contender = z.object({
   path: z.string().describe("The contender's lock node."),
-  kind: z.string().describe("lock, or read or write for a read-write lock."),
+  kind: z.string().describe("exclusive or shared for a lock; otherwise candidate, lease, member, job or unknown."),
   holder: z.string().describe("The name that the contender gave."),
   session: z.string(),
   since: z.int().describe("Unix time in milliseconds."),

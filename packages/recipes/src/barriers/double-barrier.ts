@@ -19,7 +19,7 @@ import { until } from "../core/until.ts";
 import { type OwnNode, WaitQueue } from "../core/wait-queue.ts";
 import { BarrierMembership, type Round } from "./barrier-membership.ts";
 
-const NAMES = new NodeNames({ curator: { member: "member-" } });
+export const MEMBER_NAMES = new NodeNames({ curator: { member: "member-" } });
 
 /** Options for {@link DoubleBarrier}. */
 export interface DoubleBarrierOptions extends Omit<LockOptions, "format"> {
@@ -76,7 +76,7 @@ export class DoubleBarrier {
       const expected = "an integer of 1 or more, as in { members: 3 }";
       throw new TypeError(`${recipe}: members is ${describeValue(members)}; expected ${expected}`);
     }
-    this.#queue = new WaitQueue(zk, path, { names: NAMES, recipe, acl, onError });
+    this.#queue = new WaitQueue(zk, path, { names: MEMBER_NAMES, recipe, acl, onError });
     this.#options = { ...options };
   }
 
@@ -146,7 +146,7 @@ export class DoubleBarrier {
         if (ownNode.sessionId !== queue.zk.session.id) return null;
         if (barrierNode === null || memberNode === null) throw new EvictedError(ownNode.path);
         const { czxid, version } = barrierNode.stat;
-        const last = NAMES.parse(barrierNode.data?.toString() ?? "");
+        const last = MEMBER_NAMES.parse(barrierNode.data?.toString() ?? "");
         if (last !== undefined && compareSequence(ownNode, last) <= 0) return { last, czxid };
         const members = await queue.members(deadline);
         const waiting = members.filter((member) => last === undefined || compareSequence(member, last) > 0);

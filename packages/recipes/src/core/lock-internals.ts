@@ -47,7 +47,7 @@ export function checkLockOptions(recipe: string, { holder, acl, stopAt, onError 
   checkAcl(recipe, acl);
 }
 
-type InternalOptions = LockOptions & Pick<WaitQueueOptions<string>, "recipe" | "root" | "parentData">;
+type InternalOptions = LockOptions & Pick<WaitQueueOptions<string>, "recipe" | "root" | "parentData" | "label">;
 
 /** Combines a wait queue with the user's options. Locks, semaphores and elections are built on it. */
 export class LockInternals<Kind extends string> {

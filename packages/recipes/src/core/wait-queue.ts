@@ -69,6 +69,8 @@ export interface WaitQueueOptions<Kind extends string> extends BackgroundOptions
   root?: string | undefined;
   /** The data of the parent node, if this client creates it. */
   parentData?: string | undefined;
+  /** A text in the names of this client's nodes, after the protection prefix. No library reads that part of a name. */
+  label?: string | undefined;
 }
 
 /**
@@ -94,17 +96,19 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
   /** The ACL in the form of create options. */
   readonly acl: { acl?: ACL[] };
   readonly #parent: ParentOptions;
+  readonly #label: string;
   /** The clean-ups that are still running. */
   readonly #cleanUps = new Set<Promise<void>>();
 
   constructor(zk: ZooKeeper, path: string, options: WaitQueueOptions<Kind>) {
-    const { names, recipe = "Lock", root, parentData, onError } = options;
+    const { names, recipe = "Lock", root, parentData, label = "", onError } = options;
     const acl = copyAcl(options.acl);
     this.zk = zk;
     this.path = path;
     this.recipe = recipe;
     this.onError = bindToCaller(onError);
     this.names = names;
+    this.#label = label;
     this.acl = aclOption(acl);
     this.#parent = { isContainer: names.allowsContainers, acl, root, data: parentData };
   }
@@ -154,7 +158,7 @@ export class WaitQueue<Kind extends string = string> implements ErrorSource {
   /** Returns undefined if the nodes were deleted or their session was replaced before they could be read. */
   async #create(prefix: string, request: JoinRequest<Kind>): Promise<Joined<Kind> | undefined> {
     const { kind, data, count = 1 } = request;
-    const path = this.pathOf({ name: prefix + this.names.textOf(kind) });
+    const path = this.pathOf({ name: prefix + this.#label + this.names.textOf(kind) });
     const options = { mode: CreateMode.EPHEMERAL_SEQUENTIAL, ...this.acl };
     if (count > 1) {
       const transaction = this.zk.multi();

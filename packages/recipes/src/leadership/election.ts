@@ -11,6 +11,8 @@ export interface ElectionKind {
   /** The recipe's class, for error messages. */
   readonly recipe: string;
   readonly names: RecipeNames<"candidate">;
+  /** See `WaitQueueOptions.label`. */
+  readonly label?: string;
 }
 
 export const CANDIDATE: LockMode<"candidate"> = { kind: "candidate", rule: nearestPredecessor(() => true) };
@@ -30,8 +32,8 @@ export class Election {
   protected readonly internals: LockInternals<"candidate">;
 
   /** Use {@link LeaderSelector} or {@link LeaderLatch.election} to obtain an election. @internal */
-  constructor(zk: ZooKeeper, path: string, { recipe, names }: ElectionKind, options: LockOptions) {
-    this.internals = new LockInternals(zk, path, names, { ...options, recipe });
+  constructor(zk: ZooKeeper, path: string, { recipe, names, label }: ElectionKind, options: LockOptions) {
+    this.internals = new LockInternals(zk, path, names, { ...options, recipe, label });
   }
 
   /** The path of the election. */

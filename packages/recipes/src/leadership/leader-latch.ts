@@ -8,7 +8,7 @@ import type { LockHandle } from "../core/lock-handle.ts";
 import type { ElectionKind } from "./election.ts";
 import { type LeaderOptions, LeaderSelector } from "./leader-selector.ts";
 
-const LATCH: ElectionKind = { recipe: "LeaderLatch", names: { curator: { candidate: "latch-" } } };
+export const LATCH: ElectionKind = { recipe: "LeaderLatch", names: { curator: { candidate: "latch-" } } };
 
 /**
  * Takes part in a leader election in the background and reports whether this process is the leader.

@@ -12,9 +12,11 @@ import { TaskRunner } from "../core/task-runner.ts";
 import { CANDIDATE, Election, type ElectionKind } from "./election.ts";
 import { type HealthCheckOptions, HealthGate } from "./health-gate.ts";
 
-const SELECTOR: ElectionKind = {
+export const SELECTOR: ElectionKind = {
   recipe: "LeaderSelector",
   names: { curator: { candidate: "lock-" }, kazoo: { candidate: "__lock__" } },
+  // These are also the names of a mutex. The label keeps `inspectLocks` from taking a standby for a deadlocked waiter.
+  label: "leader-",
 };
 
 /** Options for {@link LeaderSelector} and {@link LeaderLatch}. */

@@ -1,7 +1,18 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { CreateMode } from "@vivarium/client";
-import { inspectLocks, LOCK_CHANNEL, type LockTrace, Mutex, ReadWriteLock } from "../index.ts";
+import { CreateMode, text, type ZooKeeper } from "@vivarium/client";
+import {
+  DoubleBarrier,
+  inspectLocks,
+  LeaderLatch,
+  LeaderSelector,
+  LOCK_CHANNEL,
+  type LockTrace,
+  Mutex,
+  Queue,
+  ReadWriteLock,
+  Semaphore,
+} from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 recipeTest("holders and waiters are reported for every format", async ({ zk, connect, advance }) => {
@@ -83,6 +94,59 @@ recipeTest("persistent sequential nodes are not a deadlock", async ({ zk }) => {
   for (const data of ["x", "y"]) await zk.create("/a/to-", data, options);
   for (const data of ["y", "x"]) await zk.create("/b/to-", data, options);
   assert.deepEqual((await inspectLocks(zk, ["/a", "/b"])).deadlocks, []);
+});
+
+const ignore = () => undefined;
+async function takeJob(zk: ZooKeeper, id?: string): Promise<void> {
+  const queue = new Queue(zk, "/r", { codec: text, onError: ignore });
+  await queue.put("job", { id });
+  await queue.take();
+}
+
+/** Recipes in which the second process is not blocked until the first one releases something. */
+const bystanders: [title: string, path: string, holders: number, join: (zk: ZooKeeper) => Promise<unknown>][] = [
+  ["a LeaderLatch", "/r", 1, (zk) => new LeaderLatch(zk, "/r", { onError: ignore }).start()],
+  ["a LeaderSelector", "/r", 1, (zk) => new LeaderSelector(zk, "/r").campaign()],
+  ["an election in kazoo's format", "/r", 1, (zk) => new LeaderSelector(zk, "/r", { format: "kazoo" }).campaign()],
+  ["a queue", "/r-locks", 2, (zk) => takeJob(zk)],
+  ["a queue with ids", "/r-locks", 2, (zk) => takeJob(zk, "17")],
+  ["a semaphore", "/r/leases", 2, (zk) => new Semaphore(zk, "/r", { limit: 2 }).acquire()],
+  ["a double barrier", "/r", 2, (zk) => new DoubleBarrier(zk, "/r", { members: 2 }).enter()],
+  [
+    "an unknown recipe",
+    "/r",
+    1,
+    (zk) => zk.create("/r/n-", null, { mode: CreateMode.EPHEMERAL_SEQUENTIAL, makeParents: true }),
+  ],
+];
+for (const [title, path, holders, join] of bystanders) {
+  recipeTest(
+    `two processes in ${title} that take turns at a mutex are not a deadlock`,
+    async ({ connect, advance }) => {
+      const [first, second] = [await connect(), await connect()];
+      for (const zk of [first, second]) {
+        join(zk).catch(ignore);
+        await advance(10);
+      }
+      await new Mutex(second, "/m").acquire();
+      new Mutex(first, "/m").acquire().catch(ignore);
+      await advance();
+      const { locks, deadlocks } = await inspectLocks(first, [path, "/m"]);
+      assert.deepEqual([locks[0]?.holders.length, locks[0]?.waiting.length, deadlocks], [holders, 2 - holders, []]);
+      for (const zk of [first, second]) await zk.close();
+    },
+  );
+}
+
+recipeTest("the ownership node of a job is no contender, even if its name ends in digits", async ({ zk }) => {
+  for (const name of ["queue-0000000007", "queue-0000000007.abcdef0123456789"])
+    await zk.create(`/r/${name}`, null, { mode: CreateMode.EPHEMERAL, makeParents: true });
+  const { locks } = await inspectLocks(zk, ["/r"]);
+  assert.deepEqual(
+    locks[0]?.holders.map(({ kind }) => kind),
+    ["job"],
+  );
+  await zk.close();
 });
 
 /** Each lock is a list of contenders: "rNAME" for a reader, or "wNAME" for a writer. */

@@ -2,19 +2,39 @@ import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { type OptionNames, WAIT_OPTIONS, withDeadline } from "@vivarium/client/internal";
 import { checkRecipeArguments, describeValue } from "../core/arguments.ts";
 import { type Contender, contendersOf } from "../core/contender.ts";
-import { NodeNames } from "../core/node-names.ts";
+import { nullIfMissing } from "../core/errors.ts";
+import { type Member, NodeNames } from "../core/node-names.ts";
 import { WaitQueue } from "../core/wait-queue.ts";
+import { isOwnershipName } from "../queues/claim.ts";
+import { type ContenderKind, holderCount, parseContender } from "./contender-kinds.ts";
+import { MUTEX_NAMES } from "./mutex.ts";
 
-/** Regular expressions for the node names of all formats. The first match wins. */
-const NAMES = new NodeNames({
-  curator: { shared: "(?:__READ__|__rlock__)", exclusive: "(?:lock-|__WRIT__|__lock__|latch-|-)" },
-});
+/** The names of all recipes and formats, for reading only. */
+class AnyNames extends NodeNames<string> {
+  override parse(name: string): Member<ContenderKind> | undefined {
+    return parseContender(name);
+  }
+}
+
+class AnyWaitQueue extends WaitQueue {
+  constructor(zk: ZooKeeper, path: string) {
+    super(zk, path, { names: new AnyNames(MUTEX_NAMES) });
+  }
+
+  override membersOf(children: readonly string[]): Member[] {
+    return super.membersOf(children.filter((name) => !isOwnershipName(name)));
+  }
+}
 
 /** The holders and waiters of one lock. */
 export interface InspectedLock {
   /** The path of the lock. */
   readonly path: string;
-  /** The exclusive holder, or all readers that hold the lock. */
+  /**
+   * The exclusive holder, all readers that hold the lock, the leader, the holders of a semaphore's leases, the members of a
+   * double barrier, or the consumers that run a queue's jobs. Their `kind` is "exclusive", "shared", "candidate", "lease",
+   * "member" or "job", or "unknown" for the nodes of another recipe.
+   */
   readonly holders: readonly Contender[];
   /** The waiters in queue order. */
   readonly waiting: readonly Contender[];
@@ -59,6 +79,9 @@ const OPTIONS: OptionNames<InspectLocksOptions> = { ...WAIT_OPTIONS, onContender
  * identified by session and holder id, so independent tasks in one process count as one participant. A participant that
  * waits for a lock that it holds itself is not reported, because that is how two such tasks take turns.
  *
+ * Only mutexes and read-write locks count for deadlocks. The standby of an election is not blocked, but an election in
+ * which only Curator's `LeaderSelector` or kazoo's `Election` takes part cannot be told from a mutex.
+ *
  * @throws AbortError, RequestTimeoutError, ForeignNodeError, MissingChrootError, NoAuthError
  * @example
  * const { locks, deadlocks } = await inspectLocks(zk, ["/locks/a", "/locks/b"]);
@@ -81,17 +104,21 @@ export async function inspectLocks(
     const locks: InspectedLock[] = [];
     const { onContender } = options;
     for (const path of [...paths]) {
-      const contenders = await contendersOf(new WaitQueue(zk, path, { names: NAMES }), deadline, onContender);
-      locks.push(inspect(path, contenders));
+      const contenders = await contendersOf(new AnyWaitQueue(zk, path), deadline, onContender);
+      const isSemaphore = contenders[0]?.kind === "lease";
+      const parent = isSemaphore
+        ? await deadline.retry((limits) => zk.getData(path, limits)).catch(nullIfMissing)
+        : null;
+      const count = holderCount(contenders, parent?.data ?? null);
+      locks.push({ path, holders: contenders.slice(0, count), waiting: contenders.slice(count) });
     }
-    return { locks, deadlocks: findCycles(locks) };
+    return { locks, deadlocks: findCycles(locks.filter(blocksWaiters)) };
   });
 }
 
-function inspect(path: string, contenders: readonly Contender[]): InspectedLock {
-  const writerAt = contenders.findIndex(({ kind }) => kind === "exclusive");
-  const count = writerAt === -1 ? contenders.length : Math.max(1, writerAt);
-  return { path, holders: contenders.slice(0, count), waiting: contenders.slice(count) };
+/** Whether a waiter can go on only after each holder has released the lock. */
+function blocksWaiters({ holders, waiting }: InspectedLock): boolean {
+  return [...holders, ...waiting].every(({ kind }) => kind === "exclusive" || kind === "shared");
 }
 
 const ownerOf = ({ sessionId, holder }: Pick<Contender, "sessionId" | "holder">): string => `${sessionId} ${holder}`;

@@ -19,7 +19,7 @@ import { checkHandle, FairLock } from "./fair-lock.ts";
 
 type Kind = "read" | "write";
 
-const NAMES: RecipeNames<Kind> = {
+export const READ_WRITE_NAMES: RecipeNames<Kind> = {
   curator: { read: "__READ__", write: "__WRIT__" },
   kazoo: { read: "__rlock__", write: "__lock__" },
 };
@@ -52,7 +52,7 @@ export class ReadWriteLock {
    */
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
     checkOptions("ReadWriteLock", options, LOCK_OPTIONS);
-    this.#internals = new LockInternals(zk, path, NAMES, { ...options, recipe: "ReadWriteLock" });
+    this.#internals = new LockInternals(zk, path, READ_WRITE_NAMES, { ...options, recipe: "ReadWriteLock" });
     this.read = new FairLock(this.#internals, {
       kind: "read",
       rule: nearestPredecessor(({ kind }) => kind === "write"),

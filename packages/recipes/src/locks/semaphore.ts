@@ -17,7 +17,7 @@ import { compareSequence, type RecipeNames } from "../core/node-names.ts";
 import { Lock } from "./lock.ts";
 import { EXCLUSIVE, MUTEX_NAMES } from "./mutex.ts";
 
-const NAMES: RecipeNames<"lease"> = { curator: { lease: "lease-" } };
+export const LEASE_NAMES: RecipeNames<"lease"> = { curator: { lease: "lease-" } };
 
 /** Options for {@link Semaphore}. */
 export interface SemaphoreOptions extends LockOptions {
@@ -93,7 +93,10 @@ export class Semaphore extends Lock<LockHandle, LeaseOptions> {
     super({ zk, recipe, path, onError: bindToCaller(onError) }, { ...WAIT_OPTIONS, leases: true });
     this.limit = limit;
     const shared = { ...options, recipe, root: path };
-    this.#leases = new LockInternals(zk, childPath(path, "leases"), NAMES, { ...shared, parentData: String(limit) });
+    this.#leases = new LockInternals(zk, childPath(path, "leases"), LEASE_NAMES, {
+      ...shared,
+      parentData: String(limit),
+    });
     this.#mutex = new LockInternals(zk, childPath(path, "locks"), MUTEX_NAMES, shared);
   }
 

@@ -63,6 +63,9 @@ interface LockRequest {
   readonly newParent: ParentOptions | undefined;
 }
 
+/** Whether a child of the locks' parent is an ownership node; see {@link Claim}. */
+export const isOwnershipName = (name: string): boolean => /\d{9}\.[0-9a-f]{16}$/.test(name);
+
 const isChanged = (error: unknown): error is RequestError =>
   error instanceof NoNodeError || error instanceof BadVersionError;
 
@@ -303,7 +306,9 @@ export class Claim<T> {
     const error = describeFailure(cause);
     return this.#move(deadline, async (acl) =>
       withParent(zk, deadLetterPath, await store.sharedParentOptions(deadLetterPath, deadline), () =>
-        this.#commit(deadline, (tx) => createDeadLetter(tx, deadLetterPath, { entry, body, acl, attempts, error })),
+        this.#commit(deadline, (tx) =>
+          createDeadLetter(tx, deadLetterPath, { entry, names: store.settings.names, body, acl, attempts, error }),
+        ),
       ),
     );
   }

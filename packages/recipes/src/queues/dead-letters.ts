@@ -3,7 +3,7 @@
  * of the entry:
  *
  * ```text
- * /queues/mail-dead/dead-0000000003    {"rank":0,"id":"order-17","attempts":5,"error":"Error: no route to host"}\n…
+ * /queues/mail-dead/dead-0000000003    {"rank":0,"id":"order-17","attempts":5,"error":"…","prefix":"queue-|order-17|"}\n…
  * ```
  */
 import { inspect } from "node:util";
@@ -12,7 +12,7 @@ import { BULK, type Deadline } from "@vivarium/client/internal";
 import { bytesOf } from "../core/codec.ts";
 import { nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot } from "../core/parents.ts";
-import type { EntryLabel } from "./entry-names.ts";
+import type { EntryLabel, EntryNames } from "./entry-names.ts";
 import { readNode } from "./entry-store.ts";
 import { checkValue, type QueueSettings } from "./queue-options.ts";
 
@@ -45,10 +45,13 @@ export interface DeadLetterOptions extends WaitOptions {
 interface Header extends EntryLabel {
   readonly attempts: number;
   readonly error: string;
+  /** The start of the entry's name, which tells a tool the kind of queue. */
+  readonly prefix?: string | undefined;
 }
 
 interface Failure {
   readonly entry: EntryLabel;
+  readonly names: EntryNames;
   readonly body: Buffer | null;
   readonly acl: ACL[] | undefined;
   readonly attempts: number;
@@ -56,12 +59,13 @@ interface Failure {
   readonly error: string;
 }
 
-const NAME = /^dead-\d{10}$/;
 const MAX_ERROR_LENGTH = 1000;
+
+export const isDeadLetterName = (name: string): boolean => /^dead-\d{10}$/.test(name);
 
 /** @throws TypeError unless `name` is the name of a dead letter */
 export function checkDeadLetterName(what: string, name: unknown): void {
-  const isValid = typeof name === "string" && NAME.test(name);
+  const isValid = typeof name === "string" && isDeadLetterName(name);
   checkValue(what, name, isValid, 'the name of a dead letter, such as "dead-0000000003"');
 }
 
@@ -72,8 +76,8 @@ export function describeFailure(error: unknown): string {
 
 /** Adds the creation of a dead letter to a transaction. */
 export function createDeadLetter(tx: Transaction, parent: string, failure: Failure): void {
-  const { entry, body, acl, attempts, error } = failure;
-  const header: Header = { rank: entry.rank, id: entry.id, attempts, error };
+  const { entry, names, body, acl, attempts, error } = failure;
+  const header: Header = { rank: entry.rank, id: entry.id, attempts, error, prefix: names.prefix(entry) };
   const data = Buffer.concat([Buffer.from(`${JSON.stringify(header)}\n`), bytesOf(body)]);
   tx.create(`${parent}/dead-`, data, { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...aclOption(acl) });
 }
@@ -92,14 +96,21 @@ export async function readDeadLetter<T>(
     await deadline.wait(checkChroot(zk));
     return null;
   }
-  const data = bytesOf(node.data);
+  const letter = parseDeadLetter(node.data);
+  if (letter === undefined) throw new CodecError(path, "not a dead letter; remove it with deleteDeadLetter");
+  return { ...letter, createdMs: node.stat.ctime };
+}
+
+/** Returns undefined if the data is not that of a dead letter. */
+export function parseDeadLetter(nodeData: Buffer | null): { header: Header; body: Buffer } | undefined {
+  const data = bytesOf(nodeData);
   const headerEnd = data.indexOf("\n");
   try {
-    const { rank, id, attempts, error } = JSON.parse(data.toString("utf8", 0, headerEnd)) as Header;
-    if (!Number.isInteger(rank)) throw new TypeError("the rank is not an integer");
-    return { header: { rank, id, attempts, error }, body: data.subarray(headerEnd + 1), createdMs: node.stat.ctime };
-  } catch (cause) {
-    throw new CodecError(path, "not a dead letter; remove it with deleteDeadLetter", { cause });
+    const { rank, id, attempts, error, prefix } = JSON.parse(data.toString("utf8", 0, headerEnd)) as Header;
+    if (!Number.isInteger(rank)) return undefined;
+    return { header: { rank, id, attempts, error, prefix }, body: data.subarray(headerEnd + 1) };
+  } catch {
+    return undefined;
   }
 }
 
@@ -115,7 +126,7 @@ export async function listDeadLetters<T>(
     .retry((limits) => zk.getChildren(deadLetterPath, { ...limits, ...BULK }))
     .catch(nullIfMissing);
   if (listing === null) await deadline.wait(checkChroot(zk));
-  const names = (listing?.children ?? []).filter((name) => NAME.test(name) && name > after).sort();
+  const names = (listing?.children ?? []).filter((name) => isDeadLetterName(name) && name > after).sort();
   const letters: DeadLetter<T>[] = [];
   for (const name of names) {
     if (letters.length === limit) break;

@@ -110,6 +110,22 @@ export function parseEntry({ pattern, rankOf, isRankedByTime }: EntryNames, name
   };
 }
 
+/** The names of every kind of queue. */
+export const ALL_ENTRY_NAMES: readonly EntryNames[] = [PLAIN.curator, curatorPriority, DELAY, kazoo, PLAIN.zookeeper];
+
+/** A due time of this century has 11 hexadecimal digits. Any other text in its place is taken for an id. */
+const HAS_DUE_TIME = /^queue-\|[0-9A-F]{11}\|/;
+
+/** Parses the name of an entry of any kind of queue. */
+export function parseAnyEntry(name: string): Entry | undefined {
+  if (HAS_DUE_TIME.test(name)) return parseEntry(DELAY, name);
+  for (const names of ALL_ENTRY_NAMES) {
+    const entry = parseEntry(names, name);
+    if (entry !== undefined) return entry;
+  }
+  return undefined;
+}
+
 /** Orders entries by rank and then by sequence number, allowing for overflow. */
 export function inOrder(a: Entry, b: Entry): number {
   return a.rank - b.rank || compareSequence(a, b);

@@ -7,7 +7,7 @@ import { nullIfMissing } from "../core/errors.ts";
 import { aclOption, checkChroot, createParent, MAX_PARENT_CREATIONS, withParent } from "../core/parents.ts";
 import { until, type WatchingReader } from "../core/until.ts";
 import { EntryStore } from "./entry-store.ts";
-import type { QueueSettings } from "./queue-options.ts";
+import { type QueueSettings, queueNodesOf } from "./queue-options.ts";
 
 export interface Layout<T> {
   /** Returns the stores, oldest first. */
@@ -30,7 +30,7 @@ export class SingleLayout<T> implements Layout<T> {
 
   constructor(settings: QueueSettings<T>) {
     const { path, format, lockPath } = settings;
-    this.#store = new EntryStore(settings, format === "kazoo" ? `${path}/entries` : path, lockPath);
+    this.#store = new EntryStore(settings, queueNodesOf(path, format === "kazoo").entries, lockPath);
   }
 
   stores(): Promise<EntryStore<T>[]> {
@@ -87,7 +87,7 @@ export class SingleLayout<T> implements Layout<T> {
   }
 }
 
-const SHARD = /^shard-\d{10}$/;
+export const isShardName = (name: string): boolean => /^shard-\d{10}$/.test(name);
 
 /**
  * Keeps the entries in shards, each in kazoo's layout.
@@ -112,8 +112,11 @@ export class ShardedLayout<T> implements Layout<T> {
 
   #storesOf(children: readonly string[]): EntryStore<T>[] {
     const { path } = this.#settings;
-    const names = children.filter((name) => SHARD.test(name)).sort();
-    return names.map((name) => new EntryStore(this.#settings, `${path}/${name}/entries`, `${path}/${name}/taken`));
+    const shards = children
+      .filter(isShardName)
+      .sort()
+      .map((name) => queueNodesOf(`${path}/${name}`, true));
+    return shards.map(({ entries, locks }) => new EntryStore(this.#settings, entries, locks));
   }
 
   async size(deadline: Deadline): Promise<number> {
@@ -174,11 +177,12 @@ export class ShardedLayout<T> implements Layout<T> {
   async #createShard(number: number, deadline: Deadline): Promise<void> {
     const { zk, path, acl } = this.#settings;
     const shard = `${path}/shard-${String(number).padStart(10, "0")}`;
+    const { entries, locks } = queueNodesOf(shard, true);
     try {
       await deadline.retry(
         (limits) => {
           const tx = zk.multi().setData(path, null, { version: number });
-          for (const node of [shard, `${shard}/entries`, `${shard}/taken`]) tx.create(node, null, aclOption(acl));
+          for (const node of [shard, entries, locks]) tx.create(node, null, aclOption(acl));
           return tx.commit(limits);
         },
         { ...REPORT_QUOTA, onUnknownOutcome: "ignore" },

@@ -103,6 +103,15 @@ export interface QueueKind {
   readonly optionNames?: Readonly<Record<string, true>>;
 }
 
+/**
+ * Returns the default parents of a queue's nodes.
+ * @param isNested whether they are below `path`, as in kazoo's layout and in a shard
+ */
+export function queueNodesOf(path: string, isNested: boolean): Record<"entries" | "locks" | "deadLetters", string> {
+  if (isNested) return { entries: `${path}/entries`, locks: `${path}/taken`, deadLetters: `${path}/dead` };
+  return { entries: path, locks: `${path}-locks`, deadLetters: `${path}-dead` };
+}
+
 /** Throws a TypeError that describes an option, unless `isValid`. */
 export function checkValue(what: string, value: unknown, isValid: boolean, expected: string): void {
   if (!isValid) throw new TypeError(`${what} is ${describeValue(value)}; expected ${expected}`);
@@ -152,6 +161,7 @@ export class QueueSettings<T> implements ErrorSource {
     const { format = supportedFormats[0] as QueueFormat } = options;
     check("format", format, supportedFormats.includes(format), `"${supportedFormats.join('" or "')}"`);
     const isKazoo = format === "kazoo";
+    const { entries: entriesPath, locks, deadLetters } = queueNodesOf(path, isKazoo);
     const {
       holder = DEFAULT_HOLDER,
       stopAt = "loss",
@@ -159,8 +169,8 @@ export class QueueSettings<T> implements ErrorSource {
       maxAttempts = format === "zookeeper" ? 1 : 5,
       retryDelayMs = 1000,
       maxRetryDelayMs = Math.max(60_000, retryDelayMs),
-      lockPath = isKazoo ? `${path}/taken` : `${path}-locks`,
-      deadLetterPath = isKazoo ? `${path}/dead` : `${path}-dead`,
+      lockPath = locks,
+      deadLetterPath = deadLetters,
     } = options;
     check("holder", holder, typeof holder === "string", "a string");
     check("stopAt", stopAt, stopAt === "loss" || stopAt === "suspended", '"loss" or "suspended"');
@@ -177,7 +187,6 @@ export class QueueSettings<T> implements ErrorSource {
       const isValid = typeof ms === "number" && ms >= 0 && ms < 2 ** 40;
       check(name, ms, isValid, `0 or more milliseconds, as in { ${name}: 5000 }`);
     }
-    const entriesPath = isKazoo ? `${path}/entries` : path;
     for (const [name, parent] of Object.entries({ lockPath, deadLetterPath })) {
       const isPath = typeof parent === "string" && pathProblem(parent) === undefined && parent !== "/";
       const isValid = isPath && !`${parent}/`.startsWith(`${entriesPath}/`);

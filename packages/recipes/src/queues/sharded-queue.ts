@@ -17,6 +17,8 @@ export interface ShardedQueueOptions<T> extends Omit<QueueOptions<T>, "format" |
   shardItems?: number | undefined;
 }
 
+export const DEFAULT_SHARD_ITEMS = 5000;
+
 const { format: _format, lockPath: _lockPath, maxItems: _maxItems, ...SHARED_OPTIONS } = QUEUE_OPTIONS;
 const OPTIONS: OptionNames<ShardedQueueOptions<unknown>> = { ...SHARED_OPTIONS, shardItems: true };
 
@@ -47,7 +49,7 @@ export class ShardedQueue<T> extends BaseQueue<T> {
     // kazoo's layout keeps the entries and locks of a shard below one node.
     const kind = { recipe: "ShardedQueue", formats: { kazoo: PLAIN.kazoo }, optionNames: OPTIONS };
     const settings = new QueueSettings(kind, zk, path, options);
-    const { shardItems = 5000 } = options;
+    const { shardItems = DEFAULT_SHARD_ITEMS } = options;
     const isValid = Number.isInteger(shardItems) && shardItems > 0 && shardItems <= 10_000;
     checkValue("ShardedQueue: shardItems", shardItems, isValid, "an integer from 1 to 10000");
     super(settings, new ShardedLayout(settings, shardItems));

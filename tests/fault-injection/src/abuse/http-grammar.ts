@@ -32,6 +32,8 @@ const ROUTES = {
     `/v1/acl${WRITABLE_NODE}`,
     "/v1/children/abuse?recursive=true&include=data",
     "/v1/locks/abuse",
+    "/v1/recipes/abuse",
+    "/v1/services/abuse",
     "/v1/multi",
     "/v1/sign-in",
     "/v1/sessions",

@@ -21,6 +21,8 @@ const validRequests: readonly Request[] = [
     `/v1/acl${node}`,
     `/v1/events${node}?wait=0&since=1`,
     `/v1/locks${node}`,
+    `/v1/recipes${node}?limit=5`,
+    `/v1/services${node}`,
     `/v1/history${node}`,
     "/v1/sign-in",
     "/v1/ensemble/clients/0x1",

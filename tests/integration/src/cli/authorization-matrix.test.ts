@@ -232,7 +232,16 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   },
   // No caller can release a lock that its session does not hold.
   "DELETE /v1/locks/*": { rule: client, inSession: true, url: nodeUrl("/v1/locks"), status: 409, refusedStatus: [410] },
+  "GET /v1/recipes/*": { rule: reader, url: nodeUrl("/v1/recipes"), reveals: [CHILD], refusedStatus: [200] },
+  // The tests of the gateway cover these two with services and queues.
+  "GET /v1/services/*": { rule: client, url: nodeUrl("/v1/services") },
+  "POST /v1/redrive/*": { rule: client, url: nodeUrl("/v1/redrive", "?name=dead-0000000000"), status: 409 },
 
+  "GET /v1/ensemble/addresses": {
+    rule: ifFourLetterWordsAllowed,
+    url: ({ victim }) => `/v1/ensemble/addresses?sessions=${victim}`,
+    refusedStatus: [200],
+  },
   "GET /v1/ensemble": { rule: client },
   "GET /v1/ensemble/metrics": { rule: client },
   "GET /v1/ensemble/clients": { rule: ifFourLetterWordsAllowed, refusedStatus: [200] },

@@ -249,6 +249,6 @@ async function deadlocks(zk: ZooKeeper, paths: readonly string[]): Promise<Findi
         `${holder} (session 0x${BigInt.asUintN(64, sessionId).toString(16)}) waits for ${waitsFor}, which ${cycle[(index + 1) % cycle.length]?.holder} holds.`,
     ),
     remedy:
-      "Stop one of these clients, or delete its waiting node. To prevent deadlocks, acquire locks in a consistent order or use a timeout.",
+      "Stop one of these clients, or delete its waiting node. To prevent deadlocks, acquire locks in a consistent order or use a timeout. If one of these paths is an election with Curator's LeaderSelector or kazoo's Election, which look like locks, there is no deadlock.",
   }));
 }

@@ -1,0 +1,134 @@
+import { useState } from "preact/hooks";
+import { SessionLink, WithAddresses } from "../clients/session-link.tsx";
+import { Dialog, openDialog } from "../components/dialog.tsx";
+import { attempt, notify } from "../components/notices.tsx";
+import { deleteNode, endpointUrl, nameOf } from "../gateway/nodes.ts";
+import { request } from "../gateway/request.ts";
+import { signInStatus } from "../gateway/sign-in.ts";
+import { currentRoute, linkToNode } from "../router.ts";
+import type { ViewProps } from "./member-views.tsx";
+import { ageColumn, type Column, DataPreview, dataColumn, NodeLink, NodeTable, Time } from "./node-table.tsx";
+import { ITEM_STATES, type Item, type ItemState, type QueueView } from "./views.ts";
+
+const itemName = ({ id, path }: Item): string => id ?? `#${Number(/\d{1,10}$/.exec(path)?.[0])}`;
+
+const ITEM_COLUMN: Column<Item> = { title: "Item", cell: (item) => <NodeLink node={item}>{itemName(item)}</NodeLink> };
+const FAILURES_COLUMN: Column<Item> = { title: "Failures", cell: ({ failures }) => failures };
+
+const STATE_COLUMNS: Readonly<Record<ItemState, readonly Column<Item>[]>> = {
+  waiting: [FAILURES_COLUMN, ageColumn("Added")],
+  delayed: [FAILURES_COLUMN, { title: "Due", cell: ({ dueMs }) => <Time ms={dueMs} /> }],
+  running: [
+    { title: "Consumer", cell: ({ consumer }) => consumer && <DataPreview node={consumer} />, stretches: true },
+    { title: "Client", cell: ({ consumer }) => <SessionLink session={consumer?.session ?? null} /> },
+    { title: "Taken", cell: ({ consumer }) => <Time ms={consumer?.createdMs} /> },
+  ],
+  dead: [
+    {
+      title: "Error",
+      cell: ({ error }) => (
+        <span class="failure" title={error ?? undefined}>
+          {error ?? "–"}
+        </span>
+      ),
+      stretches: true,
+    },
+    FAILURES_COLUMN,
+    ageColumn("Failed"),
+  ],
+};
+
+export function QueuePanel({ view, onShowMore, onChanged }: ViewProps<QueueView> & { readonly onChanged: () => void }) {
+  const { path, oldestMs, running, dead } = view;
+  // The first state is chosen once, so that the list does not change under the pointer.
+  const [state, setState] = useState<ItemState>(() =>
+    dead.total ? "dead" : (ITEM_STATES.find((each) => view[each].total) ?? "waiting"),
+  );
+  const { total, items } = view[state];
+  const actions: Column<Item> = {
+    title: "Actions",
+    cell: (item) => <DeadLetterActions queue={path} item={item} onChanged={onChanged} />,
+  };
+  const hasActions = state === "dead" && signInStatus.value.isWritable;
+  return (
+    <section class="panel recipe" aria-label="Queue">
+      <header>
+        <h2>Queue</h2>
+        {path !== currentRoute.value.path && <a href={linkToNode(path)}>{path}</a>}
+        <span class="spacer" />
+        {oldestMs !== null && (
+          <span class="muted">
+            Oldest item added <Time ms={oldestMs} />
+          </span>
+        )}
+      </header>
+      <div class="counts">
+        {ITEM_STATES.map((each) => (
+          <button
+            key={each}
+            type="button"
+            class={each === "dead" && dead.total ? "danger" : undefined}
+            aria-pressed={each === state}
+            onClick={() => setState(each)}
+          >
+            <strong>{view[each].total?.toLocaleString("en") ?? "?"}</strong> {each}
+          </button>
+        ))}
+      </div>
+      {items.length === 0 && <p class="hint">{total === null ? unknownText(state) : `No item is ${state}.`}</p>}
+      <WithAddresses sessions={state === "running" ? running.items.map(({ consumer }) => consumer?.session) : []}>
+        <NodeTable
+          rows={items}
+          total={total}
+          columns={[ITEM_COLUMN, dataColumn("Payload"), ...STATE_COLUMNS[state], ...(hasActions ? [actions] : [])]}
+          onShowMore={onShowMore}
+        />
+      </WithAddresses>
+    </section>
+  );
+}
+
+function unknownText(state: ItemState): string {
+  if (state !== "running") return "You may not list these items.";
+  return "This queue has no locks at the default path, or you may not list them. Any running items count as waiting.";
+}
+
+interface ActionsProps {
+  readonly queue: string;
+  readonly item: Item;
+  readonly onChanged: () => void;
+}
+
+function DeadLetterActions({ queue, item, onChanged }: ActionsProps) {
+  const [isBusy, setBusy] = useState(false);
+  const name = itemName(item);
+  const retry = async () => {
+    setBusy(true);
+    await attempt(async () => {
+      await request("POST", endpointUrl("redrive", queue), { query: { name: nameOf(item.path) } });
+      notify(`Item ${name} is back in the queue.`);
+    });
+    setBusy(false);
+    onChanged();
+  };
+  const remove = async () => {
+    await deleteNode(item.path, false);
+    notify(`Deleted item ${name}.`);
+    onChanged();
+  };
+  const confirmation = (
+    <Dialog title={`Delete the dead item ${name}?`} action="Delete" isDangerous onSubmit={remove}>
+      <p>It will never be processed.</p>
+    </Dialog>
+  );
+  return (
+    <span class="row-actions">
+      <button type="button" aria-label={`Retry ${name}`} disabled={isBusy} onClick={() => void retry()}>
+        Retry
+      </button>
+      <button type="button" class="danger" aria-label={`Delete ${name}`} onClick={() => openDialog(confirmation)}>
+        Delete
+      </button>
+    </span>
+  );
+}

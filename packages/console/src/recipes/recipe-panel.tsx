@@ -1,0 +1,37 @@
+import { useState } from "preact/hooks";
+import { usePolled } from "../components/use-polled.ts";
+import { endpointUrl } from "../gateway/nodes.ts";
+import { request } from "../gateway/request.ts";
+import { ContendersPanel, GroupPanel, ServicePanel } from "./member-views.tsx";
+import { QueuePanel } from "./queue-panel.tsx";
+import type { RecipeView } from "./views.ts";
+
+const POLL_INTERVAL_MS = 2000;
+/** The number of rows at first, and after each "Show more". */
+const LIMITS = [10, 100, 1000];
+
+/** Shows a node as the recipe whose layout it has, and nothing for any other node. */
+export function RecipePanel({ path }: { readonly path: string }) {
+  const [step, setStep] = useState(0);
+  const [changeCount, setChangeCount] = useState(0);
+  const { value: view, problem } = usePolled(`${step} ${changeCount}`, POLL_INTERVAL_MS, async (signal) => {
+    const response = await request("GET", endpointUrl("recipes", path), {
+      query: { limit: LIMITS[step] ?? 1 },
+      signal,
+    });
+    return ((await response.json()) as { recipe: RecipeView | null }).recipe;
+  });
+  if (view === undefined || view === null) return null;
+  const onShowMore = step < LIMITS.length - 1 ? () => setStep(step + 1) : undefined;
+  return (
+    <div class="recipe-view">
+      {problem !== undefined && <p class="conflict">This view is not up to date. {problem}</p>}
+      {view.type === "service" && <ServicePanel view={view} onShowMore={onShowMore} />}
+      {view.type === "group" && <GroupPanel view={view} onShowMore={onShowMore} />}
+      {view.type === "queue" && (
+        <QueuePanel view={view} onShowMore={onShowMore} onChanged={() => setChangeCount((count) => count + 1)} />
+      )}
+      {"contenders" in view && <ContendersPanel view={view} onShowMore={onShowMore} />}
+    </div>
+  );
+}

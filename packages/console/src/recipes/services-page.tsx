@@ -1,0 +1,64 @@
+import { formatCount } from "../components/format.ts";
+import { Loading } from "../components/loading.tsx";
+import { usePolled } from "../components/use-polled.ts";
+import { endpointUrl, nameOf, parentOf } from "../gateway/nodes.ts";
+import { request } from "../gateway/request.ts";
+import { linkTo, linkToNode } from "../router.ts";
+
+interface Found {
+  readonly services: readonly { readonly path: string; readonly instances: number }[];
+  readonly isComplete: boolean;
+}
+
+const POLL_INTERVAL_MS = 3000;
+
+/** Lists the services that are registered below a base path. */
+export function ServicesPage({ base }: { readonly base: string }) {
+  const { value, problem, isLoading } = usePolled(base, POLL_INTERVAL_MS, async (signal) => {
+    return (await (await request("GET", endpointUrl("services", base), { signal })).json()) as Found;
+  });
+  const submit = (event: SubmitEvent) => {
+    event.preventDefault();
+    const path = String(new FormData(event.currentTarget as HTMLFormElement).get("base"));
+    location.hash = linkTo({ view: "services", path: `/${path.trim().replace(/^\/|\/$/g, "")}` });
+  };
+  return (
+    <main>
+      <div class="page-head">
+        <h1>Services</h1>
+        {value !== undefined && <span class="muted">{formatCount(value.services.length, "service")}</span>}
+        <span class="spacer" />
+        <form onSubmit={submit}>
+          <label>
+            Base path <input name="base" defaultValue={base} />
+          </label>
+        </form>
+      </div>
+      {isLoading && <Loading>Searching for services…</Loading>}
+      {problem !== undefined && <p class="problem">{problem}</p>}
+      {value?.isComplete === false && (
+        <p class="hint">
+          The tree is too large to search completely, or you may not read all of it. Enter the base path of your
+          services.
+        </p>
+      )}
+      {value?.services.length === 0 && (
+        <p class="muted">
+          No services were found. This page shows those that are registered with the ServiceDiscovery of Vivarium or
+          Curator.
+        </p>
+      )}
+      <ul class="cards services">
+        {value?.services.map(({ path, instances }) => (
+          <li key={path}>
+            <a class="panel" href={linkToNode(path)}>
+              <strong>{nameOf(path)}</strong>
+              <span class={instances === 0 ? "tag danger" : "tag primary"}>{formatCount(instances, "instance")}</span>
+              <code class="muted">{parentOf(path)}</code>
+            </a>
+          </li>
+        ))}
+      </ul>
+    </main>
+  );
+}

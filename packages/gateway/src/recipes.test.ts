@@ -1,0 +1,308 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CreateMode, Perms, text, type ZooKeeper } from "@vivarium/client";
+import {
+  type BaseQueue,
+  DelayQueue,
+  Group,
+  LeaderLatch,
+  LeaderSelector,
+  Mutex,
+  PriorityQueue,
+  Queue,
+  ReadWriteLock,
+  Semaphore,
+  ServiceDiscovery,
+  ShardedQueue,
+} from "@vivarium/recipes";
+import { errorOf, type GatewayFixture, startGateway } from "./testing/gateway-fixture.ts";
+
+interface Listed {
+  readonly path: string;
+  readonly session: string | null;
+  readonly data: { readonly text: string | null; readonly isTruncated: boolean } | null;
+  readonly [field: string]: unknown;
+}
+type Items = { readonly total: number | null; readonly items: Listed[] };
+type View = { type: string; path: string; total: number; holders: number; oldestMs: number | null } & Record<
+  "instances" | "contenders" | "members",
+  Listed[]
+> &
+  Record<"waiting" | "delayed" | "running" | "dead", Items>;
+
+/** Requests a view, which must not write. */
+async function viewOf({ send, server }: GatewayFixture, path: string): Promise<View> {
+  const zk = await server.connect();
+  // The first request opens the gateway's session.
+  await send("GET", "/v1/nodes/");
+  const lastZxid = async () => {
+    await zk.sync("/");
+    return zk.session.lastZxid;
+  };
+  const before = await lastZxid();
+  const response = await send("GET", `/v1/recipes${path}`);
+  assert.equal(response.status, 200);
+  assert.equal(await lastZxid(), before, "a view writes nothing");
+  return ((await response.json()) as { recipe: View }).recipe;
+}
+
+const texts = (nodes: readonly Listed[]) => nodes.map(({ data }) => data?.text);
+const sessionOf = (zk: ZooKeeper) => `0x${BigInt.asUintN(64, zk.session.id).toString(16)}`;
+const ignore = () => undefined;
+
+const contenders: readonly [
+  title: string,
+  type: string,
+  holders: number,
+  join: (zk: ZooKeeper, holder: string) => Promise<unknown>,
+][] = [
+  ["a LeaderLatch", "election", 1, (zk, holder) => new LeaderLatch(zk, "/r", { holder, onError: ignore }).start()],
+  ["a LeaderSelector", "election", 1, (zk, holder) => new LeaderSelector(zk, "/r", { holder }).campaign()],
+  [
+    "an election in kazoo's format",
+    "election",
+    1,
+    (zk, holder) => new LeaderSelector(zk, "/r", { holder, format: "kazoo" }).campaign(),
+  ],
+  ...(["curator", "kazoo", "zookeeper", "go"] as const).map((format): (typeof contenders)[number] => [
+    `a mutex in the format ${format}`,
+    "lock",
+    1,
+    (zk, holder) => new Mutex(zk, "/r", { holder, format }).acquire(),
+  ]),
+  [
+    "a read-write lock",
+    "lock",
+    2,
+    (zk, holder) => new ReadWriteLock(zk, "/r", { holder })[holder === "c" ? "write" : "read"].acquire(),
+  ],
+  ["a semaphore", "semaphore", 2, (zk, holder) => new Semaphore(zk, "/r", { holder, limit: 2 }).acquire()],
+];
+for (const [title, type, holders, join] of contenders) {
+  test(`${title} is shown with its holders first, then its waiters in order`, async (t) => {
+    const fixture = await startGateway(t);
+    const sessions: string[] = [];
+    for (const holder of ["a", "b", "c"]) {
+      const zk = await fixture.server.connect();
+      sessions.push(sessionOf(zk));
+      join(zk, holder).catch(ignore);
+      await fixture.server.advance(0);
+    }
+    const view = await viewOf(fixture, type === "semaphore" ? "/r/leases" : "/r");
+    assert.deepEqual([view.type, view.total, view.holders], [type, 3, holders]);
+    assert.deepEqual(
+      view.contenders.map(({ data, session, isHolder }) => [data?.text, session, isHolder]),
+      ["a", "b", "c"].map((holder, index) => [holder, sessions[index], index < holders]),
+    );
+  });
+}
+
+for (const [format, expected] of [
+  ["curator", ["1", "2"]],
+  ["kazoo", ["z", "a"]],
+] as const) {
+  test(`a group in the format ${format} is shown with its members in order of joining`, async (t) => {
+    const fixture = await startGateway(t);
+    const group = new Group(await fixture.server.connect(), "/g", { format, onError: ignore });
+    for (const [index, name] of ["z", "a"].entries())
+      await group.join(name, format === "kazoo" ? "" : String(index + 1));
+    const { type, total, members } = await viewOf(fixture, "/g");
+    assert.deepEqual([type, total, texts(members)], ["group", 2, expected]);
+  });
+}
+
+test("a service is shown with its instances, also beside a node that is not one", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  const discovery = new ServiceDiscovery(zk, "/s", { payloadClass: "com.example.Meta", onError: ignore });
+  await zk.create("/s/api/broken", '{"name":"api","id":"broken","uriSpec":{"parts":7}}', { makeParents: true });
+  await discovery.register({ name: "api", address: "10.0.0.7", port: 80, payload: { zone: "a" } });
+  await discovery.register({ name: "api", address: "::1", sslPort: 443, enabled: false, serviceType: "STATIC" });
+  const { type, instances } = await viewOf(fixture, "/s/api");
+  assert.deepEqual(
+    [type, ...instances.map(({ instance, session }) => [instance, session])],
+    [
+      "service",
+      [null, null],
+      [{ address: "10.0.0.7", port: 80, sslPort: null, enabled: true, serviceType: "DYNAMIC" }, sessionOf(zk)],
+      [{ address: "::1", port: null, sslPort: 443, enabled: false, serviceType: "STATIC" }, null],
+    ],
+  );
+  assert.equal(instances[1]?.data?.text, '{"zone":"a"}');
+});
+
+test("services are found at any depth, and one without instances only beside another", async (t) => {
+  const { send, server } = await startGateway(t);
+  const zk = await server.connect();
+  await server.seed({ "/a/s/empty": "", "/config/empty": "", "/users/ada": '{"name":"Ada","id":"ada"}' });
+  for (const [base, name] of [
+    ["/a/s", "api"],
+    ["/a/s", "api"],
+    ["/b", "mail"],
+  ] as const)
+    await new ServiceDiscovery(zk, base, { onError: ignore }).register({ name });
+  const find = async (path: string) => (await send("GET", `/v1/services${path}`)).json();
+  const inA = [
+    { path: "/a/s/api", instances: 2 },
+    { path: "/a/s/empty", instances: 0 },
+  ];
+  assert.deepEqual(await find("/"), { services: [...inA, { path: "/b/mail", instances: 1 }], isComplete: true });
+  assert.deepEqual(await find("/a/s"), { services: inA, isComplete: true });
+  await zk.setACL("/b", [{ perms: Perms.ADMIN, id: { scheme: "world", id: "anyone" } }]);
+  assert.deepEqual(await find("/"), { services: inA, isComplete: false });
+});
+
+const plainNodes: readonly [title: string, tree: Record<string, string>][] = [
+  ["a missing node", {}],
+  ["an empty node beside one named like a queue's locks", { "/n": "", "/n-locks": "" }],
+  ["a node with ordinary children", { "/n/a": "1", "/n/entries": "" }],
+  ["a node with persistent children that are named like locks", { "/n/lock-0000000001": "" }],
+  ["a node with other JSON that has a name and an id", { "/n/ada": '{"name":"Ada","id":"ada"}' }],
+];
+for (const [title, tree] of plainNodes) {
+  test(`${title} is no recipe`, async (t) => {
+    const fixture = await startGateway(t);
+    await fixture.server.seed(tree);
+    assert.equal(await viewOf(fixture, "/n"), null);
+  });
+}
+
+const OPTIONS = { codec: text, holder: "me", retryDelayMs: 60_000, onError: ignore };
+type Open = (
+  zk: ZooKeeper,
+  options: typeof OPTIONS & { maxAttempts?: number },
+) => [BaseQueue<string>, (value: string) => Promise<void>];
+const withPut = <Q extends BaseQueue<string>>(
+  queue: Q,
+  put: (queue: Q, value: string) => Promise<void>,
+): ReturnType<Open> => [queue, (value) => put(queue, value)];
+
+const queues: readonly [title: string, deadPath: string, open: Open][] = [
+  ["a queue", "/q-dead", (zk, options) => withPut(new Queue(zk, "/q", options), (q, value) => q.put(value))],
+  [
+    "a queue with ids",
+    "/q-dead",
+    (zk, options) => withPut(new Queue(zk, "/q", options), (q, value) => q.put(value, { id: "17" })),
+  ],
+  [
+    "a queue in kazoo's format",
+    "/q/dead",
+    (zk, options) => withPut(new Queue(zk, "/q", { ...options, format: "kazoo" }), (q, value) => q.put(value)),
+  ],
+  ...[0, -3].map((priority): (typeof queues)[number] => [
+    `a queue with priority ${priority}`,
+    "/q-dead",
+    (zk, options) => withPut(new PriorityQueue(zk, "/q", options), (q, value) => q.put(value, { priority })),
+  ]),
+  [
+    "a delay queue",
+    "/q-dead",
+    (zk, options) => withPut(new DelayQueue(zk, "/q", options), (q, value) => q.put(value, { delayMs: 0 })),
+  ],
+  [
+    "a sharded queue",
+    "/q/dead",
+    (zk, options) => withPut(new ShardedQueue(zk, "/q", { ...options, shardItems: 2 }), (q, value) => q.put(value)),
+  ],
+];
+for (const [title, deadPath, open] of queues) {
+  test(`${title} is shown with the items in each state`, async (t) => {
+    const fixture = await startGateway(t);
+    const zk = await fixture.server.connect();
+    const [queue, put] = open(zk, OPTIONS);
+    for (const value of ["dead", "delayed", "running", "first", "second"]) await put(value);
+    await (await open(zk, { ...OPTIONS, maxAttempts: 1 })[0].take()).fail(new Error("broken"));
+    await (await queue.take()).fail(new Error("later"));
+    await queue.take();
+    await fixture.server.advance(2000);
+    const view = await viewOf(fixture, "/q");
+    const { waiting, delayed, running, dead } = view;
+    assert.deepEqual(
+      [waiting, delayed, running, dead].map(({ total, items }) => [total, ...texts(items)]),
+      [
+        [2, "first", "second"],
+        [1, "delayed"],
+        [1, "running"],
+        [1, "dead"],
+      ],
+    );
+    const consumer = running.items[0]?.["consumer"] as Listed;
+    assert.deepEqual([consumer.session, consumer.data?.text], [sessionOf(zk), "me"]);
+    assert.deepEqual([dead.items[0]?.["error"], delayed.items[0]?.["failures"]], ["Error: broken", 1]);
+    assert.equal(view.oldestMs, running.items[0]?.["createdMs"]);
+    assert.deepEqual(await viewOf(fixture, deadPath), view);
+  });
+}
+
+const zookeeperFormat: Open = (zk, options) =>
+  withPut(new Queue(zk, "/q", { ...options, format: "zookeeper" }), (q, value) => q.put(value));
+for (const [title, , open] of [...queues, ["a queue in ZooKeeper's format", "", zookeeperFormat] as const]) {
+  test(`a dead letter of ${title} is retried once, under a name that its consumers accept`, async (t) => {
+    const fixture = await startGateway(t);
+    const [queue, put] = open(await fixture.server.connect(), { ...OPTIONS, maxAttempts: 1 });
+    await put("again");
+    const failed = await queue.take();
+    await failed.fail(new Error("broken"));
+    const [{ name } = assert.fail()] = await queue.deadLetters();
+    assert.equal((await fixture.send("POST", `/v1/redrive/q?name=${name}`)).status, 204);
+    assert.equal((await errorOf(await fixture.send("POST", `/v1/redrive/q?name=${name}`))).code, "NONODE");
+    const { value, path, attempt } = await queue.take();
+    const withoutSequence = (entry: string) => entry.slice(entry.lastIndexOf("/"), -10);
+    assert.deepEqual([value, withoutSequence(path), attempt], ["again", withoutSequence(failed.path), 1]);
+    assert.deepEqual([await queue.size(), await queue.deadLetters()], [1, []]);
+  });
+}
+
+for (const [title, header] of [
+  ["does not say how its entry was named", { rank: 0, attempts: 1, error: "" }],
+  ["would create a node elsewhere", { rank: 0, id: "/x/", attempts: 1, error: "", prefix: "queue-|/x/|" }],
+] as const) {
+  test(`a dead letter that ${title} is not retried`, async (t) => {
+    const { send, server } = await startGateway(t);
+    await server.seed({ "/q/queue-0000000000": "", "/q-dead/dead-0000000000": `${JSON.stringify(header)}\nx` });
+    const before = server.dump();
+    assert.equal((await send("POST", "/v1/redrive/q?name=dead-0000000000")).status, 409);
+    assert.deepEqual(server.dump(), before);
+  });
+}
+
+test("a view shows only what the caller may read, and a retry needs the caller's own permissions", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect({ auth: [{ scheme: "digest", auth: "anna:pass" }] });
+  const queue = new Queue(zk, "/q", { ...OPTIONS, maxAttempts: 1 });
+  for (const value of ["dead", "gold"]) await queue.put(value);
+  await (await queue.take()).fail(new Error("gold"));
+  const own = [{ perms: Perms.ALL, id: { scheme: "auth", id: "" } }];
+  for (const path of ["/q/queue-0000000001", "/q-dead"]) await zk.setACL(path, own);
+  await fixture.server.advance(2000);
+  const { waiting, dead } = await viewOf(fixture, "/q");
+  assert.deepEqual([waiting.total, waiting.items[0]?.data, dead], [1, null, { total: null, items: [] }]);
+  const redrive = (headers = {}) => fixture.send("POST", "/v1/redrive/q?name=dead-0000000000", { headers });
+  assert.equal((await redrive()).status, 401);
+  assert.equal((await redrive({ authorization: `Basic ${btoa("anna:pass")}` })).status, 204);
+  await zk.setACL("/q", own);
+  await fixture.server.advance(2000);
+  assert.equal(await viewOf(fixture, "/q"), null);
+});
+
+test("a view of many large children counts them all, and returns a few previews", async (t) => {
+  const fixture = await startGateway(t);
+  const zk = await fixture.server.connect();
+  await zk.create("/q");
+  await zk.create("/q/qn-", "é".repeat(100_000), { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+  for (let batch = 0; batch < 12; batch++) {
+    const transaction = zk.multi();
+    for (let count = 0; count < 1000; count++)
+      transaction.create("/q/qn-", "x", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+    await transaction.commit();
+  }
+  const { waiting, running } = await viewOf(fixture, "/q?limit=2");
+  assert.deepEqual([waiting.total, running.total], [12_001, null]);
+  assert.deepEqual(
+    waiting.items.map(({ data }) => [data?.text, data?.isTruncated]),
+    [
+      ["é".repeat(150), true],
+      ["x", false],
+    ],
+  );
+});

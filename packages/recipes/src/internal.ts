@@ -1,0 +1,7 @@
+/** What the gateway needs for the console's views of recipes. It is not public API and may change in any release. */
+
+export { inspectNode, type RecipeView } from "./inspection/inspect-node.ts";
+export type { Inspection, NodeSummary } from "./inspection/inspection.ts";
+export { redriveDeadLetter } from "./inspection/redrive.ts";
+export { findServices } from "./inspection/service-views.ts";
+export { isDeadLetterName } from "./queues/dead-letters.ts";

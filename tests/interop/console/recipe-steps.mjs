@@ -1,0 +1,156 @@
+// Console tests for the views of recipes, with data written by Vivarium's recipes and by Curator's.
+
+import assert from "node:assert/strict";
+import { createSampleData } from "../../../examples/sample-data.mjs";
+import { CreateMode, text } from "../../../packages/client/dist/index.js";
+import { LeaderLatch, LeaderSelector, Queue } from "../../../packages/recipes/dist/index.js";
+import { recipePartners } from "../clients.mjs";
+import { Partner } from "../recipes/partner.mjs";
+import { assertAccessible, button, confirm, open, region } from "./helpers.mjs";
+
+/** Waits until the table of a view has a row with all of these texts. */
+function rowWith(view, ...texts) {
+  return texts.reduce((rows, hasText) => rows.filter({ hasText }), view.getByRole("row")).waitFor();
+}
+
+async function showItems(page, count, state) {
+  await button(region(page, "Queue"), `${count} ${state}`).click();
+}
+
+async function startCurator({ server, after }) {
+  await recipePartners.curator.prepare();
+  const curator = new Partner(await recipePartners.curator.command(server.hostPort));
+  after(() => curator.stop());
+  return curator;
+}
+
+export const recipeSteps = {
+  async "the sample data is shown as services, an election, a group and a queue"({
+    page,
+    server,
+    gateway,
+    axe,
+    after,
+  }) {
+    const workers = await createSampleData(server.hostPort);
+    after(() => Promise.all(workers.map((zk) => zk.close())));
+    await open(page, gateway, "/nodes/");
+    await page.getByRole("link", { name: "Services", exact: true }).click();
+    await page.getByLabel("Base path").fill("/shop/services");
+    await page.keyboard.press("Enter");
+    await page.getByText("3 services").waitFor();
+    await assertAccessible(page, axe, "the Services page");
+    await page.getByRole("link", { name: "orders 3 instances" }).click();
+    await rowWith(region(page, "Service"), "10.0.2.7:8080", '{"zone":"eu-west-1b"}', "127.0.0.1:");
+    await assertAccessible(page, axe, "a service");
+
+    await open(page, gateway, "/nodes/shop/workers");
+    await rowWith(region(page, "Group"), "worker-3", '{"version":"2.4.1"}');
+
+    await open(page, gateway, "/nodes/shop/queues/mail");
+    const queue = region(page, "Queue");
+    await rowWith(queue, "order-101", "donald@example.org", "550 mailbox unavailable");
+    await assertAccessible(page, axe, "a queue");
+    await showItems(page, 3, "running");
+    await rowWith(queue, "order-106", "worker-2", "127.0.0.1:");
+    await showItems(page, 3, "delayed");
+    await rowWith(queue, "order-103");
+    await showItems(page, 20, "waiting");
+    await button(queue, "Show more").click();
+    await rowWith(queue, "order-128");
+
+    await open(page, gateway, "/nodes/shop/elections/scheduler");
+    const election = region(page, "Election");
+    await rowWith(election, "leader", "worker-1");
+    await rowWith(election, "candidate 2", "worker-3");
+    await assertAccessible(page, axe, "an election");
+    await workers[0].close();
+    await rowWith(election, "leader", "worker-2");
+  },
+
+  async "a dead item is retried or deleted, but not in a read-only console"({
+    page,
+    gateway,
+    connectClient,
+    startGateway,
+  }) {
+    const queue = new Queue(await connectClient(), "/retried", { codec: text, maxAttempts: 1 });
+    for (const id of ["again", "never"]) {
+      await queue.put(`payload ${id}`, { id });
+      await (await queue.take()).fail(new Error("<b>broken</b>"));
+    }
+    await open(page, await startGateway({}, "--console", "read"), "/nodes/retried");
+    await rowWith(region(page, "Queue"), "payload again", "Error: <b>broken</b>");
+    assert.equal(await button(page, "Retry again").count(), 0);
+    await open(page, gateway, "/nodes/retried-dead");
+    await button(page, "Retry again").click();
+    await button(page, "1 waiting").waitFor();
+    await button(page, "Delete never").click();
+    await confirm(page, "Delete");
+    await button(page, "0 dead").waitFor();
+    assert.deepEqual([(await queue.take()).value, await queue.deadLetters()], ["payload again", []]);
+  },
+
+  async "a leader, a holder and an ephemeral owner link to their session"({ page, gateway, connectClient }) {
+    const zk = await connectClient();
+    const { path } = await (await new LeaderLatch(zk, "/linked", { onError() {} }).start()).waitForLeadership();
+    const session = `0x${BigInt.asUintN(64, zk.session.id).toString(16)}`;
+    for (const [route, name] of [
+      ["/nodes/linked", "Election"],
+      ["/locks/", "/linked"],
+      [`/nodes${path}`, "Details"],
+    ]) {
+      await open(page, gateway, route);
+      const link = region(page, name).getByRole("link", { name: /127\.0\.0\.1:\d+$/ });
+      const address = (await link.textContent()).split(/\s/).at(-1);
+      await link.click();
+      await region(page, "Session").getByRole("heading", { name: session }).waitFor();
+      await region(page, "Session").getByText(`Client: ${address}`).waitFor();
+    }
+  },
+
+  async "a queue with 50,000 items is counted, and only a few are read"({ page, gateway, connectClient, after }) {
+    const zk = await connectClient();
+    await zk.create("/backlog");
+    after(() => zk.deleteSubtree("/backlog"));
+    for (let batch = 0; batch < 50; batch++) {
+      const transaction = zk.multi();
+      for (let count = 0; count < 1000; count++)
+        transaction.create("/backlog/qn-", "job", { mode: CreateMode.PERSISTENT_SEQUENTIAL });
+      await transaction.commit();
+    }
+    await open(page, gateway, "/nodes/backlog");
+    await button(page, "50,000 waiting").waitFor();
+    await region(page, "Queue").getByText("and 49,990 more").waitFor();
+  },
+
+  async "the recipes of Curator are shown too"({ page, gateway, connectClient, ...context }) {
+    const curator = await startCurator(context);
+    await curator.take("service", "/curator/services");
+    await open(page, gateway, "/services/curator");
+    await page.getByRole("link", { name: "api 1 instance" }).click();
+    await rowWith(region(page, "Service"), /:2\b/, '{"zone":"theirs"}');
+
+    await curator.take("member", "/curator/group");
+    await open(page, gateway, "/nodes/curator/group");
+    await rowWith(region(page, "Group"), "theirs");
+
+    await curator.take("latch", "/curator/latch");
+    await open(page, gateway, "/nodes/curator/latch");
+    await rowWith(region(page, "Election"), "leader", "partner");
+
+    // Curator's selector looks like a lock, until one of ours joins it.
+    await curator.take("selector", "/curator/selector");
+    await open(page, gateway, "/nodes/curator/selector");
+    await rowWith(region(page, "Lock"), "holder");
+    new LeaderSelector(await connectClient(), "/curator/selector", { holder: "ours" }).campaign().catch(() => {});
+    await rowWith(region(page, "Election"), "candidate 1", "ours");
+
+    for (const kind of ["plain", "ids", "priority", "delay"]) {
+      await curator.put(kind, `/curator/${kind}`, `from-${kind}`);
+      await open(page, gateway, `/nodes/curator/${kind}`);
+      await rowWith(region(page, "Queue"), `from-${kind}`);
+      await button(page, "1 waiting").waitFor();
+    }
+  },
+};
