@@ -89,9 +89,11 @@ function operationOf({ summary, takesNodePath, address, query, headers = {}, bod
 function parametersOf(query: z.ZodType | undefined): object[] {
   if (query === undefined) return [];
   const { properties = {} } = schemaOf(query) as { properties?: Record<string, { description?: string }> };
+  const missing = query.safeParse({}).error?.issues.map(({ path }) => path[0]) ?? [];
   return Object.entries(properties).map(([name, { description, ...schema }]) => ({
     name,
     in: "query",
+    ...(missing.includes(name) && { required: true }),
     schema,
     ...(description === undefined ? {} : { description }),
   }));

@@ -89,7 +89,7 @@ export function LocksPage() {
         <p class="muted">No locks were found. This view shows the locks, elections and semaphores of all clients.</p>
       )}
       <WithAddresses sessions={shown.map(({ session }) => session)}>
-        <div class="cards">
+        <div class="cards locks">
           {value?.locks.map((lock) => (
             <LockCard key={lock.path} {...lock} />
           ))}

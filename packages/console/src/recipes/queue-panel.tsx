@@ -13,23 +13,26 @@ import { ITEM_STATES, type Item, type ItemState, type QueueView } from "./views.
 const itemName = ({ id, path }: Item): string => id ?? `#${Number(/\d{1,10}$/.exec(path)?.[0])}`;
 
 const ITEM_COLUMN: Column<Item> = { title: "Item", cell: (item) => <NodeLink node={item}>{itemName(item)}</NodeLink> };
+const PAYLOAD_COLUMN = dataColumn("Payload");
 const FAILURES_COLUMN: Column<Item> = { title: "Failures", cell: ({ failures }) => failures };
 
 const STATE_COLUMNS: Readonly<Record<ItemState, readonly Column<Item>[]>> = {
-  waiting: [FAILURES_COLUMN, ageColumn("Added")],
-  delayed: [FAILURES_COLUMN, { title: "Due", cell: ({ dueMs }) => <Time ms={dueMs} /> }],
+  waiting: [PAYLOAD_COLUMN, FAILURES_COLUMN, ageColumn("Added")],
+  delayed: [PAYLOAD_COLUMN, FAILURES_COLUMN, { title: "Due", cell: ({ dueMs }) => <Time ms={dueMs} /> }],
   running: [
+    PAYLOAD_COLUMN,
     { title: "Consumer", cell: ({ consumer }) => consumer && <DataPreview node={consumer} />, stretches: true },
     { title: "Client", cell: ({ consumer }) => <SessionLink session={consumer?.session ?? null} /> },
     { title: "Taken", cell: ({ consumer }) => <Time ms={consumer?.createdMs} /> },
   ],
   dead: [
     {
-      title: "Error",
-      cell: ({ error }) => (
-        <span class="failure" title={error ?? undefined}>
-          {error ?? "–"}
-        </span>
+      title: "Payload and error",
+      cell: (item) => (
+        <>
+          <DataPreview node={item} />
+          <span class="failure">{item.error}</span>
+        </>
       ),
       stretches: true,
     },
@@ -80,7 +83,7 @@ export function QueuePanel({ view, onShowMore, onChanged }: ViewProps<QueueView>
         <NodeTable
           rows={items}
           total={total}
-          columns={[ITEM_COLUMN, dataColumn("Payload"), ...STATE_COLUMNS[state], ...(hasActions ? [actions] : [])]}
+          columns={[ITEM_COLUMN, ...STATE_COLUMNS[state], ...(hasActions ? [actions] : [])]}
           onShowMore={onShowMore}
         />
       </WithAddresses>
