@@ -4,6 +4,7 @@ import { type ClientOptions, NoAuthError, ZooKeeper } from "@vivarium/client";
 import { type CallerOrigin, type EvictionPolicy, FairPool, type InProcessNetwork } from "@vivarium/core/runtime";
 import { type FeedPool, Feeds } from "./events/feeds.ts";
 import { type Caller, originOf, UNKNOWN_ADDRESS } from "./http/callers.ts";
+import type { OwnMembership } from "./known-membership.ts";
 import { Problem } from "./problem.ts";
 
 /** HTTP callers see an expired session in their responses. The listener keeps the client from printing a warning. */
@@ -29,6 +30,7 @@ export interface InProcessServer {
    * false, the server sees only the addresses 127.0.0.1 and ::1, and a placeholder for all others.
    */
   readonly passesAddresses: boolean;
+  readonly ownMembership?: (() => OwnMembership) | undefined;
 }
 
 /** The minimum time before credentials that failed are tried again. Each attempt creates a session on the servers. */
@@ -90,6 +92,11 @@ export class Accounts {
   constructor(options: AccountsOptions) {
     this.#options = options;
     this.#anonymousAt(options.inProcess === undefined ? UNKNOWN_ADDRESS : "127.0.0.1");
+  }
+
+  /** The account of remote callers without credentials. */
+  get anonymous(): Account {
+    return this.#anonymousAt(UNKNOWN_ADDRESS);
   }
 
   /** How long a ZooKeeper request may take. */

@@ -158,7 +158,12 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     feedPool: new FeedPool({ maxStreams, maxEventBufferBytes: MAX_EVENT_BUFFER_BYTES, budget }),
     client: { requestTimeoutMs: ZOOKEEPER_TIMEOUT_MS, maxRequestBytes: maxBodyBytes, ...client },
   });
-  const servers = new Servers({ connectString, tls: client.tls, now: Date.now });
+  const servers = new Servers({
+    connectString,
+    tls: client.tls,
+    now: Date.now,
+    ownMembership: inProcess?.ownMembership,
+  });
   const admin = new AdminServer(options.admin);
   const signIns = new SignIns(10 * maxIdentities, Date.now, budget);
   const errorLog = new LogThrottle({ logger, clock: new NodeClock() });
@@ -215,12 +220,15 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   });
   const { port } = listener;
   signIns.setPort(port);
+  // An operator may open the console only after the quorum is lost. Monitoring scripts have asked before.
+  if (inProcess === undefined && options.console !== undefined) servers.trackMembership(() => accounts.anonymous.zk);
   logger.info("gateway: listening", { host, port });
   return {
     host,
     port,
     endpoints: router.routes.map(({ method, path }) => `${method} ${path}`),
     async close() {
+      servers.close();
       https?.close();
       await Promise.all([listener.close(), accounts.close(), sessions.closeAll()]);
       LogThrottle.flush(logger);

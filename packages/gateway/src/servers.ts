@@ -8,7 +8,8 @@ import {
   viewEnsemble,
   type ZooKeeper,
 } from "@vivarium/client";
-import { parseConnectString } from "@vivarium/client/internal";
+import { parseConnectString, viewMembers } from "@vivarium/client/internal";
+import { parseMembership, type VersionedMembership } from "@vivarium/core/protocol";
 import {
   type ConnectedClient,
   type Dump,
@@ -18,7 +19,9 @@ import {
   parseMetrics,
   parsePathsBySession,
 } from "./four-letter-words.ts";
+import { KnownMembership, type OwnMembership } from "./known-membership.ts";
 import { type Problem, problemOf } from "./problem.ts";
+import { checkQuorum, type QuorumStatus } from "./quorum.ts";
 
 export interface ServersOptions {
   readonly connectString: string;
@@ -26,6 +29,15 @@ export interface ServersOptions {
   readonly now: () => number;
   /** The limit on the responses of all servers to one four-letter word. Default: 1/32 of the heap, at most 128 MiB. */
   readonly maxResponseBytes?: number;
+  /** Set for a gateway in a server's process. */
+  readonly ownMembership?: (() => OwnMembership) | undefined;
+}
+
+/** The members and their state. `config` is undefined unless the membership is current. */
+export interface EnsembleReport extends EnsembleView {
+  readonly membership: "current" | "lastKnown" | "unknown";
+  /** Null for a standalone server, and if the membership is unknown. */
+  readonly quorum: QuorumStatus | null;
 }
 
 /** The results of the servers that responded, and the errors of the others. */
@@ -65,6 +77,9 @@ function ephemeralsBySession(dumps: readonly Dump[]): ReadonlyMap<string, readon
 /** How long a result is cached. */
 const CACHE_MS = 1000;
 const TIMEOUT_MS = 3000;
+const LAST_KNOWN = "The gateway cannot read the current membership. These are the last known members.";
+const UNKNOWN_MEMBERS =
+  "The members are unknown, because the gateway has not read them with your permissions. Only the servers in its connect string are shown.";
 /** Clients decide how large `dump` and `wchc` are, and a parsed response takes several times its size on the heap. */
 const MAX_RESPONSE_BYTES = Math.min(getHeapStatistics().heap_size_limit / 32, 128 << 20);
 
@@ -103,12 +118,23 @@ export class Servers {
    */
   readonly #commandCache = new Map<string, CacheEntry>();
   readonly #chroot: string;
+  readonly #known = new KnownMembership();
+  /** The latest state of the members, and of the servers in the connect string, which have no ID. */
   #previousServers: readonly ServerView[] = [];
 
   constructor(options: ServersOptions) {
     this.#options = options;
     const { chroot } = parseConnectString(options.connectString);
     this.#chroot = chroot;
+  }
+
+  /** Learns the members and their client addresses in the background, before the ensemble may lose its quorum. */
+  trackMembership(anonymous: () => ZooKeeper): void {
+    void this.#known.poll(anonymous, (membership) => this.#viewMembers(membership));
+  }
+
+  close(): void {
+    this.#known.close();
   }
 
   /** Invalidates the cached results after a change. */
@@ -132,20 +158,64 @@ export class Servers {
    * Returns the membership of the ensemble and the state of each server.
    * @throws Problem 401 if the servers refuse this session
    */
-  view(zk: ZooKeeper): Promise<EnsembleView> {
+  view(zk: ZooKeeper): Promise<EnsembleReport> {
     const cache = this.#views.get(zk) ?? new Map<string, CacheEntry>();
     this.#views.set(zk, cache);
-    return this.#cached(cache, "view", async () => {
+    return this.#cached(cache, "view", async (): Promise<EnsembleReport> => {
       const { connectString: hosts, tls } = this.#options;
-      const [view, refusal] = await Promise.all([
+      const [view, refusal, outcome] = await Promise.all([
         viewEnsemble(zk, { hosts, tls, timeoutMs: TIMEOUT_MS, previous: this.#previousServers }),
         sessionErrorOf(zk),
+        this.#known.read(zk, TIMEOUT_MS),
       ]);
       // Return the view despite other failures: it matters most when there is no quorum.
       if (refusal?.status === 401) throw refusal;
-      this.#previousServers = view.servers;
-      return view;
+      this.#remember(view.servers);
+      if (view.config === undefined) {
+        return outcome === "forbidden" ? { ...view, membership: "unknown", quorum: null } : this.#lastKnown(zk, view);
+      }
+      const membership = parseMembership(view.config.config);
+      const isEnsemble = !("problem" in membership) && membership.members.length > 0;
+      const quorum = isEnsemble ? checkQuorum(membership, view.servers).quorum : null;
+      return { ...view, membership: "current", quorum };
     });
+  }
+
+  /** Reports on the last known members. `seedView` covers the servers in the connect string. */
+  async #lastKnown(zk: ZooKeeper, seedView: EnsembleView): Promise<EnsembleReport> {
+    const own = this.#options.ownMembership?.();
+    const membership = this.#known.of(zk, own);
+    if (membership === undefined || membership.members.length === 0) {
+      const problems = membership === undefined ? [...seedView.problems, UNKNOWN_MEMBERS] : seedView.problems;
+      return { ...seedView, problems, membership: "unknown", quorum: null };
+    }
+    const self = own === undefined ? [] : seedView.servers.map((server) => ({ ...server, id: own.serverId }));
+    const members = await this.#viewMembers(membership, self);
+    // A member without a known client address may be any other server in the connect string.
+    const unmatched = members.some(({ client }) => client === null)
+      ? seedView.servers.filter(({ client }) => members.every((member) => member.client !== client))
+      : [];
+    const servers = [...members, ...unmatched];
+    const { quorum, summary } = checkQuorum(membership, members);
+    const hasLeader = servers.some(({ state }) => state === "leader");
+    // The first problem is that the membership cannot be read.
+    const problems = [...(hasLeader ? [] : [summary]), LAST_KNOWN, ...seedView.problems.slice(1)];
+    return { config: undefined, servers, problems, membership: "lastKnown", quorum };
+  }
+
+  /** @param located members whose client address is certain */
+  async #viewMembers({ members }: VersionedMembership, located: readonly ServerView[] = []): Promise<ServerView[]> {
+    if (members.length === 0) return [];
+    const { connectString: hosts, tls } = this.#options;
+    const previous = [...this.#previousServers, ...located];
+    const servers = await viewMembers(members, { hosts, tls, timeoutMs: TIMEOUT_MS, previous });
+    this.#remember(servers);
+    return servers;
+  }
+
+  #remember(servers: readonly ServerView[]): void {
+    const areMembers = servers.some(({ id }) => id !== null);
+    this.#previousServers = [...this.#previousServers.filter(({ id }) => (id === null) === areMembers), ...servers];
   }
 
   /**

@@ -23,23 +23,32 @@ const Server = z.object({
   problem: z.string().nullable(),
 });
 
+const Quorum = z.object({
+  voters: z.int().describe("The number of participants."),
+  answering: z.int().describe("The voters that answer, whether or not they serve clients."),
+  unknown: z.int().describe("The voters that the gateway could not ask, for example without a client address."),
+  missing: z.int().describe("The smallest number of further voters with which those that answer are a quorum."),
+});
+
 const view = route({
   method: "GET",
   address,
   summary: "Get the members of the ensemble and their state",
   responses: {
     200: {
-      doc: "Without a quorum, the response covers the servers in the gateway's connect string.",
+      doc: "Without a quorum, the response covers the last known members, or else the servers in the gateway's connect string.",
       schema: z.object({
-        version: number.describe("The config version."),
+        version: number.describe("The config version. Null unless the membership is current."),
+        membership: z.enum(["current", "lastKnown", "unknown"]),
+        quorum: Quorum.nullable().describe("Null for a standalone server, and if the membership is unknown."),
         servers: z.array(Server),
         problems: Problems,
       }),
     },
   },
   async run({ zk, servers }) {
-    const { config, servers: serverStatuses, problems } = await servers.view(zk);
-    return jsonReply({ version: config?.version ?? null, servers: serverStatuses, problems });
+    const { config, membership, quorum, servers: serverStatuses, problems } = await servers.view(zk);
+    return jsonReply({ version: config?.version ?? null, membership, quorum, servers: serverStatuses, problems });
   },
 });
 

@@ -1,6 +1,7 @@
 import { type MemoryAccount, unreachable } from "@vivarium/core/base";
+import { CONFIG_PATH, Perms } from "@vivarium/core/protocol";
 import { LogThrottle } from "@vivarium/core/runtime";
-import { buildAuth, openAudit, type ServerAuth } from "../auth/index.ts";
+import { buildAuth, openAudit, requiredSchemes, type ServerAuth } from "../auth/index.ts";
 import { listenWithRetry, UNLIMITED_ATTEMPTS } from "../quorum-transport/index.ts";
 import {
   BaseServer,
@@ -13,6 +14,7 @@ import {
   supervised,
   type ZooKeeperServer,
 } from "../service/index.ts";
+import { NONE } from "../tree/index.ts";
 import type { Membership } from "../zab/index.ts";
 import { type EnsembleSettings, ensembleSettings } from "./ensemble-settings.ts";
 import { MemberIdentity } from "./integrity/member-identity.ts";
@@ -39,6 +41,7 @@ interface OpenedFiles {
 
 /** What a member has once it has loaded its data. */
 interface LoadedMember {
+  readonly auth: ServerAuth;
   readonly identity: MemberIdentity;
   readonly sessionSecret: SessionSecret;
   readonly cycle: TermCycle;
@@ -142,6 +145,20 @@ export class QuorumPeer extends BaseServer implements RunningServer {
 
   learnFrom(id: number): string | null {
     return this.#cycle === undefined ? "this server is not currently observing" : this.#cycle.learnFrom(id);
+  }
+
+  publicMembership(): string | undefined {
+    if (this.#loaded === null || requiredSchemes(this.options.config) !== null) return undefined;
+    const { registry } = this.#loaded.auth;
+    const { nodes, acls, roles, lastProcessedZxid } = this.database.tree;
+    const node = nodes.findPath(CONFIG_PATH);
+    // A member without data does not know the ensemble's ACLs and roles.
+    if (lastProcessedZxid <= 0 || node === NONE) return undefined;
+    const acl = acls.get(nodes.aclId(node));
+    const isPublic =
+      registry.checkACL(acl, Perms.READ, []) &&
+      (roles === null || registry.checkRoles(roles, CONFIG_PATH, Perms.READ, []));
+    return isPublic ? this.#membership.text : undefined;
   }
 
   async start(): Promise<void> {
@@ -271,7 +288,7 @@ export class QuorumPeer extends BaseServer implements RunningServer {
       hasNoTrustedData,
       hasSynced,
     });
-    return { identity, sessionSecret, cycle };
+    return { auth, identity, sessionSecret, cycle };
   }
 
   /**

@@ -46,6 +46,11 @@ export interface RunningServer {
    */
   learnFrom?(serverId: number): string | null;
   /**
+   * Returns the membership in the format of /zookeeper/config, even without a quorum, if a client without credentials
+   * may read that node. Undefined on a standalone server.
+   */
+  publicMembership?(): string | undefined;
+  /**
    * Shuts down gracefully: stops reading requests, flushes proposed transactions to disk, and closes connections and
    * files. It is safe to call more than once.
    */

@@ -10,6 +10,7 @@ interface ServerAccess extends Pick<RunningServer, "address"> {
   readonly commands: CommandRunner | undefined;
   readonly inProcessNetwork: InProcessNetwork;
   readonly budget: MemoryBudget;
+  readonly ownMembership: () => { serverId: number; publicText: string | undefined };
 }
 
 /**
@@ -18,7 +19,7 @@ interface ServerAccess extends Pick<RunningServer, "address"> {
  * @returns undefined if no gateway is configured, or if it fails to start; the server then keeps running without it
  */
 export async function openServerGateway(
-  { address, commands, inProcessNetwork, budget }: ServerAccess,
+  { address, commands, inProcessNetwork, budget, ownMembership }: ServerAccess,
   config: ServerConfig,
   logger: Logger,
 ): Promise<Gateway | undefined> {
@@ -32,7 +33,7 @@ export async function openServerGateway(
       budget,
       connectString: reachableAt(address),
       admin: commands && ((request) => commands.run(request)),
-      inProcess: { network: inProcessNetwork, passesAddresses: config.gatewayPassesAddresses },
+      inProcess: { network: inProcessNetwork, passesAddresses: config.gatewayPassesAddresses, ownMembership },
     });
   } catch (error) {
     const { message: problem, syscall } = error as NodeJS.ErrnoException;

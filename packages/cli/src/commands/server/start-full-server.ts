@@ -22,8 +22,10 @@ export const startFullServer: StartServer = async ({ config, logger, ...hooks })
   try {
     const inProcessNetwork = new InProcessNetwork(new NodeClock());
     const server = await startServer({ config, logger, onCreated, environment: { inProcess: inProcessNetwork } });
+    const { budget, serverId } = server.status();
+    const ownMembership = () => ({ serverId, publicText: server.publicMembership?.() });
     const gateway = await openServerGateway(
-      { address: server.address, commands: admin?.commands, inProcessNetwork, budget: server.status().budget },
+      { address: server.address, commands: admin?.commands, inProcessNetwork, budget, ownMembership },
       config,
       logger,
     );
