@@ -1,9 +1,11 @@
 import { Keyboard, LogIn, LogOut, Moon, Sun } from "lucide-preact";
+import { useEffect } from "preact/hooks";
 import { ClientsPage } from "./clients/clients-page.tsx";
 import { DialogHost, openDialog } from "./components/dialog.tsx";
 import { attempt, Notices } from "./components/notices.tsx";
 import { isDark, switchTheme } from "./components/theme.ts";
 import { EnsemblePage } from "./ensemble/ensemble-page.tsx";
+import { isLiveFeedDown } from "./gateway/event-stream.ts";
 import { isReachable } from "./gateway/request.ts";
 import { signInStatus, signOut, userGeneration } from "./gateway/sign-in.ts";
 import { LocksPage } from "./locks/locks-page.tsx";
@@ -30,14 +32,33 @@ const viewLabels: Readonly<Record<View, string>> = {
 /** Views that show the tree in a sidebar. The other views cover the entire ensemble. */
 const VIEWS_WITH_TREE: ReadonlySet<View> = new Set(["nodes", "search", "watch", "locks"]);
 
+/** Returns why the data shown may be stale, or undefined if it is live. */
+function outageOf(view: View): string | undefined {
+  if (!isReachable.value) return "The gateway is unreachable";
+  if (!signInStatus.value.isConnected) return "The gateway cannot reach any server";
+  return isLiveFeedDown.value && VIEWS_WITH_TREE.has(view) ? "Live updates are not arriving" : undefined;
+}
+
+/** Names the page in the browser's tab and history. The most specific part comes first, because tabs cut off the end. */
+function useTitle(): void {
+  const { view, path, problem } = currentRoute.value;
+  const page = problem === undefined ? [VIEWS_WITH_TREE.has(view) && path, viewLabels[view]] : ["Invalid path"];
+  const ensemble = signInStatus.value.ensembles.find(({ url }) => url === null)?.name;
+  const title = [...page, ensemble, "Vivarium"].filter(Boolean).join(" · ");
+  useEffect(() => {
+    document.title = title;
+  }, [title]);
+}
+
 /** The application shell: navigation, the signed-in user, a connection warning and the current view. */
 export function App() {
   const { view } = currentRoute.value;
-  const outageText = isReachable.value ? "The gateway cannot reach any server" : "The gateway is unreachable";
+  const outageText = outageOf(view);
+  useTitle();
   return (
     <>
       <Header />
-      {!(isReachable.value && signInStatus.value.isConnected) && (
+      {outageText !== undefined && (
         <p class="banner" role="alert">
           {outageText}. The data shown may be stale. Reconnecting automatically.
         </p>

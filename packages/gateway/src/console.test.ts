@@ -51,7 +51,7 @@ test("a signed-in user has the permissions of that identity until signing out", 
   const body = JSON.stringify({ user: "anna", password: "secret" });
   const signedIn = await fixture.send("POST", "/v1/sign-in", { headers, body });
   const setCookie = signedIn.headers.get("set-cookie") ?? "";
-  assert.match(setCookie, /^vivarium-\d+=\S{40,}; Max-Age=\d+; Path=\/; HttpOnly; SameSite=Strict$/);
+  assert.match(setCookie, /^vivarium-\d+=\S{40,}; Max-Age=\d+; HttpOnly; SameSite=Strict$/);
   const cookie = setCookie.replace(/;.*/, "");
   const signInStatus = async () =>
     (await (await fixture.send("GET", "/v1/sign-in", { headers: { cookie } })).json()) as object;

@@ -33,8 +33,8 @@ const POLICY = [
 /** Serves the console's static files below /console/. The console has only the permissions of its user. */
 export function consoleHandler({ folder }: ConsoleOptions): RequestHandler {
   return async ({ req: { path } }, { header }) => {
-    // Redirect "/" and "/console" to the console.
-    if (!path.startsWith(BASE_PATH)) return { status: 302, headers: { location: BASE_PATH } };
+    // Redirect "/" and "/console" to the console. The URL is relative, because a proxy may add a path prefix.
+    if (!path.startsWith(BASE_PATH)) return { status: 302, headers: { location: `.${BASE_PATH}` } };
     const name = path.slice(BASE_PATH.length) || "index.html";
     const accepted = EXTENSIONS.filter(([encoding]) => (header("accept-encoding") ?? "").includes(encoding));
     for (const [encoding, extension] of /^\w[\w.-]*$/.test(name) ? accepted : []) {

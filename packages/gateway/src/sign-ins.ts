@@ -119,7 +119,9 @@ export class SignIns {
   }
 
   #cookieOf(value: string, maxAge: number, secure: boolean): string {
-    return serialize(this.#cookie, value, { path: "/", httpOnly: true, sameSite: "Strict", maxAge, secure });
+    // Without a path, the browser uses the directory of /v1/sign-in, including a proxy's prefix (RFC 6265, 5.1.4). Other
+    // applications and gateways behind that proxy then neither receive nor replace the cookie.
+    return serialize(this.#cookie, value, { httpOnly: true, sameSite: "Strict", maxAge, secure });
   }
 }
 

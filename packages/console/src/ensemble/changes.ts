@@ -5,7 +5,7 @@ interface Member {
 
 /**
  * Describes the membership and state changes between two polls. Returns nothing if a server ID is unknown, as it is
- * without a quorum.
+ * if the gateway does not know the membership.
  */
 export function changesBetween(before: readonly Member[], after: readonly Member[]): string[] {
   if (before.length === 0 || [...before, ...after].some(({ id }) => id === null)) return [];

@@ -1,5 +1,5 @@
+import { FeedStatus, readEventStream } from "./event-stream.ts";
 import type { Stat } from "./nodes.ts";
-import { request, wasAborted } from "./request.ts";
 
 export interface NodeEvent {
   readonly type: "ready" | "created" | "dataChanged" | "childrenChanged" | "deleted" | "gap";
@@ -34,8 +34,9 @@ export class LiveNodes {
   /** The paths that the current stream covers. `#zxid` is the last zxid that it delivered. */
   #covered: ReadonlySet<string> = new Set();
   #zxid = 0;
-  /** Numbers the subscription attempts, so that the latest of several concurrent attempts wins. */
-  #generation = 0;
+  /** The latest subscription attempt. It becomes `#stream` when its `ready` event arrives. */
+  #attempt: AbortController | undefined;
+  readonly #status = new FeedStatus();
   #openTimer: number | undefined;
   #retryMs = FIRST_RETRY_MS;
   #hasMissed = false;
@@ -59,27 +60,43 @@ export class LiveNodes {
     this.#hasMissed = true;
     this.#stream?.abort();
     this.#covered = new Set();
+    this.#status.clear();
     void this.#open();
   }
 
   async #open(): Promise<void> {
+    clearTimeout(this.#openTimer);
+    // Behind a proxy that buffers, unfinished attempts would use up the browser's connections.
+    if (this.#attempt !== this.#stream) this.#attempt?.abort();
     const stream = new AbortController();
-    const generation = ++this.#generation;
-    // Browsers allow six connections per origin. Streams of background tabs would leave none for the active tab.
-    if (document.hidden) return;
+    this.#attempt = stream;
     const paths = this.#paths;
-    try {
-      const json = { paths, since: this.#since(paths) };
-      const response = await request("POST", "/v1/events", { json, signal: stream.signal });
-      if (generation !== this.#generation) return stream.abort();
-      this.#stream?.abort();
-      this.#stream = stream;
-      this.#covered = new Set(paths);
-      if (response.body !== null) await this.#readStream(response.body);
-    } catch (error) {
-      if (wasAborted(error)) return;
-    }
-    if (generation === this.#generation) this.#scheduleReconnect();
+    // Browsers allow six connections per origin. Streams of background tabs would leave none for the active tab.
+    if (document.hidden || paths.length === 0) return this.#status.clear();
+    this.#status.expectReady();
+    await readEventStream("POST", "/v1/events", {
+      json: { paths, since: this.#since(paths) },
+      signal: stream.signal,
+      onSilence: () => this.#status.reportDown(),
+      onEvent: (id, json) => {
+        const event = JSON.parse(json) as NodeEvent;
+        this.#zxid = Math.max(this.#zxid, Number.parseInt(id, 10));
+        if (event.type === "ready") this.#switchTo(stream, paths);
+        else this.#options.onEvent(event);
+      },
+    });
+    if (stream === this.#attempt) this.#scheduleReconnect();
+  }
+
+  #switchTo(stream: AbortController, paths: readonly string[]): void {
+    this.#stream?.abort();
+    this.#stream = stream;
+    this.#covered = new Set(paths);
+    this.#status.clear();
+    this.#retryMs = FIRST_RETRY_MS;
+    if (!this.#hasMissed) return;
+    this.#hasMissed = false;
+    this.#options.onGap();
   }
 
   #since(paths: readonly string[]): Record<string, number> {
@@ -92,37 +109,12 @@ export class LiveNodes {
 
   #scheduleReconnect(): void {
     this.#hasMissed = true;
+    this.#status.expectReady();
+    this.#stream?.abort();
     this.#stream = undefined;
     this.#covered = new Set();
     clearTimeout(this.#openTimer);
     this.#openTimer = window.setTimeout(() => void this.#open(), this.#retryMs);
     this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS);
-  }
-
-  async #readStream(body: ReadableStream<Uint8Array>): Promise<void> {
-    const reader = body.pipeThrough(new TextDecoderStream() as ReadableWritablePair<string, Uint8Array>).getReader();
-    let text = "";
-    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
-      text += chunk.value;
-      const blocks = text.split("\n\n");
-      text = blocks.pop() ?? "";
-      for (const block of blocks) {
-        this.#zxid = Math.max(this.#zxid, Number.parseInt(/^id: ?(\d+)/m.exec(block)?.[1] ?? "0", 10));
-        this.#handleEvent(/^data: (.*)$/m.exec(block)?.[1]);
-      }
-    }
-  }
-
-  #handleEvent(json: string | undefined): void {
-    if (json === undefined) return;
-    const event = JSON.parse(json) as NodeEvent;
-    if (event.type !== "ready") {
-      this.#options.onEvent(event);
-      return;
-    }
-    this.#retryMs = FIRST_RETRY_MS;
-    if (!this.#hasMissed) return;
-    this.#hasMissed = false;
-    this.#options.onGap();
   }
 }

@@ -109,7 +109,8 @@ export async function createNode(path: string, { bytes, kind, ttlMs, isSequentia
     bytes,
     query: { ...query, prefix: nameOf(path) },
   });
-  return decodeURIComponent((response.headers.get("location") ?? "").slice("/v1/nodes".length));
+  // Only the name is taken from the header, because a proxy may rewrite the rest.
+  return childOf(parentOf(path), decodeURIComponent(nameOf(response.headers.get("location") ?? "")));
 }
 
 export async function deleteNode(path: string, recursive: boolean): Promise<void> {

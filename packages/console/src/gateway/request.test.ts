@@ -9,8 +9,16 @@ test("an error response becomes an error with its status, code and detail", asyn
 });
 
 test("an error page from a proxy is reported by its status", async (t) => {
-  stubFetch(t, () => new Response("<html>", { status: 502 }));
-  await assert.rejects(request("GET", "/"), { code: "", message: /status 502/ });
+  stubFetch(t, () => new Response("<html>", { status: 413 }));
+  await assert.rejects(request("GET", "/"), { code: "", message: /status 413/ });
+});
+
+test("a proxy's 503 marks the gateway unreachable, and the gateway's own does not", async (t) => {
+  stubFetch(t, (url) => (url === "/proxy" ? new Response("", { status: 503 }) : Response.json({}, { status: 503 })));
+  await assert.rejects(request("GET", "/proxy"), { code: "UNREACHABLE" });
+  assert.equal(isReachable.value, false);
+  await assert.rejects(request("GET", "/gateway"), { status: 503 });
+  assert.equal(isReachable.value, true);
 });
 
 test("a network failure marks the gateway unreachable until the next response, and an abort does not", async (t) => {

@@ -29,14 +29,22 @@ class GatewayError extends Error {
 /** False while the gateway is unreachable. The console then shows a banner and keeps retrying. */
 export const isReachable = signal(true);
 
+/** The URL of the gateway that served the console, with the path prefix of a reverse proxy. Empty outside a browser. */
+export const gatewayUrl =
+  typeof location === "undefined" ? "" : location.origin + location.pathname.replace(/\/console\/[^/]*$/, "");
+
+/** The statuses with which a reverse proxy reports that it cannot reach the gateway. */
+const PROXY_FAILURES = [502, 503, 504];
+
 /**
  * Sends a request to the gateway that served the console.
+ * @param address a path from the gateway's root, such as "/v1/multi"
  * @throws {@link GatewayError} for a network failure or an error status, or an `AbortError` if `signal` aborts
  */
 export async function request(method: string, address: string, options: RequestOptions = {}): Promise<Response> {
   const { query = {}, headers = {}, json, bytes } = options;
   const search = new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)])).toString();
-  const response = await fetchTrackingReachability(`${address}${search === "" ? "" : `?${search}`}`, {
+  const response = await fetchTrackingReachability(`${gatewayUrl}${address}${search === "" ? "" : `?${search}`}`, {
     method,
     signal: options.signal ?? null,
     headers: json === undefined ? headers : { "content-type": "application/json", ...headers },
@@ -48,16 +56,19 @@ export async function request(method: string, address: string, options: RequestO
 }
 
 async function fetchTrackingReachability(address: string, init: RequestInit): Promise<Response> {
-  try {
-    const response = await fetch(address, init);
-    isReachable.value = true;
-    return response;
-  } catch (error) {
-    if ((error as Error).name === "AbortError") throw error;
+  const response = await fetch(address, init).catch((error: unknown) => {
+    if (wasAborted(error)) throw error;
+  });
+  if (response === undefined || isProxyFailure(response)) {
     isReachable.value = false;
     throw new GatewayError(0, "The gateway is unreachable.", "UNREACHABLE");
   }
+  isReachable.value = true;
+  return response;
 }
+
+const isProxyFailure = ({ status, headers }: Response): boolean =>
+  PROXY_FAILURES.includes(status) && headers.get("content-type")?.includes("json") !== true;
 
 async function errorFromResponse(response: Response): Promise<GatewayError> {
   const problem = (await response.json().catch(() => ({}))) as { detail?: string; code?: string };

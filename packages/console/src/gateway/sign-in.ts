@@ -1,5 +1,5 @@
 import { computed, effect, signal } from "@preact/signals";
-import { isReachable, request } from "./request.ts";
+import { gatewayUrl, isReachable, request } from "./request.ts";
 
 /** The current user and the gateway's status, from `GET /v1/sign-in`. */
 export interface SignInStatus {
@@ -55,7 +55,7 @@ async function loadSignInStatus(): Promise<void> {
  * @param onReset called when the user changes or an outage ends
  */
 export function pollSignInStatus(onReset: () => void): void {
-  signOuts = new BroadcastChannel("vivarium.sign-out");
+  signOuts = new BroadcastChannel(`vivarium.sign-out ${gatewayUrl}`);
   signOuts.onmessage = forgetUser;
   const poll = async () => {
     await loadSignInStatus().catch(() => undefined);

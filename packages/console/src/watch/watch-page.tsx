@@ -1,5 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 import { formatTime } from "../components/format.ts";
+import { FeedStatus, readEventStream } from "../gateway/event-stream.ts";
 import type { NodeEvent } from "../gateway/live.ts";
 import { endpointUrl } from "../gateway/nodes.ts";
 import { signInStatus } from "../gateway/sign-in.ts";
@@ -13,7 +14,7 @@ const MAX_EVENTS = 200;
 const EXCERPT_CHARACTERS = 200;
 /** The render interval, independent of the event rate. */
 const DRAW_MS = 200;
-const RETRY_MS = 3000;
+const RETRY_MS = 2000;
 const verbs: Readonly<Record<NodeEvent["type"], string>> = {
   ready: "watching",
   gap: "events missed",
@@ -27,26 +28,37 @@ function useEvents(path: string): readonly ReceivedEvent[] {
   const [renderedEvents, setRenderedEvents] = useState<readonly ReceivedEvent[]>([]);
   useEffect(() => {
     let receivedEvents: readonly ReceivedEvent[] = [];
-    const open = () => {
-      const eventSource = new EventSource(`${endpointUrl("events", path)}?recursive=true`);
-      eventSource.onmessage = ({ data }) => {
-        const event = JSON.parse(data);
-        receivedEvents = [
-          { ...event, text: readableText(event), nth: (receivedEvents[0]?.nth ?? 0) + 1, atMs: Date.now() },
-          ...receivedEvents.slice(0, MAX_EVENTS - 1),
-        ];
-      };
-      return eventSource;
+    const stop = new AbortController();
+    const status = new FeedStatus();
+    let lastId: string | undefined;
+    let retryTimer: number | undefined;
+    const open = async () => {
+      status.expectReady();
+      await readEventStream("GET", endpointUrl("events", path), {
+        query: { recursive: true, ...(lastId !== undefined && { since: lastId }) },
+        signal: stop.signal,
+        onSilence: () => status.reportDown(),
+        onEvent(id, json) {
+          const event = JSON.parse(json);
+          lastId = id;
+          if (event.type === "ready") status.clear();
+          receivedEvents = [
+            { ...event, text: readableText(event), nth: (receivedEvents[0]?.nth ?? 0) + 1, atMs: Date.now() },
+            ...receivedEvents.slice(0, MAX_EVENTS - 1),
+          ];
+        },
+      });
+      if (stop.signal.aborted) return;
+      status.expectReady();
+      retryTimer = window.setTimeout(() => void open(), RETRY_MS);
     };
-    let source = open();
+    void open();
     const renderTimer = setInterval(() => setRenderedEvents(receivedEvents), DRAW_MS);
-    // EventSource does not reconnect after an error status.
-    const retryTimer = setInterval(() => {
-      if (source.readyState === EventSource.CLOSED) source = open();
-    }, RETRY_MS);
     return () => {
-      source.close();
-      for (const timer of [renderTimer, retryTimer]) clearInterval(timer);
+      stop.abort();
+      status.clear();
+      clearTimeout(retryTimer);
+      clearInterval(renderTimer);
     };
   }, [path, signInStatus.value.user]);
   return renderedEvents;
