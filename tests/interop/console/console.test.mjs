@@ -19,6 +19,7 @@ import { startProxy } from "../lib/proxy.mjs";
 import { against, includeSlow, long, verbose } from "../lib/suite.mjs";
 import { startVivarium } from "../lib/vivarium.mjs";
 import { makeTokens } from "../sasl/tokens.mjs";
+import { connectionSteps } from "./connection-steps.mjs";
 import { dataSteps } from "./data-steps.mjs";
 import { configureAdministrators, operatorSteps, superUser } from "./operator-steps.mjs";
 import { recipeSteps } from "./recipe-steps.mjs";
@@ -104,5 +105,6 @@ if (long && against.includes("apache")) {
   test("the console against apache", (t) => runSteps(t, startApache, { ...steps, ...dataSteps, ...recipeSteps }));
 }
 
-test("the console against vivarium", (t) =>
-  runSteps(t, startVivarium, includeSlow ? { ...steps, ...dataSteps, ...operatorSteps, ...recipeSteps } : steps));
+const slowSteps = { ...dataSteps, ...operatorSteps, ...recipeSteps, ...connectionSteps };
+
+test("the console against vivarium", (t) => runSteps(t, startVivarium, { ...steps, ...(includeSlow && slowSteps) }));

@@ -38,7 +38,8 @@ export async function openBrowser() {
   }
   const browser = await load("playwright-core").chromium.launch({
     executablePath: which("chromium"),
-    args: quietFlags,
+    // Browsers and the gateway trust localhost more than other names, so some tests need a public name.
+    args: [...quietFlags, "--host-resolver-rules=MAP *.example.com 127.0.0.1"],
   });
   return { browser, axe: load("axe-core").source };
 }
